@@ -12,9 +12,12 @@ use synod_types::Address;
 use synod_types::address::format_address;
 
 use crate::client::Node;
+use crate::failure::Outcome;
 use crate::home::Home;
 use crate::wallet::draft::Wei;
 use crate::wallet::keystore::Keystore;
+use crate::wallet::network::Network;
+use crate::wallet::payments::store::Store;
 
 /// The maximum number of payments reported for one reorganisation.
 const PAYMENT_LIMIT: usize = 20;
@@ -56,14 +59,20 @@ pub(crate) fn find(node: &Node, dropped: &ReorganisationView) -> Vec<DroppedPaym
         };
         for transaction in transactions.into_iter().rev().filter(is_own).take(PAYMENT_LIMIT - payments.len())
         {
+            let status =
+                node.transaction(transaction.id).map_or(TransactionStatus::Unknown, |found| found.status);
+            if status != TransactionStatus::Included
+                && accounts.contains(&transaction.sender)
+                && let Err(failure) = retract(node, &transaction)
+            {
+                node.warn(format!("do not send the dropped payment {} again, because the wallet cannot record the drop: {failure}", transaction.id));
+            }
             payments.push(DroppedPayment {
                 id: transaction.id.to_string(),
                 from: format_address(&transaction.sender),
                 to: transaction.to.as_ref().map(format_address),
                 value: Wei(transaction.value),
-                status: node
-                    .transaction(transaction.id)
-                    .map_or(TransactionStatus::Unknown, |found| found.status),
+                status,
                 outgoing: accounts.contains(&transaction.sender),
             });
         }
@@ -98,6 +107,17 @@ impl fmt::Display for DroppedPayment {
             }
         }
     }
+}
+
+/// Records the drop in the payment journal, so that repeating the payment's command does not pay twice.
+fn retract(node: &Node, transaction: &TransactionView) -> Outcome<()> {
+    let network = Network::from(&node.status()?);
+    Store::retract(
+        &Home::locate()?.wallet(),
+        &network,
+        transaction.sender,
+        &[(transaction.nonce, transaction.id)],
+    )
 }
 
 fn wallet_accounts() -> BTreeSet<Address> {

@@ -210,6 +210,8 @@ fn a_new_run_pays_every_row_but_waits_for_equal_rows_of_another() {
     kill_after(&node, &home, 0, &["--run", "may"]);
     assert_eq!(pay(&home, &["--run", "june"]).error_code(5), "run_pending");
     pay(&home, &["--run", "june", "--force"]).json();
+    node.mine(100);
+    assert!(home.unresolved().is_empty(), "the replaced rows are given up");
     pay(&home, &["--run", "may"]).json();
     assert_eq!(paid(&node), [1, 1, 1, 1, 2, 3, 3, 3]);
 }

@@ -34,6 +34,7 @@ mod lists;
 mod mistakes;
 mod mounted_keys;
 mod operator;
+mod owed_payments;
 mod page;
 mod passwords;
 mod paxos;
@@ -56,8 +57,10 @@ mod tokens;
 mod tools;
 mod treasurer;
 mod trust;
+mod unruly_treasurer;
 mod verify;
 #[cfg(target_os = "linux")]
 mod walk;
+mod wallet_recovery;
 mod years;
 mod zab;

@@ -250,7 +250,7 @@ fn lost_answers_and_busy_nodes_never_pay_twice() {
 }
 
 #[test]
-fn a_refusal_ends_the_payment_and_leaves_nothing_behind() {
+fn a_rejected_payment_stays_owed_until_it_is_repeated() {
     for code in ["fee_too_low", "insufficient_funds", "pool_full", "nonce_too_low"] {
         let node = FakeNode::start();
         node.moods(&[Mood::Refuse(code)]);
@@ -259,8 +259,9 @@ fn a_refusal_ends_the_payment_and_leaves_nothing_behind() {
         assert_eq!(error["code"], code);
         assert!(error["message"].as_str().unwrap().starts_with("the node reports: "), "{error}");
         assert_ne!(error["hint"].as_str().unwrap(), "a hint", "the hint follows from the code");
-        assert_eq!(home.unresolved().len(), 0, "a refused payment is not under way");
+        assert_eq!(home.unresolved()[0]["state"], "unpaid");
         assert_eq!(home.run(&SEND).json()["nonce"], 0);
+        assert!(home.unresolved().is_empty());
     }
 }
 
@@ -364,7 +365,7 @@ fn a_nonce_that_went_elsewhere_is_told_and_the_way_is_free_again() {
     node.mine(100);
     let lost = ran(child.output_in_time()).error(3);
     assert_eq!(lost["code"], "nonce_too_low");
-    assert_eq!(home.unresolved().len(), 0, "what can never be included is not under way");
+    assert_eq!(home.unresolved()[0]["state"], "unpaid");
     assert_eq!(home.run(&with(&SEND, &["--wait", "submitted"])).json()["nonce"], 1);
 }
 

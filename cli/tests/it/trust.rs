@@ -413,7 +413,11 @@ fn no_hint_of_a_liar_pays_twice() {
         let id = refusal["details"]["refused"].as_str().unwrap();
         world.net.until("its block", || world.honest(&format!("chain tx {id} --checked")).code == 0);
         assert_eq!(world.lied_to(&format!("wallet cancel {id}")).error_code(3), "already_included");
-        assert_eq!(world.honest(&(send(from) + flag)).json()["id"], id);
+        if flag == " --again" {
+            assert_eq!(world.honest(&(send(from) + flag)).error(5)["details"]["other"], id);
+        } else {
+            assert_eq!(world.honest(&(send(from) + flag)).json()["id"], id);
+        }
     }
     assert_eq!(world.takings(), 3);
 
@@ -495,7 +499,7 @@ fn no_answer_raises_a_fee_scales_an_amount_or_adds_a_member() {
 }
 
 #[test]
-fn a_payment_by_hand_takes_over_a_rejected_row_and_fills_the_gap() {
+fn a_payment_by_hand_pays_a_rejected_row_and_fills_the_gap() {
     let world = World::new();
     let (keep, kept) = sync_channel(8);
     world.liar.answers(move |call| match call.method {

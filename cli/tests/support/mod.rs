@@ -9,6 +9,7 @@ pub mod liar;
 pub mod majority;
 pub mod net;
 pub mod node;
+pub mod office;
 pub mod process;
 pub mod proxy;
 pub mod socket;
@@ -92,13 +93,16 @@ impl Home {
         ran(child.output_in_time())
     }
 
-    /// The bytes of all payment journals. They change whenever the wallet signs a transaction.
+    /// The bytes of all payment journals with a transaction. They change whenever the wallet signs one.
     pub fn journals(&self) -> Vec<Vec<u8>> {
         let entries = |folder: PathBuf| {
             std::fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path())
         };
         let files = entries(self.folder().join("wallet/payments")).flat_map(entries);
-        files.map(|path| std::fs::read(path).unwrap()).filter(|bytes| !bytes.is_empty()).collect()
+        files
+            .map(|path| std::fs::read(path).unwrap())
+            .filter(|bytes| String::from_utf8_lossy(bytes).contains("attempts"))
+            .collect()
     }
 
     /// The payments that `wallet payments` lists.

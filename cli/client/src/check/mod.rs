@@ -277,9 +277,7 @@ impl Node {
     /// `SYNOD_HOME`, which invalidates the proofs that this wallet has cached.
     fn restore_hint(&self) -> &'static str {
         match self.committees().is_ok_and(|committees| committees.testnet) {
-            true => {
-                "; only if another home has restored this test network, delete its folders in wallet/proven, wallet/payments, wallet/lists and wallet/outbox (otherwise that can pay twice)"
-            }
+            true => "; only if another home has restored this test network, run `synod wallet reconcile`",
             false => "",
         }
     }

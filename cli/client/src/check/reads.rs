@@ -161,6 +161,11 @@ impl Node {
         Some(genesis.initial_base_fee().max(genesis.fees.base_fee_floor.into()))
     }
 
+    /// Returns an account's nonce in the trusted genesis, if the genesis is available.
+    pub fn genesis_nonce(&self, address: Address) -> Option<u64> {
+        Some(self.proven_genesis().ok()?.contracts.get(&address).map_or(0, |account| account.nonce))
+    }
+
     fn prove_account(&self, address: Address, view: &mut AccountView) -> Result<Check, Fault> {
         let mut proven = AccountView { address, immature: U256::ZERO, ..view.clone() };
         let check = if view.height == Height(0) {

@@ -21,7 +21,7 @@ pub enum ErrorKind {
     TransactionFailed,
     /// The payment is still pending.
     Pending,
-    /// A transaction signed elsewhere, with the same recipient, value and data, has used the payment's nonce.
+    /// An equal transaction, signed elsewhere or under another name, has used the payment's nonce.
     /// The user must decide whether that transaction made this payment.
     Ambiguous,
     /// The payment may have been made, but no node reports its outcome.
@@ -43,6 +43,11 @@ pub enum ErrorKind {
     Storage,
     /// Any other failure.
     Other,
+    /// The payment was cancelled while the call was waiting. Do not retry the call, because it would pay.
+    Cancelled,
+    /// The wallet's records do not fit the chain, because of a rollback, a new network or a damaged journal.
+    /// Nothing was sent, and an operator must decide how to continue.
+    NeedsRecovery,
 }
 
 impl ErrorKind {
@@ -56,7 +61,9 @@ impl ErrorKind {
             ("outcome_ambiguous", _) => Self::Ambiguous,
             ("outcome_unknown", _) => Self::OutcomeUnknown,
             ("outcome_unclear", _) => Self::OutcomeUnclear,
-            ("not_checked", _) => Self::NotProven,
+            ("not_checked" | "chain_behind", _) => Self::NotProven,
+            ("cancelled", _) => Self::Cancelled,
+            ("rolled_back" | "earlier_network" | "journal_incomplete", _) => Self::NeedsRecovery,
             ("unauthorized", _) => Self::Unauthorized,
             ("wrong_network", _) => Self::WrongNetwork,
             ("answer_refuted", _) | (_, Exit::Verification) => Self::FalseResponse,
@@ -82,6 +89,12 @@ impl ErrorKind {
             Self::Unauthorized => "get a token from the node's operator, and pass it to Endpoint::with_token",
             Self::WrongNetwork => "check the genesis hash, and use one home directory for each network",
             Self::Storage => "repair the disk, or restore the file from a backup",
+            Self::Cancelled => {
+                "do not call again with this reference, unless the payment is wanted after all"
+            }
+            Self::NeedsRecovery => {
+                "stop paying from this account, and follow the manual's page on recovering a wallet"
+            }
             Self::InvalidInput | Self::WouldFail | Self::TransactionFailed | Self::Other => return None,
         })
     }

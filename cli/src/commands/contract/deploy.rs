@@ -20,6 +20,8 @@ use crate::failure::{Failure, Outcome};
 use crate::output::briefly;
 use crate::wallet::names::book::{Book, Entry};
 use crate::wallet::names::{Account, Name};
+use crate::wallet::payments::payer::Payer;
+use crate::wallet::payments::record::Status;
 
 /// Deploy a contract
 ///
@@ -61,9 +63,10 @@ struct Deployed {
 
 impl Deploy {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let contracts = ContractSession::open(context)?;
+        let mut contracts = ContractSession::open(context)?;
         let signer = contracts.session.names.signer(&self.options.from)?;
         let artifact = Artifact::load(&self.artifact)?;
+        self.release_name(context, &mut contracts, signer.account().address, artifact.name.as_deref())?;
         let name = self.name(&contracts, artifact.name.as_deref())?;
         let directory = contracts.directory();
         let libraries =
@@ -121,6 +124,36 @@ impl Deploy {
             reason: done.reason,
         })?;
         verdict
+    }
+
+    /// Frees the wanted name if it is held by a deployment of `sender` that was cancelled, rejected or displaced.
+    /// Should that deployment execute after all, repeating its command saves the name again.
+    fn release_name(
+        &self,
+        context: &Context,
+        contracts: &mut ContractSession,
+        sender: Address,
+        source: Option<&str>,
+    ) -> Outcome<()> {
+        let session = &contracts.session;
+        let wanted = self
+            .name
+            .clone()
+            .unwrap_or_else(|| Book::default().free_name(source, &session.names).to_string());
+        let Some(entry) = contracts.book.named(&wanted.to_ascii_lowercase()) else { return Ok(()) };
+        let Some(id) = entry.transaction.as_ref().and_then(|id| id.parse().ok()) else { return Ok(()) };
+        if session.node.account(entry.address)?.code_hash.is_some() {
+            return Ok(());
+        }
+        let mut payer = Payer::reader(session, &context.wallet()?, sender, &context.output)?;
+        payer.store.load_from(0)?;
+        payer.synchronise_for_listing()?;
+        let journal = payer.journal();
+        let is_abandoned = journal.find(id).is_some_and(|key| match journal.status(key) {
+            Status::Pending => journal.is_displaced(key) || journal.is_rejected(key),
+            status => status.allows_retry(),
+        });
+        if is_abandoned { contracts.book.forget(&entry.name.clone()) } else { Ok(()) }
     }
 
     /// Chooses the wallet's name for the new contract: `--name`, or an unused name derived from the source.

@@ -5,6 +5,8 @@ use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{TransactionId, U256};
 
 use crate::failure::Failure;
+use crate::output::{count, shell_word};
+
 use crate::wallet::payments::error::{PaymentError, Remedy};
 
 /// What happens if the user repeats a payment command after a timeout or Ctrl-C. This determines the advice
@@ -17,6 +19,8 @@ pub(crate) enum Rerun {
     PaysAgain,
     /// Repeating the command would replace the pending transaction again, as `bump` and `cancel` do.
     Replaces,
+    /// The command resumes the payment with this id, which changes if the payment gets a new nonce.
+    ResumesById(TransactionId),
 }
 
 impl Rerun {
@@ -30,6 +34,7 @@ impl Rerun {
                 "run the command without --again to wait for this payment (with --again it pays once more)"
                     .to_owned()
             }
+            Self::ResumesById(_) => format!("run `synod wallet resume {id}` to wait for this payment"),
             Self::Replaces => format!("see its status with `synod chain tx {id}`"),
         }
     }
@@ -40,13 +45,20 @@ impl Rerun {
             (_, Some(id)) if *error.remedy == Remedy::Bump => {
                 format!("either offer a higher fee with `synod wallet bump {id}`, or {}", self.advice(id))
             }
+            (Some(step), _)
+                if matches!(*error.remedy, Remedy::AwaitSettlement { .. }) && self == Self::Resumes =>
+            {
+                step
+            }
             (Some(step), Some(id)) => format!("{step}; then {}", self.advice(id)),
             (None, Some(id)) => self.advice(id),
             (Some(step), None) => match *error.remedy {
                 Remedy::SendAgain if self == Self::Replaces => {
                     "`synod wallet payments` lists what is still unresolved".to_owned()
                 }
-                Remedy::Resolve { .. } | Remedy::UseArchiveNode(_) if self == Self::PaysAgain => {
+                Remedy::Resolve { .. } | Remedy::ResolveShared { .. } | Remedy::UseArchiveNode(_)
+                    if self == Self::PaysAgain =>
+                {
                     format!("{step}; leave out --again when you repeat the command")
                 }
                 _ => step,
@@ -55,6 +67,11 @@ impl Rerun {
         };
         error.failure.hint(hint)
     }
+}
+
+/// Converts the error of a command that has no payment in flight.
+pub(super) fn explain(error: PaymentError) -> Failure {
+    Rerun::Resumes.explain(error)
 }
 
 /// Returns the action that the user should take before repeating the command, if any.
@@ -72,6 +89,57 @@ pub(super) fn first_step(error: &PaymentError) -> Option<String> {
         Remedy::Resolve { id, other } => format!(
             "`synod chain tx {other}` shows that transaction; if it made this payment, run `synod wallet resolve {id} --paid`; \
              if it was a separate payment, run `synod wallet resolve {id} --not-paid`"
+        ),
+        Remedy::ResolveShared { id, ref run, .. } => {
+            let subject = run.as_ref().map_or_else(|| id.to_string(), |run| format!("--run {}", shell_word(run)));
+            format!(
+                "if that was the same debt, run `synod wallet resolve {subject} --paid`; if this payment is owed in \
+                 addition, run `synod wallet resolve {subject} --not-paid`"
+            )
+        }
+        Remedy::ResumeOrRepeat(id) => format!(
+            "to finish that payment and see its receipt, run `synod wallet resume {id}`; for a separate payment, repeat \
+             this command with --again"
+        ),
+        Remedy::CancelRuns(ref runs) => {
+            let runs = Vec::from_iter(runs.iter().map(|run| format!("--run {}", shell_word(run)))).join(" ");
+            format!(
+                "to cancel all unpaid rows, run `synod wallet cancel {runs}`; if the other rows should be paid, repeat \
+                 this command with --release"
+            )
+        }
+        Remedy::AwaitSettlement { blocks, seconds, is_named } => {
+            let sooner = if is_named {
+                "give the payment up with `synod wallet cancel ID`, and use a new name after --reference or --run"
+            } else {
+                "send it with --again"
+            };
+            format!(
+                "the payment can be repeated safely after {}, which take about {}; to pay sooner, {sooner}, at the risk \
+                 of paying twice if a reorganisation drops that block",
+                count(blocks, "more block"),
+                count(seconds.div_ceil(60), "minute")
+            )
+        }
+        Remedy::AwaitRival(id) => format!(
+            "wait for that transaction; if it is stuck, use `synod wallet bump {id}` or `synod wallet cancel {id}`"
+        ),
+        Remedy::ListPayments => "`synod wallet payments` lists what is still owed, with the current ids".to_owned(),
+        Remedy::Reconcile => "use a node that is up to date; if the operators have rolled the network back, run `synod wallet reconcile`".to_owned(),
+        Remedy::Salvage(sender) => {
+            let sender = format_address(&sender);
+            format!(
+                "run `synod wallet salvage --from {sender}` with --rpc and a node that has all blocks; if there is none, \
+                 check your books, and add --accept-risk to that command"
+            )
+        }
+        Remedy::DecideNetwork(ref network) => format!(
+            "if this network's state came from there, run `synod wallet network --link {network}`; if the networks \
+             are unrelated, run `synod wallet network --separate {network}`"
+        ),
+        Remedy::CheckEarlierNetwork(id) => format!(
+            "look it up at a node of that network, or ask the recipient, and record the answer with \
+             `synod wallet resolve {id} --paid` or `synod wallet resolve {id} --not-paid`"
         ),
         Remedy::UseArchiveNode(id) => format!(
             "repeat the command with --rpc and a node that has all blocks; if there is none, ask the recipient, and record the \

@@ -145,6 +145,7 @@ impl<'a> Payment<'a> {
     fn request(&self, call: Call, purpose: Option<Purpose>) -> Request {
         let (kind, reporting) = match self.reference {
             Some(_) => (RequestKind::Reference, Reporting::ByName),
+            None if let Rerun::ResumesById(id) = self.rerun => (RequestKind::Resume(id), Reporting::Awaited),
             None if self.rerun == Rerun::PaysAgain => (RequestKind::SendAgain, Reporting::Awaited),
             None => (RequestKind::Send, Reporting::Awaited),
         };

@@ -1,6 +1,7 @@
 //! The `synod wallet` commands manage keys, show balances and make payments.
 
 mod balance;
+mod cancel;
 mod contact;
 pub(crate) mod dry_run;
 mod export;
@@ -16,11 +17,14 @@ mod password;
 mod pay;
 pub(crate) mod payment;
 mod payments;
+mod reconcile;
 mod remove;
 mod rename;
 mod replace;
 mod resolve;
+mod resume;
 mod runs;
+mod salvage;
 mod send;
 mod sign;
 mod submit;
@@ -51,13 +55,16 @@ pub(crate) enum Wallet {
     Pay(pay::Pay),
     Runs(runs::Runs),
     Payments(payments::Payments),
+    Resume(resume::Resume),
     Resolve(resolve::Resolve),
     Bump(replace::Bump),
-    Cancel(replace::Cancel),
+    Cancel(cancel::Cancel),
     Sign(sign::Sign),
     Submit(submit::Submit),
     History(history::History),
     Network(network::PinnedNetwork),
+    Reconcile(reconcile::Reconcile),
+    Salvage(salvage::Salvage),
 }
 
 impl Wallet {
@@ -78,6 +85,9 @@ impl Wallet {
             Self::Pay(command) => command.run(context),
             Self::Runs(command) => command.run(context),
             Self::Payments(command) => command.run(context),
+            Self::Resume(command) => command.run(context),
+            Self::Reconcile(command) => command.run(context),
+            Self::Salvage(command) => command.run(context),
             Self::Resolve(command) => command.run(context),
             Self::Bump(command) => command.run(context),
             Self::Cancel(command) => command.run(context),

@@ -6,22 +6,44 @@ use clap::Args;
 use serde::Serialize;
 use synod_types::B256;
 
+use super::runs::title;
 use crate::client::Settle;
 use crate::client::checks::Checking;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::network::{Network, Pin, trust};
+use crate::wallet::payments::payer::Payer;
+use crate::wallet::payments::store::Store;
 
 /// Show or change the network that this wallet signs for
 ///
 /// The wallet is pinned to the first network that it connects to. To switch to another network, pass its
 /// genesis hash to --accept.
+///
+/// If a new network has carried over the state of an earlier one, --link keeps the earlier references and runs
+/// from being paid again.
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  synod wallet network\n  synod wallet network --accept 0x8f52…")]
+#[command(
+    after_help = "Examples:\n  synod wallet network\n  synod wallet network --accept 0x8f52…\n  synod wallet network --link 32439cfa"
+)]
 pub(crate) struct PinnedNetwork {
     /// Switch to the connected node's network, which must have this genesis hash
     #[arg(long, value_name = "HASH", value_parser = genesis_hash)]
     accept: Option<B256>,
+    /// Adopt the payment records of the earlier network whose genesis hash begins with these eight digits
+    #[arg(long, value_name = "GENESIS", value_parser = short_hash, conflicts_with = "separate")]
+    link: Option<String>,
+    /// Declare that the references and runs of this other network are unrelated to the current one
+    #[arg(long, value_name = "GENESIS", value_parser = short_hash)]
+    separate: Option<String>,
+}
+
+fn short_hash(text: &str) -> Result<String, String> {
+    let digits = text.trim().trim_start_matches("0x").to_ascii_lowercase();
+    let short = digits.get(..8).filter(|_| digits.bytes().all(|digit| digit.is_ascii_hexdigit()));
+    short
+        .map(str::to_owned)
+        .ok_or_else(|| "give at least the first eight hex digits of the genesis hash".to_owned())
 }
 
 fn genesis_hash(text: &str) -> Result<B256, String> {
@@ -59,7 +81,40 @@ impl PinnedNetwork {
             }
             pin.write(&network)?;
         }
+        if let Some(earlier) = self.link.as_ref().or(self.separate.as_ref()) {
+            self.decide(context, earlier)?;
+        }
         context.output.result(&Shown { network: pin.read()? });
+        Ok(())
+    }
+
+    /// Links or separates the records of every account on the `earlier` network.
+    fn decide(&self, context: &Context, earlier: &str) -> Outcome<()> {
+        let session = context.session()?;
+        let wallet = context.wallet()?;
+        let accounts = Store::accounts_on(&wallet, earlier)?;
+        if accounts.is_empty() || earlier == session.network.short() {
+            return Err(Failure::usage(
+                "unknown_network",
+                format!("{earlier} is not another network on which this wallet has paid"),
+            )
+            .hint(format!(
+                "the directories in {} are named after the networks",
+                wallet.join("payments").display()
+            )));
+        }
+        for sender in accounts {
+            let mut payer = Payer::open(&session, &wallet, sender, &context.output)?;
+            let outcome = if self.link.is_none() {
+                payer.separate_network(earlier)?;
+                "separated; its earlier names will pay again"
+            } else if payer.link_network(earlier)? {
+                "linked; `synod wallet payments` lists what is unpaid or unknown"
+            } else {
+                "not linked, because this network's genesis contains none of its payments"
+            };
+            context.output.note(format_args!("{}: {outcome}", title(&session, sender)?));
+        }
         Ok(())
     }
 }

@@ -27,7 +27,6 @@ use crate::wallet::password::PasswordSource;
 use crate::wallet::payments::engine::{Request, RequestKind, Settings, Signed, Wait};
 use crate::wallet::payments::payer::Payer;
 use crate::wallet::payments::record::{self, Call, PaymentKey};
-use crate::wallet::payments::store::Store;
 use crate::wallet::tokens::{Token, TokenAmount};
 
 /// The number of confirmations after which a mined block is considered safe.
@@ -83,7 +82,7 @@ impl Sent<'_> {
     /// includes the transaction, and otherwise from the wallet's journal.
     fn call(&self, view: &TransactionStatusView) -> Call {
         match &view.transaction {
-            Some(executed) => Call { to: executed.to, value: executed.value, data: executed.data.clone() },
+            Some(executed) => Call::from(executed),
             None => self.record().call.clone(),
         }
     }
@@ -118,8 +117,8 @@ impl<'a> Payment<'a> {
     /// Returns a `Payer` that reads the sender's payment journal, but neither locks the account nor writes to
     /// disk.
     pub(super) fn reader(&self) -> Outcome<Payer<'a>> {
-        let store = Store::read(&self.context.wallet()?, &self.session.network, self.sender)?;
-        let mut payer = Payer::reader(self.session, store, self.sender, &self.context.output);
+        let mut payer =
+            Payer::reader(self.session, &self.context.wallet()?, self.sender, &self.context.output)?;
         payer.timeout = Duration::from_secs(self.options.timeout);
         Ok(payer)
     }
@@ -245,6 +244,12 @@ impl<'a> Payment<'a> {
             self.context.checking.admit(&check)?;
         }
         self.session.warn_if_isolated();
+        if !view.settled && view.receipt.as_ref().is_some_and(|receipt| !receipt.succeeded) {
+            self.warn(
+                "a reorganisation could still make this transaction succeed, so repeating the command retries it only \
+                 once its block is settled; --again or a new --reference retries sooner, at the risk that both succeed".to_owned(),
+            );
+        }
         let paid = Paid::new(self, sent, &view)?;
         Ok((view, Paid { check, warnings: self.session.node.take_warnings(), ..paid }))
     }

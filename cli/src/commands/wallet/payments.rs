@@ -9,6 +9,7 @@ use synod_types::address::format_address;
 use synod_types::{Address, UnixMillis};
 use synod_wallet::{PaymentState, UnresolvedPayment};
 
+use super::hints::first_step;
 use super::runs::{senders, title};
 use crate::context::{Context, Session};
 use crate::date;
@@ -16,13 +17,11 @@ use crate::failure::Outcome;
 use crate::output::quoted;
 use crate::wallet::asset::Assets;
 use crate::wallet::payments::payer::Payer;
-use crate::wallet::payments::store::Store;
 use crate::wallet::tokens::Token;
 
-/// List payments that are pending, were rejected, or need your decision
+/// List payments that are pending, are still owed, or need your decision
 ///
-/// Also lists payments that were executed after their command had exited. This command does not submit or
-/// change anything.
+/// Also lists payments that were executed after their command had exited. This command submits nothing.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  synod wallet payments\n  synod wallet payments --from alice")]
 pub(crate) struct Payments {
@@ -32,23 +31,27 @@ pub(crate) struct Payments {
 }
 
 #[derive(Serialize)]
-struct Listing {
-    payments: Vec<Row>,
+pub(super) struct Listing {
+    pub(super) payments: Vec<Row>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) warnings: Vec<String>,
 }
 
 #[derive(Serialize)]
-struct Row {
+pub(super) struct Row {
     id: String,
     state: PaymentState,
     from: String,
     to: Option<String>,
     token: Option<String>,
     amount: String,
-    nonce: u64,
+    /// `None` if the payment has no nonce yet.
+    nonce: Option<u64>,
+    row: Option<usize>,
     reference: Option<String>,
     created_at: UnixMillis,
     /// For an ambiguous payment, the id of the transaction that used its nonce. That transaction has the same
-    /// recipient, value and data, but was signed outside this wallet.
+    /// recipient, value and data, but was signed outside this wallet or under another name.
     other: Option<String>,
     #[serde(skip)]
     title: String,
@@ -59,15 +62,10 @@ impl Payments {
         let session = context.session()?;
         let mut payments = Vec::new();
         for sender in senders(context, &session, self.from.as_deref())? {
-            let store = Store::read(&context.wallet()?, &session.network, sender)?;
-            let unresolved = Payer::reader(&session, store, sender, &context.output).unresolved()?;
-            let tokens: BTreeSet<Address> = unresolved.iter().filter_map(|payment| payment.token).collect();
-            let assets = Assets::new(Token::at(&session, &Vec::from_iter(tokens))?);
-            for payment in unresolved {
-                payments.push(Row::new(&session, &assets, sender, payment)?);
-            }
+            let unresolved = read_journal(context, &session, sender)?.unresolved();
+            payments.extend(Row::all(&session, sender, &unresolved)?);
         }
-        context.output.result(&Listing { payments });
+        context.output.result(&Listing { payments, warnings: session.node.take_warnings() });
         if let Some(lag) = session.lag() {
             context.output.warning(lag);
         }
@@ -75,7 +73,30 @@ impl Payments {
     }
 }
 
+/// Reads an account's journal for a listing, and warns if the chain lacks its receipts.
+pub(super) fn read_journal<'a>(
+    context: &'a Context,
+    session: &'a Session,
+    sender: Address,
+) -> Outcome<Payer<'a>> {
+    let mut payer = Payer::reader(session, &context.wallet()?, sender, &context.output)?;
+    if let Some(problem) = payer.synchronise_for_listing()? {
+        session.node.warn(format!("{}; {}", problem.failure, first_step(&problem).unwrap_or_default()));
+    }
+    Ok(payer)
+}
+
 impl Row {
+    pub(super) fn all(
+        session: &Session,
+        sender: Address,
+        payments: &[UnresolvedPayment],
+    ) -> Outcome<Vec<Self>> {
+        let tokens: BTreeSet<Address> = payments.iter().filter_map(|payment| payment.token).collect();
+        let assets = Assets::new(Token::at(session, &Vec::from_iter(tokens))?);
+        payments.iter().map(|payment| Self::new(session, &assets, sender, payment.clone())).collect()
+    }
+
     fn new(session: &Session, assets: &Assets, sender: Address, payment: UnresolvedPayment) -> Outcome<Self> {
         let amount = assets.of(payment.token).told(payment.amount);
         let recipient =
@@ -87,7 +108,8 @@ impl Row {
             to: payment.to.as_ref().map(format_address),
             token: payment.token.as_ref().map(format_address),
             amount: payment.amount.to_string(),
-            nonce: payment.nonce,
+            nonce: Some(payment.nonce).filter(|nonce| *nonce != u64::MAX),
+            row: payment.row,
             reference: payment.reference,
             created_at: payment.created_at,
             other: payment.other.map(|id| id.to_string()),
@@ -111,10 +133,22 @@ fn describe(state: PaymentState) -> (&'static str, &'static str) {
             "unknown",
             "its nonce is used; query a node that has all blocks with --rpc, or decide with `synod wallet resolve ID --paid` or --not-paid",
         ),
-        PaymentState::Unreported => {
-            ("unreported", "it is in a block; repeat its command, without --again, to see the receipt")
-        }
-        _ => ("pending", "wait for it, or use `synod wallet bump ID` or `synod wallet cancel ID`"),
+        PaymentState::Unreported => (
+            "unreported",
+            "it is in a block; `synod wallet resume ID` shows the receipt, and `synod wallet resolve --run NAME --paid` confirms a whole run",
+        ),
+        PaymentState::Unpaid => (
+            "unpaid",
+            "it is still owed; pay it with `synod wallet resume ID` or by repeating its list, or give it up with `synod wallet cancel ID`",
+        ),
+        PaymentState::Lost => (
+            "lost",
+            "a rollback has undone it; pay it with `synod wallet resume ID` or by repeating its list, or give it up with `synod wallet cancel ID`",
+        ),
+        _ => (
+            "pending",
+            "wait for it with `synod wallet resume ID`, or use `synod wallet bump ID` or `synod wallet cancel ID`",
+        ),
     }
 }
 
@@ -124,24 +158,26 @@ impl fmt::Display for Listing {
             return formatter.write_str("no unresolved payments");
         }
         for row in &self.payments {
-            let reference =
-                row.reference.as_ref().map(|name| format!(", {}", quoted(name))).unwrap_or_default();
-            writeln!(
-                formatter,
-                "{:<10} {}, {} UTC{reference}",
-                describe(row.state).0,
-                row.title,
-                date::brief(row.created_at)
-            )?;
-            writeln!(formatter, "  id       {}", row.id)?;
-            if let Some(other) = &row.other {
-                writeln!(formatter, "  other    {other}")?;
-            }
+            writeln!(formatter, "{:<10} {row}", describe(row.state).0)?;
         }
         let states: BTreeSet<_> = self.payments.iter().map(|row| row.state).collect();
         states
             .into_iter()
             .map(describe)
             .try_for_each(|(name, advice)| write!(formatter, "\n{name}: {advice}"))
+    }
+}
+
+impl fmt::Display for Row {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}, {} UTC", self.title, date::brief(self.created_at))?;
+        if let Some(name) = &self.reference {
+            write!(formatter, ", {}", quoted(name))?;
+        }
+        if let Some(row) = self.row {
+            write!(formatter, ", row {row}")?;
+        }
+        write!(formatter, "\n  id       {}", self.id)?;
+        self.other.iter().try_for_each(|other| write!(formatter, "\n  other    {other}"))
     }
 }

@@ -1,5 +1,5 @@
-//! `synod wallet bump` and `synod wallet cancel` replace a pending payment with a transaction that has the
-//! same nonce and a higher fee.
+//! Replaces one pending payment with a transaction that has the same nonce and a higher fee, for
+//! `synod wallet bump` and `synod wallet cancel`.
 //!
 //! The chain executes only one transaction per nonce, so a replacement never pays twice. If the original
 //! payment executes before its cancellation, the command reports that the payment was made.
@@ -9,7 +9,7 @@ use synod_types::address::format_address;
 use synod_types::{Address, Bytes, Gas, TransactionId};
 
 use super::dry_run::renew_gas;
-use super::hints::Rerun;
+use super::hints::{Rerun, explain};
 use super::payment::{Payment, Sent, WaitOptions, open, parse_id};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
@@ -32,6 +32,9 @@ use crate::wallet::payments::store::Store;
     after_help = "Example:\n  synod wallet bump 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8"
 )]
 pub(crate) struct Bump {
+    /// Transaction id of the pending payment
+    #[arg(value_parser = parse_id)]
+    id: TransactionId,
     /// Send even if the call fails in a simulation
     #[arg(long)]
     force: bool,
@@ -39,70 +42,54 @@ pub(crate) struct Bump {
     replacement: Replacement,
 }
 
-/// Cancel a pending payment
-///
-/// Replaces the payment with an empty transfer that has the same nonce and a higher fee. If the original
-/// payment is executed first, the command reports that it was made.
-#[derive(Debug, Args)]
-#[command(
-    after_help = "Example:\n  synod wallet cancel 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8"
-)]
-pub(crate) struct Cancel {
-    #[command(flatten)]
-    replacement: Replacement,
-}
-
 /// The arguments shared by `wallet bump` and `wallet cancel`.
 #[derive(Debug, Args)]
-struct Replacement {
-    /// Transaction id of the pending payment
-    #[arg(value_parser = parse_id)]
-    id: TransactionId,
+pub(super) struct Replacement {
     #[command(flatten)]
-    waiting: WaitOptions,
+    pub(super) waiting: WaitOptions,
     #[command(flatten)]
-    fees: FeeOptions,
+    pub(super) fees: FeeOptions,
     #[command(flatten)]
-    password: PasswordSource,
+    pub(super) password: PasswordSource,
 }
 
 /// The purpose of a replacement transaction: raising the fee or cancelling the payment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Change {
+pub(super) enum Change {
     Bump { force: bool },
     Cancel,
 }
 
 impl Bump {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        self.replacement.run(context, Change::Bump { force: self.force })
-    }
-}
-
-impl Cancel {
-    pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        self.replacement.run(context, Change::Cancel)
+        self.replacement.run(context, &context.session()?, self.id, Change::Bump { force: self.force })
     }
 }
 
 impl Replacement {
-    fn run(&self, context: &Context, change: Change) -> Outcome<()> {
-        let session = context.session()?;
-        let (original, content) = find(context, &session, self.id)?;
+    pub(super) fn run(
+        &self,
+        context: &Context,
+        session: &Session,
+        id: TransactionId,
+        change: Change,
+    ) -> Outcome<()> {
+        let (original, content) = find(context, session, id)?;
         let signer = session.names.signer(&format_address(&content.sender))?;
-        let payment = Payment::new(context, &session, content.sender, &self.waiting, Rerun::Replaces)?;
+        let payment = Payment::new(context, session, content.sender, &self.waiting, Rerun::Replaces)?;
         let account = session.node.checked_account(content.sender, false)?.value;
         if account.nonce > content.nonce {
-            let message =
-                format!("{} cannot be replaced, because a block has already used its nonce", self.id);
+            let message = format!("{id} cannot be replaced, because a block has already used its nonce");
             return Err(Failure::new(Exit::Refused, "already_included", message)
-                .hint(format!("`synod chain tx {}` shows its status", self.id)));
+                .hint(format!("`synod chain tx {id}` shows its status")));
         }
         let key = open(context, &signer, &self.password)?;
         let mut payer = payment.payer()?;
+        payer.synchronise().map_err(explain)?;
+        demand_no_rival(&payer, id)?;
         let seen = suggested(&session.node)?;
         let offer = self.fees.decide(Some(&seen), TRANSFER_GAS)?;
-        let current = self.current_transaction(&session, &payer, content, change)?;
+        let current = current_transaction(session, &payer, content)?;
         let mut fees = Fees { valid_until: offer.valid_until.or(current.valid_until), ..current.fees() };
         // If `valid_until` carries no random salt, salt the fee. Otherwise two wallets with the same key
         // could bump equal payments into identical transactions.
@@ -112,7 +99,7 @@ impl Replacement {
         let transaction = match change {
             Change::Bump { force } => {
                 let mut bumped = Unsigned { valid_until: fees.valid_until, ..current.clone() };
-                renew_gas(context, &session, &mut bumped, &self.fees, force)?;
+                renew_gas(context, session, &mut bumped, &self.fees, force)?;
                 if fees.max_fee == 0 && bumped == current {
                     let message = "the replacement would be the same transaction: without fees, there is no fee to raise";
                     return Err(Failure::new(Exit::Refused, "no_fees", message)
@@ -125,7 +112,7 @@ impl Replacement {
                 Unsigned::new(current.sender, current.nonce, Call::empty(filler_recipient(&account)), &fees)
             }
         };
-        super::submit::show(context, &session, &transaction)?;
+        super::submit::show(context, session, &transaction)?;
         let replacement = signing::sign(transaction, &session.network, &key)?;
         let settings = Settings {
             fees: offer.salted(random_salt()?, !signer.signs_as_ethereum(), seen.next_base_fee),
@@ -138,56 +125,58 @@ impl Replacement {
         let Some(key) = payer.engine().payment(0) else { return submitted.map(drop) };
         let mut sent = Sent { payer, key };
         let finished = submitted.and_then(|_| payment.finish(&mut sent));
-        finished.or_else(|failure| self.explain_loss(&payment, sent, failure))
+        finished.or_else(|failure| explain_loss(&payment, id, sent, failure))
     }
+}
 
-    /// Returns the transaction that the replacement must outbid: `given`, or a later fee bump or cancellation
-    /// of it.
-    fn current_transaction(
-        &self,
-        session: &Session,
-        payer: &Payer<'_>,
-        given: Unsigned,
-        change: Change,
-    ) -> Outcome<Unsigned> {
-        let Some(slot) = payer.journal().slot(given.nonce) else { return Ok(given) };
-        let Some(offer) = slot.offer().filter(|offer| offer.fees.max_fee >= given.max_fee) else {
-            return Ok(given);
-        };
-        let (_, offered) = stored(session, given.sender, slot, offer)?;
-        if offered.call() == given.call() || offered.call().is_empty() {
-            return Ok(offered);
-        }
-        let verb = if change == Change::Cancel { "cancelling" } else { "raising the fee of" };
-        let message = format!(
-            "the later payment {} is pending with the same nonce, and {verb} {} would replace it",
-            offer.id, self.id
-        );
-        Err(Failure::failed("nonce_shared", message)
-            .hint("wait for that payment; once it is final, this one can no longer execute"))
-    }
+/// Fails if a replacement of `id` would evict a different payment.
+fn demand_no_rival(payer: &Payer<'_>, id: TransactionId) -> Outcome<()> {
+    let journal = payer.journal();
+    let Some(rival) = journal.find(id).and_then(|key| payer.engine().rival(journal, key)) else {
+        return Ok(());
+    };
+    let message =
+        format!("the payment {rival} is pending with the same nonce, and replacing {id} would evict it");
+    Err(Failure::failed("nonce_shared", message)
+        .hint("wait for that payment; once it is final, this one can no longer execute"))
+}
 
-    /// Tells the user what became of a payment whose cancellation failed. For example, prints the payment's
-    /// receipt if it was executed first.
-    fn explain_loss(&self, payment: &Payment<'_>, mut sent: Sent<'_>, failure: Failure) -> Outcome<()> {
-        let journal = sent.payer.journal();
-        let Some(original) = journal.find(self.id).filter(|original| *original != sent.key) else {
-            return Err(failure);
-        };
-        let status = journal.status(original);
-        if status.inclusion().is_some() {
-            sent.key = original;
-            payment.print_receipt(&mut sent)?;
-            return Err(failure);
-        }
-        if status == Status::Pending && failure.exit() == Exit::Refused {
-            let warning = format!("the payment is not cancelled, and can still be executed: {}", self.id);
-            payment.session.node.warn(warning);
-        }
-        let needs_decision = matches!(status, Status::Ambiguous(_) | Status::Unknown);
-        let error = PaymentError::of_status(journal, original).filter(|_| needs_decision);
-        Err(error.map_or(failure, |error| Rerun::Replaces.explain(error)))
+/// Returns the transaction that the replacement must outbid: `given`, or a later fee bump or cancellation of it.
+fn current_transaction(session: &Session, payer: &Payer<'_>, given: Unsigned) -> Outcome<Unsigned> {
+    let Some(slot) = payer.journal().slot(given.nonce) else { return Ok(given) };
+    let accepted = slot.attempts.iter().rfind(|attempt| !attempt.is_rejected);
+    let Some(latest) = slot.offer().or(accepted).filter(|latest| latest.fees.max_fee >= given.max_fee) else {
+        return Ok(given);
+    };
+    let (_, latest) = stored(session, given.sender, slot, latest)?;
+    Ok(if latest.call() == given.call() || latest.call().is_empty() { latest } else { given })
+}
+
+/// Tells the user what became of a payment whose cancellation failed. For example, prints the payment's
+/// receipt if it was executed first.
+fn explain_loss(
+    payment: &Payment<'_>,
+    id: TransactionId,
+    mut sent: Sent<'_>,
+    failure: Failure,
+) -> Outcome<()> {
+    let journal = sent.payer.journal();
+    let Some(original) = journal.find(id).filter(|original| *original != sent.key) else {
+        return Err(failure);
+    };
+    let status = journal.status(original);
+    if status.inclusion().is_some() {
+        sent.key = original;
+        payment.print_receipt(&mut sent)?;
+        return Err(failure);
     }
+    if status == Status::Pending && failure.exit() == Exit::Refused {
+        let warning = format!("the payment is not cancelled, and can still be executed: {id}");
+        payment.session.node.warn(warning);
+    }
+    let needs_decision = matches!(status, Status::Ambiguous(_) | Status::Unknown);
+    let error = PaymentError::of_status(journal, original).filter(|_| needs_decision);
+    Err(error.map_or(failure, |error| Rerun::Replaces.explain(error)))
 }
 
 /// Looks up the transaction `id` in the wallet's payment journals, and then on the nodes.
@@ -200,8 +189,8 @@ fn find(context: &Context, session: &Session, id: TransactionId) -> Outcome<(Sig
         return stored(session, sender, slot, attempt);
     }
     let mut failure =
-        Failure::failed("unknown_transaction", format!("neither this wallet nor a node knows {id}"))
-            .hint("`synod wallet payments` and `synod wallet history ACCOUNT` list the pending payments");
+        Failure::failed("unknown_transaction", format!("neither this wallet nor a node has the transaction {id}"))
+            .hint("`synod wallet payments` and `synod wallet history ACCOUNT` list the pending payments; an unpaid one needs `synod wallet resume ID`");
     for node in session.node.each() {
         match node.checked_transaction(id).map(|view| view.value.transaction) {
             Ok(Some(transaction)) => return signing::verify(&transaction.raw, &session.network),

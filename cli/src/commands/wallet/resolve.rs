@@ -6,29 +6,39 @@ use std::fmt;
 use clap::{ArgGroup, Args};
 use serde::Serialize;
 use synod_types::TransactionId;
-use synod_wallet::Decision;
+use synod_wallet::{Decision, PaymentState};
 
+use super::hints::explain;
 use super::payment::parse_id;
+use super::runs::payer_of_run;
 use crate::context::Context;
 use crate::failure::Outcome;
+use crate::output::{count, quoted};
+use crate::wallet::list::runs::parse_name;
 use crate::wallet::payments::payer::Payer;
 use crate::wallet::payments::store::Store;
 use crate::wallet::payments::unresolved::not_found;
 
 /// Record whether an ambiguous payment was made
 ///
-/// If an equal transaction from another machine or tool has used a payment's nonce, the wallet cannot tell
-/// whether it was a fee bump or a separate payment. The outcome is also unknown if all nodes have pruned the
-/// block. This command records your decision and sends nothing.
+/// If an equal transaction from another machine, or an equal payment with another name, has been executed, the
+/// wallet cannot tell whether it was the same debt. The outcome is also unknown if no node has the block. This
+/// command records your decision and sends nothing.
 #[derive(Debug, Args)]
 #[command(
     group = ArgGroup::new("decision").required(true),
-    after_help = "Example:\n  synod wallet resolve 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8 --paid"
+    after_help = "Examples:\n  synod wallet resolve 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8 --paid\n  synod wallet resolve --run 2026-04 --not-paid"
 )]
 pub(crate) struct Resolve {
     /// Transaction id of the payment, as shown by `synod wallet payments`
-    #[arg(value_parser = parse_id)]
-    id: TransactionId,
+    #[arg(value_parser = parse_id, required_unless_present = "run")]
+    id: Option<TransactionId>,
+    /// Decide all rows of this run that need a decision
+    #[arg(long, value_name = "NAME", value_parser = parse_name, conflicts_with = "id")]
+    run: Option<String>,
+    /// Account that pays the run, if several accounts have a run with that name
+    #[arg(long, value_name = "ACCOUNT", conflicts_with = "id")]
+    from: Option<String>,
     /// Mark the payment as made, for example because the other transaction was a fee bump
     #[arg(long, group = "decision")]
     paid: bool,
@@ -43,32 +53,60 @@ struct Resolved {
     paid: bool,
     /// The id of the transaction that used the payment's nonce, if a node has it.
     other: Option<String>,
+    /// True if repeating the original command would make a second payment.
+    #[serde(skip)]
+    is_finished: bool,
 }
+
+#[derive(Serialize)]
+struct ResolvedRun {
+    run: String,
+    paid: bool,
+    /// The ids of the decided rows.
+    ids: Vec<String>,
+}
+
+const LIST_THEM: &str = "`synod wallet payments` lists the unresolved payments, and what to do about each";
 
 impl Resolve {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        const LIST_THEM: &str =
-            "`synod wallet payments` lists the unresolved payments, and what to do about each";
+        let decision = if self.not_paid { Decision::NotPaid } else { Decision::Paid };
+        let resolved = match self.id {
+            Some(id) => self.resolve_payment(context, id, decision),
+            None => self.resolve_run(context, self.run.as_deref().unwrap_or_default(), decision),
+        };
+        resolved
+            .map_err(|failure| if failure.next_step().is_none() { failure.hint(LIST_THEM) } else { failure })
+    }
+
+    fn resolve_run(&self, context: &Context, run: &str, decision: Decision) -> Outcome<()> {
+        let session = context.session()?;
+        let sender = payer_of_run(context, &session, self.from.as_deref(), run)?;
+        let mut payer = Payer::open(&session, &context.wallet()?, sender, &context.output)?;
+        let rows = payer.resolve_run(run, decision).map_err(explain)?;
+        let ids = rows.iter().map(|row| row.id.to_string()).collect();
+        context.output.result(&ResolvedRun { run: run.to_owned(), paid: self.paid, ids });
+        Ok(())
+    }
+
+    fn resolve_payment(&self, context: &Context, id: TransactionId, decision: Decision) -> Outcome<()> {
         let session = context.session()?;
         let wallet = context.wallet()?;
-        let sender = match Store::find(&wallet, &session.network, |journal| journal.find(self.id).is_some())?
-        {
+        let sender = match Store::find(&wallet, &session.network, |journal| journal.locate(id).is_some())? {
             Some((sender, _)) => Some(sender),
             // The user may have passed the id of the competing transaction instead.
-            None => session.node.checked_transaction(self.id)?.value.transaction.map(|other| other.sender),
+            None => session.node.checked_transaction(id)?.value.transaction.map(|other| other.sender),
         };
         let accounts = Store::accounts(&wallet, &session.network)?;
-        let sender = sender
-            .filter(|sender| accounts.contains(sender))
-            .ok_or_else(|| not_found(self.id).hint(LIST_THEM))?;
-        let decision = if self.not_paid { Decision::NotPaid } else { Decision::Paid };
-        let resolved = Payer::open(&session, &wallet, sender, &context.output)?.resolve(self.id, decision);
-        let payment = resolved.map_err(|failure| {
-            if failure.next_step().is_none() { failure.hint(LIST_THEM) } else { failure }
-        })?;
+        let sender = sender.filter(|sender| accounts.contains(sender)).ok_or_else(|| not_found(id))?;
+        let mut payer = Payer::open(&session, &wallet, sender, &context.output)?;
+        let payment = payer.resolve(id, decision).map_err(explain)?;
+        let journal = payer.journal();
+        let is_forgotten = journal.find(payment.id).is_some_and(|key| journal.payment(key).is_forgotten());
         context.output.result(&Resolved {
             id: payment.id.to_string(),
             paid: self.paid,
+            is_finished: self.paid && (is_forgotten || payment.state == PaymentState::Unreported),
             other: payment.other.map(|id| id.to_string()),
         });
         Ok(())
@@ -77,8 +115,13 @@ impl Resolve {
 
 impl fmt::Display for Resolved {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.is_finished {
+            return formatter.write_str("✓ the payment counts as made");
+        }
         let (outcome, next) = match &self.other {
-            _ if !self.paid => ("not made".to_owned(), "repeat the original command to pay"),
+            _ if !self.paid => {
+                ("not made".to_owned(), "repeat the original command, without --again, to pay")
+            }
             Some(other) => (
                 format!("made by {other}"),
                 "repeat the original command, without --again, to finish it and see the receipt",
@@ -86,5 +129,14 @@ impl fmt::Display for Resolved {
             None => ("made".to_owned(), "repeat the original command, without --again, to finish it"),
         };
         write!(formatter, "✓ the payment counts as {outcome}\n  next     {next}")
+    }
+}
+
+impl fmt::Display for ResolvedRun {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let rows = count(self.ids.len() as u64, "row");
+        let outcome = if self.paid { "paid" } else { "not paid" };
+        writeln!(formatter, "✓ recorded {rows} of run {} as {outcome}", quoted(&self.run))?;
+        write!(formatter, "  next     repeat the list's command to pay what is still owed")
     }
 }

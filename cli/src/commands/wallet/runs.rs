@@ -8,22 +8,22 @@ use serde::Serialize;
 use synod_types::address::format_address;
 use synod_types::{Address, UnixMillis};
 
+use super::payments::read_journal;
 use crate::context::{Context, Session};
 use crate::date;
 use crate::failure::{Failure, Outcome};
-use crate::output::{briefly, in_quotes, quoted};
+use crate::output::{briefly, count, in_quotes, quoted};
 use crate::wallet::asset::{Assets, Sums, Total};
-use crate::wallet::list::RunPayment;
 use crate::wallet::names::Account;
-use crate::wallet::payments::payer::Payer;
-use crate::wallet::payments::record::{Inclusion, is_same_name};
+use crate::wallet::payments::journal::Journal;
+use crate::wallet::payments::record::{Inclusion, PaymentRef, is_same_name};
 use crate::wallet::payments::store::{Key, RunSummary, Store};
 use crate::wallet::tokens::Token;
 
 /// List the runs of `wallet pay`, or show the rows of one run
 ///
-/// A run is a named batch of payments. Only rows that were signed are shown, so the file of an interrupted
-/// run may have more. A payment made with --reference appears as a run with one row.
+/// A run is a named batch of payments. A payment made with --reference is a run with one row, which is listed
+/// only with --references or --json.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  synod wallet runs\n  synod wallet runs 2026-04 --from alice")]
 pub(crate) struct Runs {
@@ -32,17 +32,24 @@ pub(crate) struct Runs {
     /// Show only the runs paid from this account
     #[arg(long, value_name = "ACCOUNT")]
     from: Option<String>,
+    /// Also list the payments that were made with a reference
+    #[arg(long)]
+    references: bool,
 }
 
 #[derive(Serialize)]
 struct Listing {
     /// The runs (named batches of payments made with `wallet pay`), oldest first.
     runs: Vec<Run>,
+    #[serde(skip)]
+    shows_references: bool,
 }
 
 #[derive(Serialize)]
 struct Run {
     name: String,
+    /// True for a single payment with a reference.
+    is_reference: bool,
     from: String,
     began: Option<UnixMillis>,
     /// The number of payments in this batch with each status, such as `paid` or `pending`.
@@ -75,20 +82,15 @@ impl Runs {
         let session = context.session()?;
         let mut runs = Vec::new();
         for sender in senders(context, &session, self.from.as_deref())? {
-            let store = Store::read(&context.wallet()?, &session.network, sender)?;
-            let mut payer = Payer::reader(&session, store, sender, &context.output);
-            payer.synchronise()?;
+            let mut payer = read_journal(context, &session, sender)?;
             runs.extend(self.runs_in(&session, &mut payer.store, sender)?);
         }
+        let shows_references = self.references || self.name.is_some();
         if let Some(name) = self.name.filter(|_| runs.is_empty()) {
-            return Err(Failure::failed(
-                "unknown_run",
-                format!("there is no run called {} here", in_quotes(&name)),
-            )
-            .hint("`synod wallet runs` lists all runs"));
+            return Err(unknown_run(&name));
         }
         runs.sort_by_key(|run| run.began);
-        context.output.result(&Listing { runs });
+        context.output.result(&Listing { runs, shows_references });
         session.lag().into_iter().for_each(|lag| context.output.warning(lag));
         Ok(())
     }
@@ -99,18 +101,22 @@ impl Runs {
         if let Some(name) = &self.name {
             summaries.retain(|run, _| is_same_name(name, run));
             store.load_matching(Key::run(name), |_| false)?;
-            let all = RunPayment::all(store.journal());
-            payments.extend(
-                all.filter(|payment| payment.record.is_in_run(name) && !payment.record.is_superseded),
-            );
+            let journal = store.journal();
+            payments.extend(journal.all().filter(|payment| {
+                let record = journal.record(*payment);
+                record.is_in_run(name) && !record.is_superseded
+            }));
         }
+        let journal = store.journal();
         let paid_tokens = summaries.values().flat_map(|run| &run.paid).map(|(token, _)| *token);
-        let tokens: BTreeSet<Address> =
-            paid_tokens.chain(payments.iter().map(|payment| payment.transfer.token)).flatten().collect();
+        let tokens: BTreeSet<Address> = paid_tokens
+            .chain(payments.iter().map(|payment| journal.record(*payment).call.amount_sent().token))
+            .flatten()
+            .collect();
         let assets = Assets::new(Token::at(session, &Vec::from_iter(tokens))?);
         let from = title(session, sender)?;
         let mut runs = Vec::new();
-        for (name, RunSummary { began, results, paid }) in summaries {
+        for (name, RunSummary { is_reference, began, results, paid }) in summaries {
             let paid = Sums::from_iter(paid);
             let when = began.map(|time| date::brief(time) + " UTC").unwrap_or_default();
             let counts: Vec<_> = results.iter().map(|(result, rows)| format!("{rows} {result}")).collect();
@@ -120,10 +126,13 @@ impl Runs {
                 assets.told(&paid),
                 counts.join(", ")
             );
-            let rows =
-                payments.iter().map(|payment| Row::new(session, &assets, payment)).collect::<Outcome<_>>()?;
+            let rows = payments
+                .iter()
+                .map(|payment| Row::new(session, &assets, journal, *payment))
+                .collect::<Outcome<_>>()?;
             runs.push(Run {
                 name,
+                is_reference,
                 from: format_address(&sender),
                 began,
                 results,
@@ -148,9 +157,46 @@ pub(super) fn senders(
     }
 }
 
+/// Returns the account that pays the run `name`. If several accounts have such a run, only one may have
+/// unresolved rows.
+pub(super) fn payer_of_run(
+    context: &Context,
+    session: &Session,
+    from: Option<&str>,
+    name: &str,
+) -> Outcome<Address> {
+    let mut found = Vec::new();
+    for sender in senders(context, session, from)? {
+        let mut store = Store::read(&context.wallet()?, &session.network, sender)?;
+        let is_open = store.journal().listed().any(|payment| store.journal().record(payment).is_in_run(name));
+        if is_open || store.run_named(name)?.is_some() {
+            found.push((is_open, sender));
+        }
+    }
+    found.sort_unstable();
+    match found[..] {
+        [] => Err(unknown_run(name)),
+        [(_, sender)] | [.., (false, _), (true, sender)] => Ok(sender),
+        _ => Err(Failure::usage(
+            "several_runs",
+            format!("several accounts have a run called {}", in_quotes(name)),
+        )
+        .hint("choose the account with --from")),
+    }
+}
+
+fn unknown_run(name: &str) -> Failure {
+    Failure::failed("unknown_run", format!("there is no run called {} here", in_quotes(name)))
+        .hint("`synod wallet runs` lists all runs")
+}
+
 impl Row {
-    fn new(session: &Session, assets: &Assets, payment: &RunPayment<'_>) -> Outcome<Self> {
-        let RunPayment { id, transfer, origin, record, status, .. } = payment;
+    fn new(session: &Session, assets: &Assets, journal: &Journal, payment: PaymentRef) -> Outcome<Self> {
+        let record = journal.record(payment);
+        let status = journal.status_of(payment);
+        let id = status.inclusion().map_or_else(|| journal.id_of(payment), |inclusion| inclusion.id);
+        let transfer = record.call.amount_sent();
+        let number = record.origin.as_ref().and_then(|origin| origin.row);
         let asset = assets.of(transfer.token);
         let note = &record.note;
         let result = status.word();
@@ -159,9 +205,9 @@ impl Row {
         if let Some(arrived) = arrived.filter(|arrived| *arrived != transfer.amount) {
             payment += &format!(", of which {} arrived", asset.number(arrived));
         }
-        let row = origin.row.map_or_else(|| "?".to_owned(), |row| row.to_string());
+        let row = number.map_or_else(|| "?".to_owned(), |row| row.to_string());
         Ok(Self {
-            row: origin.row,
+            row: number,
             to: format_address(&transfer.to),
             token: transfer.token.as_ref().map(format_address),
             amount: transfer.amount.to_string(),
@@ -186,9 +232,18 @@ impl fmt::Display for Listing {
             return formatter
                 .write_str("no runs yet; start one: synod wallet pay FILE --from ACCOUNT --run NAME");
         }
-        for run in &self.runs {
+        let (shown, hidden): (Vec<_>, Vec<_>) =
+            self.runs.iter().partition(|run| self.shows_references || !run.is_reference);
+        for run in shown {
             writeln!(formatter, "{}", run.line)?;
             run.rows.iter().try_for_each(|row| writeln!(formatter, "{}", row.line.trim_end()))?;
+        }
+        if !hidden.is_empty() {
+            writeln!(
+                formatter,
+                "not shown: {} with a reference; add --references",
+                count(hidden.len() as u64, "payment")
+            )?;
         }
         Ok(())
     }

@@ -1,5 +1,5 @@
-//! Produces warnings about earlier payments, which any wallet command may show. The checks change no file and
-//! need no lock.
+//! Produces warnings about earlier payments, which any wallet command may show. The checks need no account
+//! lock.
 
 use std::path::Path;
 
@@ -27,7 +27,9 @@ pub fn executed_rejections(node: &Node, wallet: &Path, network: &Network) -> Out
     let mut ids = Vec::new();
     for (_, store) in stores(wallet, network)? {
         let journal = store.journal();
-        let rejected = journal.unresolved().filter(|key| journal.is_rejected(*key));
+        let rejected = journal
+            .unresolved()
+            .filter(|key| journal.is_rejected(*key) && journal.slot_of(*key).has_transaction(key.index));
         let attempts = rejected.flat_map(|key| journal.slot_of(key).attempts_of(key.index));
         ids.extend(attempts.take(MOST_CHECKED).map(|attempt| attempt.id));
     }
@@ -41,7 +43,7 @@ pub fn executed_rejections(node: &Node, wallet: &Path, network: &Network) -> Out
 }
 
 /// Returns a warning for each payment that the wallet saw in a block, but that a chain reorganisation has
-/// since removed.
+/// since removed. The journal records the warning, because the user may now send the payment again.
 pub fn dropped_payments(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
     let mut warnings = Vec::new();
     for (sender, mut store) in stores(wallet, network)? {
@@ -53,16 +55,21 @@ pub fn dropped_payments(node: &Node, wallet: &Path, network: &Network) -> Outcom
         let journal = store.journal();
         let should_be_known = |key: &PaymentKey| {
             let inclusion = journal.status(*key).inclusion();
-            inclusion.is_some_and(|own| status.base_height < own.height && own.height <= status.head.height)
+            !journal.slot_of(*key).is_carried_over
+                && inclusion
+                    .is_some_and(|own| status.base_height < own.height && own.height <= status.head.height)
         };
         let keys: Vec<_> =
             journal.slots().rev().flat_map(Slot::keys).filter(should_be_known).take(MOST_CHECKED).collect();
         let ids: Vec<_> = keys.iter().map(|key| journal.id(*key)).collect();
+        let mut dropped = Vec::new();
         for (key, view) in keys.into_iter().zip(node.transactions(&ids)?).rev() {
             if view.status != TransactionStatus::Included {
                 warnings.push(dropped_message(journal, key));
+                dropped.push((key.nonce, journal.id(key)));
             }
         }
+        Store::retract(wallet, network, sender, &dropped)?;
     }
     Ok(warnings)
 }
@@ -75,7 +82,7 @@ pub fn replacement(
     nonce: u64,
     id: TransactionId,
 ) -> Outcome<Option<TransactionId>> {
-    let query = Query { nonces: [(nonce, Wanted::default())].into(), needs_free_nonce: false };
+    let query = Query { nonces: [(nonce, Wanted::default())].into(), ..Query::default() };
     let inclusions = observe(node, sender, &query)?.observation.inclusions;
     Ok(inclusions.get(&nonce).map(|inclusion| inclusion.id).filter(|other| *other != id))
 }

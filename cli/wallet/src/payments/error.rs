@@ -7,7 +7,8 @@ use synod_client::node::refused;
 use synod_types::{Address, TransactionId, U256};
 
 use super::journal::Journal;
-use super::record::{Ending, PaymentKey, Status};
+use super::record::{Ending, Origin, Payment, PaymentKey, Status};
+use crate::text::{date, in_quotes};
 
 /// An error that prevented a payment from completing, with a suggested remedy.
 #[derive(Debug, Clone)]
@@ -33,8 +34,29 @@ pub enum Remedy {
     /// Tell the wallet whether `other`, an identical transaction that was signed elsewhere with the same
     /// nonce, counts as the payment `id`.
     Resolve { id: TransactionId, other: TransactionId },
+    /// Tell the wallet whether the executed payment `other`, which has another name, is the same debt as `id`.
+    /// A list's rows can be decided together by their `run`.
+    ResolveShared { id: TransactionId, other: TransactionId, run: Option<String> },
+    /// Either resume this equal payment, or ask for a separate one.
+    ResumeOrRepeat(TransactionId),
+    /// Cancel these runs together, or allow their rows to be paid.
+    CancelRuns(Vec<String>),
+    /// Wait until the transaction that has used the payment's nonce is settled, or pay separately.
+    AwaitSettlement { blocks: u64, seconds: u64, is_named: bool },
+    /// Wait for this transaction from elsewhere, which holds the payment's nonce.
+    AwaitRival(TransactionId),
+    /// Look up the payment's current id.
+    ListPayments,
+    /// Use a node that is up to date, or confirm a rollback.
+    Reconcile,
+    /// Salvage this account's journal with a node that has all blocks, or accept the risk.
+    Salvage(Address),
+    /// Link this earlier network with the current one, or separate the two.
+    DecideNetwork(String),
     /// Look up the transaction on an archive node, which has not pruned any blocks.
     UseArchiveNode(TransactionId),
+    /// Find out from the earlier network's blocks or from the recipient whether this payment was made.
+    CheckEarlierNetwork(TransactionId),
     /// Cancel this earlier pending payment, which blocks the new one, or fix the cause of the rejection.
     CancelEarlier(TransactionId),
     /// Abandon this payment. Its nonce is so far above the account's next nonce that nodes will not accept
@@ -74,6 +96,9 @@ impl PaymentError {
         let failure = |exit, code, message: String| {
             Failure::new(exit, code, message).details(json!({"id": id.to_string()}))
         };
+        if let Some(twin) = journal.twin_that_executed(key) {
+            return Some(Self::of_shared_nonce(journal, key, twin));
+        }
         Some(match journal.status(key) {
             Status::Unpaid if journal.payment(key).ending == Some(Ending::Expired) => {
                 let message = format!("the payment was not made, because its transaction has expired: {id}");
@@ -96,6 +121,15 @@ impl PaymentError {
                 let failure = failure(Exit::Indeterminate, "outcome_ambiguous", message).details(details);
                 Self::new(failure, Remedy::Resolve { id, other: other.id })
             }
+            Status::Unknown if journal.slot_of(key).is_carried_over => {
+                let message = format!(
+                    "the payment may have been made: its nonce was used on the linked earlier network: {id}"
+                );
+                Self::new(
+                    failure(Exit::Indeterminate, "outcome_unknown", message),
+                    Remedy::CheckEarlierNetwork(id),
+                )
+            }
             Status::Unknown => {
                 let message = format!(
                     "the payment may have been made: its nonce is used, but no node shows by which transaction, for example because \
@@ -113,6 +147,23 @@ impl PaymentError {
             }
             _ => return None,
         })
+    }
+
+    fn of_shared_nonce(journal: &Journal, key: PaymentKey, twin: PaymentKey) -> Self {
+        let id = journal.id(key);
+        let other = journal.id(twin);
+        let height = journal.status(twin).inclusion().map(|inclusion| inclusion.height).unwrap_or_default();
+        let message = format!(
+            "this payment was not made, because it may be the same debt as {}, which was executed in block {height}: {other}",
+            equal_payment(journal.payment(twin))
+        );
+        let details = json!({"id": id.to_string(), "other": other.to_string(), "height": height});
+        let origin = journal.payment(key).origin.as_ref().filter(|origin| !origin.is_reference());
+        let run = origin.map(|origin| origin.run.clone());
+        Self::new(
+            Failure::new(Exit::Indeterminate, "outcome_ambiguous", message).details(details),
+            Remedy::ResolveShared { id, other, run },
+        )
     }
 
     /// Builds the error for a command that `cause` has stopped while the transaction `id` may still be
@@ -146,5 +197,24 @@ impl PaymentError {
 impl From<Failure> for PaymentError {
     fn from(failure: Failure) -> Self {
         Self::new(failure, Remedy::AsHinted)
+    }
+}
+
+/// Describes an earlier payment that equals the current request.
+pub(super) fn equal_payment(payment: &Payment) -> String {
+    match &payment.origin {
+        Some(origin) => name_of(origin),
+        None if payment.is_salvaged => "an equal payment whose name the damaged journal has lost".to_owned(),
+        None => format!("the equal payment of {} UTC", date::brief(payment.created_at)),
+    }
+}
+
+/// Returns a payment's name, such as `row 2 of run "march"`.
+pub(super) fn name_of(origin: &Origin) -> String {
+    let run = in_quotes(&origin.run);
+    match origin.row {
+        _ if origin.is_reference() => format!("the payment with the reference {run}"),
+        Some(row) => format!("row {row} of run {run}"),
+        None => format!("a row of run {run}"),
     }
 }

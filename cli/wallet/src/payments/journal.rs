@@ -3,14 +3,16 @@
 //! The journal has one record, called a slot, for each nonce. Slots with unfinished payments are always in
 //! memory, and finished ones are loaded on demand.
 //!
-//! This module does no I/O. Every change goes through [`Journal::edit`], so the journal knows which slots
-//! must be persisted.
+//! This module does no I/O. The journal tracks its changes, and returns them as the records to persist.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde::{Deserialize, Serialize};
 use synod_types::TransactionId;
 
-use super::record::{Attempt, Ending, Payment, PaymentKey, Reporting, Slot, Status};
+use super::record::{Attempt, Ending, Payment, PaymentKey, PaymentRef, Slot, Status};
+use crate::tokens::asset::Transfer;
 
 /// The in-memory record of one account's payments, with one `Slot` for each nonce.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
@@ -24,6 +26,47 @@ pub struct Journal {
     /// The nonces that are used on the chain, but whose transactions none of the queried nodes returns. This
     /// set is not persisted, because a later command may reach a node that has those transactions.
     pub(super) hidden: BTreeSet<u64>,
+    /// The owed payments without a nonce, by serial number.
+    unsigned: BTreeMap<u64, Payment>,
+    changed_unsigned: BTreeSet<u64>,
+    pub(super) account: AccountState,
+    /// The account's state on disk, or `None` in a journal of release 0.5.0.
+    stored_account: Option<AccountState>,
+}
+
+/// What the journal records about the account as a whole.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) struct AccountState {
+    /// The runs whose last command has not shown its results, each with the lowest nonce that it worked on.
+    pub(super) stopped_runs: BTreeMap<String, u64>,
+    /// The earlier networks about which the user has decided, and whether each was linked with this one.
+    pub(super) earlier_networks: BTreeMap<String, bool>,
+    /// True if new requests are compared with salvaged payments.
+    pub(super) compares_salvaged: bool,
+    /// True if the journal may lack payments that could not be salvaged.
+    pub(super) is_incomplete: bool,
+}
+
+/// One record of the payment journal, stored as one line of its file.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[allow(clippy::large_enum_variant, reason = "nearly all records are slots or payments")]
+pub(super) enum Record<'a> {
+    /// The complete new state of one nonce's payments, which replaces earlier lines for that nonce.
+    Slot(Cow<'a, Slot>),
+    /// An owed payment without a nonce, and its serial number.
+    Unsigned(u64, Cow<'a, Payment>),
+    /// These unsigned payments have got a nonce, or were given up.
+    UnsignedClosed(Vec<u64>),
+    /// Release 0.5.0 stops at this record, and prints its name.
+    #[serde(rename = "this account needs synod 0.6 or later")]
+    Account(Cow<'a, AccountState>),
+    /// The user has started to pay these transfers from a payment list again, with `--again`.
+    RepeatBegun(Vec<Transfer>),
+    /// The repeated payment of these transfers (`--again`) is complete, and the user has seen the result.
+    RepeatFinished(Vec<Transfer>),
+    /// The given number of following records count only if all of them were written.
+    Group(usize),
 }
 
 /// The user's decision about a payment whose outcome the wallet cannot determine.
@@ -49,6 +92,24 @@ impl Journal {
     /// Returns all per-nonce records that are loaded in memory, in nonce order.
     pub fn slots(&self) -> impl DoubleEndedIterator<Item = &Slot> {
         self.slots.values()
+    }
+
+    /// Returns the loaded records from `nonce` onwards.
+    pub(super) fn slots_from(&self, nonce: u64) -> impl DoubleEndedIterator<Item = &Slot> {
+        self.slots.range(nonce..).map(|(_, slot)| slot)
+    }
+
+    /// Returns the owed payments without a nonce.
+    pub fn unsigned(&self) -> impl DoubleEndedIterator<Item = PaymentRef> {
+        self.unsigned.keys().copied().map(PaymentRef::Unsigned)
+    }
+
+    /// Returns the record of a payment with or without a nonce.
+    pub fn record(&self, payment: PaymentRef) -> &Payment {
+        match payment {
+            PaymentRef::Signed(key) => self.payment(key),
+            PaymentRef::Unsigned(serial) => &self.unsigned[&serial],
+        }
     }
 
     /// Returns, in nonce order, the records that have an unresolved payment or whose block is not yet
@@ -110,44 +171,70 @@ impl Journal {
 
     /// Finds the payment for which the transaction `id` was signed. Only records in memory are searched.
     pub fn find(&self, id: TransactionId) -> Option<PaymentKey> {
-        self.slots()
-            .rev()
-            .find_map(|slot| Some(PaymentKey { nonce: slot.nonce, index: slot.attempt_with_id(id)?.payment }))
+        self.slots.keys().rev().find_map(|nonce| self.find_at(*nonce, id))
     }
 
-    /// Records that the user has seen a payment's result. From now on, repeating the request makes a new
-    /// payment instead of resuming this one.
-    pub fn mark_reported(&mut self, key: PaymentKey) {
-        if self.is_open(key) {
-            self.edit_payment(key, |payment| payment.reporting = Reporting::Reported);
+    /// Finds the payment for which the transaction `id` was signed with `nonce`.
+    pub(super) fn find_at(&self, nonce: u64, id: TransactionId) -> Option<PaymentKey> {
+        Some(PaymentKey { nonce, index: self.slot(nonce)?.attempt_with_id(id)?.payment })
+    }
+
+    /// Adds a record that was read from disk, without marking it as changed.
+    pub(super) fn load(&mut self, record: Record<'_>) {
+        match record {
+            Record::Slot(slot) => {
+                let nonce = slot.nonce;
+                self.slots.insert(nonce, slot.into_owned());
+                self.update_open(nonce);
+            }
+            Record::Unsigned(serial, payment) => {
+                self.unsigned.insert(serial, payment.into_owned());
+            }
+            Record::UnsignedClosed(serials) => {
+                for serial in serials {
+                    self.unsigned.remove(&serial);
+                }
+            }
+            Record::Account(account) => {
+                self.account = account.into_owned();
+                self.stored_account = Some(self.account.clone());
+            }
+            Record::RepeatBegun(_) | Record::RepeatFinished(_) | Record::Group(_) => {}
         }
     }
 
-    /// Records the user's decision on whether a payment with an ambiguous or unknown outcome was made.
-    /// Returns false, and changes nothing, if the payment has any other status.
-    pub fn resolve(&mut self, key: PaymentKey, decision: Decision) -> bool {
-        match (self.status(key), decision) {
-            (Status::Ambiguous(inclusion), Decision::Paid) => {
-                let own = Attempt { id: inclusion.id, raw: None, ..self.latest_attempt(key).clone() };
-                // Insert the other transaction as the oldest attempt. The wallet lacks its bytes, so after a
-                // reorganisation it must resubmit its own.
-                self.edit(key.nonce, |slot| slot.attempts.insert(0, own));
-            }
-            (Status::Ambiguous(inclusion), Decision::NotPaid) => {
-                self.edit_payment(key, |payment| payment.disowned = Some(inclusion.id));
-            }
-            (Status::Unknown, Decision::Paid) => self.end(key, Ending::AssumedPaid),
-            (Status::Unknown, Decision::NotPaid) => self.end(key, Ending::Withdrawn),
-            _ => return false,
-        }
-        true
+    /// Returns the records that restore everything that is loaded.
+    pub(super) fn all_records(&mut self) -> Vec<Record<'_>> {
+        self.stored_account = None;
+        self.changed.extend(self.slots.keys());
+        self.changed_unsigned.extend(self.unsigned.keys());
+        self.take_changes()
     }
 
-    /// Adds a nonce's record that was read from disk, without marking it as changed.
-    pub(super) fn load(&mut self, slot: Slot) {
-        let nonce = slot.nonce;
-        self.slots.insert(nonce, slot);
-        self.update_open(nonce);
+    /// Returns true if no release after 0.5.0 has written to the journal.
+    pub(super) fn has_old_format(&self) -> bool {
+        self.stored_account.is_none()
+    }
+
+    pub(super) fn add_unsigned(&mut self, payment: Payment) -> PaymentRef {
+        let serial = self.unsigned.last_key_value().map_or(0, |(last, _)| last.saturating_add(1));
+        self.unsigned.insert(serial, payment);
+        self.changed_unsigned.insert(serial);
+        PaymentRef::Unsigned(serial)
+    }
+
+    /// Applies `change` to a payment. An unsigned payment is removed once it is no longer wanted.
+    pub(super) fn edit_record(&mut self, payment: PaymentRef, change: impl FnOnce(&mut Payment)) {
+        let serial = match payment {
+            PaymentRef::Signed(key) => return self.edit_payment(key, change),
+            PaymentRef::Unsigned(serial) => serial,
+        };
+        let Some(record) = self.unsigned.get_mut(&serial) else { return };
+        change(record);
+        if !record.is_wanted() {
+            self.unsigned.remove(&serial);
+        }
+        self.changed_unsigned.insert(serial);
     }
 
     /// Applies `change` to the record for `nonce`, creating the record if necessary. A modified record is
@@ -171,10 +258,28 @@ impl Journal {
         self.edit_payment(key, |payment| payment.ending = Some(ending));
     }
 
-    /// Returns the per-nonce records that have changed since the last call. The caller must write them to
+    /// Returns the records that have changed since the last call. The caller must write them to
     /// disk before it acts on them, for example by submitting a transaction.
-    pub(super) fn take_changes(&mut self) -> Vec<&Slot> {
-        std::mem::take(&mut self.changed).iter().map(|nonce| &self.slots[nonce]).collect()
+    pub(super) fn take_changes(&mut self) -> Vec<Record<'_>> {
+        let mut records = Vec::new();
+        if self.stored_account.as_ref() != Some(&self.account) {
+            self.stored_account = Some(self.account.clone());
+            records.push(Record::Account(Cow::Borrowed(&self.account)));
+        }
+        for nonce in std::mem::take(&mut self.changed) {
+            records.push(Record::Slot(Cow::Borrowed(&self.slots[&nonce])));
+        }
+        let mut closed = Vec::new();
+        for serial in std::mem::take(&mut self.changed_unsigned) {
+            match self.unsigned.get(&serial) {
+                Some(payment) => records.push(Record::Unsigned(serial, Cow::Borrowed(payment))),
+                None => closed.push(serial),
+            }
+        }
+        if !closed.is_empty() {
+            records.push(Record::UnsignedClosed(closed));
+        }
+        records
     }
 
     fn update_open(&mut self, nonce: u64) {

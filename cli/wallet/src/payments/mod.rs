@@ -3,11 +3,13 @@
 //! All decisions are made by a pure state machine, which a model checker explores:
 //!
 //! - [`record`] and [`journal`]: what the wallet knows about each nonce of an account.
+//! - `debts`: what is still owed, and which results the user has seen.
 //! - [`engine`]: takes requests, node responses and timers, and returns the next action.
 //!
 //! The other modules perform I/O and prepare input and output:
 //!
-//! - [`payer`]: runs the engine. [`store`]: the journal on disk. `nodes` and `observe`: the requests to the
+//! - [`payer`]: runs the engine, and recovers from rollbacks and damage.
+//! - [`store`]: the journal on disk. `nodes` and `observe`: the requests to the
 //!   nodes.
 //! - [`error`] and `diagnosis`: why a payment stopped, and what the user can do.
 //! - [`alerts`] and [`unresolved`]: the outcomes of earlier payments.
@@ -15,6 +17,7 @@
 //! - [`draft`], [`fees`] and [`recipients`]: prepare and check a transaction before it is signed.
 
 pub mod alerts;
+mod debts;
 mod diagnosis;
 pub mod draft;
 pub mod engine;

@@ -16,28 +16,78 @@ pub(super) enum Mutant {
     /// Submits a transaction without first saving it in the payment journal. Breaks engine rule 1.
     SubmitWithoutRecord,
     /// Treats a rejected payment as not made, although a Byzantine validator could keep the transaction and
-    /// execute it later. Breaks engine rule 2.
+    /// execute it later. Breaks engine rule 1.
     RejectionEndsPayment,
-    /// Creates a new payment when the user repeats a rejected one, instead of reusing the rejected payment
-    /// and its nonce. Breaks engine rule 2.
-    NoTakeover,
-    /// Leaves nonce gaps below a payment unfilled, so that the payment cannot execute. Breaks engine rule 2.
+    /// Leaves nonce gaps below a payment unfilled, so that the payment cannot execute. Breaks engine rule 1.
     NoGapFilling,
     /// Omits the random salt from transactions, so that two separate payments can have the same transaction
-    /// id. Breaks engine rule 3.
+    /// id. Breaks engine rule 2.
     NoSalt,
     /// Counts a payment as made if any transaction with the same nonce, recipient, value and data succeeds,
-    /// even one signed elsewhere. Breaks engine rule 3.
+    /// even one signed elsewhere. Breaks engine rule 2.
     EqualTransactionIsOwn,
     /// Treats a payment as not made when an identical transaction signed elsewhere uses its nonce, although
     /// that transaction may be a fee bump of the payment. Breaks engine rule 4.
     EqualTransactionFreesNonce,
     /// Uses only the first node's response to a submitted transaction, and ignores the other nodes. Breaks
-    /// engine rule 5.
+    /// engine rule 8.
     FirstNodeDecides,
     /// Abandons a payment when a node claims, without proof, that its nonce is already used. Breaks engine
-    /// rule 6.
+    /// rule 8.
     NodeIsBelieved,
+    /// Gives a forced row a nonce of its own, beside the row that it replaces. Breaks engine rule 4.
+    NoNonceSharing,
+    /// Lets a new name succeed through the transaction of an equal, rejected payment. Breaks engine rule 2.
+    NewNameTakesReceipt,
+    /// Stops listing a payment when its nonce is lost. Breaks engine rule 3.
+    DebtEndsWithNonce,
+    /// Makes a new payment for a plain request that equals an owed row. Breaks engine rule 5.
+    RowByHandIsSeparate,
+    /// Assumes that the user knows which rows a stopped run has paid. Breaks engine rule 5.
+    StoppedRunIsForgotten,
+    /// Makes a new payment when the user repeats one that was announced as dropped. Breaks engine rule 5.
+    RetractionIsForgotten,
+    /// Cancels a payment although that releases other rows. Breaks engine rule 6.
+    CancelIgnoresRows,
+    /// Cancels a run's rows in nonce order, which releases the later ones. Breaks engine rule 6.
+    CancelLowestFirst,
+    /// Fills a nonce gap without naming the rows behind it. Breaks engine rule 6.
+    ReleasesSilently,
+    /// Believes a first rejection under proof of work without a lookup. Breaks engine rule 1.
+    RejectionIsNotLookedUp,
+    /// Submits a retry although another wallet's payment holds its nonce. Breaks engine rule 1.
+    RetryEvicts,
+    /// Never compares stored receipts with the chain. Breaks engine rule 7.
+    JournalOutranksChain,
+}
+
+#[cfg(test)]
+impl Mutant {
+    pub(super) const ALL: [Self; 23] = [
+        Self::UnsettledBlockFreesNonce,
+        Self::UnsettledFailureFreesNonce,
+        Self::ExpiryIgnoresNonce,
+        Self::SubmitWithoutRecord,
+        Self::RejectionEndsPayment,
+        Self::NoGapFilling,
+        Self::NoSalt,
+        Self::EqualTransactionIsOwn,
+        Self::EqualTransactionFreesNonce,
+        Self::FirstNodeDecides,
+        Self::NodeIsBelieved,
+        Self::NoNonceSharing,
+        Self::NewNameTakesReceipt,
+        Self::DebtEndsWithNonce,
+        Self::RowByHandIsSeparate,
+        Self::StoppedRunIsForgotten,
+        Self::RetractionIsForgotten,
+        Self::CancelIgnoresRows,
+        Self::CancelLowestFirst,
+        Self::ReleasesSilently,
+        Self::RejectionIsNotLookedUp,
+        Self::RetryEvicts,
+        Self::JournalOutranksChain,
+    ];
 }
 
 #[cfg(test)]

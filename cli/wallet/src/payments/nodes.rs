@@ -52,7 +52,7 @@ impl Peer {
     /// Returns the node's client, after checking once that the node has the wallet's genesis hash. An
     /// Ethereum transaction is valid on any network with the same chain id, so it must never be sent to
     /// another network's node.
-    fn verified(&self) -> Result<&Node, CallError> {
+    pub(super) fn verified(&self) -> Result<&Node, CallError> {
         if !self.is_verified.load(Ordering::Relaxed) {
             let status = self.node.status().map_err(|error| match error {
                 CallError::Silent(failure) => CallError::Unreachable(failure),

@@ -13,7 +13,7 @@ use synod_client::node::{CallError, Node};
 use synod_client::{Check, Checked};
 use synod_types::{Address, Bytes, TransactionId};
 
-use super::engine::{Observation, Query, SettledAccount};
+use super::engine::{Held, Observation, Query, SettledAccount};
 use super::record::{Call, Inclusion};
 use crate::session::has_committee;
 use crate::session::pages::{PAGE, Pages};
@@ -62,6 +62,8 @@ struct Observer<'a> {
 pub(super) fn observe(node: &Node, sender: Address, query: &Query) -> Result<Report, CallError> {
     loop {
         let url = node.url();
+        // The mempool is read first, so that a transaction that leaves it meanwhile is found in its block.
+        let mempool = if query.needs_mempool { held_transactions(node, sender, query)? } else { None };
         let account = node.account(sender)?;
         let mut observer = Observer {
             node,
@@ -72,7 +74,9 @@ pub(super) fn observe(node: &Node, sender: Address, query: &Query) -> Result<Rep
             missing: BTreeSet::new(),
             report: Report::default(),
         };
-        observer.report.is_isolated = !query.nonces.is_empty() && !observer.can_settle()?;
+        observer.report.observation.mempool = mempool;
+        let awaits_outcome = query.nonces.values().any(|wanted| wanted.receipt.is_none());
+        observer.report.is_isolated = awaits_outcome && !observer.can_settle()?;
         observer.find_inclusions()?;
         observer.read_settled_account()?;
         observer.read_nonces()?;
@@ -86,6 +90,34 @@ pub(super) fn observe(node: &Node, sender: Address, query: &Query) -> Result<Rep
     }
 }
 
+/// Lists the account's transactions in a node's mempool, or returns `None` if the node does not say. The
+/// transactions that the query does not name are verified.
+fn held_transactions(node: &Node, sender: Address, query: &Query) -> Result<Option<Vec<Held>>, CallError> {
+    let mempool = match node.pool(Some(sender)) {
+        Err(error) if matches!(error, CallError::Refused(_)) || error.is_unreadable() => return Ok(None),
+        mempool => mempool?,
+    };
+    let mut held = Vec::new();
+    let mut foreign = Vec::new();
+    for entry in mempool.entries {
+        if query.nonces.get(&entry.nonce).is_some_and(|wanted| wanted.ids.contains(&entry.id)) {
+            held.push(Held { nonce: entry.nonce, id: entry.id, call: None });
+        } else {
+            foreign.push(entry.id);
+        }
+    }
+    for Checked { value: view, .. } in node.checked_transactions(&foreign)? {
+        if let Some(transaction) = view.transaction.filter(|transaction| transaction.sender == sender) {
+            held.push(Held {
+                nonce: transaction.nonce,
+                id: view.id,
+                call: Some(Call::from(&transaction).digest()),
+            });
+        }
+    }
+    Ok(Some(held))
+}
+
 impl Observer<'_> {
     fn find_inclusions(&mut self) -> Result<(), CallError> {
         let query = self.query;
@@ -96,12 +128,14 @@ impl Observer<'_> {
                 self.missing.insert(*nonce);
             }
         }
+        self.confirm_receipts()?;
         self.skim_history()?;
         let ids: Vec<_> = self.missing.iter().flat_map(|nonce| &query.nonces[nonce].ids).copied().collect();
         for group in ids.chunks(GROUP) {
             self.record(self.node.checked_transactions(group)?)?;
         }
         self.search_history()?;
+        self.missing.retain(|nonce| query.nonces[nonce].receipt.is_none());
         if self.missing.is_empty() {
             return Ok(());
         }
@@ -114,6 +148,26 @@ impl Observer<'_> {
         };
         self.report.observation.pruned_height = pruned_height;
         self.report.observation.hidden = self.missing.range(..used_below).copied().collect();
+        Ok(())
+    }
+
+    /// Ends the search for the stored receipts that the node confirms or has pruned. Only a contradiction
+    /// needs a proof.
+    fn confirm_receipts(&mut self) -> Result<(), CallError> {
+        let stored = |nonce: &u64| Some((*nonce, self.query.nonces[nonce].receipt?));
+        let receipts: Vec<_> = self.missing.iter().filter_map(stored).collect();
+        for group in receipts.chunks(GROUP) {
+            let ids: Vec<_> = group.iter().map(|(_, receipt)| receipt.id).collect();
+            for ((nonce, receipt), view) in group.iter().zip(self.node.transactions(&ids)?) {
+                let needs_no_search = match view.height {
+                    Some(height) => receipt.is_at(view.id, height, view.block_hash),
+                    None => receipt.height <= self.status()?.base_height,
+                };
+                if needs_no_search {
+                    self.missing.remove(nonce);
+                }
+            }
+        }
         Ok(())
     }
 
@@ -207,7 +261,7 @@ impl Observer<'_> {
             if check.is_proven() {
                 proven_nonce = proven_nonce.max(nonce.saturating_add(1));
             }
-            let call = Call { to: transaction.to, value: transaction.value, data: transaction.data.clone() };
+            let call = Call::from(transaction);
             if let Some(transfer) = call.transfer().filter(|transfer| transfer.token.is_some()) {
                 token_nonces.push(nonce);
                 token_transfers.push((transfer, height, receipt));
@@ -241,8 +295,8 @@ impl Observer<'_> {
         Ok(())
     }
 
-    /// Reads the account's nonce at an irreversible block, if a pending transaction may have expired. That
-    /// nonce can prove that the transaction was not executed before its expiry.
+    /// Reads the account's nonce at an irreversible block, which can prove that a transaction has expired or
+    /// was rolled back.
     fn read_settled_account(&mut self) -> Result<(), CallError> {
         let mut unused = self.query.nonces.range(self.account.nonce..);
         let may_have_expired =
@@ -252,7 +306,9 @@ impl Observer<'_> {
             .nonces
             .range(self.account.pending_nonce..)
             .any(|(_, wanted)| wanted.has_committee_change);
-        if !may_have_expired && !has_change {
+        let lacks_receipt =
+            self.query.nonces.range(self.account.nonce..).any(|(_, wanted)| wanted.receipt.is_some());
+        if !may_have_expired && !has_change && !lacks_receipt {
             return Ok(());
         }
         let account = if self.node.checks_answers() {
@@ -283,6 +339,7 @@ impl Observer<'_> {
     fn read_nonces(&mut self) -> Result<(), CallError> {
         let AccountView { height, nonce, pending_nonce, .. } = self.account;
         self.report.observation.height = height;
+        self.report.observation.claimed_nonce = nonce;
         self.report.observation.pending_nonce = pending_nonce;
         if !self.node.checks_answers() {
             self.report.observation.nonce = nonce;
@@ -301,7 +358,8 @@ impl Observer<'_> {
     fn has_unexplained_nonce(&self) -> bool {
         let mut claimed = self.node.proven_nonce(self.sender)..self.account.pending_nonce;
         claimed.any(|nonce| {
-            !self.query.nonces.contains_key(&nonce) && !self.report.observation.pending.contains(&nonce)
+            self.query.nonces.get(&nonce).is_none_or(|wanted| wanted.receipt.is_some())
+                && !self.report.observation.pending.contains(&nonce)
         })
     }
 

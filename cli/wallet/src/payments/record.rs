@@ -2,9 +2,10 @@
 //!
 //! The chain executes one transaction for each nonce, so the journal keeps one [`Slot`] for each nonce. A [`Payment`] stays in its
 //! slot for ever. Its [`Status`] is never stored: [`Slot::status`] derives it from the transaction that used the nonce.
+//! If a payment is still owed after its nonce is lost, a new record in another slot *supersedes* it.
 
 use serde::{Deserialize, Serialize};
-use synod_api::types::text;
+use synod_api::types::{TransactionView, text};
 use synod_types::committee::{COMMITTEE_ADDRESS, SignedChange};
 use synod_types::hash::sha256;
 use synod_types::{Address, B256, BlockHash, Bytes, Height, TransactionId, U256, UnixMillis};
@@ -28,6 +29,10 @@ pub struct Slot {
     /// this wallet.
     #[serde(default, skip_serializing_if = "is_default")]
     pub inclusion: Option<Inclusion>,
+    /// True if the nonce was used on an earlier network, whose state this network has carried over. No node
+    /// can show its transaction.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_carried_over: bool,
 }
 
 /// Identifies a payment in the journal by its nonce and its index among the payments with that nonce.
@@ -35,6 +40,14 @@ pub struct Slot {
 pub struct PaymentKey {
     pub nonce: u64,
     pub index: usize,
+}
+
+/// Identifies a payment whether or not it has a nonce.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum PaymentRef {
+    Signed(PaymentKey),
+    /// The serial number of an owed payment without a nonce, such as a row that its list has not reached.
+    Unsigned(u64),
 }
 
 /// The journal's record of a payment that the user requested. A payment always keeps the same nonce, but can
@@ -66,17 +79,47 @@ pub struct Payment {
     /// the row to be skipped as already paid.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_repeated: bool,
-    /// True if this payment did not succeed, and the same list row was retried as a later payment.
+    /// True if this payment did not succeed, and was retried as a later payment.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_superseded: bool,
     /// True for a pending list payment that was imported from an older Synod release. Those releases did not
     /// record rejections, so the nodes may have rejected the payment.
     #[serde(default, skip_serializing_if = "is_default")]
     pub may_be_rejected: bool,
-    /// True if the nodes rejected the payment, and the user then resubmitted it or raised its fee. As with
-    /// any rejected payment, a request for an identical payment reuses this one instead of paying twice.
+    /// True if the nodes rejected the payment, and the user then resubmitted it or raised its fee. It still
+    /// counts as rejected until the user has seen another result.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_revived: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub obligation: Obligation,
+    /// True if this payment joined the nonce of an earlier, equal payment, because both may be the same debt.
+    /// If the earlier payment executes, the user must decide.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub shares_nonce: bool,
+    /// The transaction of an earlier payment with the same nonce, which the user has declared to be this
+    /// payment, too.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub assigned: Option<TransactionId>,
+    /// True if a rollback has removed the payment from the chain, and it has not been signed again.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_lost: bool,
+    /// True if the payment was fetched from a node after damage to the journal, so that its name is unknown.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_salvaged: bool,
+}
+
+/// Whether the user still wants a payment that has not succeeded. This is independent of the payment's nonce.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Obligation {
+    /// The record ends with its nonce. This holds for empty transactions, committee changes, transactions that
+    /// were signed elsewhere, and payments that an earlier release has closed.
+    #[default]
+    Untracked,
+    /// The payment is listed until it is paid.
+    Owed,
+    /// The user has cancelled or replaced the payment. Its transactions may still be able to execute.
+    GivenUp,
 }
 
 /// A transaction's recipient, value and call data. Two payments count as equal if these three fields match.
@@ -132,6 +175,9 @@ pub enum Reporting {
     AwaitedWhilePending,
     /// A wallet command has shown the payment's result to the user.
     Reported,
+    /// What the user knows about the payment is out of date, for example because a reorganisation has dropped
+    /// it. An equal plain request stops until the user has seen the outcome.
+    OutcomeDue,
 }
 
 /// The reason why the wallet closed a payment without seeing which transaction, if any, used its nonce.
@@ -140,7 +186,7 @@ pub enum Reporting {
 pub enum Ending {
     /// All transactions signed for the payment expired while its nonce was still unused.
     Expired,
-    /// The wallet has given up the payment, and does not submit it again. For example, the user declared it
+    /// The wallet no longer expects these transactions to execute. For example, the user declared it
     /// unpaid, or the user's trusted proof-of-work nodes rejected it.
     Withdrawn,
     /// The payment is assumed to have been made: its nonce is used, but the block that would prove it has
@@ -207,8 +253,7 @@ pub enum Status {
     /// wallet does not retry the payment.
     Unclear(Inclusion),
     /// The payment's nonce was used by a transaction that has the same recipient, value and data, but was
-    /// signed elsewhere. The wallet cannot tell whether that was a fee bump of this payment or a separate
-    /// payment.
+    /// signed elsewhere or under another name. The wallet cannot tell whether that was a separate payment.
     Ambiguous(Inclusion),
     /// The payment's nonce has been used, but no node returns the transaction that used it, for example
     /// because the block was pruned.
@@ -224,13 +269,14 @@ impl Slot {
         let payment = &self.payments[index];
         let Some(inclusion) = self.inclusion else {
             return match payment.ending {
+                None if self.is_carried_over => Status::Unknown,
                 None => Status::Pending,
                 Some(Ending::Expired | Ending::Withdrawn) => Status::Unpaid,
                 Some(Ending::AssumedPaid) => Status::AssumedPaid,
             };
         };
         let owner = self.attempt_with_id(inclusion.id).map(|attempt| attempt.payment);
-        if owner == Some(index) {
+        if owner == Some(index) || payment.assigned == Some(inclusion.id) {
             return inclusion.status();
         }
         if matches!(payment.ending, Some(Ending::Expired | Ending::Withdrawn)) {
@@ -250,6 +296,16 @@ impl Slot {
         if may_be_fee_bump && !is_broken(Mutant::EqualTransactionFreesNonce) {
             return Status::Ambiguous(inclusion);
         }
+        let may_be_same_debt = payment.shares_nonce
+            && inclusion.succeeded
+            && payment.disowned != Some(inclusion.id)
+            && owner.is_some_and(|owner| owner < index && self.payments[owner].is_equal_to(payment));
+        if may_be_same_debt && is_broken(Mutant::NewNameTakesReceipt) {
+            return inclusion.status();
+        }
+        if may_be_same_debt {
+            return Status::Ambiguous(inclusion);
+        }
         // A reorganisation can still bring the payment back until the other transaction is settled.
         if inclusion.settled || is_broken(Mutant::UnsettledBlockFreesNonce) {
             Status::Unpaid
@@ -258,19 +314,26 @@ impl Slot {
         }
     }
 
-    /// Returns true if the outcome of the payment at `index` is still undetermined, or must still be shown to
-    /// the user.
+    /// Returns true if the payment at `index` is still owed, or if its outcome is undetermined or must still
+    /// be shown to the user.
     pub fn is_unresolved(&self, index: usize) -> bool {
         let payment = &self.payments[index];
         match self.status(index) {
+            Status::Unpaid | Status::Failed(_) if payment.is_wanted() => {
+                !is_broken(Mutant::DebtEndsWithNonce)
+            }
             Status::Unpaid => false,
+            Status::Failed(own) if own.settled && payment.obligation != Obligation::Untracked => false,
             // The user saw a rejection, and may have retried the payment since. A late report of its failure
             // would be misleading.
             Status::Failed(own) if own.settled && self.is_rejected(index) => false,
             Status::AssumedPaid => payment.reporting == Reporting::Awaited,
             Status::Pending | Status::Unknown => true,
-            Status::Ambiguous(_) => !payment.is_forgotten(),
-            _ => payment.reporting == Reporting::Awaited || self.is_rejected(index),
+            Status::Ambiguous(_) => payment.is_wanted() || !payment.is_forgotten(),
+            _ => {
+                matches!(payment.reporting, Reporting::Awaited | Reporting::OutcomeDue)
+                    || self.is_rejected(index)
+            }
         }
     }
 
@@ -280,6 +343,11 @@ impl Slot {
     pub fn is_open(&self) -> bool {
         let is_unsettled = self.inclusion.is_some_and(|inclusion| !inclusion.settled);
         is_unsettled || (0..self.payments.len()).any(|index| self.is_unresolved(index))
+    }
+
+    /// Returns true if the slot has a receipt from an irreversible block of this network.
+    pub(super) fn has_settled_receipt(&self) -> bool {
+        !self.is_carried_over && self.inclusion.is_some_and(|inclusion| inclusion.settled)
     }
 
     /// Returns true if the last result that the user saw for the payment at `index` was a rejection by the
@@ -293,9 +361,30 @@ impl Slot {
     /// Returns the transaction that the wallet currently wants executed with this nonce: the newest one that
     /// was neither rejected nor given up.
     pub fn offer(&self) -> Option<&Attempt> {
-        self.attempts
-            .iter()
-            .rfind(|attempt| !attempt.is_rejected && self.payments[attempt.payment].ending.is_none())
+        self.attempts.iter().rfind(|attempt| {
+            let payment = &self.payments[attempt.payment];
+            !attempt.is_rejected && payment.ending.is_none() && payment.obligation != Obligation::GivenUp
+        })
+    }
+
+    /// Returns the id that stands for the payment at `index` if it has joined this nonce without a transaction.
+    pub(super) fn placeholder_id(&self, index: usize) -> TransactionId {
+        let payment = &self.payments[index];
+        let place = [self.nonce, index as u64, payment.created_at.0].map(u64::to_be_bytes);
+        TransactionId(sha256(&[b"placeholder", place.as_flattened(), payment.call.digest().as_slice()]))
+    }
+
+    /// Returns true if a transaction was signed for the payment at `index`.
+    pub(super) fn has_transaction(&self, index: usize) -> bool {
+        !self.payments[index].shares_nonce
+            || self.attempts_of(index).any(|attempt| attempt.id != self.placeholder_id(index))
+    }
+
+    /// Marks or unmarks all transactions of the payment at `index` as rejected.
+    pub(super) fn set_rejected(&mut self, index: usize, is_rejected: bool) {
+        for attempt in self.attempts.iter_mut().filter(|attempt| attempt.payment == index) {
+            attempt.is_rejected = is_rejected;
+        }
     }
 
     /// Returns the transactions signed for the payment at `index`, including fee bumps, oldest first.
@@ -350,7 +439,32 @@ impl Payment {
     /// Returns true if no later command will ask for this payment's result. That is the case once the user
     /// has seen the result, unless the payment comes from a list or has an idempotency key.
     pub fn is_forgotten(&self) -> bool {
-        self.origin.is_none() && self.reporting != Reporting::Awaited
+        self.origin.is_none() && !matches!(self.reporting, Reporting::Awaited | Reporting::OutcomeDue)
+    }
+
+    /// Returns true if the user wants the payment, and no later record has superseded this one.
+    pub fn is_wanted(&self) -> bool {
+        self.obligation == Obligation::Owed && !self.is_superseded
+    }
+
+    /// Returns true for a row of a list, as opposed to a plain payment or one with a reference.
+    pub fn is_row(&self) -> bool {
+        self.origin.as_ref().is_some_and(|origin| !origin.is_reference())
+    }
+
+    /// Starts to track the payment as owed. A committee change is exempt, because any account can submit it.
+    pub(super) fn owe(&mut self) {
+        let is_filler = self.call.is_empty() && self.origin.is_none() && self.reporting != Reporting::Awaited;
+        if self.obligation == Obligation::GivenUp || !is_filler && self.call.to != Some(COMMITTEE_ADDRESS) {
+            self.obligation = Obligation::Owed;
+        }
+    }
+
+    /// Notes that the user has yet to see the payment's outcome.
+    pub(super) fn expect_report(&mut self) {
+        if self.reporting != Reporting::Awaited {
+            self.reporting = Reporting::OutcomeDue;
+        }
     }
 
     /// Returns true if two payments count as duplicates: they have the same recipient, value and data, or
@@ -373,6 +487,12 @@ impl Origin {
     /// Returns true for a single payment with an idempotency key, as opposed to a row of a payment list.
     pub fn is_single(&self) -> bool {
         self.list.is_empty() && self.row.is_some()
+    }
+
+    /// Returns true for a reference of the CLI or of the library. The library stores its reference as the
+    /// list's digest, too.
+    pub fn is_reference(&self) -> bool {
+        self.is_single() || self.row == Some(1) && is_same_name(&self.list, &self.run)
     }
 }
 
@@ -427,6 +547,12 @@ impl Call {
     }
 }
 
+impl From<&TransactionView> for Call {
+    fn from(transaction: &TransactionView) -> Self {
+        Self { to: transaction.to, value: transaction.value, data: transaction.data.clone() }
+    }
+}
+
 impl From<Transfer> for Call {
     fn from(transfer: Transfer) -> Self {
         let (to, value, data) = asset::call(transfer.token, transfer.to, transfer.amount);
@@ -435,6 +561,12 @@ impl From<Transfer> for Call {
 }
 
 impl Inclusion {
+    /// Returns true if the transaction `id`, in the given block, is the one that this record describes.
+    pub(super) fn is_at(&self, id: TransactionId, height: Height, block_hash: Option<BlockHash>) -> bool {
+        let has_same_hash = self.block_hash.zip(block_hash).is_none_or(|(own, other)| own == other);
+        self.id == id && self.height == height && has_same_hash
+    }
+
     /// Returns the amount that the recipient of a token transfer received, if tokens are known to have
     /// arrived.
     pub fn arrived(self) -> Option<U256> {

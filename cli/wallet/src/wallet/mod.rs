@@ -23,8 +23,7 @@ use crate::payments::journal::Decision;
 use crate::payments::list::runs;
 use crate::payments::payer::Payer;
 use crate::payments::record::{Call, Inclusion, Origin, Payment, Status};
-use crate::payments::store::Store;
-use crate::payments::unresolved::UnresolvedPayment;
+use crate::payments::unresolved::{UnresolvedPayment, not_found};
 use crate::session::Session;
 use crate::session::query_budget::QueryBudget;
 use crate::text::date;
@@ -214,7 +213,8 @@ impl Wallet {
     /// starts with a letter or a digit, has at most 64 characters, and is case-insensitive.
     ///
     /// After any error or crash, the payment may still execute. Call again with the same reference to resume
-    /// the payment or get its receipt. If the payment's fee has become too low, that call raises it.
+    /// the payment or get its receipt. If the payment's fee has become too low, that call raises it. The exception
+    /// is [`ErrorKind::Cancelled`](crate::ErrorKind), which must not be retried.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -259,8 +259,8 @@ impl Wallet {
         self.call(|session| self.pay(session, key, reference, Transfer { token: Some(token), to, amount }))
     }
 
-    /// Returns the account's payments whose outcome is undetermined or has not been reported yet, such as
-    /// pending and rejected ones, in nonce order.
+    /// Returns the account's payments that are still owed, or whose outcome is undetermined or has not been
+    /// reported yet, in nonce order.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -273,8 +273,39 @@ impl Wallet {
     /// ```
     pub fn payments(&self, account: Address) -> Result<Vec<UnresolvedPayment>, Failure> {
         self.call(|session| {
-            let store = Store::read(&self.home.wallet(), &session.network, account)?;
-            Payer::reader(session, store, account, &()).unresolved()
+            let mut payer = Payer::reader(session, &self.home.wallet(), account, &())?;
+            if let Some(problem) = payer.synchronise_for_listing()? {
+                session.node.warn(problem.failure.to_string());
+            }
+            Ok(payer.unresolved())
+        })
+    }
+
+    /// Gives up a payment that [`Self::payments`] lists, and waits until it can no longer execute. If necessary,
+    /// an empty transaction replaces the payment.
+    ///
+    /// A [`Self::pay_once`] that waits for the payment fails with [`ErrorKind::Cancelled`](crate::ErrorKind).
+    /// Do not retry that call, because it would make the payment after all.
+    ///
+    /// Fails with the code `too_late` if the payment was executed first, and with `would_release` if the
+    /// cancellation would let the rows of a stopped list execute.
+    ///
+    /// ```
+    /// # use synod_wallet::*;
+    /// # fn example(wallet: Wallet, key: Key, payment: UnresolvedPayment) -> Result<(), Failure> {
+    /// wallet.cancel(&key, payment.id)?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn cancel(&self, key: &Key, id: TransactionId) -> Result<(), Failure> {
+        self.call(|session| {
+            let settings = self.settings(session, key)?;
+            let mut payer = Payer::open(session, &self.home.wallet(), key.address(), &())?;
+            payer.timeout = self.timeout;
+            payer.synchronise().map_err(|error| error.failure)?;
+            let targets = [payer.journal().locate(id).ok_or_else(|| not_found(id))?];
+            payer.demand_no_release(&targets).map_err(|error| error.failure)?;
+            payer.cancel(&targets, settings, Some(&key.0)).map_err(|error| error.failure)?.verdict()
         })
     }
 
@@ -295,7 +326,10 @@ impl Wallet {
     /// ```
     pub fn resolve(&self, account: Address, id: TransactionId, decision: Decision) -> Result<(), Failure> {
         self.call(|session| {
-            Payer::open(session, &self.home.wallet(), account, &())?.resolve(id, decision).map(drop)
+            Payer::open(session, &self.home.wallet(), account, &())?
+                .resolve(id, decision)
+                .map(drop)
+                .map_err(|error| error.failure)
         })
     }
 
@@ -336,19 +370,11 @@ impl Wallet {
         call(&session).map_err(Failure::for_program)
     }
 
-    fn pay(
-        &self,
-        session: &Session,
-        key: &Key,
-        reference: &str,
-        transfer: Transfer,
-    ) -> Result<Receipt, Failure> {
-        let reference =
-            runs::parse_name(reference).map_err(|problem| Failure::usage("bad_reference", problem))?;
+    fn settings(&self, session: &Session, key: &Key) -> Result<Settings, Failure> {
         let account = session.node.account(key.address())?;
         let seen = fees::suggested(&session.node)?;
         let fees = self.fees.decide(Some(&seen), TRANSFER_GAS)?;
-        let settings = Settings {
+        Ok(Settings {
             fees: fees.salted(
                 fees::random_salt()?,
                 matches!(key.0, AccountKey::Native(_)),
@@ -359,7 +385,19 @@ impl Wallet {
             is_persistent: true,
             wait: Wait::Final,
             ..Settings::default()
-        };
+        })
+    }
+
+    fn pay(
+        &self,
+        session: &Session,
+        key: &Key,
+        reference: &str,
+        transfer: Transfer,
+    ) -> Result<Receipt, Failure> {
+        let reference =
+            runs::parse_name(reference).map_err(|problem| Failure::usage("bad_reference", problem))?;
+        let settings = self.settings(session, key)?;
         // A payment list without `--run` skips a row that equals this payment. A CLI payment with
         // `--reference` does not have that effect.
         let origin = Some(Origin { list: reference.clone(), ..runs::origin_of_reference(&reference) });
@@ -370,7 +408,8 @@ impl Wallet {
             created_at: date::now(),
             ..Payment::default()
         };
-        let mut request = Request { payment, gas_limit: fees.gas_limit, kind: RequestKind::Reference };
+        let mut request =
+            Request { payment, gas_limit: settings.fees.gas_limit, kind: RequestKind::Reference };
 
         let mut payer = Payer::open(session, &self.home.wallet(), key.address(), &())?;
         payer.timeout = self.timeout;

@@ -104,6 +104,9 @@ impl Wallet {
     fn migrated() -> Self {
         let wallet = Self(scratch_file::directory());
         wallet.open_for_writing();
+        // The inputs replace the journal, and may be shorter.
+        std::fs::remove_file(wallet.journal().with_extension("length"))
+            .expect("the wallet records the length");
         wallet
     }
 
@@ -162,7 +165,13 @@ fn records() -> Vec<Value> {
         effect: Some(Effect::Arrived(U256::from(5))),
         ..Inclusion::default()
     };
-    let paid = Slot { nonce: 0, payments: vec![row], attempts: vec![attempt(1)], inclusion: Some(inclusion) };
+    let paid = Slot {
+        nonce: 0,
+        payments: vec![row],
+        attempts: vec![attempt(1)],
+        inclusion: Some(inclusion),
+        ..Slot::default()
+    };
     let single = Payment {
         call: transfer(None).into(),
         purpose: Some(Purpose { request: "all".to_owned(), action: "send".to_owned() }),
@@ -170,10 +179,13 @@ fn records() -> Vec<Value> {
         ..Payment::default()
     };
     let pending =
-        Slot { nonce: 1, payments: vec![single], attempts: vec![attempt(2), attempt(3)], inclusion: None };
+        Slot { nonce: 1, payments: vec![single], attempts: vec![attempt(2), attempt(3)], ..Slot::default() };
     vec![
         json!({"slot": paid}),
+        json!({"group": 2}),
+        json!({"unsigned": [0, pending.payments[0]]}),
         json!({"slot": pending}),
+        json!({"unsigned_closed": [1]}),
         json!({"repeat_begun": [transfer(None)]}),
         json!({"repeat_finished": []}),
     ]

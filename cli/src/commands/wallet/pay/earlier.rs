@@ -8,7 +8,7 @@ use synod_api::types::AccountView;
 
 use super::Paying;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{quoted, shell_word};
+use crate::output::{count, quoted, shell_word};
 use crate::table::ranges;
 use crate::wallet::list::RunPayment;
 use crate::wallet::list::matching::{pending_twins, twins};
@@ -62,7 +62,7 @@ impl Paying<'_> {
             ),
         };
         if !twins.iter().any(|(_, twin)| is_held(twin)) {
-            hint += "; if you have abandoned that run, add --force";
+            hint += "; if you have abandoned that run, add --force, which gives up its equal rows";
         }
         Err(Failure::new(Exit::Indeterminate, "run_pending", message)
             .hint(hint)
@@ -97,6 +97,19 @@ impl Paying<'_> {
         Ok(warnings)
     }
 
+    /// Warns if the run still owes rows that the file no longer has.
+    pub(super) fn warn_of_left_out_rows(&self, list: &List<'_>) {
+        let unpaid = list.payer.journal().unpaid_in_run(&list.origin.run).len();
+        let left_out = unpaid.saturating_sub(list.that_are(|status| !status.is_paid()).len());
+        if left_out > 0 {
+            self.payment.warn(format!(
+                "run {} has {} that this file lacks; `synod wallet payments` shows how to pay or cancel them",
+                quoted(&list.origin.run),
+                count(left_out as u64, "unpaid row")
+            ));
+        }
+    }
+
     /// Describes the rows of a payment list that were skipped as already paid, and builds a command that
     /// would pay only those rows again.
     pub(super) fn skipped(&self, list: &List<'_>) -> Skipped {
@@ -112,7 +125,7 @@ impl Paying<'_> {
         for (entries, what) in [
             (&own, "already paid in"),
             (&before, "already paid by an equal payment in"),
-            (&finished, "not paid again: an equal payment was already pending in"),
+            (&finished, "not paid again: an equal payment was already pending or owed in"),
         ] {
             if !entries.is_empty() {
                 skipped.lines.push(format!("{} {what} {}", numbers(entries), runs_of(list, entries)));

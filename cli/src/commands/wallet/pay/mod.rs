@@ -22,7 +22,7 @@ use synod_types::hash::sha256;
 use self::out::ResultsFile;
 use self::results::Results;
 use self::summary::Summary;
-use super::hints::first_step;
+use super::hints::{explain, first_step};
 use super::intent::{SendOptions, demand_funds};
 use super::payment::{Payment, open};
 use crate::client::{Settle, interrupt};
@@ -82,7 +82,7 @@ pub(crate) struct Pay {
     /// Write each row's transaction and result to this CSV file
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Pay rows even if they fail in a simulation, or match pending payments of an abandoned batch
+    /// Pay rows even if they fail in a simulation, and give up the equal unpaid rows of abandoned runs
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -169,7 +169,7 @@ impl Paying<'_> {
 
         let progress = context.output.progress("checking the rows");
         let account = session.node.account(from.address).settle()?;
-        let repeated = list.recognise(command.scope(), &command.file)?;
+        let repeated = list.recognise(command.scope(), &command.file).map_err(explain)?;
         let mut summary = Summary::new(self, &list, &account, repeated, ignored)?;
         summary.warnings.extend(doubt.into_iter().chain(self.doubts(&mut list, &account)?));
         drop(progress);
@@ -254,7 +254,8 @@ impl Paying<'_> {
             fees: self.fees.salted(random_salt()?, !self.signer.signs_as_ethereum(), self.base_fee),
             filler_recipient: filler_recipient(account),
             raise_below: if has_fee_flag { self.fees.max_fee } else { self.base_fee },
-            takes_abandoned_rows: self.command.force,
+            replaces_abandoned_rows: self.command.force,
+            continues_other_lists: self.command.run.is_none(),
             ..Settings::default()
         };
         list.pay(settings, key).map_err(|error| unfinished(error, list))
@@ -262,6 +263,7 @@ impl Paying<'_> {
 
     fn report(&self, list: &mut List<'_>, summary: &Summary<'_>) -> Outcome<()> {
         self.payment.session.warn_if_isolated();
+        self.warn_of_left_out_rows(list);
         let results = Results::new(self, list, summary);
         if self.command.options.waiting.wait != Wait::Submitted && results::verdict(list).is_ok() {
             let hint =
@@ -269,10 +271,7 @@ impl Paying<'_> {
             self.payment.context.checking.admit(&results.check).map_err(|failure| failure.hint(hint))?;
         }
         self.payment.context.output.result_and_stay(&results)?;
-        let journal = list.payer.journal();
-        let open = list.entries.iter().filter_map(|entry| entry.payment).filter(|key| journal.is_open(*key));
-        let executed: Vec<_> = open.filter(|key| journal.status(*key).inclusion().is_some()).collect();
-        list.payer.mark_reported(executed)?;
+        list.payer.finish_list(&Vec::from_iter(list.entries.iter().filter_map(|entry| entry.payment)))?;
         let verdict = results::verdict(list);
         // Keep the repeat open after a failure, so that rerunning with `--again` resumes it instead of paying
         // every row again.

@@ -15,7 +15,7 @@ use crate::client::checks::remark;
 use crate::commands::wallet::hints::first_step;
 use crate::commands::wallet::payment::finality_words;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::count;
+use crate::output::{count, shell_word};
 use crate::table::ranges;
 use crate::wallet::asset::Transfer;
 use crate::wallet::asset::{Total, sums};
@@ -187,6 +187,15 @@ pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
                 format!("row {}: {step}; then run the same command again", ambiguous[0].row),
             )
         }
+        [Some(first), ..] if first.payment.is_some_and(|key| list.payer.journal().slot_of(key).is_carried_over) => {
+            let run = shell_word(list.other_run(first).unwrap_or(&list.origin.run));
+            let hint = format!(
+                "their nonces were used on the linked earlier network; check the recipients' balances, and run \
+                 `synod wallet resolve --run {run} --paid` or `synod wallet resolve --run {run} --not-paid`; \
+                 `synod wallet payments` lists the rows' ids"
+            );
+            (Exit::Indeterminate, "outcome_unknown", hint)
+        }
         [Some(_), ..] => (
             Exit::Indeterminate,
             "outcome_unknown",
@@ -202,8 +211,11 @@ pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
         _ => return Ok(()),
     };
     let parts = [
-        (ambiguous, "may have been paid: an equal transaction that was signed elsewhere has used the nonce"),
-        (unknown, "may have been paid, in blocks that this node has pruned"),
+        (
+            ambiguous,
+            "may have been paid: an equal transaction from elsewhere, or of another run or reference, was executed",
+        ),
+        (unknown, "may have been paid, in blocks that this node does not have"),
         (
             unclear,
             "may have been paid: the transaction succeeded, but it is unclear whether the tokens arrived",
@@ -219,7 +231,11 @@ pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
     let rows =
         |word| Vec::from_iter(list.that_are(|status| status.word() == word).iter().map(|entry| entry.row));
     let details = serde_json::json!({"failed": rows("failed"), "unknown": rows("unknown"), "unclear": rows("unclear"), "ambiguous": rows("ambiguous")});
-    Err(Failure::new(exit, code, Vec::from_iter(parts).join("; ")).hint(hint).details(details))
+    let mut message = Vec::from_iter(parts).join("; ");
+    if let Some(error) = first_ambiguous {
+        message += &format!(" (the first of them: {})", error.failure);
+    }
+    Err(Failure::new(exit, code, message).hint(hint).details(details))
 }
 
 /// Describes the rows whose recipients received a different amount than was sent, such as `9 GLD of 10 GLD,

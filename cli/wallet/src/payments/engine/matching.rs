@@ -1,81 +1,209 @@
-//! Matches each payment request with an earlier payment in the journal, so that a repeated request does not
-//! pay twice. Implements rules 2 and 4 of the parent module.
+//! Finds the earlier payment that a request retries, so that a repeated request does not pay twice. Implements
+//! rules 2, 3 and 5 of the parent module.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::{Engine, Notice, RequestKind, Signed, Stop};
+use super::{Engine, Notice, RequestKind, Stop};
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
-use crate::payments::record::{Attempt, Call, Payment, PaymentKey, Reporting, Slot, Status};
+use crate::payments::record::{Obligation, Payment, PaymentKey, PaymentRef, Reporting, Slot, Status};
+
+/// How closely a row must resemble an equal owed row in order to stand for it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Likeness {
+    SameRunAndNote,
+    SameRun,
+    AnyList,
+}
 
 impl Engine {
     /// Links payment requests to journal records where no search is needed: list rows that already identify
     /// their payment, and transactions that are already signed. No data from a node is required.
-    pub(super) fn attach_named_payments(&mut self, journal: &mut Journal) {
+    pub(super) fn attach_named_payments(&mut self, journal: &mut Journal) -> Result<(), Stop> {
         for index in std::mem::take(&mut self.unbound) {
-            let request = &self.jobs[index].request;
-            match &request.kind {
-                RequestKind::Row(Some(key)) => self.bind(index, *key, true),
-                RequestKind::Signed { transaction, replaces } => {
-                    let is_known = journal
-                        .slot(transaction.nonce)
-                        .is_some_and(|slot| slot.attempt_with_id(transaction.id).is_some());
-                    let key = journal.edit(transaction.nonce, |slot| {
-                        adopt(slot, transaction, replaces.as_deref(), &request.payment)
-                    });
-                    self.bind(index, key, false);
-                    self.jobs[index].is_first_submission = !is_known;
+            match self.jobs[index].request.kind {
+                RequestKind::Row(Some(key)) => {
+                    if journal.is_open(key) {
+                        journal.edit_payment(key, Payment::owe);
+                    }
+                    if journal.status(key) == Status::Pending {
+                        let origin = journal.payment(key).origin.clone();
+                        journal.begin_row(origin.as_ref(), key.nonce);
+                    }
+                    self.bind(index, key, true);
                 }
+                RequestKind::Signed { .. } => self.attach_signed(journal, index)?,
                 _ => self.unbound.push_back(index),
             }
         }
+        Ok(())
     }
 
     /// Searches the journal for earlier payments that the still unmatched requests should resume. A request
-    /// without a match stays queued, and later becomes a new payment.
+    /// without a live payment stays queued, and later gets a new nonce.
     pub(super) fn match_requests(&mut self, journal: &mut Journal, has_key: bool) -> Result<(), Stop> {
         let Some(&index) = self.unbound.front() else { return Ok(()) };
         if !self.has_observed {
             self.find_failed_payments(journal);
         }
-        if !self.jobs[index].is_row() {
-            return self.match_single(journal, index, has_key);
+        match self.jobs[index].request.kind {
+            RequestKind::Row(_) | RequestKind::Cancel(_) if self.has_observed => Ok(()),
+            RequestKind::Row(_) => self.match_rows(journal),
+            RequestKind::Cancel(_) => {
+                self.give_up_targets(journal);
+                Ok(())
+            }
+            _ => self.match_single(journal, index, has_key),
         }
-        if !self.has_observed {
-            self.match_rows(journal);
+    }
+
+    /// Returns the record for a request that gets `nonce`, and supersedes the request's earlier records.
+    pub(super) fn new_payment(&mut self, journal: &mut Journal, index: usize, nonce: u64) -> Payment {
+        let job = &mut self.jobs[index];
+        let mut payment = job.request.payment.clone();
+        payment.owe();
+        for failed in std::mem::take(&mut job.failed) {
+            journal.edit_payment(failed, |payment| payment.is_superseded = payment.origin.is_some());
+        }
+        if let Some(debt) = job.debt.take() {
+            let owed = journal.record(debt);
+            if owed.origin.as_ref().is_some_and(|origin| !payment.is_in_run(&origin.run)) {
+                payment.origin.clone_from(&owed.origin);
+                payment.note.clone_from(&owed.note);
+                payment.is_repeated = owed.is_repeated;
+            }
+            if matches!(job.request.kind, RequestKind::Resume(_)) {
+                payment.purpose.clone_from(&owed.purpose);
+                payment.reporting = owed.reporting;
+                payment.expect_report();
+            }
+            // A transaction whose rejection was believed might execute after all.
+            payment.shares_nonce = matches!(debt, PaymentRef::Signed(key) if key.nonce == nonce);
+            journal.edit_record(debt, |owed| owed.is_superseded = true);
+        }
+        if job.is_row() {
+            journal.begin_row(payment.origin.as_ref(), nonce);
+        }
+        payment
+    }
+
+    fn match_single(&mut self, journal: &mut Journal, index: usize, has_key: bool) -> Result<(), Stop> {
+        let earlier = self.find_earlier(journal, index)?;
+        if self.jobs[index].request.kind == RequestKind::Send {
+            self.notices
+                .extend(earlier.and_then(|row| journal.record(row).origin.clone()).map(Notice::PaysRow));
+        }
+        match earlier {
+            Some(PaymentRef::Signed(key)) if !journal.is_debt(PaymentRef::Signed(key)) => {
+                self.resume(journal, index, key)
+            }
+            debt => {
+                self.jobs[index].debt = debt;
+                self.share_nonces(journal, has_key)?;
+                if self.jobs[index].payment.is_none() {
+                    self.pass_over(journal, index, has_key);
+                }
+            }
         }
         Ok(())
     }
 
-    fn match_single(&mut self, journal: &mut Journal, index: usize, has_key: bool) -> Result<(), Stop> {
-        let request = &self.jobs[index].request;
-        let is_equal = |key: &PaymentKey| journal.payment(*key).is_equal_to(&request.payment);
-        let equal: Vec<_> = journal.unresolved().rev().filter(is_equal).collect();
+    /// Returns the payment that a single request retries.
+    fn find_earlier(&self, journal: &mut Journal, index: usize) -> Result<Option<PaymentRef>, Stop> {
+        let job = &self.jobs[index];
+        let wanted = &job.request.payment;
         let is_awaited = |key: &PaymentKey| {
-            matches!(journal.payment(*key).reporting, Reporting::Awaited | Reporting::AwaitedWhilePending)
+            let payment = journal.payment(*key);
+            let is_unseen = matches!(payment.reporting, Reporting::Awaited | Reporting::AwaitedWhilePending);
+            is_unseen && payment.is_equal_to(wanted) && !journal.is_debt(PaymentRef::Signed(*key))
         };
-        let mut awaited = equal.iter().copied().filter(is_awaited);
-        let resumed = match request.kind {
-            RequestKind::Reference => with_reference(journal, &request.payment)?,
-            RequestKind::SendAgain => {
-                awaited.find(|key| matches!(journal.status(*key), Status::Ambiguous(_)))
+        let awaited: Vec<_> = journal.unresolved().rev().filter(is_awaited).collect();
+        match (&job.request.kind, job.debt) {
+            (RequestKind::Reference, _) => with_reference(journal, wanted),
+            // Another command may have paid the debt while this command was waiting.
+            (_, Some(debt)) if !journal.record(debt).is_wanted() => Err(Stop::NotOwed),
+            (_, Some(debt)) => Ok(Some(debt)),
+            (RequestKind::Resume(id), _) => {
+                let is_current =
+                    |found: &PaymentRef| !journal.status_of(*found).allows_retry() || journal.is_debt(*found);
+                journal.locate(*id).filter(is_current).map(Some).ok_or(Stop::NotOwed)
             }
-            _ => self.first_abandoned(awaited)?,
-        };
-        if let Some(key) = resumed {
-            if request.kind != RequestKind::Reference {
-                journal.edit_payment(key, |payment| payment.reporting = Reporting::Awaited);
+            (RequestKind::SendAgain, _) => {
+                let undecided =
+                    awaited.into_iter().find(|key| matches!(journal.status(*key), Status::Ambiguous(_)));
+                Ok(undecided.map(PaymentRef::Signed))
             }
-            self.notices.push(Notice::Resumed(key));
-            self.bind(index, key, true);
-        } else if let Some(key) = equal.iter().rfind(|key| self.can_take_over(journal, **key)) {
-            self.take_over(journal, index, *key);
-        } else {
-            self.pass_over(journal, index, &equal, has_key);
-            return Ok(());
+            _ => match self.first_abandoned(awaited.into_iter())? {
+                Some(key) => Ok(Some(PaymentRef::Signed(key))),
+                None => self.find_for_plain_request(journal, index),
+            },
         }
+    }
+
+    /// Returns the owed payment that a plain request stands for. Stops if the request may or may not be meant
+    /// as a retry.
+    fn find_for_plain_request(
+        &self,
+        journal: &mut Journal,
+        index: usize,
+    ) -> Result<Option<PaymentRef>, Stop> {
+        let wanted = &self.jobs[index].request.payment;
+        let equal = journal.all().filter(|payment| journal.record(*payment).is_equal_to(wanted));
+        let candidates: Vec<_> = equal.filter(|payment| self.may_be_retried(journal, *payment)).collect();
+        let repeated =
+            candidates.iter().rfind(|payment| journal.record(**payment).reporting == Reporting::Awaited);
+        let found = match (repeated, &candidates[..]) {
+            (Some(repeated), _) => *repeated,
+            (None, []) => return Ok(None),
+            (None, [only]) if is_payable_by_hand(journal, *only) => *only,
+            (None, [first, ..]) => {
+                // The user needs the payment's id for either decision, so the payment must be listed.
+                journal.edit_record(*first, Payment::expect_report);
+                return Err(Stop::EqualsUnfinished(*first));
+            }
+        };
+        Ok(Some(found))
+    }
+
+    /// Returns true if the user has reason to believe that a payment is not made.
+    fn may_be_retried(&self, journal: &Journal, payment: PaymentRef) -> bool {
+        let record = journal.record(payment);
+        if record.is_row() && is_broken(Mutant::RowByHandIsSeparate) {
+            return false;
+        }
+        let PaymentRef::Signed(key) = payment else { return true };
+        match journal.status(key) {
+            status if status.allows_retry() => record.is_wanted(),
+            Status::AssumedPaid => false,
+            _ if record.reporting == Reporting::OutcomeDue => true,
+            _ if record.origin.is_none() => false,
+            _ if journal.is_rejected(key) || journal.is_in_stopped_run(key) => true,
+            Status::Pending => {
+                record.is_row() && (key.nonce >= self.view.held_below || journal.is_displaced(key))
+            }
+            Status::Failed(_) | Status::Ambiguous(_) | Status::Unknown => record.is_row(),
+            _ => false,
+        }
+    }
+
+    fn resume(&mut self, journal: &mut Journal, index: usize, key: PaymentKey) {
+        let kind = &self.jobs[index].request.kind;
+        // A program repeats its call after every timeout, which must not undo an operator's cancellation.
+        let keeps_cancellation = self.settings.is_persistent && journal.is_displaced(key);
+        journal.edit_payment(key, |payment| {
+            match kind {
+                RequestKind::Reference => {}
+                RequestKind::Resume(_) => payment.expect_report(),
+                _ => payment.reporting = Reporting::Awaited,
+            }
+            if payment.obligation == Obligation::GivenUp && !keeps_cancellation {
+                payment.owe();
+            }
+        });
+        self.notices.push(Notice::Resumed(key));
+        self.jobs[index].debt = None;
+        self.bind(index, key, true);
         self.unbound.pop_front();
-        Ok(())
     }
 
     /// Returns the first of `payments` that no running wallet command is working on. Fails with
@@ -95,24 +223,22 @@ impl Engine {
     }
 
     /// Handles a request that creates a new payment although the journal has unresolved payments with the
-    /// same recipient, value and data (`equal`).
+    /// same recipient, value and data.
     ///
     /// Normally, the user is warned about them. If the user has explicitly asked to pay again, standalone
     /// payments with an unknown outcome are marked as reported instead.
-    fn pass_over(&mut self, journal: &mut Journal, index: usize, equal: &[PaymentKey], has_key: bool) {
+    fn pass_over(&mut self, journal: &mut Journal, index: usize, has_key: bool) {
         let is_again = self.jobs[index].request.kind == RequestKind::SendAgain;
-        for key in equal.iter().copied() {
+        let wanted = &self.jobs[index].request.payment;
+        let equal: Vec<_> =
+            journal.unresolved().filter(|key| journal.payment(*key).is_equal_to(wanted)).collect();
+        for key in equal {
             match journal.status(key) {
                 // The user pays again whatever became of this payment, so it must not stop later requests.
                 Status::Unknown if is_again && has_key && journal.payment(key).origin.is_none() => {
                     journal.mark_reported(key);
                 }
-                status
-                    if !status.allows_retry()
-                        && !is_again
-                        && !journal.payment(key).is_forgotten()
-                        && !self.has_observed =>
-                {
+                status if !status.allows_retry() && !is_again && !self.has_observed => {
                     self.notices.push(Notice::EqualPending(key));
                 }
                 _ => {}
@@ -120,69 +246,67 @@ impl Engine {
         }
     }
 
-    fn match_rows(&mut self, journal: &mut Journal) {
-        let mut available: BTreeMap<Call, VecDeque<PaymentKey>> = BTreeMap::new();
-        let mut own: Vec<_> = self.jobs.iter().filter_map(|job| job.payment).collect();
-        own.sort_unstable();
-        for key in journal.unresolved().filter(|key| own.binary_search(key).is_err()) {
-            let payment = journal.payment(key);
-            if payment.earlier_calls.is_empty() && self.can_take_over(journal, key) {
-                available.entry(payment.call.clone()).or_default().push_back(key);
+    fn match_rows(&mut self, journal: &mut Journal) -> Result<(), Stop> {
+        self.match_debts(journal, Likeness::SameRunAndNote);
+        self.match_debts(journal, Likeness::SameRun);
+        if self.settings.continues_other_lists {
+            self.match_debts(journal, Likeness::AnyList);
+        }
+        self.share_nonces(journal, true)?;
+        // Without these records, the rows after a rejected one would be neither paid nor listed.
+        for index in &self.unbound {
+            let job = &mut self.jobs[*index];
+            if job.debt.is_none() {
+                job.debt =
+                    Some(journal.add_unsigned(Payment {
+                        obligation: Obligation::Owed,
+                        ..job.request.payment.clone()
+                    }));
             }
         }
-        for index in std::mem::take(&mut self.unbound) {
-            let call = &self.jobs[index].request.payment.call;
-            match available.get_mut(call).and_then(VecDeque::pop_front) {
-                Some(key) => self.take_over(journal, index, key),
-                None => self.unbound.push_back(index),
+        // The run's name may be mistyped, so nothing is signed until the user has decided.
+        let mut payments = self.jobs.iter().filter_map(|job| job.payment);
+        if payments.any(|key| journal.twin_that_executed(key).is_some()) {
+            self.unbound.clear();
+            self.active.clear();
+        }
+        Ok(())
+    }
+
+    /// Assigns owed rows without a live nonce to the equal rows of the list.
+    fn match_debts(&mut self, journal: &Journal, likeness: Likeness) {
+        let traits = |payment: &Payment| {
+            let run = payment.origin.as_ref().filter(|_| likeness != Likeness::AnyList);
+            let note = (likeness == Likeness::SameRunAndNote).then(|| payment.note.clone());
+            (payment.call.clone(), run.map(|origin| origin.run.to_lowercase()), note)
+        };
+        let taken: BTreeSet<_> = self.jobs.iter().filter_map(|job| job.debt).collect();
+        let mut debts: BTreeMap<_, VecDeque<_>> = BTreeMap::new();
+        for debt in journal.listed().filter(|payment| journal.is_debt(*payment) && !taken.contains(payment)) {
+            let record = journal.record(debt);
+            let Some(origin) = &record.origin else { continue };
+            if likeness != Likeness::AnyList || !origin.is_single() && !record.is_repeated {
+                debts.entry(traits(record)).or_default().push_back(debt);
+            }
+        }
+        if debts.is_empty() {
+            return;
+        }
+        for index in &self.unbound {
+            let job = &mut self.jobs[*index];
+            if job.debt.is_none() {
+                job.debt = debts.get_mut(&traits(&job.request.payment)).and_then(VecDeque::pop_front);
             }
         }
     }
 
-    fn can_take_over(&self, journal: &Journal, key: PaymentKey) -> bool {
-        let status = journal.status(key);
-        if self.settings.in_progress.contains(&key) || status.allows_retry() || is_broken(Mutant::NoTakeover)
-        {
-            return false;
-        }
-        let is_abandoned_row = status == Status::Pending
-            && journal.latest_attempt(key).raw.is_none()
-            && key.nonce >= self.view.held_below;
-        let takes_abandoned = self.settings.takes_abandoned_rows || journal.payment(key).may_be_rejected;
-        journal.is_rejected(key) || takes_abandoned && is_abandoned_row
-    }
-
-    /// Reuses a rejected or abandoned payment, and its nonce, for a new request with the same content. The
-    /// recipient is then paid only once, even if the old transaction is still executed.
-    ///
-    /// If the request belongs to a run (a named execution of a payment list) or has an idempotency key, the
-    /// payment moves to that run or key. Otherwise the request counts as a manual retry, and the payment
-    /// stays in its original run.
-    fn take_over(&mut self, journal: &mut Journal, index: usize, key: PaymentKey) {
-        let new = &self.jobs[index].request.payment;
-        let run = journal.payment(key).origin.as_ref().map(|origin| origin.run.clone());
-        journal.edit_payment(key, |payment| {
-            payment.reporting = new.reporting;
-            if new.origin.is_some() {
-                payment.origin.clone_from(&new.origin);
-                payment.note.clone_from(&new.note);
-                payment.is_repeated = false;
-            }
-            if payment.purpose.is_none() {
-                payment.purpose.clone_from(&new.purpose);
-            }
-        });
-        self.notices.push(Notice::TakenOver { payment: key, run });
-        self.bind(index, key, true);
-    }
-
-    /// Finds the earlier, unsuccessful payments for each list row that still needs a nonce. They are marked
+    /// Finds the closed, unsuccessful payments for each list row that still needs a nonce. They are marked
     /// as superseded when the row is signed again, so that the results show each row once.
     fn find_failed_payments(&mut self, journal: &Journal) {
         let mut failed: BTreeMap<_, Vec<PaymentKey>> = BTreeMap::new();
         for key in journal.slots().flat_map(Slot::keys).filter(|key| journal.status(*key).allows_retry()) {
             let payment = journal.payment(key);
-            if let Some(origin) = &payment.origin {
+            if let Some(origin) = payment.origin.as_ref().filter(|_| !payment.is_wanted()) {
                 failed.entry((origin.run.clone(), origin.row, payment.call.clone())).or_default().push(key);
             }
         }
@@ -198,60 +322,35 @@ impl Engine {
     }
 }
 
-/// Finds the earlier payment with the same reference (idempotency key) as `wanted`, ignoring payments that
-/// have definitely failed. Returns an error if the reference was used for a different payment.
-fn with_reference(journal: &Journal, wanted: &Payment) -> Result<Option<PaymentKey>, Stop> {
-    let reference = wanted.origin.as_ref().map_or("", |origin| &origin.run);
-    let mut found = None;
-    for key in journal.slots().flat_map(Slot::keys) {
-        let payment = journal.payment(key);
-        if !payment.is_in_run(reference) || journal.status(key).allows_retry() {
-            continue;
-        }
-        if !payment.is_equal_to(wanted) || found.is_some() {
-            return Err(Stop::ReferenceTaken);
-        }
-        found = Some(key);
-    }
-    Ok(found)
+/// Returns true for an owed row of a stopped run, or a lost row, whose nonce is unused.
+fn is_payable_by_hand(journal: &Journal, payment: PaymentRef) -> bool {
+    let record = journal.record(payment);
+    let PaymentRef::Signed(key) = payment else { return record.is_row() };
+    let is_stopped = journal.is_rejected(key) || journal.is_in_stopped_run(key);
+    let is_unused = journal.slot_of(key).inclusion.is_none() && journal.status(key) != Status::Unknown;
+    record.is_row() && record.is_wanted() && is_stopped && is_unused
 }
 
-/// Records an already signed transaction as the one to submit for its nonce. Returns the payment that the
-/// transaction belongs to, which is created if no recorded payment matches.
-fn adopt(slot: &mut Slot, transaction: &Signed, replaces: Option<&Signed>, template: &Payment) -> PaymentKey {
-    if let Some(original) = replaces.filter(|original| slot.attempt_with_id(original.id).is_none()) {
-        let known_count = slot.payments.len();
-        let key = adopt(slot, original, None, template);
-        // The cancelled transaction was signed by another wallet. Mark it as reported, so that a later
-        // request in this wallet does not resume it.
-        if key.index == known_count && original.call != transaction.call {
-            slot.payments[key.index].reporting = Reporting::Reported;
+/// Finds the payment with the same reference (idempotency key) as `wanted`. Returns an error if the reference
+/// belongs to a different payment that was made or still may be.
+fn with_reference(journal: &Journal, wanted: &Payment) -> Result<Option<PaymentRef>, Stop> {
+    let reference = wanted.origin.as_ref().map_or("", |origin| &origin.run);
+    let mut live = None;
+    let mut debt = None;
+    for payment in journal.all().filter(|payment| journal.record(*payment).is_in_run(reference)) {
+        let record = journal.record(payment);
+        if journal.is_debt(payment) {
+            // The user may correct a failed payment under its reference, but a reference is not a run.
+            if record.is_row() && !record.is_equal_to(wanted) {
+                return Err(Stop::ReferenceTaken);
+            }
+            debt = Some(payment);
+        } else if !journal.status_of(payment).allows_retry() {
+            if !record.is_equal_to(wanted) || live.is_some() {
+                return Err(Stop::ReferenceTaken);
+            }
+            live = Some(payment);
         }
     }
-    let bumped = replaces.filter(|original| original.call == transaction.call);
-    let known =
-        [Some(transaction), bumped].into_iter().flatten().find_map(|signed| slot.attempt_with_id(signed.id));
-    let is_equal = |index: &usize| {
-        slot.payments[*index].call == transaction.call
-            && matches!(slot.status(*index), Status::Pending | Status::Ambiguous(_))
-    };
-    let owner = known.map(|attempt| attempt.payment).or_else(|| (0..slot.payments.len()).rfind(is_equal));
-    let index = owner.unwrap_or_else(|| {
-        // A cancellation starts as reported, because no later payment request should resume it.
-        let reporting = if transaction.call.is_empty() { Reporting::Reported } else { Reporting::Awaited };
-        slot.add_payment(Payment { call: transaction.call.clone(), reporting, ..template.clone() }).index
-    });
-    slot.payments[index].is_revived = owner.is_some() && slot.is_rejected(index);
-    if slot.payments[index].origin.is_none() {
-        slot.payments[index].ending = None;
-    }
-    let raw = Some(transaction.raw.clone());
-    slot.add_attempt(Attempt {
-        payment: index,
-        id: transaction.id,
-        fees: transaction.fees,
-        raw,
-        is_rejected: false,
-    });
-    PaymentKey { nonce: slot.nonce, index }
+    Ok(live.or(debt))
 }

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use synod_api::types::{AccountView, ErrorCode};
-use synod_types::{Address, Bytes, Gas, Height, TransactionId};
+use synod_types::{Address, B256, Bytes, Gas, Height, TransactionId};
 
 use crate::payments::fees::Fees;
-use crate::payments::record::{Call, Inclusion, Payment, PaymentKey};
+use crate::payments::record::{Call, Inclusion, Origin, Payment, PaymentKey, PaymentRef};
 
 /// A payment that the user asks for.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -15,6 +15,18 @@ pub struct Request {
     pub payment: Payment,
     pub gas_limit: Gas,
     pub kind: RequestKind,
+}
+
+impl Request {
+    /// Returns the requests that cancel `payments`.
+    pub fn cancellations(payments: impl IntoIterator<Item = PaymentRef>) -> Vec<Self> {
+        let cancel = |target| Self {
+            payment: Payment::default(),
+            gas_limit: Gas(0),
+            kind: RequestKind::Cancel(target),
+        };
+        payments.into_iter().map(cancel).collect()
+    }
 }
 
 /// The kind of a payment request, which determines whether it resumes an earlier payment or creates a new
@@ -36,6 +48,10 @@ pub enum RequestKind {
     /// A transaction that is already signed and only needs to be submitted. For a fee bump or a cancellation,
     /// `replaces` is the original transaction.
     Signed { transaction: Box<Signed>, replaces: Option<Box<Signed>> },
+    /// Finishes the listed payment with this id, under the payment's own name.
+    Resume(TransactionId),
+    /// Gives up a payment, and replaces its transaction if that can still execute.
+    Cancel(PaymentRef),
 }
 
 /// A signed transaction.
@@ -82,9 +98,12 @@ pub struct Settings {
     /// True to keep retrying, instead of failing, when the mempool is full or another transaction competes
     /// for the nonce.
     pub is_persistent: bool,
-    /// True if a row of a payment list may reuse the nonce of an identical, abandoned payment. A payment is
-    /// abandoned if an earlier execution of a list left it pending and no node has its transaction.
-    pub takes_abandoned_rows: bool,
+    /// True if each new row of a list replaces an equal, unfinished row of another run, which is given up.
+    pub replaces_abandoned_rows: bool,
+    /// True if a list has no name of its own, so that its rows stand for the equal owed rows of any run.
+    pub continues_other_lists: bool,
+    /// True if the user has confirmed a rollback, so that receipts that the chain lacks are discarded.
+    pub confirms_rollback: bool,
     /// The payments that other running wallet commands are working on, which this command must not resume.
     pub in_progress: BTreeSet<PaymentKey>,
 }
@@ -135,6 +154,8 @@ pub struct Query {
     pub nonces: BTreeMap<u64, Wanted>,
     /// True if the payment engine may sign a new payment, and therefore needs the account's next free nonce.
     pub needs_free_nonce: bool,
+    /// True if the engine needs to know which of the account's transactions each mempool holds.
+    pub needs_mempool: bool,
 }
 
 /// Hints from the payment journal for looking up which transaction has used a nonce.
@@ -153,6 +174,8 @@ pub struct Wanted {
     /// True if a transaction with the queried nonce changes the validator committee. Such a change is valid
     /// only in the epoch for which it was signed.
     pub has_committee_change: bool,
+    /// A settled receipt to compare with the chain. A node that confirms it need not report the transaction.
+    pub receipt: Option<Inclusion>,
 }
 
 /// One node's view of the paying account's nonces and transactions.
@@ -165,6 +188,10 @@ pub struct Observation {
     pub height: Height,
     /// The account's next nonce on the chain. All lower nonces have been used by executed transactions.
     pub nonce: u64,
+    /// The account's next nonce at `height`, as claimed by the node.
+    pub claimed_nonce: u64,
+    /// The account's transactions in the node's mempool, if the engine has asked and the node lists them.
+    pub mempool: Option<Vec<Held>>,
     /// The account's next free nonce, counting transactions in the mempool, as claimed by the node.
     pub pending_nonce: u64,
     /// The nonces of pending transactions with valid signatures.
@@ -179,8 +206,17 @@ pub struct Observation {
     /// The height up to which the node claims to have pruned its blocks.
     pub pruned_height: Height,
     /// The account's nonce at an irreversible block. Fetched only when needed to prove that a transaction
-    /// expired without being executed.
+    /// expired without being executed, or that a receipt was rolled back.
     pub settled: Option<SettledAccount>,
+}
+
+/// A transaction that a node claims to hold in its mempool.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Held {
+    pub nonce: u64,
+    pub id: TransactionId,
+    /// The digest of the transaction's call. It may be omitted for a transaction that the query names.
+    pub call: Option<B256>,
 }
 
 /// The paying account's nonce at a settled (irreversible) block.
@@ -224,6 +260,20 @@ pub enum Stop {
     TooLate,
     /// The timeout expired. `request` is the index of the first payment request that was still unfinished.
     TimedOut { request: usize },
+    /// A plain request equals this payment. The user must either resume that payment, or pay separately.
+    EqualsUnfinished(PaymentRef),
+    /// A new request equals this rejected payment, whose outcome no node shows.
+    EqualsUnknown(PaymentKey),
+    /// The payment was given up, or continues under another id.
+    NotOwed,
+    /// Another command has cancelled the payment.
+    Cancelled(PaymentKey),
+    /// The chain contradicts this stored receipt.
+    RolledBack { id: TransactionId, height: Height },
+    /// No node has reached the block of this stored receipt.
+    ChainBehind { id: TransactionId, height: Height },
+    /// The request's name may belong to a payment that a damaged journal has lost.
+    JournalIncomplete,
 }
 
 /// Something that the user should know about a payment.
@@ -231,9 +281,14 @@ pub enum Stop {
 pub enum Notice {
     /// The command continues an earlier payment instead of making a new one.
     Resumed(PaymentKey),
-    /// The command reuses an identical payment that was rejected or abandoned earlier, instead of paying
-    /// twice. `run` names the list execution or idempotency key that the payment belonged to before.
-    TakenOver { payment: PaymentKey, run: Option<String> },
+    /// The new payment shares the nonce of this equal, rejected payment, which stays owed.
+    SharesNonce(PaymentKey),
+    /// A forced row replaces this row of another run.
+    Replaced(Origin),
+    /// A plain request pays this row of a run.
+    PaysRow(Origin),
+    /// The command fills a nonce gap, so that these payments of other commands may execute.
+    Releases(Vec<PaymentKey>),
     /// The command creates a new payment although this earlier, identical payment is unresolved. Both may be
     /// executed.
     EqualPending(PaymentKey),
@@ -244,6 +299,16 @@ pub enum Notice {
     /// An earlier payment can no longer be executed, because it expired or another transaction used its
     /// nonce.
     NotMade(PaymentKey),
-    /// A reorganisation has dropped the block of a payment.
+    /// A reorganisation or a rollback has dropped the block of a payment.
     Dropped(PaymentKey),
+}
+
+impl Notice {
+    /// Returns the payment whose success this notice retracts.
+    pub fn retracted(&self) -> Option<PaymentKey> {
+        match self {
+            Self::Dropped(key) => Some(*key),
+            _ => None,
+        }
+    }
 }

@@ -4,26 +4,34 @@
 //! and returns an [`Action`]. The caller persists the journal's changes before it performs the action. Two
 //! payments are *equal* if they have the same recipient, value and data. The engine keeps these rules:
 //!
-//! 1. A payment is bound to one nonce. Its request gets another nonce only after proof that the payment
-//!    cannot succeed.
-//! 2. A rejection proves nothing, because the node may keep the transaction. An equal request reuses the
-//!    rejected payment's nonce, and any nonce gaps below it are filled.
-//! 3. Only a payment's own transaction counts as its success. A random salt in the fees makes that
-//!    transaction unique.
-//! 4. If an equal transaction that was signed elsewhere uses the nonce, the user must decide whether it made
-//!    the payment.
-//! 5. One node's rejection or lack of data does not decide an outcome while another node may still accept or
-//!    show the transaction.
-//! 6. The engine sees only a node's error codes, and draws no conclusion about the chain from them.
+//! 1. A payment has one live nonce. It gets another only after settled proof that none of its transactions can
+//!    succeed, and a rejection is no such proof. A retry fills the gaps below its nonce, and evicts no other
+//!    payment.
+//! 2. A payment never changes its name (its reference, or its run and row). It succeeds only through its own
+//!    transactions, which a random salt makes unique, or through one that the user has assigned to it.
+//! 3. A payment is owed until it is paid or given up, whatever happens to its nonce.
+//! 4. Equality with a transaction from elsewhere, or with a payment of another name, may stop a command but
+//!    never completes it. A new request shares the nonce of an equal rejected payment.
+//! 5. A plain request resumes an equal payment whose result was not shown, or pays the one owed row that it
+//!    equals. If it may mean something else, it stops.
+//! 6. No row is released by accident.
+//! 7. The chain outranks the journal.
+//! 8. One node's rejection or lack of data decides nothing while another node may still accept or show the
+//!    transaction. The engine sees only a node's error codes, and draws no conclusion about the chain from them.
 //!
-//! A round has four phases: `outcomes` records what the nodes report, `matching` finds the payments that
-//! requests resume, `planning` chooses nonces and signs, and `responses` handles the results of a submission.
+//! A command begins with `receipts`, which compares the journal with the chain. In each round, `outcomes`
+//! records what the nodes report, and `matching` and `sharing` find the payments that requests belong to. Then
+//! `planning` or `cancelling` signs, and `responses` handles the results of a submission.
 
+mod cancelling;
 mod matching;
 mod messages;
 mod outcomes;
 mod planning;
+mod receipts;
+mod replacing;
 mod responses;
+mod sharing;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -33,7 +41,7 @@ use synod_types::{Height, TransactionId};
 pub use self::messages::*;
 use super::journal::Journal;
 use super::mutants::{Mutant, is_broken};
-use super::record::{PaymentKey, Status};
+use super::record::{Obligation, PaymentKey, PaymentRef, Status};
 
 /// The maximum number of payments from a list that may be pending at once. It is just below the mempool's
 /// default limit of 1,024 transactions per sender.
@@ -61,6 +69,14 @@ pub struct Engine {
     /// nonce by then, so the payment must not be retried with another nonce.
     is_watching: bool,
     notices: Vec<Notice>,
+    /// The nonces whose stored receipts the current query compares with the chain.
+    compared: Vec<u64>,
+    /// The reason to stop if no node catches up with the stored receipts.
+    lag: Option<Stop>,
+    /// The rejections that the current query looks up before they are believed.
+    rejections: Vec<responses::Rejection>,
+    /// The cancellation that a node must accept before the one with the next lower nonce is signed.
+    cancellation: Option<PaymentKey>,
 }
 
 /// A payment request, and the engine's progress in carrying it out.
@@ -68,6 +84,8 @@ pub struct Engine {
 struct Job {
     request: Request,
     payment: Option<PaymentKey>,
+    /// The owed payment without a live nonce, which the request's new payment will supersede.
+    debt: Option<PaymentRef>,
     /// The earlier, unsuccessful payments for the same list row or idempotency key as this request.
     failed: Vec<PaymentKey>,
     /// True if the payment's transaction was signed by an earlier wallet command.
@@ -94,6 +112,8 @@ struct View {
     /// The nonces of pending transactions with valid signatures.
     pending: BTreeSet<u64>,
     can_choose_nonce: bool,
+    /// The transactions in the mempools, by nonce. Empty unless the query has asked for them.
+    held: BTreeMap<u64, Vec<Held>>,
 }
 
 impl Engine {
@@ -104,6 +124,7 @@ impl Engine {
         let job = |request| Job {
             request,
             payment: None,
+            debt: None,
             failed: Vec::new(),
             is_resumed: false,
             is_first_submission: false,
@@ -121,6 +142,10 @@ impl Engine {
             has_observed: false,
             is_watching: false,
             notices: Vec::new(),
+            compared: Vec::new(),
+            lag: None,
+            rejections: Vec::new(),
+            cancellation: None,
         }
     }
 
@@ -187,6 +212,11 @@ impl Engine {
         key.nonce.saturating_sub(self.view.nonce.max(self.view.held_below)) > WINDOW
     }
 
+    /// Returns true while the engine waits for a node to reach the block of a stored receipt.
+    pub fn waits_for_chain(&self) -> bool {
+        self.lag.is_some()
+    }
+
     /// Removes and returns the notices for the user that have accumulated since the last call.
     pub fn take_notices(&mut self) -> Vec<Notice> {
         std::mem::take(&mut self.notices)
@@ -204,7 +234,7 @@ impl Engine {
                     self.offered.clear();
                 }
                 if !self.has_observed {
-                    self.attach_named_payments(journal);
+                    self.attach_named_payments(journal)?;
                 }
                 self.view = View::default();
                 return Ok(Action::Observe(self.query(journal)));
@@ -212,19 +242,28 @@ impl Engine {
             Input::Timeout => {
                 let waiting = self.waiting(journal).map(|(_, index)| index);
                 let request = waiting.chain(self.unbound.iter().copied()).next().unwrap_or_default();
-                return Err(Stop::TimedOut { request });
+                return Err(self.lag.unwrap_or(Stop::TimedOut { request }));
             }
-            Input::Observed { observations, .. } if observations.is_empty() => return Ok(Action::Sleep),
-            Input::Observed { observations, is_complete } => {
-                self.record_outcomes(journal, observations, is_complete);
-                self.retire_jobs(journal);
+            Input::Observed { observations, .. } if observations.is_empty() => {
+                self.judge_rejections(journal, false)?;
+                return Ok(Action::Sleep);
+            }
+            Input::Observed { mut observations, is_complete } => {
+                let has_all_mempools = is_complete && observations.iter().all(|seen| seen.mempool.is_some());
+                self.update_view(&mut observations);
+                if let Some(action) = self.compare_receipts(journal, &observations)? {
+                    return Ok(action);
+                }
+                self.record_outcomes(journal, &observations, is_complete);
+                self.judge_rejections(journal, has_all_mempools)?;
+                self.retire_jobs(journal)?;
                 self.match_requests(journal, signer.is_some())?;
                 self.has_observed = true;
             }
             Input::Submitted(responses) => {
                 self.record_responses(journal, &responses)?;
                 // A long list checks one batch while the nodes execute the next.
-                if responses.len() == BATCH {
+                if responses.len() == BATCH || !self.rejections.is_empty() {
                     return Ok(Action::Observe(self.query(journal)));
                 }
             }
@@ -232,8 +271,13 @@ impl Engine {
         if self.has_lost_cancellation(journal) {
             return Err(Stop::TooLate);
         }
+        if let Some(action) = self.plan_cancellation(journal, signer)? {
+            return Ok(action);
+        }
+        let blocked = self.blocked_payments(journal);
         let batch = self.plan(journal, signer)?;
         if !batch.is_empty() {
+            self.announce_release(blocked);
             return Ok(Action::Submit(batch));
         }
         if self.unbound.is_empty() && self.waiting(journal).next().is_none() {
@@ -254,14 +298,20 @@ impl Engine {
 
     /// Stops tracking the payments whose outcomes are final. If a resumed payment or a list row provably can
     /// no longer execute, its request is queued for a new nonce.
-    fn retire_jobs(&mut self, journal: &Journal) {
+    fn retire_jobs(&mut self, journal: &Journal) -> Result<(), Stop> {
+        let mut result = Ok(());
         let mut has_unclear_outcome = false;
         self.active.retain(|key, index| {
             let job = &mut self.jobs[*index];
             let status = journal.status(*key);
             let wants_new_nonce = (job.is_resumed || self.settings.is_persistent) && !self.is_watching;
-            if status == Status::Unpaid && wants_new_nonce {
-                job.failed.extend(job.payment.take());
+            if status == Status::Unpaid && wants_new_nonce && !job.is_signed() {
+                match journal.payment(*key).obligation {
+                    Obligation::Owed => job.debt = Some(PaymentRef::Signed(*key)),
+                    Obligation::GivenUp => result = Err(Stop::Cancelled(*key)),
+                    Obligation::Untracked => job.failed.push(*key),
+                }
+                job.payment = None;
                 self.unbound.push_back(*index);
             }
             has_unclear_outcome |=
@@ -273,6 +323,7 @@ impl Engine {
         if has_unclear_outcome {
             self.unbound.clear();
         }
+        result
     }
 
     /// Returns the payments that have a nonce but have not reached the required stage (submitted, included or
@@ -285,8 +336,15 @@ impl Engine {
     fn has_arrived(&self, journal: &Journal, key: PaymentKey, job: &Job) -> bool {
         let status = journal.status(key);
         if status == Status::Pending {
-            let is_held =
-                job.is_accepted || job.is_row() && job.is_resumed && key.nonce < self.view.held_below;
+            if job.is_cancellation() && journal.slot_of(key).inclusion.is_some() {
+                return self.settings.wait != Wait::Final;
+            }
+            let is_held = job.is_accepted
+                || job.is_row()
+                    && job.is_resumed
+                    && key.nonce < self.view.held_below
+                    && !journal.is_rejected(key)
+                    && self.foreign_transaction(journal, key.nonce).is_none();
             return self.settings.wait == Wait::Submitted && is_held && !journal.is_displaced(key);
         }
         let needs_settling = match self.settings.wait {
@@ -314,7 +372,12 @@ impl Job {
         matches!(self.request.kind, RequestKind::Row(_))
     }
 
+    /// Returns true if the job submits one given transaction, which is never signed again.
     fn is_signed(&self) -> bool {
-        matches!(self.request.kind, RequestKind::Signed { .. })
+        matches!(self.request.kind, RequestKind::Signed { .. } | RequestKind::Cancel(_))
+    }
+
+    fn is_cancellation(&self) -> bool {
+        matches!(self.request.kind, RequestKind::Cancel(_))
     }
 }

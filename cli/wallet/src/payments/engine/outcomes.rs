@@ -1,17 +1,18 @@
 //! Records in the payment journal which transactions have used the account's nonces, as reported by the
-//! nodes. Implements rules 1 and 5 of the parent module.
+//! nodes. Implements rules 1 and 8 of the parent module.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::receipts::reopen;
 use super::{Engine, Notice, Observation, Query, SettledAccount, View, Wanted};
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
-use crate::payments::record::{Ending, Inclusion, PaymentKey, Reporting, Slot, Status};
+use crate::payments::record::{Ending, Inclusion, Obligation, PaymentKey, Reporting, Slot, Status};
 
 impl Engine {
     /// Builds the query to the nodes, covering each nonce in the payment journal whose outcome is not yet
     /// final.
-    pub(super) fn query(&self, journal: &Journal) -> Query {
+    pub(super) fn query(&mut self, journal: &Journal) -> Query {
         let own_slots = self.active.keys().map(|key| journal.slot_of(*key));
         let mut nonces = BTreeMap::new();
         // Look up payments that were only assumed to be paid: this command's nodes may still have the block
@@ -25,11 +26,26 @@ impl Engine {
         for slot in journal.open_slots().chain(own_slots).chain(assumed) {
             let is_settled = slot.inclusion.is_some_and(|inclusion| inclusion.settled);
             let is_given_up = self.has_observed && journal.hidden.contains(&slot.nonce);
-            if !is_settled && !is_given_up {
+            if !is_settled && !is_given_up && !slot.is_carried_over {
                 nonces.entry(slot.nonce).or_insert_with(|| self.wanted(slot));
             }
         }
-        Query { nonces, needs_free_nonce: !self.jobs.is_empty() && !self.is_watching }
+        self.compared.clear();
+        for slot in self.receipts_to_compare(journal) {
+            let ids = slot.inclusion.iter().map(|receipt| receipt.id).collect();
+            nonces.insert(slot.nonce, Wanted { ids, receipt: slot.inclusion, ..Wanted::default() });
+            self.compared.push(slot.nonce);
+        }
+        let needs_free_nonce = !self.jobs.is_empty() && !self.is_watching;
+        Query { nonces, needs_free_nonce, needs_mempool: self.needs_mempool(journal) }
+    }
+
+    /// Returns false if the command only extends a sequence of its own accepted transactions.
+    fn needs_mempool(&self, journal: &Journal) -> bool {
+        let starts_list = self.jobs.len() > 1 && !self.has_observed;
+        let mut unused = journal.open_slots().filter(|slot| slot.inclusion.is_none());
+        starts_list
+            || unused.any(|slot| !self.job_at(slot.nonce).any(|(_, index)| self.jobs[index].is_accepted))
     }
 
     fn wanted(&self, slot: &Slot) -> Wanted {
@@ -55,26 +71,35 @@ impl Engine {
                 .payments
                 .iter()
                 .any(|payment| payment.call.committee_change().is_some()),
+            receipt: None,
         }
     }
 
-    pub(super) fn record_outcomes(
-        &mut self,
-        journal: &mut Journal,
-        mut observations: Vec<Observation>,
-        is_complete: bool,
-    ) {
+    /// Combines the nodes' observations, and drops those that must not be used.
+    pub(super) fn update_view(&mut self, observations: &mut Vec<Observation>) {
+        let mut held: BTreeMap<u64, Vec<_>> = BTreeMap::new();
+        for transaction in observations.iter().flat_map(|observation| &observation.mempool).flatten() {
+            held.entry(transaction.nonce).or_default().push(*transaction);
+        }
         if !self.settings.has_committee {
             // Under proof of work, nodes may be on different branches. Use only the nodes with the greatest
             // height.
             let highest = observations.iter().map(|observation| observation.height).max();
             observations.retain(|observation| Some(observation.height) == highest);
         }
-        self.view = View::of(&observations);
+        self.view = View { held, ..View::of(observations) };
+    }
+
+    pub(super) fn record_outcomes(
+        &mut self,
+        journal: &mut Journal,
+        observations: &[Observation],
+        is_complete: bool,
+    ) {
         if !self.settings.has_committee {
             self.record_reorganisation(journal);
         }
-        for observation in &observations {
+        for observation in observations {
             for (nonce, inclusion) in &observation.inclusions {
                 self.record_inclusion(journal, *nonce, *inclusion);
             }
@@ -86,7 +111,7 @@ impl Engine {
         if !is_complete {
             return;
         }
-        for observation in &observations {
+        for observation in observations {
             let is_shown =
                 |nonce: &u64| observations.iter().any(|other| other.inclusions.contains_key(nonce));
             for nonce in observation.hidden.iter().filter(|nonce| !is_shown(nonce)) {
@@ -97,7 +122,7 @@ impl Engine {
 
     /// Detects nonces that a chain reorganisation has made unused again, and removes their recorded block
     /// inclusions from the payment journal.
-    fn record_reorganisation(&mut self, journal: &mut Journal) {
+    pub(super) fn record_reorganisation(&mut self, journal: &mut Journal) {
         let unused = journal.slots().rev().take_while(|slot| slot.nonce >= self.view.nonce);
         let included: Vec<_> = unused.filter_map(|slot| Some((slot.nonce, slot.inclusion?))).collect();
         for (nonce, inclusion) in included {
@@ -105,25 +130,21 @@ impl Engine {
             if node_is_behind && inclusion.settled {
                 continue;
             }
-            journal.edit(nonce, |slot| {
-                for key in slot.keys() {
-                    let status = slot.status(key.index);
-                    // A cancellation is recorded before the nodes are first queried, when the dropped block
-                    // still seems to hold its nonce. The user has just asked for this transaction, so it must
-                    // not be withdrawn.
-                    let is_just_given = !self.has_observed
-                        && slot.payments[key.index].origin.is_none()
-                        && self.active.get(&key).is_some_and(|index| self.jobs[*index].is_signed());
-                    if status.allows_retry() && !is_just_given {
-                        // The request may have another nonce by now, so this transaction is never submitted again.
-                        slot.payments[key.index].ending = Some(Ending::Withdrawn);
-                    } else if status.inclusion().is_some() && !node_is_behind {
-                        self.notices.push(Notice::Dropped(key));
-                    }
+            // A signed transaction is recorded before the nodes are first queried, when the dropped block still
+            // seems to hold its nonce. The user has just asked for this transaction, so it must not be withdrawn.
+            let given =
+                self.job_at(nonce).find(|(_, index)| !self.has_observed && self.jobs[*index].is_signed());
+            for key in journal.edit(nonce, |slot| reopen(slot, given.map(|(key, _)| key))) {
+                if !node_is_behind {
+                    self.notice_dropped(journal, key);
                 }
-                slot.inclusion = None;
-            });
+            }
         }
+    }
+
+    fn notice_dropped(&mut self, journal: &mut Journal, key: PaymentKey) {
+        journal.retract([key]);
+        self.notices.push(Notice::Dropped(key));
     }
 
     fn record_inclusion(&mut self, journal: &mut Journal, nonce: u64, inclusion: Inclusion) {
@@ -150,8 +171,9 @@ impl Engine {
         });
         for (key, earlier) in before {
             let status = journal.status(key);
-            if earlier.inclusion().is_some() && status.inclusion().is_none() {
-                self.notices.push(Notice::Dropped(key));
+            let fails_now = earlier.is_paid() && matches!(status, Status::Failed(_));
+            if earlier.inclusion().is_some() && status.inclusion().is_none() || fails_now {
+                self.notice_dropped(journal, key);
             } else if earlier == Status::Pending && status == Status::Unpaid {
                 self.notice_not_made(journal, key);
             }
@@ -169,6 +191,8 @@ impl Engine {
         };
         let is_unused =
             |key: &PaymentKey| key.nonce >= account.nonce || is_broken(Mutant::ExpiryIgnoresNonce);
+        // A payment that has joined another's nonce has a placeholder, which never expires. It therefore stays
+        // with the transaction that may be the same debt.
         let pending = journal.unresolved().filter(|key| journal.status(*key) == Status::Pending);
         let expired: Vec<_> = pending.filter(is_unused).filter(has_expired).collect();
         for key in expired {
@@ -194,8 +218,9 @@ impl Engine {
     }
 
     fn notice_not_made(&mut self, journal: &Journal, key: PaymentKey) {
-        let is_own_nonce = self.job_at(key.nonce).next().is_some();
-        if !is_own_nonce && !journal.is_rejected(key) && !journal.payment(key).call.is_empty() {
+        let payment = journal.payment(key);
+        let is_expected = payment.obligation == Obligation::GivenUp || payment.call.is_empty();
+        if !is_expected && !self.active.contains_key(&key) && !journal.is_rejected(key) {
             self.notices.push(Notice::NotMade(key));
         }
     }

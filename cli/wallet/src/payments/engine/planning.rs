@@ -6,11 +6,11 @@
 use synod_client::node::batch::BATCH;
 use synod_types::{Bytes, Gas, TransactionId};
 
-use super::{Engine, Notice, RequestKind, Sign, Stop};
+use super::{Engine, Notice, Sign, Stop};
 use crate::payments::fees::{Fees, TRANSFER_GAS};
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
-use crate::payments::record::{Attempt, Call, Payment, PaymentKey, Reporting, Slot, Status};
+use crate::payments::record::{Attempt, Call, Obligation, Payment, PaymentKey, Reporting, Slot, Status};
 
 /// The payment engine's decision for one unused nonce: skip it, resubmit a stored transaction, or sign a new
 /// one.
@@ -109,6 +109,14 @@ impl Engine {
         if !is_needed || self.offered.contains(&nonce) || slot.is_some_and(|slot| slot.inclusion.is_some()) {
             return Plan::Skip;
         }
+        // A transaction with a higher fee would evict the other wallet's payment without telling its user.
+        let is_replacement = self.job_at(nonce).any(|(_, index)| self.jobs[index].is_signed());
+        if self.foreign_transaction(journal, nonce).is_some()
+            && !is_replacement
+            && !is_broken(Mutant::RetryEvicts)
+        {
+            return Plan::Skip;
+        }
         if let Some(plan) = slot.and_then(|slot| self.plan_slot(slot)) {
             return plan;
         }
@@ -137,7 +145,10 @@ impl Engine {
         let nonce = slot.nonce;
         let is_missing = nonce >= self.view.missing_from;
         let is_on_offer = |key: &PaymentKey| slot.offer().is_some_and(|offer| offer.payment == key.index);
-        let pending_jobs = self.job_at(nonce).filter(|(key, _)| slot.status(key.index) == Status::Pending);
+        let pending_jobs = self.job_at(nonce).filter(|(key, _)| {
+            slot.status(key.index) == Status::Pending
+                && slot.payments[key.index].obligation != Obligation::GivenUp
+        });
         let own = pending_jobs.max_by_key(|(key, _)| is_on_offer(key));
         let offering_job = own.filter(|(key, _)| is_on_offer(key)).map(|(_, index)| &self.jobs[index]);
 
@@ -164,7 +175,12 @@ impl Engine {
 
         let (key, index) = own?;
         let job = &self.jobs[index];
-        if job.is_signed() {
+        let is_held_by_other_row = offer.is_some_and(|offer| {
+            offer.payment != key.index
+                && !slot.payments[offer.payment].call.is_empty()
+                && self.is_held(nonce, offer.id)
+        });
+        if job.is_signed() || is_held_by_other_row {
             return Some(Plan::Skip);
         }
         let current = Fees { gas_limit: job.request.gas_limit, ..self.settings.fees };
@@ -187,10 +203,10 @@ impl Engine {
             .then_some(raised)
     }
 
-    /// Returns true if a proof-of-work chain has reached the transaction's expiry height. The expiry is not
-    /// yet certain, because a reorganisation could include the transaction in an earlier block.
+    /// Returns true if the chain has reached the transaction's expiry height. Under proof of work, the expiry
+    /// is not yet certain, because a reorganisation could include the transaction in an earlier block.
     pub(super) fn has_lapsed(&self, attempt: &Attempt) -> bool {
-        !self.settings.has_committee && attempt.fees.has_expired_at(self.view.height)
+        attempt.fees.has_expired_at(self.view.height)
     }
 
     fn sign(&mut self, journal: &mut Journal, nonce: u64, signing: Signing, signer: &dyn Sign) -> Planned {
@@ -204,6 +220,7 @@ impl Engine {
                 journal.edit(nonce, |slot| {
                     let payment = &mut slot.payments[key.index];
                     payment.may_be_rejected = false;
+                    payment.is_lost = false;
                     if payment.call != *call {
                         payment.earlier_calls.push(std::mem::replace(&mut payment.call, call.clone()));
                     }
@@ -212,15 +229,12 @@ impl Engine {
             }
             Signing::Bind => {
                 let index = self.unbound.pop_front().expect("a job needs a nonce");
-                for failed in std::mem::take(&mut self.jobs[index].failed) {
-                    journal.edit_payment(failed, |payment| payment.is_superseded = payment.origin.is_some());
-                }
-                let request = &self.jobs[index].request;
-                let fees = Fees { gas_limit: request.gas_limit, ..self.settings.fees };
-                let keeps_bytes = !matches!(request.kind, RequestKind::Row(_));
+                let payment = self.new_payment(journal, index, nonce);
+                let job = &self.jobs[index];
+                let fees = Fees { gas_limit: job.request.gas_limit, ..self.settings.fees };
                 let planned = journal.edit(nonce, |slot| {
-                    let key = slot.add_payment(request.payment.clone());
-                    add_transaction(slot, key, &fees, keeps_bytes, signer)
+                    let key = slot.add_payment(payment);
+                    add_transaction(slot, key, &fees, !job.is_row(), signer)
                 });
                 self.bind(index, planned.payment, false);
                 planned

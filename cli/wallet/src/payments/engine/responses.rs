@@ -1,4 +1,4 @@
-//! Handles the nodes' responses to submitted transactions. Implements rules 2, 5 and 6 of the parent module.
+//! Handles the nodes' responses to submitted transactions. Implements rules 1 and 8 of the parent module.
 
 use synod_api::types::ErrorCode;
 use synod_client::node::is_passing;
@@ -9,9 +9,19 @@ use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
 use crate::payments::record::{Ending, PaymentKey, Reporting};
 
+/// The rejection of one of the command's own transactions.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct Rejection {
+    payment: PaymentKey,
+    id: TransactionId,
+    position: usize,
+    /// True if the rejection ends the transaction, provided that no node shows it.
+    is_trusted: bool,
+}
+
 impl Engine {
     /// Records the nodes' responses to every transaction in the submitted batch. If any rejection must stop
-    /// the command, the first one is returned as the error.
+    /// the command, the first one is returned as the error, unless it must be looked up first.
     pub(super) fn record_responses(
         &mut self,
         journal: &mut Journal,
@@ -21,27 +31,65 @@ impl Engine {
         let submitted = std::mem::take(&mut self.in_flight);
         for (position, ((payment, id), responses)) in submitted.iter().copied().zip(responses).enumerate() {
             let response = combine(responses);
-            let stop = match self.active.get(&payment).copied() {
-                Some(index) => {
-                    let is_rejected = self.record_own_response(journal, index, payment, id, response);
-                    is_rejected.then_some(Stop::Rejected { payment, id, position })
-                }
-                None => {
-                    self.is_blocked_by(journal, payment, response).then_some(Stop::Blocked { id, position })
-                }
-            };
-            if let Some(stop) = stop {
-                result = result.and(Err(stop));
+            if matches!(response, Response::Accepted | Response::Rejected(ErrorCode::NonceTooHigh)) {
+                // A node that rejects a nonce as too high does not hold the cancelled transaction, either.
+                self.cancellation.take_if(|key| *key == payment);
             }
+            if let Some(index) = self.active.get(&payment).copied() {
+                if self.record_own_response(journal, index, payment, id, response) {
+                    let is_trusted = self.trusts_rejection(journal, index, payment);
+                    self.rejections.push(Rejection { payment, id, position, is_trusted });
+                }
+            } else if self.is_blocked_by(journal, payment, response) {
+                result = result.and(Err(Stop::Blocked { id, position }));
+            }
+        }
+        let needs_lookup = self.rejections.iter().any(|rejection| rejection.is_trusted);
+        if needs_lookup && !is_broken(Mutant::RejectionIsNotLookedUp) {
+            return result;
+        }
+        result.and(self.judge_rejections(journal, true))
+    }
+
+    /// Stops the command at its first rejection. A trusted rejection also frees the nonce, if the lookup of
+    /// its transaction `is_complete` and has found nothing.
+    pub(super) fn judge_rejections(&mut self, journal: &mut Journal, is_complete: bool) -> Result<(), Stop> {
+        let mut result = Ok(());
+        for Rejection { payment, id, position, is_trusted } in std::mem::take(&mut self.rejections) {
+            // A proxy may have sent the request twice, so that the node rejected only the second copy.
+            let is_found = self.is_held(payment.nonce, id) || journal.status(payment).inclusion().is_some();
+            if is_trusted && is_found {
+                journal.edit(payment.nonce, |slot| slot.set_rejected(payment.index, false));
+                let job = &mut self.jobs[self.active[&payment]];
+                job.is_accepted = true;
+                job.is_first_submission = false;
+                continue;
+            }
+            let is_explained = payment.nonce >= self.view.held_below
+                || journal.slot_of(payment).inclusion.is_some()
+                || self.view.held.contains_key(&payment.nonce);
+            if is_trusted && is_complete && is_explained {
+                journal.end(payment, Ending::Withdrawn);
+            }
+            result = result.and(Err(Stop::Rejected { payment, id, position }));
         }
         if let Err(Stop::Rejected { payment, .. }) = result {
             // Later rows cannot execute before the rejected one, so the user will regard them as rejected
             // too.
-            for key in self.active.range(payment..).skip(1).map(|(key, _)| *key) {
-                mark_rejected(journal, key);
+            for (key, index) in self.active.range(payment..).skip(1) {
+                if self.jobs[*index].is_row() {
+                    mark_rejected(journal, *key);
+                }
             }
         }
         result
+    }
+
+    /// Under proof of work, the user's own nodes are trusted not to keep a new transaction that they reject.
+    fn trusts_rejection(&self, journal: &Journal, index: usize, key: PaymentKey) -> bool {
+        let trusts_nodes = !self.settings.has_committee || is_broken(Mutant::RejectionEndsPayment);
+        let is_only_transaction = journal.slot_of(key).attempts_of(key.index).count() == 1;
+        trusts_nodes && self.jobs[index].is_first_submission && is_only_transaction
     }
 
     /// Records the nodes' combined response to one of this command's own payments. Returns true if the
@@ -74,7 +122,11 @@ impl Engine {
             ErrorCode::NonceTooLow | ErrorCode::ReplacementUnderpriced => {
                 is_persistent || !job.is_first_submission
             }
-            ErrorCode::Expired => !job.is_first_submission && !self.has_lapsed(journal.latest_attempt(key)),
+            ErrorCode::Expired => {
+                let awaits_proof =
+                    self.settings.has_committee || !self.has_lapsed(journal.latest_attempt(key));
+                !job.is_first_submission && awaits_proof
+            }
             ErrorCode::NonceTooHigh | ErrorCode::PoolFull => is_persistent,
             _ => false,
         };
@@ -91,11 +143,6 @@ impl Engine {
             });
         } else {
             mark_rejected(journal, key);
-        }
-        let trusts_nodes = !self.settings.has_committee || is_broken(Mutant::RejectionEndsPayment);
-        let is_only_transaction = journal.slot_of(key).attempts_of(key.index).count() == 1;
-        if trusts_nodes && job.is_first_submission && is_only_transaction {
-            journal.end(key, Ending::Withdrawn);
         }
         true
     }
@@ -122,12 +169,10 @@ impl Engine {
 
 fn mark_rejected(journal: &mut Journal, key: PaymentKey) {
     journal.edit(key.nonce, |slot| {
-        for attempt in slot.attempts.iter_mut().filter(|attempt| attempt.payment == key.index) {
-            attempt.is_rejected = true;
-        }
+        slot.set_rejected(key.index, true);
         let payment = &mut slot.payments[key.index];
-        if payment.reporting == Reporting::Reported && payment.origin.is_some() {
-            payment.reporting = Reporting::ByName;
+        if payment.reporting == Reporting::Reported {
+            payment.expect_report();
         }
     });
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 use super::runs::Scope;
 use super::{Entry, RunPayment};
 use crate::payments::journal::Journal;
-use crate::payments::record::{PaymentKey, Status};
+use crate::payments::record::{Obligation, PaymentKey, Status};
 use crate::tokens::asset::Transfer;
 
 /// Finds the payments that a list's rows already have. The candidates must be loaded in the journal.
@@ -107,6 +107,10 @@ pub fn pending_twins<'a>(
     is_forced: bool,
 ) -> Vec<(usize, RunPayment<'a>)> {
     twins(journal, entries, |payment| {
-        payment.status == Status::Pending && (payment.key.nonce < pending_nonce || !is_forced)
+        let is_cancelled = payment.record.obligation == Obligation::GivenUp
+            && journal.slot_of(payment.key).inclusion.is_some();
+        payment.status == Status::Pending
+            && !is_cancelled
+            && (payment.key.nonce < pending_nonce || !is_forced)
     })
 }

@@ -14,6 +14,7 @@ use synod_types::hash::sha256;
 use super::matching::RowMatcher;
 use super::{Entry, List, RunPayment};
 use crate::names::as_meant;
+use crate::payments::error::PaymentError;
 use crate::payments::record::{Call, Origin, Slot};
 use crate::payments::store::{Key, Store};
 use crate::text::{date, shown};
@@ -100,8 +101,9 @@ impl List<'_> {
     ///
     /// # Errors
     /// Fails if no node responds, or if the journal cannot be read or written.
-    pub fn recognise(&mut self, scope: Scope<'_>, file: &Path) -> Outcome<usize> {
+    pub fn recognise(&mut self, scope: Scope<'_>, file: &Path) -> Result<usize, PaymentError> {
         self.payer.synchronise()?;
+        self.payer.check_list_against_earlier_networks(scope, &self.entries)?;
         self.load_equal_payments(None)?;
         self.unused_name = self.find_unused_name(file)?;
         let name = match scope {

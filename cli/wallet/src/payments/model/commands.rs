@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use synod_types::amount::GWEI;
-use synod_types::{Gas, TransactionId};
+use synod_types::{Gas, TransactionId, UnixMillis};
 
 use super::network::{EXPIRY, Key, Network, call};
 use crate::payments::engine::{
@@ -34,6 +34,10 @@ pub(super) enum Form {
     Bump(TransactionId),
     Cancel(TransactionId),
     Resolve(TransactionId),
+    Resume(TransactionId),
+    /// `wallet cancel` with these runs.
+    CancelRuns(&'static [&'static str]),
+    Reconcile,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -56,6 +60,7 @@ pub(super) struct Command {
     pub(super) request_count: usize,
     settings: Settings,
     has_key: bool,
+    started_at: UnixMillis,
 }
 
 impl Form {
@@ -68,7 +73,7 @@ impl Form {
     }
 
     pub(super) fn cancels(self) -> bool {
-        matches!(self, Self::Cancel(_))
+        matches!(self, Self::Cancel(_) | Self::CancelRuns(_))
     }
 }
 
@@ -82,6 +87,7 @@ impl Command {
         let settings = Settings {
             has_committee: network.has_committee,
             fees: fees.salted(u64::from(number) + 1, true, 0),
+            confirms_rollback: line.form == Form::Reconcile,
             ..Settings::default()
         };
         let mut command = Self {
@@ -93,6 +99,7 @@ impl Command {
             request_count: 0,
             settings,
             has_key: false,
+            started_at: UnixMillis(number.into()),
         };
         command.begin(Vec::from_iter(command.single_request()));
         command
@@ -138,11 +145,7 @@ impl Command {
         }
         let mut payments = self.payments();
         if self.line.form.list().is_some() {
-            for key in &payments {
-                if self.journal.status(*key).inclusion().is_some() {
-                    self.journal.mark_reported(*key);
-                }
-            }
+            self.journal.finish_list(&payments);
         } else if let [key] = payments[..]
             && matches!(self.journal.status(key), Status::Pending | Status::Paid(_) | Status::Failed(_))
         {
@@ -152,7 +155,10 @@ impl Command {
         payments
     }
 
-    fn begin(&mut self, requests: Vec<Request>) {
+    fn begin(&mut self, mut requests: Vec<Request>) {
+        for request in &mut requests {
+            request.payment.created_at = self.started_at;
+        }
         self.request_count = requests.len();
         self.engine = Engine::new(self.settings.clone(), requests);
         self.advance(Input::Poll);
@@ -175,6 +181,10 @@ impl Command {
             Form::Send(amount) | Form::SendExpiring(amount) => request(plain(amount), RequestKind::Send),
             Form::SendAgain(amount) => request(plain(amount), RequestKind::SendAgain),
             Form::Reference(name, amount) => request(named(name, "", amount), RequestKind::Reference),
+            Form::Resume(id) => {
+                let call = self.journal.record(self.journal.locate(id)?).call.clone();
+                request(Payment { call, ..Payment::default() }, RequestKind::Resume(id))
+            }
             _ => return None,
         })
     }
@@ -184,7 +194,7 @@ impl Command {
             Form::List(run, amounts) => self.rows(run, amounts, false, network),
             Form::ForcedList(run, amounts) => self.rows(run, amounts, true, network),
             Form::Bump(id) => Vec::from_iter(self.replacement(id)),
-            Form::Cancel(id) => Vec::from_iter(self.replacement(id)),
+            Form::Cancel(_) | Form::CancelRuns(_) => self.cancellations(),
             _ => Vec::new(),
         }
     }
@@ -208,10 +218,30 @@ impl Command {
         }
         self.settings.is_persistent = true;
         self.settings.wait = self.line.wait;
-        self.settings.takes_abandoned_rows = is_forced;
+        self.settings.replaces_abandoned_rows = is_forced;
+        self.settings.continues_other_lists = run == UNNAMED;
         let rows = amounts.iter().zip(entries);
         rows.map(|(amount, entry)| request(named(run, "file", *amount), RequestKind::Row(entry.payment)))
             .collect()
+    }
+
+    fn cancellations(&mut self) -> Vec<Request> {
+        let targets: Vec<_> = match self.line.form {
+            Form::Cancel(id) => Vec::from_iter(self.journal.locate(id)),
+            Form::CancelRuns(runs) => runs.iter().flat_map(|run| self.journal.unpaid_in_run(run)).collect(),
+            _ => unreachable!("the command cancels nothing"),
+        };
+        if !self.engine.released_by_cancelling(&self.journal, &targets).is_empty() {
+            return Vec::new();
+        }
+        if let Form::Cancel(id) = self.line.form
+            && targets.iter().any(|target| self.engine.needs_cancellation(&self.journal, *target))
+        {
+            return Vec::from_iter(self.replacement(id));
+        }
+        self.settings.is_persistent = true;
+        self.settings.wait = self.line.wait;
+        Request::cancellations(targets)
     }
 
     /// Signs the fee bump or the cancellation of one payment.
@@ -246,13 +276,12 @@ fn named(run: &str, list: &str, amount: u8) -> Payment {
 
 /// Returns the payments that `wallet payments` lists.
 pub(super) fn listing(journal: &Journal) -> Vec<(TransactionId, &Payment)> {
-    let payments = journal.unresolved().map(|key| (journal.id(key), journal.payment(key)));
-    payments.filter(|(_, payment)| !payment.call.is_empty()).collect()
+    journal.listed().map(|listed| (journal.id_of(listed), journal.record(listed))).collect()
 }
 
 /// Copies a command's changes to the simulated disk.
 pub(super) fn persist(memory: &mut Journal, disk: &mut Journal) {
-    for slot in memory.take_changes() {
-        disk.load(slot.clone());
+    for change in memory.take_changes() {
+        disk.load(change);
     }
 }

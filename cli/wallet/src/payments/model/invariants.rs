@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use synod_types::TransactionId;
 
-use super::commands::{Command, CommandLine, Form};
+use super::RUNS;
+use super::commands::{Command, CommandLine, Form, listing};
 use super::network::{Delivery, Source};
 use super::world::{Event, World};
-use crate::payments::engine::{Action, Wait};
+use crate::payments::engine::{Action, Notice, Wait};
 use crate::payments::record::{PaymentKey, Status};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -24,6 +25,10 @@ pub(super) enum Violation {
     CancelledButExecuted,
     /// A cancellation has released a row of a stopped run.
     HarmfulCancellation,
+    /// Another command has released such a row without naming it.
+    SilentRelease,
+    /// Following the hints does not finish, or does not cancel, every payment.
+    DeadEnd,
     /// A payment has evicted the other home's payment from the mempool.
     Eviction,
     /// Without any fault, a command has stopped, or a plain payment has resumed another.
@@ -52,7 +57,7 @@ impl World {
         if !world.lists_every_debt() {
             return Some(Violation::UnlistedDebt);
         }
-        None
+        world.clone().follow_hints(false).or_else(|| world.follow_hints(true))
     }
 
     /// Checks what a submission has done to the transactions that were in the mempool `before`.
@@ -63,7 +68,9 @@ impl World {
             let Some(owner) = self.user.owners.get(id) else { continue };
             let intention = &self.user.intentions[*owner];
             if intention.home != command.line.home {
-                if !after.contains_key(id) && !matches!(command.line.form, Form::Bump(_) | Form::Cancel(_)) {
+                if !after.contains_key(id)
+                    && !matches!(command.line.form, Form::Bump(_) | Form::Cancel(_) | Form::CancelRuns(_))
+                {
                     return Some(Violation::Eviction);
                 }
                 continue;
@@ -79,6 +86,10 @@ impl World {
             }
             if command.line.form.cancels() {
                 return Some(Violation::HarmfulCancellation);
+            }
+            let names_row = |notice: &Notice| matches!(notice, Notice::Releases(keys) if keys.contains(&key));
+            if !command.notices.iter().any(names_row) {
+                return Some(Violation::SilentRelease);
             }
         }
         None
@@ -119,7 +130,42 @@ impl World {
     fn update_journal(&mut self, home: usize) {
         // Resolving no payment only updates the journal.
         let update = Form::Resolve(TransactionId::default());
-        self.run(home, update);
+        if !self.run(home, update) {
+            self.run(home, Form::Reconcile);
+        }
+    }
+
+    /// Pays or cancels every listed payment, as `wallet payments` advises.
+    fn follow_hints(mut self, cancels: bool) -> Option<Violation> {
+        for _ in 0..5 {
+            self.network.execute_mempool();
+            if !self.lists_every_debt() {
+                return Some(Violation::UnlistedDebt);
+            }
+            if self.homes.iter().all(|journal| listing(journal).is_empty()) {
+                return self.check();
+            }
+            for home in [0, 1] {
+                if cancels {
+                    self.run(home, Form::CancelRuns(&RUNS));
+                }
+                let ids: Vec<_> = listing(&self.homes[home]).into_iter().map(|(id, _)| id).collect();
+                for id in ids {
+                    let journal = &self.homes[home];
+                    let form = match journal.find(id).map_or(Status::Unpaid, |key| journal.status(key)) {
+                        Status::Ambiguous(_) => Form::Resolve(id),
+                        Status::Pending | Status::Unpaid | Status::Failed(_) if cancels => Form::Cancel(id),
+                        _ => Form::Resume(id),
+                    };
+                    self.run(home, form);
+                }
+            }
+            // A timeout at another home's nonce gap advises the user to send an empty transaction.
+            if self.homes.iter().all(|journal| journal.slots().next().is_some()) {
+                self.network.fill_gaps();
+            }
+        }
+        Some(Violation::DeadEnd)
     }
 
     /// Runs a command against an honest node and a node that rejects everything. Returns true on success.

@@ -17,7 +17,9 @@ mod world;
 use self::commands::{Form, UNNAMED};
 use self::search::{Counterexample, Scenario};
 use super::engine::Wait;
+use super::mutants::Mutant;
 
+const SEND_AND_LIST: [Form; 2] = [Form::Send(1), Form::List("march", &[1, 2])];
 const RUNS: [&str; 3] = ["march", "april", UNNAMED];
 
 /// Returns the scenario with every command and fault, which is too large for an exhaustive search.
@@ -34,20 +36,12 @@ fn everything(has_committee: bool) -> Scenario {
         Form::List("march", &[2]),
         Form::ForcedList("april", &[1, 2]),
         Form::Look,
+        Form::CancelRuns(&["march"]),
+        Form::Reconcile,
     ];
     forms.extend(RUNS.map(|run| Form::List(run, &[1, 2])));
     let waits = &[Wait::Submitted, Wait::Included, Wait::Final];
-    Scenario {
-        has_committee,
-        forms,
-        uses_ids: true,
-        waits,
-        homes: 2,
-        commands: 12,
-        faults: 8,
-        mutant: None,
-        only: None,
-    }
+    Scenario { has_committee, forms, uses_ids: true, waits, homes: 2, commands: 12, faults: 8, mutant: None }
 }
 
 fn small(has_committee: bool, forms: &[Form], commands: u8, faults: u8) -> Scenario {
@@ -60,29 +54,87 @@ fn describe((violation, events): &Counterexample) -> String {
     format!("{violation:?} after\n{}", events.join("\n"))
 }
 
-/// The engine breaks these invariants. The walks must find each violation without guidance.
-#[test]
-fn random_walks_find_the_known_faults() {
-    use invariants::Violation::*;
-    for has_committee in [true, false] {
-        let mut found: Vec<_> = (1..4_000).filter_map(|seed| everything(has_committee).walk(seed)).collect();
-        found.sort_by_key(|(_, events)| events.len());
-        for kind in [DoublePayment, ForeignReceipt, FalseReceipt, UnlistedDebt, HarmfulCancellation, Eviction]
-        {
-            let examples: Vec<_> = found.iter().filter(|(violation, _)| *violation == kind).collect();
-            eprintln!("committee: {has_committee}; {kind:?} in {} walks", examples.len());
-            assert!(!examples.is_empty());
-            for example in &examples {
-                eprintln!("{}", describe(example));
-            }
+/// Takes `count` walks for each kind of network, and fails with the shortest counterexamples.
+fn check_walks(count: u64) {
+    let setting = |name| std::env::var(name).ok().map(|value| value.parse::<u64>().expect("a number"));
+    let first = setting("SYNOD_SEED").unwrap_or(1);
+    let mut failures = Vec::new();
+    for seed in first..first + setting("SYNOD_PAYMENT_WALKS").unwrap_or(count) {
+        for has_committee in [true, false] {
+            failures.extend(everything(has_committee).walk(seed).map(|found| (seed, has_committee, found)));
         }
-        assert!(found.iter().all(|(violation, _)| *violation != NeedlessStop));
+    }
+    failures.sort_by_key(|(_, _, (_, events))| events.len());
+    for (seed, has_committee, found) in failures.iter().take(5) {
+        eprintln!("committee: {has_committee}; {}", describe(found));
+        eprintln!(
+            "replay: SYNOD_SEED={seed} SYNOD_PAYMENT_WALKS=1 cargo test -p synod-wallet --lib random_walks"
+        );
+    }
+    assert_eq!(failures.len(), 0, "walks have broken an invariant");
+}
+
+fn check_every_state(scenario: &Scenario) {
+    if let Some(found) = scenario.explore() {
+        panic!("{}", describe(&found));
     }
 }
+
 #[test]
-fn the_exhaustive_search_finds_the_second_payment_after_a_reorganisation() {
-    let only = Some(invariants::Violation::DoublePayment);
-    let found =
-        Scenario { only, uses_ids: false, ..small(false, &[Form::Send(1), Form::Look], 3, 1) }.explore();
-    eprintln!("{}", describe(&found.expect("the engine pays twice")));
+fn the_invariants_hold_on_random_walks() {
+    check_walks(1_000);
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn the_invariants_hold_on_many_walks() {
+    check_walks(30_000);
+}
+
+#[test]
+fn the_invariants_hold_for_any_two_commands_and_one_fault() {
+    check_every_state(&small(true, &SEND_AND_LIST, 2, 1));
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn the_invariants_hold_for_more_commands_and_faults() {
+    let payroll = [Form::Send(1), Form::List("march", &[1]), Form::List("april", &[1])];
+    let singles = [Form::Send(1), Form::Reference("invoice-1", 1)];
+    check_every_state(&small(false, &SEND_AND_LIST, 2, 1));
+    check_every_state(&Scenario { uses_ids: false, ..small(true, &payroll, 3, 1) });
+    check_every_state(&Scenario { uses_ids: false, ..small(false, &[Form::Send(1), Form::Look], 3, 1) });
+    check_every_state(&Scenario { homes: 2, uses_ids: false, ..small(true, &singles, 2, 2) });
+}
+
+#[test]
+fn each_mutant_breaks_an_invariant() {
+    let mut survivors = Vec::new();
+    for mutant in Mutant::ALL {
+        let scenarios = [true, false].map(|has_committee| Scenario {
+            mutant: Some(mutant),
+            forms: forms_for(mutant),
+            ..everything(has_committee)
+        });
+        let is_killed = |scenario: &Scenario, seed| {
+            scenario.walk(seed).filter(|_| Scenario { mutant: None, ..scenario.clone() }.walk(seed).is_none())
+        };
+        let walk = |seed| Some((seed, scenarios.iter().find_map(|scenario| is_killed(scenario, seed))?));
+        match (1..=5_000).find_map(walk) {
+            Some((seed, (violation, _))) => eprintln!("{mutant:?} causes {violation:?} with seed {seed}"),
+            None => survivors.push(mutant),
+        }
+    }
+    assert_eq!(survivors, []);
+}
+
+/// Narrows the user's choices for the mutants that unrestricted walks reach only rarely.
+fn forms_for(mutant: Mutant) -> Vec<Form> {
+    match mutant {
+        Mutant::ExpiryIgnoresNonce => vec![Form::SendExpiring(1), Form::Send(1), Form::SendExpiring(2)],
+        Mutant::UnsettledFailureFreesNonce => vec![Form::Reference("invoice-1", 1)],
+        Mutant::CancelLowestFirst => vec![Form::List("march", &[2, 3, 1]), Form::CancelRuns(&["march"])],
+        Mutant::RetryEvicts => vec![Form::Send(1), Form::Send(2)],
+        _ => everything(true).forms,
+    }
 }

@@ -6,7 +6,7 @@ use synod_api::types::ErrorCode;
 use synod_types::amount::GWEI;
 use synod_types::{Address, B256, BlockHash, Height, TransactionId, U256};
 
-use crate::payments::engine::{Observation, Query, Response, SettledAccount, Sign, Signed};
+use crate::payments::engine::{Held, Observation, Query, Response, SettledAccount, Sign, Signed};
 use crate::payments::fees::Fees;
 use crate::payments::record::{Call, Inclusion};
 
@@ -195,7 +195,7 @@ impl Network {
         }
         if self.settled_count < self.chain.len() {
             events.extend([ChainEvent::Settle, ChainEvent::Reorganise]);
-        } else if self.released.iter().any(|transaction| transaction.expires) {
+        } else if self.can_expire() {
             events.push(ChainEvent::Expire);
         }
         events
@@ -254,6 +254,14 @@ impl Network {
         self.settled_count = self.chain.len();
     }
 
+    /// Fills the mempool's nonce gaps with empty transactions, as if the user had signed them offline.
+    pub(super) fn fill_gaps(&mut self) {
+        let highest = self.mempool.keys().next_back().copied().unwrap_or_default();
+        for nonce in self.chain.len() as u8..highest {
+            self.admit(Transaction { nonce, amount: 0, fee_gwei: 0, expires: false, salt: 0 });
+        }
+    }
+
     pub(super) fn sources(&self) -> Vec<Source> {
         let lags = self.chain.len().saturating_sub(2)..=self.chain.len();
         let mut sources = vec![Source::Honest, Source::All];
@@ -302,11 +310,21 @@ impl Network {
             pending_nonce: nonce,
             ..Observation::default()
         };
+        seen.claimed_nonce = nonce;
         if is_current {
             seen.height = self.height;
             seen.pending_nonce = self.pending_nonce();
             seen.pending.extend(nonce..seen.pending_nonce);
             seen.settled = Some(self.settled_account());
+        }
+        if query.needs_mempool {
+            let held = self.mempool.values().filter(|_| is_current);
+            let describe = |held: &Transaction| Held {
+                nonce: held.nonce.into(),
+                id: held.id(),
+                call: Some(call(held.amount).digest()),
+            };
+            seen.mempool = Some(held.map(describe).collect());
         }
         if let Source::Boasting(_) = source {
             seen.pending = self.released.iter().map(|transaction| transaction.nonce.into()).collect();
@@ -362,6 +380,11 @@ impl Network {
         }
         self.forget_dead_transactions();
         responses
+    }
+
+    fn can_expire(&self) -> bool {
+        let mut known = self.released.iter().chain(self.chain.iter().map(|block| &block.transaction));
+        !self.has_expired() && known.any(|transaction| transaction.expires)
     }
 
     fn height_after(&self, count: usize) -> Height {

@@ -22,8 +22,6 @@ pub(super) struct Scenario {
     pub(super) commands: u8,
     pub(super) faults: u8,
     pub(super) mutant: Option<Mutant>,
-    /// If set, other violations are ignored.
-    pub(super) only: Option<Violation>,
 }
 
 /// A broken invariant, and the events that lead to it.
@@ -79,12 +77,11 @@ impl Scenario {
 
     fn violation_in(&self, world: &World) -> Option<Violation> {
         ACTIVE.set(self.mutant);
-        let is_sought = |violation: &Violation| self.only.is_none_or(|only| only == *violation);
-        let found = world.check().filter(is_sought);
+        let found = world.check();
         if found.is_some() || world.command.is_some() {
             return found;
         }
-        world.check_future().filter(is_sought)
+        world.check_future()
     }
 }
 

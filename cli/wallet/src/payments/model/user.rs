@@ -58,6 +58,9 @@ impl User {
         };
         self.retried =
             (0..self.intentions.len()).filter(|index| is_retried(&self.intentions[*index])).collect();
+        if let Form::Resume(id) = line.form {
+            self.retried.extend(self.owners.get(&id));
+        }
     }
 
     /// Notes what a running command has signed, and reads its notices from `first_notice` onwards.
@@ -224,11 +227,19 @@ impl User {
     }
 
     /// Links each new row of a forced list with the row that it replaces.
-    fn note_replacements(&mut self, command: &Command, _first_notice: usize, known_count: usize) {
+    fn note_replacements(&mut self, command: &Command, first_notice: usize, known_count: usize) {
         let CommandLine { home, form: Form::ForcedList(run, amounts), .. } = command.line else { return };
         for amount in amounts {
             let Some(new) = self.named(home, run, *amount) else { continue };
             let expected = self.retried.iter().copied().filter(|_| new >= known_count);
+            // The wallet chooses among several equal rows, and says which one it replaces.
+            let announced = command.notices[first_notice..].iter().filter_map(|notice| match notice {
+                Notice::Replaced(origin) if origin.row == Some(usize::from(*amount)) => {
+                    self.named(home, &origin.run, *amount)
+                }
+                _ => None,
+            });
+            let expected = announced.chain(expected);
             let mut equal = expected.filter(|old| self.intentions[*old].amount == *amount);
             if let Some(old) = equal.next() {
                 self.intentions[new].replaces = Some(old);
@@ -242,6 +253,10 @@ impl User {
         match command.line.form {
             _ if command.request_count == 0 => Vec::new(),
             Form::Cancel(id) => Vec::from_iter(self.of_id(home, &command.journal, id)),
+            Form::CancelRuns(runs) => {
+                let rows = runs.iter().flat_map(|run| (1..=3).map(move |amount| (run, amount)));
+                rows.filter_map(|(run, amount)| self.named(home, run, amount)).collect()
+            }
             _ => Vec::new(),
         }
     }

@@ -4,7 +4,7 @@ use super::commands::{Command, CommandLine, Form, listing, persist};
 use super::invariants::Violation;
 use super::network::{ChainEvent, Delivery, Network, Source, Transaction};
 use super::user::User;
-use crate::payments::engine::{Action, Input};
+use crate::payments::engine::{Action, Input, Notice};
 use crate::payments::journal::Journal;
 use crate::payments::record::Status;
 
@@ -83,6 +83,7 @@ impl World {
         let mut forms = Vec::new();
         for (id, _) in listing(journal) {
             forms.extend([Form::Bump(id), Form::Cancel(id)]);
+            forms.push(Form::Resume(id));
             if journal.find(id).is_some_and(|key| matches!(journal.status(key), Status::Ambiguous(_))) {
                 forms.push(Form::Resolve(id));
             }
@@ -148,6 +149,10 @@ impl World {
         let disk = &mut self.homes[command.line.home];
         if command.line.form != Form::Look {
             persist(&mut command.journal, disk);
+        } else {
+            // A reading command stores only which successes it has retracted.
+            disk.retract(command.notices.iter().filter_map(Notice::retracted));
+            disk.take_changes();
         }
     }
 

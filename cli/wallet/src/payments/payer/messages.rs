@@ -1,12 +1,13 @@
 //! Turns the payment engine's notices, progress and errors into messages for the user.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::json;
 use synod_api::types::{ErrorCode, Refusal};
 use synod_client::failure::{Exit, Failure};
 use synod_client::node::refused;
-use synod_types::TransactionId;
+use synod_types::{Height, TransactionId};
 
 use super::Payer;
 use crate::home::locks;
@@ -14,8 +15,9 @@ use crate::payments::alerts::dropped_message;
 use crate::payments::diagnosis::Diagnosis;
 use crate::payments::draft::Unsigned;
 use crate::payments::engine::{Notice, Stop};
-use crate::payments::error::{PaymentError, Remedy};
-use crate::payments::record::{PaymentKey, Status};
+use crate::payments::error::{PaymentError, Remedy, equal_payment, name_of};
+use crate::payments::record::{Origin, PaymentKey, PaymentRef, Status};
+use crate::tables::ranges;
 use crate::text::{bar, date, in_quotes, shown};
 
 impl Payer<'_> {
@@ -24,6 +26,7 @@ impl Payer<'_> {
     pub(super) fn announce(&self, notices: Vec<Notice>, will_restart: bool) {
         let journal = self.journal();
         let warn = |warning: String| self.session.node.warn(warning);
+        let mut replaced = Vec::new();
         for notice in notices {
             match notice {
                 Notice::Resumed(_) if will_restart || !self.engine.is_resumed(0) => {}
@@ -34,19 +37,19 @@ impl Payer<'_> {
                         journal.id(key)
                     ));
                 }
-                Notice::TakenOver { payment, run } => {
-                    let new_run = journal.payment(payment).origin.as_ref().map(|origin| &origin.run);
-                    let consequence = match &run {
-                        Some(run) if new_run == Some(run) => {
-                            format!("; it also counts as paid in run {}", in_quotes(run))
-                        }
-                        Some(run) => format!("; it no longer counts for run {}", in_quotes(run)),
-                        None => String::new(),
-                    };
-                    warn(format!(
-                        "an equal payment was rejected or abandoned before, so this command takes it over instead of paying twice{consequence}"
-                    ));
-                }
+                Notice::SharesNonce(key) => warn(format!(
+                    "this payment takes the nonce of {}, which was rejected and stays owed; if both are the same debt, \
+                     cancel that payment afterwards: {}",
+                    equal_payment(journal.payment(key)),
+                    journal.id(key)
+                )),
+                Notice::Replaced(origin) => replaced.push(origin),
+                Notice::PaysRow(origin) => warn(format!(
+                    "this payment counts as {}, so the run will not pay that row again", name_of(&origin)
+                )),
+                Notice::Releases(keys) => warn(format!(
+                    "this command fills a nonce gap, so these earlier payments may now be executed: {}", self.names(&keys)
+                )),
                 Notice::EqualPending(key) => {
                     let origin = journal.payment(key).origin.as_ref();
                     let run = origin
@@ -65,15 +68,32 @@ impl Payer<'_> {
                     journal.id(key)
                 )),
                 Notice::Filled => warn("the unused nonces below this payment are filled with empty transactions, each of which costs a fee".to_owned()),
+                Notice::Dropped(_) if self.engine.settings.confirms_rollback => {}
                 Notice::Dropped(key) => warn(dropped_message(journal, key)),
             }
         }
+        if !replaced.is_empty() {
+            warn(format!("this run replaces, and gives up, {}", rows_by_run(replaced.iter()).join("; ")));
+        }
+    }
+
+    /// Names payments by their rows, or else by their ids.
+    pub(super) fn names(&self, keys: &[PaymentKey]) -> String {
+        let journal = self.journal();
+        let (rows, singles): (Vec<PaymentKey>, Vec<_>) =
+            keys.iter().partition(|key| journal.payment(**key).is_row());
+        let mut names = rows_by_run(rows.iter().flat_map(|key| &journal.payment(*key).origin));
+        names.extend(singles.iter().map(|key| journal.id(*key).to_string()));
+        names.join("; ")
     }
 
     pub(super) fn progress_message(&self, waited: Duration) -> String {
         if let Some(problem) = self.latest.problem.as_ref().filter(|problem| problem.code() != "not_checked")
         {
             return format!("{problem}; trying again");
+        }
+        if self.engine.waits_for_chain() {
+            return "waiting for the node to reach the block of the last payment".to_owned();
         }
         if self.is_list() {
             return bar(self.engine.finished_count(self.journal()) as u64, self.request_count as u64, "row");
@@ -115,7 +135,60 @@ impl Payer<'_> {
             )
             .into(),
             Stop::TimedOut { request } => self.timeout_error(request),
+            Stop::EqualsUnfinished(payment) => self.equals_unfinished(payment),
+            Stop::EqualsUnknown(key) => {
+                let mut error =
+                    PaymentError::of_status(self.journal(), key).expect("the outcome is undetermined");
+                let place =
+                    format!("nothing was sent, because of {}", equal_payment(self.journal().payment(key)));
+                error.failure = error.failure.at(&place);
+                error
+            }
+            Stop::NotOwed => {
+                let message =
+                    "nothing was sent, because the payment was given up, or has continued under another id";
+                PaymentError::new(Failure::new(Exit::Refused, "not_owed", message), Remedy::ListPayments)
+            }
+            Stop::Cancelled(key) => {
+                let id = self.journal().id(key).to_string();
+                Failure::new(Exit::Refused, "cancelled", format!("the payment was cancelled: {id}"))
+                    .details(json!({"id": id}))
+                    .into()
+            }
+            Stop::RolledBack { id, height } => other_chain(
+                "rolled_back",
+                "the network was rolled back, and its chain contradicts",
+                id,
+                height,
+            ),
+            Stop::ChainBehind { id, height } => {
+                other_chain("chain_behind", "the node is behind or was rolled back, and lacks", id, height)
+            }
+            Stop::JournalIncomplete => {
+                let message = "nothing was sent, because the damaged journal has lost payments that no node has shown, and this may be one of them";
+                PaymentError::new(
+                    Failure::new(Exit::Indeterminate, "journal_incomplete", message),
+                    Remedy::Salvage(self.sender),
+                )
+            }
         })
+    }
+
+    fn equals_unfinished(&self, payment: PaymentRef) -> PaymentError {
+        let journal = self.journal();
+        let id = journal.id_of(payment);
+        let status = match journal.status_of(payment) {
+            Status::Paid(receipt) => format!("has meanwhile been paid, in block {}", receipt.height),
+            Status::Pending => "is in no block, but can still be executed".to_owned(),
+            Status::Unpaid | Status::Failed(_) => "is still owed".to_owned(),
+            _ => "may have been paid".to_owned(),
+        };
+        let earlier = equal_payment(journal.record(payment));
+        let message =
+            format!("nothing was sent, because this may be a repeat of {earlier}, which {status}: {id}");
+        let failure = Failure::new(Exit::Indeterminate, "equal_payment", message)
+            .details(json!({"id": id.to_string()}));
+        PaymentError::new(failure, Remedy::ResumeOrRepeat(id))
     }
 
     fn rejection(&self, key: PaymentKey, id: TransactionId, refusal: &Refusal) -> PaymentError {
@@ -124,7 +197,7 @@ impl Payer<'_> {
         let mut failure = refused(&Refusal { hint: None, ..refusal.clone() });
         if journal.status(key) == Status::Pending {
             self.output.note(&format_args!(
-                "a node can keep a rejected transaction and execute it later, so an equal request will take over this payment: {id}"
+                "a node can keep a rejected transaction and execute it later, so a retry will use the same nonce: {id}"
             ));
             let mut details =
                 refusal.details.as_ref().and_then(|details| details.as_object().cloned()).unwrap_or_default();
@@ -209,7 +282,24 @@ impl Payer<'_> {
                 "the transaction {} has used its nonce in block {}, which is not settled yet",
                 other.id, other.height
             );
-            return Diagnosis::new("displaced", reason, Remedy::Wait);
+            let genesis = self.session.genesis().ok().filter(|_| !self.session.network_has_committee());
+            let remedy = genesis.map_or(Remedy::Wait, |genesis| {
+                let blocks = genesis.pow.settled_depth.saturating_sub(self.depth(other)).max(1);
+                let seconds = blocks.saturating_mul(genesis.pow.spacing_seconds.into());
+                Remedy::AwaitSettlement {
+                    blocks,
+                    seconds,
+                    is_named: self.engine.request(0).is_some_and(|request| request.payment.origin.is_some()),
+                }
+            });
+            return Diagnosis::new("displaced", reason, remedy);
+        }
+        if let Some(rival) = self.engine.foreign_transaction(journal, key.nonce).filter(|_| !is_included) {
+            let reason = format!(
+                "the transaction {}, which was signed elsewhere, is pending with its nonce",
+                rival.id
+            );
+            return Diagnosis::new("nonce_held", reason, Remedy::AwaitRival(rival.id));
         }
         let attempt = slot.offer().unwrap_or(journal.latest_attempt(key));
         let transaction =
@@ -241,4 +331,19 @@ impl Payer<'_> {
         }
         found
     }
+}
+
+fn other_chain(code: &'static str, problem: &str, id: TransactionId, height: Height) -> PaymentError {
+    let message = format!("{problem} the receipt that this wallet has from block {height}: {id}");
+    let details = json!({"receipt": id.to_string(), "height": height});
+    PaymentError::new(Failure::new(Exit::Indeterminate, code, message).details(details), Remedy::Reconcile)
+}
+
+/// Returns one phrase for each run, such as `rows 2-5 of run "march"`.
+fn rows_by_run<'a>(origins: impl Iterator<Item = &'a Origin>) -> Vec<String> {
+    let mut runs: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for origin in origins {
+        runs.entry(&origin.run).or_default().extend(origin.row);
+    }
+    runs.into_iter().map(|(run, rows)| format!("{} of run {}", ranges(rows), in_quotes(run))).collect()
 }

@@ -2,10 +2,13 @@
 //!
 //! A [`Payer`] decides nothing about a payment. It keeps one rule: the journal is durable before an action is performed.
 
+mod cancel;
+mod earlier_networks;
 mod messages;
 mod receipt;
+mod recovery;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -20,10 +23,12 @@ use synod_client::observer::Observer;
 use synod_files::keyfile::AccountKey;
 use synod_types::{Address, Bytes, Height};
 
+pub use self::cancel::Cancellation;
+pub use self::recovery::Salvaged;
 use super::engine::{
-    Action, Engine, Input, Query, Request, RequestKind, Response, Settings, Sign, Stop, Wait,
+    Action, Engine, Input, Notice, Query, Request, RequestKind, Response, Settings, Sign, Stop, Wait,
 };
-use super::error::PaymentError;
+use super::error::{PaymentError, Remedy};
 use super::journal::Journal;
 use super::nodes::{self, Broadcast, Peer};
 use super::observe::{Report, observe};
@@ -40,6 +45,8 @@ const SHORTEST_LIST_POLL: Duration = Duration::from_millis(10);
 const LONGEST_POLL: Duration = Duration::from_millis(200);
 /// The delay before resubmitting a transaction that is missing from a node's mempool.
 const RETRY_EVERY: Duration = Duration::from_millis(300);
+/// The longest wait for a node that lacks the block of the account's last payment.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Makes payments from one account. It runs the payment engine, and performs the engine's network and disk
 /// I/O.
@@ -53,6 +60,7 @@ pub struct Payer<'a> {
     /// The target number of confirmations shown in progress messages, such as the 6 in "2 of 6
     /// confirmations".
     pub wanted_depth: u64,
+    catch_up_timeout: Duration,
     pub store: Store,
     engine: Engine,
     request_count: usize,
@@ -98,25 +106,36 @@ impl<'a> Payer<'a> {
         session.node.ignore_hints();
         let lock = locks::lock(wallet, &session.network, sender, &session.node, output)?;
         let store = Store::open(wallet, &session.network, sender, &lock)?;
-        Ok(Self {
-            wallet: wallet.to_owned(),
-            lock: Some(lock),
-            is_writer: true,
-            ..Self::reader(session, store, sender, output)
-        })
+        Ok(Self { lock: Some(lock), is_writer: true, ..Self::new(session, wallet, store, sender, output) })
     }
 
-    /// Creates a `Payer` that does not lock the account. `store` must be one that keeps its changes in memory
-    /// instead of writing them to disk.
-    pub fn reader(session: &'a Session, store: Store, sender: Address, output: &'a dyn Observer) -> Self {
+    /// Creates a `Payer` that does not lock the account, and keeps its changes in memory.
+    pub fn reader(
+        session: &'a Session,
+        wallet: &Path,
+        sender: Address,
+        output: &'a dyn Observer,
+    ) -> Outcome<Self> {
+        let store = Store::read(wallet, &session.network, sender)?;
+        Ok(Self::new(session, wallet, store, sender, output))
+    }
+
+    fn new(
+        session: &'a Session,
+        wallet: &Path,
+        store: Store,
+        sender: Address,
+        output: &'a dyn Observer,
+    ) -> Self {
         let peers = nodes::peers(&session.node, session.network.genesis_hash);
         Self {
             session,
-            wallet: PathBuf::new(),
+            wallet: wallet.to_owned(),
             sender,
             output,
             timeout: Duration::from_secs(60),
             wanted_depth: 1,
+            catch_up_timeout: CATCH_UP_TIMEOUT,
             store,
             engine: Engine::new(Settings::default(), Vec::new()),
             request_count: 0,
@@ -141,9 +160,19 @@ impl<'a> Payer<'a> {
     }
 
     /// Brings the journal up to date with the chain. Nothing is submitted.
-    pub fn synchronise(&mut self) -> Outcome<()> {
+    pub fn synchronise(&mut self) -> Result<(), PaymentError> {
         self.begin(Settings::default(), Vec::new());
-        self.run(None).map(drop).map_err(|error| error.failure)
+        self.run(None).map(drop)
+    }
+
+    /// Synchronises the journal for a listing. If the chain lacks a stored receipt, the journal stays as it is,
+    /// and the problem is returned as a warning.
+    pub fn synchronise_for_listing(&mut self) -> Outcome<Option<PaymentError>> {
+        self.catch_up_timeout = Duration::ZERO;
+        match self.synchronise() {
+            Err(error) if *error.remedy != Remedy::Reconcile => Err(error.failure),
+            result => Ok(result.err()),
+        }
     }
 
     /// Makes or resumes one payment, waits for the stage in `settings.wait` (such as inclusion in a block),
@@ -158,6 +187,7 @@ impl<'a> Payer<'a> {
         key: Option<&AccountKey>,
     ) -> Result<Option<PaymentKey>, PaymentError> {
         self.lock_account()?;
+        self.check_request_against_earlier_networks(&request)?;
         let has_candidates = self.prepare(&mut request, &mut settings)?;
         self.begin(settings, vec![request]);
         let finished = if has_candidates || key.is_some() { self.run(key) } else { Ok(false) };
@@ -186,8 +216,21 @@ impl<'a> Payer<'a> {
         settings: Settings,
         key: &AccountKey,
     ) -> Result<(), PaymentError> {
+        if settings.replaces_abandoned_rows || self.journal().account.compares_salvaged {
+            for call in BTreeSet::from_iter(rows.iter().map(|row| &row.payment.call)) {
+                self.store.load_unseen(call)?;
+            }
+        }
         self.begin(Settings { is_persistent: true, ..settings }, rows);
         self.run(Some(key)).map(drop)
+    }
+
+    /// Records that a list has shown the results of these rows.
+    pub fn finish_list(&mut self, rows: &[PaymentKey]) -> Outcome<()> {
+        for run in self.journal().runs_of(rows) {
+            self.store.load_stopped_run(&run, None)?;
+        }
+        self.store.update(|journal| journal.finish_list(rows))
     }
 
     /// Records that the user has seen the results of these payments.
@@ -236,6 +279,7 @@ impl<'a> Payer<'a> {
             origin.run = name;
             is_known_reference = true;
         }
+        self.store.load_unseen(&request.payment.call)?;
         let journal = self.store.journal();
         let is_candidate = |key: &PaymentKey| {
             let payment = journal.payment(*key);
@@ -248,7 +292,14 @@ impl<'a> Payer<'a> {
                 settings.in_progress.insert(*key);
             }
         }
-        Ok(is_known_reference || !equal.is_empty())
+        let may_stop = journal.slots().flat_map(Slot::keys).any(|key| {
+            let payment = journal.payment(key);
+            payment.is_equal_to(&request.payment) && (payment.is_salvaged || journal.is_in_stopped_run(key))
+        });
+        Ok(is_known_reference
+            || !equal.is_empty()
+            || may_stop
+            || matches!(request.kind, RequestKind::Resume(_)))
     }
 
     fn claim(&self, key: PaymentKey) -> Outcome<Option<Claim>> {
@@ -278,6 +329,7 @@ impl<'a> Payer<'a> {
     /// Runs the payment engine until it finishes. Returns false if it stopped because it must sign a
     /// transaction and `key` is `None`.
     fn run(&mut self, key: Option<&AccountKey>) -> Result<bool, PaymentError> {
+        self.store.load_last_receipt(u64::MAX)?;
         let network = &self.session.network;
         let signer = key.map(|key| KeySigner::new(key, network, &self.engine.settings.fees)).transpose()?;
         match self.drive(signer.as_ref().map(|signer| signer as &dyn Sign)) {
@@ -320,7 +372,9 @@ impl<'a> Payer<'a> {
                         last_progress = Instant::now();
                         last_retry = last_progress;
                     }
-                    if last_progress.elapsed() >= self.timeout {
+                    let has_waited_for_chain =
+                        self.engine.waits_for_chain() && last_progress.elapsed() >= self.catch_up_timeout;
+                    if last_progress.elapsed() >= self.timeout || has_waited_for_chain {
                         Input::Timeout
                     } else {
                         if !has_progressed {
@@ -350,6 +404,11 @@ impl<'a> Payer<'a> {
             self.claims.insert(key, claim);
         }
         let notices = self.engine.take_notices();
+        if !self.is_writer {
+            let retracted = notices.iter().filter_map(Notice::retracted);
+            let dropped: Vec<_> = retracted.map(|key| (key.nonce, self.journal().id(key))).collect();
+            Store::retract(&self.wallet, &self.session.network, self.sender, &dropped)?;
+        }
         self.announce(notices, action == Action::Finish(Err(Stop::NeedsKey)));
         Ok(action)
     }
@@ -390,6 +449,9 @@ impl<'a> Payer<'a> {
                 self.latest.problem = unproven.as_deref().map(not_checked);
                 // The engine may reuse or reopen these slots.
                 self.store.load_from(observation.nonce)?;
+                if self.journal().slots_from(observation.nonce).any(Slot::has_settled_receipt) {
+                    self.store.load_last_receipt(observation.nonce)?;
+                }
             }
             self.latest.receipts.extend(receipts);
             observations.push(observation);

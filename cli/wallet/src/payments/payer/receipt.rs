@@ -46,12 +46,13 @@ impl Payer<'_> {
             Some(Checked { value, check }) => {
                 Checked { value: TransactionStatusView { settled: inclusion.settled, ..value }, check }
             }
-            None => self.recorded_receipt(inclusion, pending),
+            None => self.recorded_receipt(key, inclusion, pending),
         }
     }
 
     fn recorded_receipt(
         &self,
+        key: PaymentKey,
         inclusion: Inclusion,
         pending: TransactionStatusView,
     ) -> Checked<TransactionStatusView> {
@@ -80,6 +81,10 @@ impl Payer<'_> {
             ..pending
         };
         let node = &self.session.node;
+        if self.journal().slot_of(key).is_carried_over {
+            node.warn("the payment was made on the linked earlier network, and its block number refers to that network".to_owned());
+            return Checked { value, check: self.unproven("the payment was made on an earlier network") };
+        }
         node.warn("no node shows the payment's block, so this receipt comes from the wallet's journal, without events".to_owned());
         let check = if inclusion.checked {
             node.proven_in(Epoch(u64::MAX))

@@ -18,6 +18,7 @@ use synod_types::Address;
 use synod_types::hash::sha256;
 
 use super::summary::RunSummaries;
+use crate::payments::journal::AccountState;
 use crate::payments::record::{Call, Slot};
 use crate::tokens::asset::Transfer;
 
@@ -43,8 +44,12 @@ pub(super) type Entry = (Key, u64);
 pub(super) struct Checkpoint {
     pub(super) position: u64,
     pub(super) fingerprint: Option<u32>,
-    /// The byte offsets of the journal records whose payments are unresolved or not yet irreversible.
+    /// The byte offsets of the journal records whose payments are unresolved or not yet irreversible. Release
+    /// 0.5.0 does not know this field's name. It therefore reads the whole journal, and stops at a newer record.
+    #[serde(rename = "open_records", alias = "open")]
     pub(super) open: Vec<u64>,
+    /// `None` in an index of release 0.5.0.
+    pub(super) account: Option<AccountState>,
     /// The transfers that an unfinished `--again` command has started to pay again.
     pub(super) repeating: Vec<Transfer>,
     pub(super) entry_count: u64,
@@ -83,6 +88,16 @@ impl Key {
         Self::hashed(&[b"call", call.digest().as_slice()])
     }
 
+    /// Returns the index key for finding salvaged payments that equal `call`.
+    pub(super) fn salvaged(call: &Call) -> Self {
+        Self::hashed(&[b"salvaged", call.digest().as_slice()])
+    }
+
+    /// Returns the nonce that a key up to [`Self::LAST_NONCE`] stands for.
+    pub(super) fn to_nonce(self) -> u64 {
+        self.0
+    }
+
     /// Combines two index keys into one, which finds the payments that are in the given batch (`run`) and
     /// also have the given recipient, value and data (`call`).
     pub(crate) fn both(run: Self, call: Self) -> Self {
@@ -104,6 +119,9 @@ impl Key {
 pub(super) fn add_entries(entries: &mut Vec<Entry>, slot: &Slot, offset: u64) {
     entries.push((Key::nonce(slot.nonce), offset));
     for payment in &slot.payments {
+        if payment.is_salvaged {
+            entries.push((Key::salvaged(&payment.call), slot.nonce));
+        }
         let Some(origin) = &payment.origin else { continue };
         let run = Key::run(&origin.run);
         let call = Key::call(&payment.call);

@@ -148,6 +148,7 @@ impl Records {
             let flag = reported.entry(signed.nonce).or_default();
             *flag = record.reported.max(*flag);
         }
+        let own_ids: BTreeSet<_> = records.iter().map(|(_, signed)| signed.id).collect();
         for (record, Signed { id, nonce, call, fees, raw }) in records {
             let slot = self.slot(nonce);
             let index = payment_with(slot, call);
@@ -155,6 +156,13 @@ impl Records {
             // The list journal does not say whether an unknown transaction was equal to this payment.
             if slot.inclusion.is_some_and(|inclusion| slot.attempt_with_id(inclusion.id).is_none()) {
                 slot.inclusion = None;
+            }
+            // A list has made and reported this payment since. Reopening it would swallow the next equal one.
+            let executed = slot.inclusion.and_then(|inclusion| slot.attempt_with_id(inclusion.id));
+            if executed.is_some_and(|row| row.payment == index && (is_rejected || !own_ids.contains(&row.id)))
+            {
+                slot.set_rejected(index, false);
+                continue;
             }
             let payment = &mut slot.payments[index];
             payment.created_at = UnixMillis(record.created_at);
@@ -265,7 +273,7 @@ pub(super) fn replay_list(path: &Path, mut apply: impl FnMut(Event)) -> Outcome<
             Ok(event) => apply(event),
             Err(_) if line == MIGRATING_LINE.as_bytes() || line == MIGRATED_LINE.as_bytes() => {}
             Err(_) if !has_end => break,
-            Err(error) => return Err(damaged(path, &format!("event {number} is damaged: {error}"))),
+            Err(error) => return Err(damaged(path, &format!("event {number} is damaged: {error}")).hint("restore the file from a backup; without it, the wallet does not know which payments it has made")),
         }
         length += line.len() as u64 + 1;
     }

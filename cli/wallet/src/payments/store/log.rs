@@ -1,39 +1,24 @@
 //! Reads and writes the payment journal's file. Each line holds one record, as a checksum followed by JSON.
 //!
 //! Lines are only appended, and the newest line for a nonce supersedes the earlier ones. A crash can only
-//! truncate the last line, which is then dropped. Any other damage stops the wallet, because it could not
-//! tell which payments were made.
+//! truncate the last write, which is then dropped whole. Any other damage stops the wallet, because it could
+//! not tell which payments were made.
 
-use std::borrow::Cow;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use serde::{Deserialize, Serialize};
 use synod_client::failure::{Failure, Outcome};
 
+use crate::payments::journal::Record;
 use crate::payments::record::Slot;
-use crate::tokens::asset::Transfer;
 
 /// The maximum length of a line in the payment journal, in bytes. A line holds all transactions for one
 /// nonce, and this limit allows hundreds of fee bumps of the largest transaction.
 const LINE_LIMIT: u64 = 256 * 1024 * 1024;
 /// The length of a line's checksum and of the space after it.
 const PREFIX: usize = 9;
-
-/// One record of the payment journal, stored as one line of its file.
-#[derive(Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-#[allow(clippy::large_enum_variant, reason = "nearly all records are slots")]
-pub(super) enum Record<'a> {
-    /// The complete new state of one nonce's payments, which supersedes earlier lines for that nonce.
-    Slot(Cow<'a, Slot>),
-    /// The user has started to pay these transfers from a payment list again, with `--again`.
-    RepeatBegun(Vec<Transfer>),
-    /// The repeated payment of these transfers (`--again`) is complete, and the user has seen the result.
-    RepeatFinished(Vec<Transfer>),
-}
 
 /// An open journal file.
 #[derive(Debug)]
@@ -57,6 +42,10 @@ impl Log {
         Ok(Self { file, path: path.to_owned(), position: 0 })
     }
 
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
     /// Takes an exclusive lock on the journal file. Other processes and threads cannot write to the journal
     /// until the returned handle is dropped.
     pub(super) fn lock(&self) -> Outcome<File> {
@@ -69,36 +58,86 @@ impl Log {
     pub(super) fn read_new(&mut self, mut apply: impl FnMut(u64, Record<'_>)) -> Outcome<()> {
         let mut reader = BufReader::new(&self.file);
         reader.seek(SeekFrom::Start(self.position)).map_err(|error| self.failure(&error))?;
-        while let Some((record, length)) = self.read_line(&mut reader, self.position)? {
-            apply(self.position, record);
-            self.position += length;
+        let mut end = self.position;
+        let mut group = Vec::new();
+        let mut group_size = 1;
+        while let Some((record, length)) = self.read_line(&mut reader, end)? {
+            match record {
+                Record::Group(size) => group_size = size,
+                record => group.push((end, record)),
+            }
+            end += length;
+            if group.len() >= group_size {
+                for (offset, record) in group.drain(..) {
+                    apply(offset, record);
+                }
+                self.position = end;
+                group_size = 1;
+            }
         }
         Ok(())
     }
 
+    /// Passes every intact record of a damaged journal to `apply`.
+    pub(super) fn read_intact(&self, mut apply: impl FnMut(Record<'_>)) -> Outcome<()> {
+        let mut reader = BufReader::new(&self.file);
+        loop {
+            let mut line = Vec::new();
+            (&mut reader)
+                .take(LINE_LIMIT)
+                .read_until(b'\n', &mut line)
+                .map_err(|error| self.failure(&error))?;
+            if line.is_empty() {
+                return Ok(());
+            }
+            // Zeros may have replaced the previous line's end.
+            for json in line.trim_ascii_end().split(|byte| *byte == 0).filter_map(checked_json) {
+                match serde_json::from_slice(json) {
+                    Ok(Record::Slot(slot)) if !slot.is_consistent() => {}
+                    Ok(record) => apply(record),
+                    Err(error) => return Err(self.unknown_record(&error)),
+                }
+            }
+        }
+    }
+
+    /// Returns the first bytes after the last complete write.
+    pub(super) fn tail(&self) -> Outcome<Vec<u8>> {
+        let mut file = &self.file;
+        let mut tail = Vec::new();
+        let read = file
+            .seek(SeekFrom::Start(self.position))
+            .and_then(|_| file.take(LINE_LIMIT).read_to_end(&mut tail));
+        read.map(|_| tail).map_err(|error| self.failure(&error))
+    }
+
     /// Reads the record of one nonce's payments from the journal line at byte `offset`.
     pub(super) fn slot_at(&self, offset: u64) -> Outcome<Slot> {
+        match self.record_at(offset)? {
+            Record::Slot(slot) => Ok(slot.into_owned()),
+            _ => Err(self.missing(offset)),
+        }
+    }
+
+    pub(super) fn record_at(&self, offset: u64) -> Outcome<Record<'static>> {
         let mut reader = BufReader::with_capacity(2_048, &self.file);
         reader.seek(SeekFrom::Start(offset)).map_err(|error| self.failure(&error))?;
-        match self.read_line(&mut reader, offset)? {
-            Some((Record::Slot(slot), _)) => Ok(slot.into_owned()),
-            _ => Err(damaged(&self.path, &format!("the record at byte {offset} is missing"))),
-        }
+        self.read_line(&mut reader, offset)?.map(|(record, _)| record).ok_or_else(|| self.missing(offset))
     }
 
     /// Appends records to the journal file, and returns their byte offsets. The caller must hold the file
     /// lock, and must have read all existing lines.
-    pub(super) fn append<'a>(&mut self, records: impl Iterator<Item = Record<'a>>) -> Outcome<Vec<u64>> {
+    pub(super) fn append(&mut self, records: &[Record<'_>]) -> Outcome<Vec<u64>> {
         // The previous line end is written again, in case an editor has removed it.
         let start = self.position.saturating_sub(1);
         let mut bytes = if self.position > 0 { vec![b'\n'] } else { Vec::new() };
         let mut offsets = Vec::new();
+        if records.len() > 1 {
+            push_line(&mut bytes, &Record::Group(records.len()));
+        }
         for record in records {
             offsets.push(start + bytes.len() as u64);
-            let json = serde_json::to_vec(&record).expect("a record always serializes");
-            bytes.extend_from_slice(checksum(&json).as_bytes());
-            bytes.extend_from_slice(&json);
-            bytes.push(b'\n');
+            push_line(&mut bytes, record);
         }
         let write = || {
             if self.file.metadata()?.len() > self.position {
@@ -142,8 +181,17 @@ impl Log {
         match serde_json::from_slice(json) {
             Ok(Record::Slot(slot)) if !slot.is_consistent() => Err(damage("contradicts itself")),
             Ok(record) => Ok(Some((record, line.len() as u64 + 1))),
-            Err(error) => Err(damage(&format!("may come from a later release: {error}"))),
+            Err(error) => Err(self.unknown_record(&error)),
         }
+    }
+
+    fn unknown_record(&self, error: &serde_json::Error) -> Failure {
+        damaged(&self.path, &format!("a record may come from a later release: {error}"))
+            .hint("use the release that wrote this journal")
+    }
+
+    fn missing(&self, offset: u64) -> Failure {
+        damaged(&self.path, &format!("the record at byte {offset} is missing"))
     }
 
     fn failure(&self, error: &io::Error) -> Failure {
@@ -152,18 +200,28 @@ impl Log {
     }
 }
 
-/// Builds the error for a damaged payment journal, which advises restoring a backup.
+/// Builds the error for a damaged payment journal.
 pub(super) fn damaged(path: &Path, problem: &str) -> Failure {
-    Failure::failed("journal_damaged", format!("{}: {problem}", path.display())).hint(
-        "restore the file from a backup; without it, the wallet does not know which payments it has made",
-    )
+    let account = path.file_stem().unwrap_or_default().display();
+    Failure::failed("journal_damaged", format!("{}: {problem}", path.display())).hint(format!(
+        "do not delete the file, because payments could then be repeated; restore a backup if you have one, and run \
+         `synod wallet salvage --from {account}`"
+    ))
 }
 
-fn checksum(json: &[u8]) -> String {
+/// Appends a record's line to `bytes`.
+pub(super) fn push_line(bytes: &mut Vec<u8>, record: &Record<'_>) {
+    let json = serde_json::to_vec(record).expect("a record always serializes");
+    bytes.extend_from_slice(checksum(&json).as_bytes());
+    bytes.extend_from_slice(&json);
+    bytes.push(b'\n');
+}
+
+pub(super) fn checksum(json: &[u8]) -> String {
     format!("{:08x} ", crc32fast::hash(json))
 }
 
-fn checked_json(line: &[u8]) -> Option<&[u8]> {
+pub(super) fn checked_json(line: &[u8]) -> Option<&[u8]> {
     let (prefix, json) = line.split_at_checked(PREFIX)?;
     (prefix == checksum(json).as_bytes()).then_some(json)
 }

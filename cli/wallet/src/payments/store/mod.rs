@@ -3,6 +3,7 @@
 //! ```text
 //! wallet/payments/<genesis>/<address>.journal    every change of every slot
 //! wallet/payments/<genesis>/<address>.index      derived from the journal
+//! wallet/payments/<genesis>/<address>.length     how much of the journal was synced
 //! ```
 //!
 //! Opening a store reads only the open slots and the lines after the index's checkpoint, so its cost does not grow with the
@@ -11,27 +12,32 @@
 
 mod index;
 mod legacy;
+mod length;
 mod log;
+mod lookups;
 mod migration;
+mod rebuild;
 mod summary;
 #[cfg(test)]
 mod tests;
+mod upgrade;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use synod_client::failure::{Failure, Outcome};
-use synod_types::Address;
 use synod_types::address::format_address;
+use synod_types::{Address, TransactionId};
 
 pub use self::index::Key;
 use self::index::{Checkpoint, Entry, Index};
-use self::log::{Log, Record};
+use self::length::SyncedLength;
+use self::log::Log;
 use self::migration::Migration;
 pub use self::summary::{RunSummaries, RunSummary};
-use super::journal::Journal;
-use super::record::Slot;
+use super::journal::{Journal, Record};
+use super::record::{Slot, Status};
 use crate::home::locks::NonceLock;
 use crate::home::network::Network;
 use crate::home::{directory_entries, private_folder};
@@ -49,10 +55,13 @@ pub struct Store {
     is_writable: bool,
     /// The byte offset up to which the journal file has been synced to disk.
     synced: u64,
+    synced_length: Option<SyncedLength>,
     index: Option<Index>,
     index_path: PathBuf,
     /// Maps each loaded nonce to the byte offset of its newest record in the journal file.
     offsets: BTreeMap<u64, u64>,
+    /// Maps the serial number of each unsigned payment to the byte offset of its newest record.
+    unsigned_offsets: BTreeMap<u64, u64>,
     /// If set, the journal's records for this nonce and all higher nonces are loaded in memory.
     loaded_from: Option<u64>,
     /// The transfers that an unfinished `--again` command has started to pay again.
@@ -63,13 +72,18 @@ impl Store {
     /// Returns the wallet's directories of payment records for `network`: the current one under `payments/`,
     /// and the legacy ones under `outbox/` and `lists/`.
     pub fn directories(wallet: &Path, network: &Network) -> [PathBuf; 3] {
-        ["payments", "outbox", "lists"].map(|name| wallet.join(name).join(network.short()))
+        directories(wallet, &network.short())
     }
 
     /// Returns the accounts for which the wallet has payment records on `network`.
     pub fn accounts(wallet: &Path, network: &Network) -> Outcome<BTreeSet<Address>> {
+        Self::accounts_on(wallet, &network.short())
+    }
+
+    /// Returns the accounts with payment records on the network that has this [short name](Network::short).
+    pub fn accounts_on(wallet: &Path, network: &str) -> Outcome<BTreeSet<Address>> {
         let mut accounts = BTreeSet::new();
-        for directory in Self::directories(wallet, network) {
+        for directory in directories(wallet, network) {
             let account = |path: &PathBuf| path.file_stem()?.to_str()?.parse::<Address>().ok();
             accounts.extend(directory_entries(&directory)?.iter().filter_map(account));
         }
@@ -134,6 +148,41 @@ impl Store {
         Ok(store)
     }
 
+    /// Opens an account's journal of another network, read-only. Of releases up to 0.4.0, only the named
+    /// payments are read.
+    pub(super) fn read_other_network(wallet: &Path, network: &str, sender: Address) -> Outcome<Self> {
+        let (path, migration) = locate_on(wallet, network, sender);
+        if migration.is_finished(&path)? {
+            return Self::load(&path, false);
+        }
+        let mut store = Self::default();
+        store.import(legacy::Records::of_list(&migration.list)?)?;
+        Ok(store)
+    }
+
+    /// Records that the user is told that these transactions, given with their nonces, were dropped. This
+    /// needs no account lock, so a reading command does not wait for a running list.
+    pub fn retract(
+        wallet: &Path,
+        network: &Network,
+        sender: Address,
+        dropped: &[(u64, TransactionId)],
+    ) -> Outcome<()> {
+        let (path, migration) = locate(wallet, network, sender);
+        if dropped.is_empty() || !migration.is_finished(&path)? {
+            return Ok(());
+        }
+        let mut store = Self::load(&path, true)?;
+        for (nonce, _) in dropped {
+            store.load_nonce(*nonce)?;
+        }
+        store.update(|journal| {
+            let keys: Vec<_> =
+                dropped.iter().filter_map(|(nonce, id)| journal.find_at(*nonce, *id)).collect();
+            journal.retract(keys);
+        })
+    }
+
     /// Returns the part of the payment journal that is loaded in memory.
     pub fn journal(&self) -> &Journal {
         &self.journal
@@ -145,66 +194,17 @@ impl Store {
         self.write(change, None)
     }
 
-    /// Loads the journal records that match the index key `key`, highest nonce first. Stops as soon as
-    /// `is_enough` returns true for a record.
-    pub fn load_matching(&mut self, key: Key, mut is_enough: impl FnMut(&Slot) -> bool) -> Outcome<()> {
-        let mut bound = u64::MAX;
-        while let Some(nonce) = self.value_before(key, bound)? {
-            self.load_nonce(nonce)?;
-            if self.journal.slot(nonce).is_some_and(&mut is_enough) {
-                break;
-            }
-            bound = nonce;
-        }
-        Ok(())
-    }
-
-    /// Loads the journal's record for `nonce` from disk, if there is one.
-    pub fn load_nonce(&mut self, nonce: u64) -> Outcome<()> {
-        if self.journal.slot(nonce).is_none()
-            && let Some(offset) = self.value_before(Key::nonce(nonce), u64::MAX)?
-        {
-            self.load_offset(offset)?;
-        }
-        Ok(())
-    }
-
-    /// Loads the journal's records for `nonce` and all higher nonces from disk.
-    pub fn load_from(&mut self, nonce: u64) -> Outcome<()> {
-        if self.loaded_from.is_some_and(|first| first <= nonce) {
-            return Ok(());
-        }
-        let mut bound = (Key::LAST_NONCE, u64::MAX);
-        while let Some((key, offset)) = self.entry_before(bound)?.filter(|(key, _)| *key >= Key::nonce(nonce))
-        {
-            self.load_offset(offset)?;
-            bound = (key, 0);
-        }
-        self.loaded_from = Some(nonce);
-        Ok(())
-    }
-
-    /// Returns true if the payment journal has an index. With an index, finished payments are loaded on
-    /// demand; without one, the whole journal is in memory.
-    pub(super) fn has_index(&self) -> bool {
-        self.index.is_some()
-    }
-
-    /// Looks up a run (named execution of a payment list), ignoring case. Returns its name as spelt in the
-    /// journal, or `None` if there is no such run.
-    pub fn run_named(&mut self, name: &str) -> Outcome<Option<String>> {
-        self.load_matching(Key::run(name), |slot| {
-            slot.payments.iter().any(|payment| payment.is_in_run(name))
-        })?;
-        let mut payments = self.journal.slots().rev().flat_map(|slot| &slot.payments);
-        let origin =
-            payments.find(|payment| payment.is_in_run(name)).and_then(|payment| payment.origin.as_ref());
-        Ok(origin.map(|origin| origin.run.clone()))
-    }
-
     /// Returns the row counts and paid amounts of each run (named execution of a payment list). The totals
     /// stored in the index are updated with the newer records in memory.
     pub fn run_summaries(&mut self) -> Outcome<RunSummaries> {
+        let mut runs = self.summaries_of_slots()?;
+        for payment in self.journal.unsigned() {
+            summary::add(&mut runs, self.journal.record(payment), Status::Unpaid);
+        }
+        Ok(runs)
+    }
+
+    fn summaries_of_slots(&mut self) -> Outcome<RunSummaries> {
         let indexed = self.index.as_ref().map(Index::summaries).transpose();
         if indexed.is_err() {
             self.discard_index()?;
@@ -246,13 +246,13 @@ impl Store {
             self.load_matching(Key::call(&(*transfer).into()), |_| false)?;
         }
         let set_aside = |journal: &mut Journal| {
-            let keys: Vec<_> = journal.slots().flat_map(Slot::keys).collect();
+            let keys: Vec<_> = journal.all().collect();
             for key in keys {
-                let payment = journal.payment(key);
+                let payment = journal.record(key);
                 if payment.origin.is_some()
                     && payment.call.transfer().is_some_and(|transfer| transfers.contains(&transfer))
                 {
-                    journal.edit_payment(key, |payment| payment.is_repeated = true);
+                    journal.edit_record(key, |payment| payment.is_repeated = true);
                 }
             }
         };
@@ -273,22 +273,35 @@ impl Store {
         let mut store = Self::default();
         store.index_path = path.with_extension("index");
         store.index = Index::open(&store.index_path).ok();
+        // Read before the journal, because another command may extend both meanwhile.
+        let expected_length = length::read(path);
         let log = store.log.insert(Log::open(path, is_writable)?);
         if let Some(Index { checkpoint, .. }) = &store.index {
             if log.fingerprint(checkpoint.position) != checkpoint.fingerprint {
-                return Err(log::damaged(path, "the journal has lost or changed payments that its index knows").hint(format!(
-                    "restore the newest journal; to use this one, delete {}, and compare `synod wallet history` with your lists",
-                    store.index_path.display()
-                )));
+                return Err(log::damaged(
+                    path,
+                    "the journal has lost or changed payments that its index knows",
+                ));
             }
             log.position = checkpoint.position;
             store.repeating.extend(&checkpoint.repeating);
+            if let Some(account) = &checkpoint.account {
+                store.journal.load(Record::Account(Cow::Borrowed(account)));
+            }
             for offset in checkpoint.open.clone() {
                 store.load_offset(offset)?;
             }
         }
         store.read_new_lines()?;
+        expected_length.check(store.log.as_ref().expect("the journal is open"), path)?;
+        if is_writable && store.index.as_ref().is_some_and(|index| index.checkpoint.account.is_none()) {
+            // The summaries of release 0.5.0 do not tell references from runs.
+            store.discard_index()?;
+        }
         store.is_writable = is_writable;
+        if store.journal.has_old_format() {
+            store.update(|_| ())?;
+        }
         Ok(store)
     }
 
@@ -302,6 +315,7 @@ impl Store {
             for (nonce, old) in records.slots {
                 journal.edit(nonce, |slot| legacy::merge(slot, old));
             }
+            upgrade::track_open_payments(journal);
         };
         let repeating = Some(Vec::from_iter(records.repeating)).filter(|rows| !rows.is_empty());
         self.write(merge, repeating.map(Record::RepeatBegun))
@@ -314,23 +328,35 @@ impl Store {
         if lock.is_some() {
             self.read_new_lines()?;
         }
+        if self.journal.has_old_format() {
+            upgrade::track_open_payments(&mut self.journal);
+        }
         let result = change(&mut self.journal);
         if let Some(record) = &record {
             track_repeats(&mut self.repeating, record);
         }
-        let changed = self.journal.take_changes();
+        let mut records = self.journal.take_changes();
+        records.extend(record);
         let Some(log) = self.log.as_mut().filter(|_| lock.is_some()) else { return Ok(result) };
         // After a failed write, memory is ahead of the disk. Without a path, no index is written from it.
         let index_path = std::mem::take(&mut self.index_path);
-        if !changed.is_empty() || record.is_some() {
-            let slots = changed.iter().map(|slot| Record::Slot(Cow::Borrowed(*slot)));
-            let offsets = log.append(slots.chain(record))?;
-            self.offsets.extend(changed.iter().map(|slot| slot.nonce).zip(offsets));
+        let synced_length = match &mut self.synced_length {
+            Some(length) => length,
+            missing => missing.insert(SyncedLength::open(log.path())?),
+        };
+        if !records.is_empty() {
+            for (record, offset) in records.iter().zip(log.append(&records)?) {
+                if let Record::Slot(slot) = record {
+                    self.offsets.insert(slot.nonce, offset);
+                }
+                track_unsigned(&mut self.unsigned_offsets, record, offset);
+            }
         }
         // This also covers lines that a killed command wrote without syncing them.
         if self.synced < log.position {
             log.sync()?;
             self.synced = log.position;
+            synced_length.record(log.position)?;
         }
         self.index_path = index_path;
         Ok(result)
@@ -342,19 +368,27 @@ impl Store {
             Record::Slot(slot) => {
                 if self.offsets.get(&slot.nonce).is_none_or(|known| *known < offset) {
                     self.offsets.insert(slot.nonce, offset);
-                    self.journal.load(slot.into_owned());
+                    self.journal.load(Record::Slot(slot));
                 }
             }
-            record => track_repeats(&mut self.repeating, &record),
+            record => {
+                track_repeats(&mut self.repeating, &record);
+                track_unsigned(&mut self.unsigned_offsets, &record, offset);
+                self.journal.load(record);
+            }
         })
     }
 
     fn load_offset(&mut self, offset: u64) -> Outcome<()> {
-        let slot = self.slot_at(offset)?;
-        if self.journal.slot(slot.nonce).is_none() {
-            self.offsets.insert(slot.nonce, offset);
-            self.journal.load(slot);
-        }
+        let record = self.log.as_ref().expect("an index has a journal").record_at(offset)?;
+        match &record {
+            Record::Slot(slot) if self.journal.slot(slot.nonce).is_none() => {
+                self.offsets.insert(slot.nonce, offset)
+            }
+            Record::Unsigned(serial, _) => self.unsigned_offsets.insert(*serial, offset),
+            _ => return Ok(()),
+        };
+        self.journal.load(record);
         Ok(())
     }
 
@@ -388,7 +422,7 @@ impl Store {
         let _lock = self.log.as_ref().map(Log::lock).transpose()?;
         self.read_new_lines()?;
         self.journal.hidden.clear();
-        let runs = self.run_summaries()?;
+        let runs = self.summaries_of_slots()?;
         let Some(log) = &self.log else { return Ok(()) };
         log.sync()?;
         let mut entries = Vec::new();
@@ -398,7 +432,13 @@ impl Store {
         let checkpoint = Checkpoint {
             position: log.position,
             fingerprint: log.fingerprint(log.position),
-            open: self.journal.open_slots().map(|slot| self.offsets[&slot.nonce]).collect(),
+            open: self
+                .journal
+                .open_slots()
+                .map(|slot| self.offsets[&slot.nonce])
+                .chain(self.unsigned_offsets.values().copied())
+                .collect(),
+            account: Some(self.journal.account.clone()),
             repeating: self.repeating.iter().copied().collect(),
             entry_count: 0,
         };
@@ -426,9 +466,31 @@ impl Drop for Store {
 
 /// Returns the path of an account's payment journal, and the paths of its legacy payment records.
 fn locate(wallet: &Path, network: &Network, sender: Address) -> (PathBuf, Migration) {
+    locate_on(wallet, &network.short(), sender)
+}
+
+fn locate_on(wallet: &Path, network: &str, sender: Address) -> (PathBuf, Migration) {
     let [payments, outbox, lists] =
-        Store::directories(wallet, network).map(|directory| directory.join(format_address(&sender)));
+        directories(wallet, network).map(|directory| directory.join(format_address(&sender)));
     (payments.with_extension("journal"), Migration { outbox, list: lists.with_extension("jsonl") })
+}
+
+fn directories(wallet: &Path, network: &str) -> [PathBuf; 3] {
+    ["payments", "outbox", "lists"].map(|name| wallet.join(name).join(network))
+}
+
+fn track_unsigned(offsets: &mut BTreeMap<u64, u64>, record: &Record<'_>, offset: u64) {
+    match record {
+        Record::Unsigned(serial, _) => {
+            offsets.insert(*serial, offset);
+        }
+        Record::UnsignedClosed(serials) => {
+            for serial in serials {
+                offsets.remove(serial);
+            }
+        }
+        _ => {}
+    }
 }
 
 fn track_repeats(repeating: &mut BTreeSet<Transfer>, record: &Record<'_>) {
@@ -439,6 +501,6 @@ fn track_repeats(repeating: &mut BTreeSet<Transfer>, record: &Record<'_>) {
                 repeating.remove(transfer);
             }
         }
-        Record::Slot(_) => {}
+        _ => {}
     }
 }

@@ -14,6 +14,9 @@ pub type RunSummaries = BTreeMap<String, RunSummary>;
 /// The row counts and paid amounts of one run, which is a named execution of a payment list.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunSummary {
+    /// True if the name is the reference of a single payment.
+    #[serde(default)]
+    pub is_reference: bool,
     pub began: Option<UnixMillis>,
     /// The number of list rows with each payment status, such as `paid` or `failed`.
     pub results: BTreeMap<String, usize>,
@@ -25,6 +28,7 @@ pub struct RunSummary {
 pub(super) fn add(runs: &mut RunSummaries, payment: &Payment, status: Status) {
     let Some(origin) = payment.origin.as_ref().filter(|_| !payment.is_superseded) else { return };
     let run = runs.entry(origin.run.clone()).or_default();
+    run.is_reference = origin.is_reference() && (run.is_reference || run.results.is_empty());
     run.began = run.began.into_iter().chain(origin.time).min();
     *run.results.entry(status.word().to_owned()).or_default() += 1;
     if status.is_paid() {

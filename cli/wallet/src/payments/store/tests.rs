@@ -13,7 +13,9 @@ use super::*;
 use crate::home::locks;
 use crate::payments::draft::Unsigned;
 use crate::payments::fees::Fees;
-use crate::payments::record::{Attempt, Inclusion, Origin, Payment, PaymentKey, Status};
+use crate::payments::record::{
+    Attempt, Inclusion, Obligation, Origin, Payment, PaymentKey, PaymentRef, Status,
+};
 use crate::payments::signing;
 
 const NETWORK: Network = Network { chain_id: 7, genesis_hash: B256::ZERO, testnet: true };
@@ -105,6 +107,7 @@ fn a_crash_in_the_last_line_loses_no_other_line() {
     let whole = fs::read(&path).unwrap();
     for length in [first - 1, first, first + 1, first + 100, whole.len() - 2, whole.len() - 1] {
         fs::write(&path, &whole[..length]).unwrap();
+        length::replace(&path, first as u64).unwrap();
         add_rows(&mut home.open().unwrap(), 2..3, "run", false);
         let expected = if length == whole.len() - 1 { vec![0, 1, 2] } else { vec![0, 2] };
         assert_eq!(nonces(&home.open().unwrap()), expected, "{length}");
@@ -209,6 +212,7 @@ fn the_migration_keeps_every_record_whenever_it_is_killed() {
     {
         fs::write(&list_path, &list[..list_length]).unwrap();
         fs::write(&journal_path, &journal[..journal_length]).unwrap();
+        length::replace(&journal_path, 0).unwrap();
         drop(home.open().unwrap());
         assert_eq!(*home.open().unwrap().journal(), expected, "{list_length} {journal_length}");
     }
@@ -228,4 +232,99 @@ fn a_damaged_record_of_an_earlier_release_stops_the_migration() {
         fs::write(&path, damaged).unwrap();
         assert_eq!(home.open().unwrap_err().code(), "record_damaged");
     }
+}
+
+#[test]
+fn a_journal_that_has_lost_synced_bytes_is_not_taken_for_a_shorter_one() {
+    let home = Home::new();
+    let path = home.paths().0;
+    add_rows(&mut home.open().unwrap(), 0..1, "run", true);
+    let first = fs::read(&path).unwrap();
+    add_rows(&mut home.open().unwrap(), 1..2, "run", true);
+    let zeroed_tail = [&first[..], &[0; 100]].concat();
+    for damaged in [&[][..], &first, &[0; 900], &zeroed_tail] {
+        fs::write(&path, damaged).unwrap();
+        assert_eq!(home.open().unwrap_err().code(), "journal_damaged");
+    }
+    // Release 0.5.0 did not record the length.
+    fs::remove_file(path.with_extension("length")).unwrap();
+    assert_eq!(home.open().unwrap_err().code(), "journal_damaged");
+}
+
+#[test]
+fn a_rebuilt_journal_has_the_intact_records_and_keeps_the_original() {
+    let home = Home::with_history();
+    let path = home.paths().0;
+    let rebuild =
+        || Store::rebuild(home.0.path(), &NETWORK, SENDER, &locks::unshared_lock(home.0.path())).unwrap();
+    assert_eq!(rebuild(), None);
+    let mut damaged = fs::read(&path).unwrap();
+    damaged[5_000] ^= 1;
+    fs::write(&path, &damaged).unwrap();
+    assert_eq!(fs::read(rebuild().unwrap()).unwrap(), damaged);
+    let store = home.open().unwrap();
+    assert_eq!(nonces(&store).len(), 600);
+    assert!(store.journal().account.is_incomplete);
+}
+
+#[test]
+fn unsigned_rows_and_stopped_runs_survive_the_index() {
+    let home = Home::new();
+    let mut store = home.open().unwrap();
+    let origin = Origin { run: "May".to_owned(), ..Origin::default() };
+    let row = Payment { origin: Some(origin.clone()), obligation: Obligation::Owed, ..Payment::default() };
+    let [first, second] =
+        store.update(|journal| [row.clone(), row].map(|row| journal.add_unsigned(row))).unwrap();
+    store.update(|journal| journal.give_up(first)).unwrap();
+    store.update(|journal| journal.begin_row(Some(&origin), 0)).unwrap();
+    add_rows(&mut store, 0..300, "May", true);
+    drop(store);
+
+    let mut store = home.open().unwrap();
+    assert_eq!(Vec::from_iter(store.journal().all()), [second]);
+    store.load_unseen(&transfer(17).into()).unwrap();
+    store.load_last_receipt(u64::MAX).unwrap();
+    assert_eq!(nonces(&store), [17, 299]);
+    assert_eq!(json!(store.run_summaries().unwrap()["May"].results), json!({"paid": 300, "unpaid": 1}));
+}
+
+#[test]
+fn the_upgrade_from_0_5_owes_only_open_payments_whenever_it_is_killed() {
+    let mut old = Store::default();
+    add_rows(&mut old, 0..2, "run", true);
+    add_rows(&mut old, 2..4, "run", false);
+    old.journal.edit(1, |slot| slot.inclusion.as_mut().unwrap().succeeded = false);
+    let mut bytes = Vec::new();
+    for slot in old.journal().slots() {
+        log::push_line(&mut bytes, &Record::Slot(Cow::Borrowed(slot)));
+    }
+    let home = Home::new();
+    let path = home.paths().0;
+    drop(home.open().unwrap());
+    fs::write(&path, &bytes).unwrap();
+    fs::remove_file(path.with_extension("length")).unwrap();
+    drop(home.open().unwrap());
+
+    let upgraded = fs::read(&path).unwrap();
+    for length in (bytes.len()..upgraded.len()).step_by(97) {
+        fs::write(&path, &upgraded[..length]).unwrap();
+        length::replace(&path, 0).unwrap();
+        let store = home.open().unwrap();
+        let owed = store.journal().all().filter(|payment| store.journal().record(*payment).is_wanted());
+        assert_eq!(
+            Vec::from_iter(owed),
+            [2, 3].map(|nonce| PaymentRef::Signed(PaymentKey { nonce, index: 0 }))
+        );
+    }
+}
+
+#[test]
+fn the_migration_does_not_reopen_a_rejected_payment_that_a_list_has_made() {
+    let home = Home::of_earlier_release();
+    let row =
+        json!({"nonce": 3, "id": id(3), "transfer": transfer(3), "gas": 1, "max_fee": "2", "max_tip": "1"});
+    let used = json!({"nonce": 3, "id": id(3), "height": 1, "fee": "5", "succeeded": true, "settled": true});
+    fs::write(home.paths().1.list, format!("{}\n{}\n", json!({"signed": [row]}), json!({"taken": [used]})))
+        .unwrap();
+    assert!(!home.open().unwrap().journal().is_open(PaymentKey { nonce: 3, index: 0 }));
 }

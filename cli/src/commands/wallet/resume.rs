@@ -1,0 +1,90 @@
+//! `synod wallet resume` finishes one listed payment, without its original command or file.
+
+use clap::Args;
+use synod_api::types::CallRequest;
+use synod_types::TransactionId;
+use synod_types::address::format_address;
+
+use super::dry_run::{payment_gas, token_gas};
+use super::hints::Rerun;
+use super::intent::{Intent, SendOptions};
+use super::payment::{Payment, parse_id};
+use super::runs::title;
+use crate::context::Context;
+use crate::failure::Outcome;
+use crate::wallet::asset::Assets;
+use crate::wallet::payments::record::Call;
+use crate::wallet::payments::store::Store;
+use crate::wallet::payments::unresolved::not_found;
+use crate::wallet::tokens::Token;
+
+/// Finish a payment that `wallet payments` lists
+///
+/// Shows the receipt if the payment was made, waits if it is pending, and pays if it is still owed. The payment
+/// keeps its reference, or its run and row, and is never made twice.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Example:\n  synod wallet resume 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8",
+    mut_arg("again", |again| again.hide(true).conflicts_with("id"))
+)]
+pub(crate) struct Resume {
+    /// Id of the payment, as shown by `synod wallet payments`
+    #[arg(value_parser = parse_id)]
+    id: TransactionId,
+    /// Send even if the payment fails in a simulation
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    options: SendOptions,
+}
+
+impl Resume {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        let session = context.session()?;
+        let found =
+            Store::find(&context.wallet()?, &session.network, |journal| journal.locate(self.id).is_some())?;
+        let (sender, store) = found.ok_or_else(|| {
+            not_found(self.id).hint("`synod wallet payments` lists what is still owed, with the current ids")
+        })?;
+        let journal = store.journal();
+        let call = &journal.record(journal.locate(self.id).expect("the journal has the payment")).call;
+        let Call { to, value, data } = call.clone();
+        let recipient = to.map(|to| session.names.account(&format_address(&to))).transpose()?;
+        let mut action = None;
+        if let Some(transfer) = call.transfer().filter(|transfer| transfer.token.is_some()) {
+            let assets = Assets::new(Token::at(&session, transfer.token.as_slice())?);
+            let amount = assets.of(transfer.token).told(transfer.amount);
+            action = Some(format!("pay {amount} to {}", title(&session, transfer.to)?));
+        }
+        let intent = Intent {
+            signer: &session.names.signer(&format_address(&sender))?,
+            to: recipient.as_ref(),
+            value,
+            data: &data,
+            action: action.as_deref(),
+            request: None,
+            fees: None,
+            question: "Make this payment?",
+            options: &self.options,
+        };
+        let payment =
+            Payment::new(context, &session, sender, &self.options.waiting, Rerun::ResumesById(self.id))?;
+        let fees = &self.options.fees;
+        let mut sent = payment.make(&intent, || match &recipient {
+            Some(recipient) if data.is_empty() => {
+                payment_gas(&payment, sender, recipient, value, fees, self.force)
+            }
+            _ => {
+                let request = CallRequest {
+                    from: Some(sender),
+                    to,
+                    value,
+                    data: data.clone(),
+                    ..CallRequest::default()
+                };
+                token_gas(&payment, request, fees, self.force)
+            }
+        })?;
+        payment.finish(&mut sent)
+    }
+}

@@ -1,0 +1,95 @@
+//! `synod wallet salvage` repairs a damaged or outdated payment journal from the chain.
+
+use std::fmt;
+
+use clap::Args;
+use serde::Serialize;
+
+use super::hints::explain;
+use crate::context::Context;
+use crate::failure::{Exit, Failure, Outcome};
+use crate::output::count;
+use crate::wallet::payments::payer::{Payer, Salvaged};
+
+/// Repair a payment journal that is damaged, missing, or restored from a backup
+///
+/// Keeps a copy of the damaged file, and fetches the account's transactions that the intact records do not
+/// explain. The chain does not know their references and runs. A later request that equals one of them therefore
+/// stops until you decide whether it is the same payment. Nothing is sent.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  synod wallet salvage --from alice")]
+pub(crate) struct Salvage {
+    /// Account whose journal to repair
+    #[arg(long, value_name = "ACCOUNT")]
+    from: String,
+    /// Allow new names even if no node shows some transactions; repeating one of those then pays twice
+    #[arg(long)]
+    accept_risk: bool,
+    /// Stop comparing new requests with the fetched transactions, once no old command will be repeated
+    #[arg(long)]
+    finish: bool,
+}
+
+#[derive(Serialize)]
+struct Report {
+    /// The path of the damaged file's copy.
+    original: Option<String>,
+    fetched: usize,
+    missing: u64,
+    #[serde(skip)]
+    is_finished: bool,
+}
+
+impl Salvage {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        let session = context.session()?;
+        let sender = session.names.account(&self.from)?.address;
+        let progress = context.output.progress("comparing the journal with the chain");
+        let (mut payer, Salvaged { original, fetched, missing }) =
+            Payer::salvage(&session, &context.wallet()?, sender, &context.output).map_err(explain)?;
+        drop(progress);
+        if self.accept_risk {
+            payer.accept_missing_payments()?;
+        }
+        if self.finish {
+            payer.ignore_salvaged_payments()?;
+        }
+        let original = original.map(|path| path.display().to_string());
+        context.output.result_and_stay(&Report { original, fetched, missing, is_finished: self.finish })?;
+        if missing == 0 || self.accept_risk {
+            return Ok(());
+        }
+        let message = format!(
+            "no node shows {} of the account, so every reference or row that the journal does not know will stop",
+            count(missing, "transaction")
+        );
+        Err(Failure::new(Exit::Indeterminate, "journal_incomplete", message).hint(
+            "repeat the command with --rpc and a node that has all blocks; if there is none, check your books, and add --accept-risk",
+        ))
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(
+            formatter,
+            "✓ the journal is readable, and has gained {}",
+            count(self.fetched as u64, "transaction")
+        )?;
+        if let Some(original) = &self.original {
+            writeln!(formatter, "  original {original}")?;
+        }
+        if self.missing > 0 {
+            writeln!(formatter, "  missing  {}", count(self.missing, "transaction"))?;
+        }
+        if self.is_finished {
+            writeln!(formatter, "  new requests are no longer compared with the fetched transactions")?;
+        } else if self.fetched > 0 {
+            writeln!(
+                formatter,
+                "  next     repeat any unfinished command; it stops if it may have paid already"
+            )?;
+        }
+        Ok(())
+    }
+}

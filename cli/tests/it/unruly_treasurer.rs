@@ -1,0 +1,309 @@
+//! Simulates a treasurer who issues any command at any time, against a real node.
+//!
+//! The oracle sees only the commands, their output and the chain. The treasurer counts *intentions*, as the
+//! payment model's user does. Every payment is 1 wei, so a balance shows how many intentions have executed.
+
+#![allow(clippy::print_stderr, reason = "a failure shows its seed and its commands")]
+
+use serde_json::Value;
+use synod_consensus::Random;
+
+use crate::support::Ran;
+use crate::support::office::{Handling, Office, advice, person};
+
+const COMMANDS: usize = 7;
+const PEOPLE: [u8; 2] = [0, 1];
+
+#[derive(Debug)]
+struct Intention {
+    to: u8,
+    /// The run or the reference.
+    name: Option<String>,
+    belief: Belief,
+    /// True for a row that has replaced the row of an earlier run by force.
+    is_forced: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Belief {
+    Owed,
+    Submitted,
+    Paid,
+    /// The payment may or may not execute.
+    GivenUp,
+}
+
+struct Treasurer {
+    office: Office,
+    random: Random,
+    intentions: Vec<Intention>,
+    month: usize,
+}
+
+/// The description of a broken invariant.
+type Verdict = Result<(), String>;
+
+#[test]
+fn every_intention_is_paid_once_under_a_committee() {
+    check_seeds(false, 2);
+}
+
+#[test]
+fn every_intention_is_paid_once_under_proof_of_work() {
+    check_seeds(true, 2);
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn many_seeds_under_a_committee() {
+    check_seeds(false, 25);
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn many_seeds_under_proof_of_work() {
+    check_seeds(true, 25);
+}
+
+fn check_seeds(is_mined: bool, count: u64) {
+    let first = std::env::var("SYNOD_SEED").map_or(1, |seed| seed.parse().unwrap());
+    let mut violations = Vec::new();
+    for seed in first..first + count {
+        eprintln!("replay: SYNOD_SEED={seed} cargo test -p synod-cli --test it unruly_treasurer");
+        let office = Office::open(is_mined);
+        let mut treasurer = Treasurer { office, random: Random::new(seed), intentions: Vec::new(), month: 0 };
+        if let Err(violation) =
+            (0..COMMANDS).try_for_each(|_| treasurer.act()).and_then(|()| treasurer.follow_hints())
+        {
+            violations.push(format!("seed {seed}: {violation}: {:?}", treasurer.intentions));
+        }
+    }
+    assert!(violations.is_empty(), "{}", violations.join("\n"));
+}
+
+impl Intention {
+    fn is(&self, listed: &Value) -> bool {
+        listed["to"] == person(self.to).to_string() && listed["reference"].as_str() == self.name.as_deref()
+    }
+}
+
+impl Treasurer {
+    fn act(&mut self) -> Verdict {
+        let to = self.pick(&[0, 0, 1]);
+        let rejects = Handling::Rejects(person(to));
+        let faults = [rejects, rejects, rejects, Handling::Loses, Handling::HidesAcceptance];
+        // Trouble is most instructive at the beginning, when the remaining commands can react to it.
+        let is_faulty = self.intentions.is_empty() || self.random.below(4) == 0;
+        let handling = if is_faulty { self.pick(&faults) } else { Handling::Forwards };
+        eprintln!("the proxy: {handling:?}");
+        self.office.handle(handling);
+        let wait = self.pick(&["submitted", "included", "included", "final"]);
+        let flags = format!("--wait {wait} --timeout 1");
+        match self.random.below(if self.intentions.is_empty() { 7 } else { 13 }) {
+            0 | 1 => self.pay_list(&flags),
+            2 | 3 => {
+                self.month += 1;
+                let force = self.pick(&["", "", "--force"]);
+                self.pay_list(&format!("{flags} {force}"));
+            }
+            4 => {
+                let name = format!("invoice-{to}-{}", self.random.below(2));
+                let ended = self.office.run(&format!("{} --reference {name} {flags}", self.office.send(to)));
+                self.note_named(&name, &[to], &ended);
+            }
+            5 => {
+                let again = self.pick(&["", "--again"]);
+                self.send(to, &format!("{flags} {again}"));
+            }
+            6..=8 => {
+                self.send(to, &flags);
+            }
+            9 => self.lose_a_payment(to),
+            _ => {
+                let verb = self.pick(&["cancel", "cancel", "bump"]);
+                self.replace(verb, &flags)?;
+            }
+        }
+        self.check(&[Belief::Paid])
+    }
+
+    fn pay_list(&mut self, flags: &str) {
+        let run = format!("month-{}", self.month);
+        let ended = self.office.run(&format!("{} {flags}", self.office.pay(&run, &PEOPLE)));
+        if flags.contains("--force") && !has_stopped_early(&ended) {
+            // The new run's rows stand for the old ones, which the wallet names. A run is never repeated after
+            // the next has begun.
+            let replaced = ended.stderr.lines().find(|line| line.contains("gives up")).unwrap_or_default();
+            for to in PEOPLE {
+                let is_replaced = |old: &&mut Intention| {
+                    let Some(name) = old.name.as_ref().filter(|_| old.to == to) else { return false };
+                    [format!("row {}", to + 2), "rows 2-3".to_owned()]
+                        .iter()
+                        .any(|rows| replaced.contains(&format!("{rows} of run \"{name}\"")))
+                };
+                if let Some(old) = self.intentions.iter_mut().find(is_replaced) {
+                    old.name = Some(run.clone());
+                    old.is_forced = true;
+                }
+            }
+        }
+        self.note_named(&run, &PEOPLE, &ended);
+    }
+
+    fn note_named(&mut self, name: &str, people: &[u8], ended: &Ran) {
+        if has_stopped_early(ended) {
+            return;
+        }
+        for to in people {
+            let known =
+                self.intentions.iter().position(|one| one.to == *to && one.name.as_deref() == Some(name));
+            let index = known.unwrap_or_else(|| self.intend(*to, Some(name.to_owned())));
+            self.believe(index, ended);
+        }
+    }
+
+    /// Sends a plain payment, and returns its intention.
+    fn send(&mut self, to: u8, flags: &str) -> Option<usize> {
+        let ended = self.office.run(&format!("{} {flags}", self.office.send(to)));
+        if has_stopped_early(&ended) {
+            return None;
+        }
+        let find = |fits: &dyn Fn(&Intention) -> bool| {
+            self.intentions.iter().rposition(|one| one.to == to && fits(one))
+        };
+        let paid_row = ended.stderr.lines().find(|line| line.contains("counts as")).unwrap_or_default();
+        let is_resumed = ended.stderr.contains("resuming");
+        let retried = find(&|one| one.name.as_ref().is_some_and(|name| paid_row.contains(name)))
+            .or_else(|| find(&|one| one.name.is_none() && one.belief == Belief::Owed))
+            .or_else(|| find(&|one| one.name.is_none() && one.belief == Belief::GivenUp))
+            .or_else(|| {
+                find(&|one| {
+                    one.belief == Belief::Owed
+                        && one.name.as_ref().is_some_and(|name| name.starts_with("month"))
+                })
+            });
+        let index = match retried.filter(|_| is_resumed || !flags.contains("--again")) {
+            Some(index)
+                if is_resumed || self.intentions[index].belief != Belief::GivenUp || !paid_row.is_empty() =>
+            {
+                index
+            }
+            _ => self.intend(to, None),
+        };
+        self.believe(index, &ended);
+        Some(index)
+    }
+
+    /// The network loses a payment that was reported as made, and the wallet says so.
+    fn lose_a_payment(&mut self, to: u8) {
+        self.office.handle(Handling::Forwards);
+        self.office.back_up();
+        let sent = self.send(to, "--timeout 2");
+        self.office.roll_back();
+        self.office.settle();
+        let mut told = self.office.run("wallet payments");
+        if let Some(command) = advice(&told.stderr, "reconcile") {
+            told = self.office.run(command);
+        }
+        if let Some(index) =
+            sent.filter(|_| told.stderr.contains("has dropped") || told.stdout.contains("lost "))
+        {
+            self.intentions[index].belief = Belief::Owed;
+        }
+    }
+
+    fn replace(&mut self, verb: &str, flags: &str) -> Verdict {
+        let listed = self.office.listed();
+        let Some(payment) = listed.first() else { return Ok(()) };
+        let before = self.office.received();
+        let ended = self.office.run(&format!("wallet {verb} {} {flags}", payment["id"].as_str().unwrap()));
+        let is_target = |one: &Intention| one.is(payment);
+        if verb == "bump" {
+            let bumped = self.intentions.iter().position(|one| is_target(one) && one.belief == Belief::Owed);
+            if let Some(index) = bumped.filter(|_| ended.stdout.contains("1 SYN to")) {
+                self.believe(index, &ended);
+            }
+            return Ok(());
+        }
+        match advice(&ended.stderr, "cancel --run") {
+            Some(command) => {
+                self.office.run(&format!("{command} {flags}"));
+                self.give_up(|one| one.name.as_ref().is_some_and(|name| command.contains(name)));
+            }
+            None => self.give_up(is_target),
+        }
+        let has_only_rows = listed.iter().all(|payment| payment["reference"].to_string().contains("month"));
+        if has_only_rows && self.office.received() != before {
+            return Err("a cancellation has paid a row".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Finishes every listed payment. Afterwards, no intention may be unpaid.
+    fn follow_hints(&mut self) -> Verdict {
+        self.office.handle(Handling::Forwards);
+        for _ in 0..6 {
+            self.office.settle();
+            let listed = self.office.listed();
+            if listed.is_empty() {
+                return self.check(&[Belief::Owed, Belief::Submitted, Belief::Paid]);
+            }
+            for payment in listed {
+                let id = payment["id"].as_str().unwrap();
+                let is_same_debt = self.intentions.iter().any(|one| one.is_forced && one.is(&payment));
+                self.office.run(&match payment["state"] == "ambiguous" {
+                    true if is_same_debt => format!("wallet resolve {id} --paid"),
+                    true => format!("wallet resolve {id} --not-paid"),
+                    false => format!("wallet resume {id} --timeout 1"),
+                });
+            }
+        }
+        Err("the hints do not finish the payments".to_owned())
+    }
+
+    /// Checks that no person got more than was intended, or less than the intentions with the `due` beliefs.
+    fn check(&self, due: &[Belief]) -> Verdict {
+        for (to, received) in PEOPLE.into_iter().zip(self.office.received()) {
+            let own = || self.intentions.iter().filter(|one| one.to == to);
+            if received > own().count() {
+                return Err(format!("person {to} was paid twice"));
+            }
+            if received < own().filter(|one| due.contains(&one.belief)).count() {
+                return Err(format!("person {to} lacks one of the payments that are {due:?}"));
+            }
+        }
+        Ok(())
+    }
+
+    fn intend(&mut self, to: u8, name: Option<String>) -> usize {
+        self.intentions.push(Intention { to, name, belief: Belief::Owed, is_forced: false });
+        self.intentions.len() - 1
+    }
+
+    fn believe(&mut self, index: usize, ended: &Ran) {
+        let belief = &mut self.intentions[index].belief;
+        *belief = match (ended.code, *belief) {
+            (0, _) if ended.stdout.contains(", submitted") => Belief::Submitted,
+            (0, _) => Belief::Paid,
+            (_, Belief::GivenUp) => Belief::Owed,
+            (_, unchanged) => unchanged,
+        };
+    }
+
+    fn give_up(&mut self, fits: impl Fn(&Intention) -> bool) {
+        for intention in self.intentions.iter_mut().filter(|one| fits(one) && one.belief != Belief::Paid) {
+            intention.belief = Belief::GivenUp;
+        }
+    }
+
+    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+        *self.random.pick(choices).unwrap()
+    }
+}
+
+/// Returns true if a command says that it has recorded no payment.
+fn has_stopped_early(ended: &Ran) -> bool {
+    let error = ended.stderr.lines().find(|line| line.starts_with("error")).unwrap_or_default();
+    error.contains("was not started")
+        || error.contains("nothing was sent") && !error.contains("rows are paid")
+}

@@ -1,0 +1,210 @@
+//! A wallet that pays from dev1 through a proxy, and a real node that a test can roll back.
+
+use std::process::{Command, Stdio};
+
+use serde_json::{Value, json};
+use synod_api::types::{ErrorCode, Refusal};
+use synod_types::{Address, B256, Bytes, Transaction};
+
+use super::deadline::{RunInTime, WaitInTime, until};
+use super::liar::Liar;
+use super::net::Net;
+use super::process::{self, Node};
+use super::{Home, Ran, ask, ran};
+
+/// The depth at which a mined block is settled.
+const SETTLED_DEPTH: u64 = 8;
+
+/// What the proxy does with submitted transactions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Handling {
+    Forwards,
+    /// Rejects the payments to this recipient for lack of funds, and forwards the others.
+    Rejects(Address),
+    /// Accepts every transaction, and loses it.
+    Loses,
+    /// Forwards every transaction, and reports that the node is busy.
+    HidesAcceptance,
+}
+
+pub struct Office {
+    node: Option<Node>,
+    /// Holds the node's data directory, `node`.
+    server: Home,
+    pub home: Home,
+    pub rpc: String,
+    pub proxy: Liar,
+    pub is_mined: bool,
+}
+
+pub fn person(number: u8) -> Address {
+    Address::repeat_byte(0x51 + number)
+}
+
+impl Office {
+    pub fn open(is_mined: bool) -> Self {
+        let ordering: &[&str] =
+            if is_mined { &["pow", "--mine", "0", "--spacing", "60"] } else { &["paxos"] };
+        let (net, _) = Net::up(&[&["--nodes", "1", "--no-sync", "--ordering"], ordering].concat());
+        net.json(&["testnet", "down"]);
+        let rpc = net.rpc(0);
+        let proxy = Liar::before(rpc.clone());
+        let mut office = Self { node: None, server: Home::new(), home: Home::new(), rpc, proxy, is_mined };
+        std::fs::rename(net.folder(0), office.server.folder().join("node")).unwrap();
+        if is_mined {
+            office.begin_network(|genesis| {
+                let pow = &mut genesis["pow"];
+                pow["settled_depth"] = SETTLED_DEPTH.into();
+                pow["bits"] = pow["limit_bits"].clone();
+                pow["half_life_seconds"] = 172_800.into();
+                pow["future_limit_seconds"] = 7_200.into();
+            });
+        } else {
+            office.restart_after("true");
+        }
+        office
+    }
+
+    /// Replaces a mined network with a new one, whose genesis is an edited copy.
+    pub fn begin_network(&mut self, edit: impl FnOnce(&mut Value)) {
+        let path = self.server.folder().join("node/genesis.json");
+        let mut genesis = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+        edit(&mut genesis);
+        std::fs::write(path, genesis.to_string()).unwrap();
+        self.restart_after(
+            "mv node old && mkdir node && mv old/*.key old/node.toml old/genesis.json node && rm -r old",
+        );
+    }
+
+    pub fn back_up(&mut self) {
+        self.restart_after("cp -Rp node backup");
+    }
+
+    pub fn roll_back(&mut self) {
+        self.restart_after("rm -r node && mv backup node");
+    }
+
+    pub fn handle(&self, handling: Handling) {
+        self.proxy.answers(move |call| {
+            if call.method != "synod_submit" {
+                return call.truth();
+            }
+            let raw: Bytes = call.params[0].as_str().unwrap().parse().unwrap();
+            let recipient = Transaction::from_bytes(&raw).unwrap().body().to;
+            match handling {
+                Handling::Rejects(to) if recipient == Some(to) => {
+                    Err(Refusal::new(ErrorCode::InsufficientFunds, "no funds"))
+                }
+                Handling::Loses => Ok(json!({"id": B256::ZERO, "outcome": "pending"})),
+                Handling::HidesAcceptance => call.truth().and(Err(Refusal::new(ErrorCode::Busy, "busy"))),
+                _ => call.truth(),
+            }
+        });
+    }
+
+    /// Runs a command, and mines what it submits. `SYNOD_WALLET` can name the binary of another release.
+    #[allow(clippy::print_stderr, reason = "a failure shows the commands and their output")]
+    pub fn run(&self, line: &str) -> Ran {
+        let binary = std::env::var("SYNOD_WALLET").unwrap_or_else(|_| env!("CARGO_BIN_EXE_synod").to_owned());
+        let mut command = Command::new(binary);
+        command.args(line.split_whitespace()).env_clear().current_dir(self.home.folder());
+        command.env("SYNOD_HOME", self.home.folder()).env("SYNOD_RPC", &self.proxy.url);
+        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        until("the command to end", || {
+            if self.is_mined && self.has_executable_payment() {
+                self.add_blocks(if line.contains("--wait final") { SETTLED_DEPTH } else { 1 });
+            }
+            child.try_wait().unwrap().is_some()
+        });
+        let ended = ran(child.output_in_time());
+        eprintln!("$ synod {line}\n{}{}(exit code {})", ended.stderr, ended.stdout, ended.code);
+        ended
+    }
+
+    #[track_caller]
+    pub fn json(&self, line: &str) -> Value {
+        self.run(&format!("{line} --json")).json()
+    }
+
+    /// Runs a command that must fail with `code`, and returns the error.
+    #[track_caller]
+    pub fn stops(&self, line: &str, code: &str) -> Value {
+        let ended = self.run(&format!("{line} --json"));
+        let error = serde_json::from_str::<Value>(&ended.stderr).expect("an error")["error"].take();
+        assert_eq!(error["code"], code);
+        error
+    }
+
+    /// Runs the command in an error's hint that contains `word`.
+    #[track_caller]
+    pub fn follow(&self, error: &Value, word: &str) -> Value {
+        self.json(advice(error["hint"].as_str().unwrap(), word).expect("the hint offers such a command"))
+    }
+
+    /// Returns the command that pays 1 wei to a person.
+    pub fn send(&self, to: u8) -> String {
+        format!("wallet send --from dev1 --to {} 1wei", person(to))
+    }
+
+    /// Writes a list that pays 1 wei to each person, and returns its command.
+    pub fn pay(&self, run: &str, people: &[u8]) -> String {
+        let rows: String = people.iter().map(|to| format!("{},1 wei\n", person(*to))).collect();
+        std::fs::write(self.home.folder().join(format!("{run}.csv")), format!("to,amount\n{rows}")).unwrap();
+        format!("wallet pay {run}.csv --from dev1 --run {run}")
+    }
+
+    pub fn listed(&self) -> Vec<Value> {
+        self.json("wallet payments")["payments"].as_array().unwrap().clone()
+    }
+
+    /// Returns how many wei each of the first three people holds, once the mempool has nothing to execute.
+    pub fn received(&self) -> [usize; 3] {
+        until("the pending payments", || {
+            if self.is_mined && self.has_executable_payment() {
+                self.add_blocks(1);
+            }
+            !self.has_executable_payment()
+        });
+        [0, 1, 2].map(|to| self.account(person(to))["balance"].as_str().unwrap().parse().unwrap())
+    }
+
+    /// Adds enough blocks to settle all earlier ones.
+    pub fn settle(&self) {
+        self.received();
+        self.add_blocks(if self.is_mined { SETTLED_DEPTH } else { 1 });
+    }
+
+    fn add_blocks(&self, count: u64) {
+        let line = match self.is_mined {
+            true => format!("mine --to dev9 --threads 1 --blocks {count}"),
+            false => "wallet send --from dev9 --to dev9 1".to_owned(),
+        };
+        let ended = Home::new().run(&Vec::from_iter(line.split(' ').chain(["--rpc", &self.rpc])));
+        assert_eq!(ended.code, 0, "{ended:?}");
+    }
+
+    fn has_executable_payment(&self) -> bool {
+        let account = self.account(synod_testnet::accounts::dev_accounts()[1].1);
+        account["nonce"] != account["pending_nonce"]
+    }
+
+    fn account(&self, address: Address) -> Value {
+        ask(&self.rpc, "synod_account", json!([address])).unwrap()
+    }
+
+    fn restart_after(&mut self, script: &str) {
+        if let Some(node) = self.node.take() {
+            assert_eq!(node.end(), 0);
+        }
+        let ended =
+            Command::new("sh").args(["-c", script]).current_dir(self.server.folder()).output_in_time();
+        assert!(ended.status.success(), "{ended:?}");
+        self.node = Some(process::start(&self.server, "node"));
+        until("the node", || self.server.run(&["node", "--probe", "--config", "node/node.toml"]).code == 0);
+    }
+}
+
+/// Returns the first quoted command in `text` that contains `word`, without the program's name.
+pub fn advice<'a>(text: &'a str, word: &str) -> Option<&'a str> {
+    text.split('`').filter_map(|part| part.strip_prefix("synod ")).find(|command| command.contains(word))
+}

@@ -1,0 +1,228 @@
+//! What the user owes, and which results the user has seen. This module extends [`Journal`], and does no I/O.
+//!
+//! A *debt* is a wanted payment without a live nonce: nothing was signed for it yet, or none of its
+//! transactions can succeed.
+
+use std::collections::BTreeSet;
+
+use synod_types::TransactionId;
+use synod_types::hash::sha256;
+
+use super::journal::{Decision, Journal};
+use super::mutants::{Mutant, is_broken};
+use super::record::{
+    Attempt, Ending, Obligation, Origin, Payment, PaymentKey, PaymentRef, Reporting, Slot, Status,
+};
+
+impl Journal {
+    /// Returns all loaded payments, in nonce order and then those without a nonce.
+    pub fn all(&self) -> impl DoubleEndedIterator<Item = PaymentRef> {
+        self.slots().flat_map(Slot::keys).map(PaymentRef::Signed).chain(self.unsigned())
+    }
+
+    /// Returns the payments that need the user's attention.
+    pub fn listed(&self) -> impl Iterator<Item = PaymentRef> {
+        let is_filler =
+            |payment: &Payment| payment.call.is_empty() && payment.is_forgotten() && !payment.is_wanted();
+        let signed = self.unresolved().filter(move |key| !is_filler(self.payment(*key)));
+        signed.map(PaymentRef::Signed).chain(self.unsigned())
+    }
+
+    /// Returns the listed payments of a run that have not succeeded.
+    pub fn unpaid_in_run(&self, run: &str) -> Vec<PaymentRef> {
+        let is_unpaid = |payment| !matches!(self.status_of(payment), Status::Paid(_) | Status::AssumedPaid);
+        self.listed().filter(|payment| self.record(*payment).is_in_run(run) && is_unpaid(*payment)).collect()
+    }
+
+    pub fn status_of(&self, payment: PaymentRef) -> Status {
+        match payment {
+            PaymentRef::Signed(key) => self.status(key),
+            PaymentRef::Unsigned(_) => Status::Unpaid,
+        }
+    }
+
+    /// Returns the id under which a payment is listed. Without a transaction, the id is known only to this
+    /// wallet.
+    pub fn id_of(&self, payment: PaymentRef) -> TransactionId {
+        let record = self.record(payment);
+        match payment {
+            PaymentRef::Signed(key) if record.assigned.is_some() => self.latest_attempt(key).id,
+            PaymentRef::Signed(key) => self.id(key),
+            PaymentRef::Unsigned(serial) => {
+                let numbers = [serial, record.created_at.0].map(u64::to_be_bytes);
+                TransactionId(sha256(&[b"unsigned", numbers.as_flattened(), record.call.digest().as_slice()]))
+            }
+        }
+    }
+
+    /// Finds a loaded payment by the id under which it is listed, or by any of its transactions.
+    pub fn locate(&self, id: TransactionId) -> Option<PaymentRef> {
+        self.find(id)
+            .map(PaymentRef::Signed)
+            .or_else(|| self.unsigned().find(|payment| self.id_of(*payment) == id))
+    }
+
+    pub fn is_debt(&self, payment: PaymentRef) -> bool {
+        self.record(payment).is_wanted() && self.status_of(payment).allows_retry()
+    }
+
+    /// Returns the wallet's own equal payment whose execution has made `key` ambiguous.
+    pub fn twin_that_executed(&self, key: PaymentKey) -> Option<PaymentKey> {
+        let Status::Ambiguous(inclusion) = self.status(key) else { return None };
+        Some(PaymentKey { index: self.slot_of(key).attempt_with_id(inclusion.id)?.payment, ..key })
+    }
+
+    /// Returns true for a row whose list has ended without showing the row's result.
+    pub(super) fn is_in_stopped_run(&self, key: PaymentKey) -> bool {
+        let payment = self.payment(key);
+        let first_nonce =
+            payment.origin.as_ref().and_then(|origin| self.account.stopped_runs.get(&origin.run));
+        payment.reporting != Reporting::Reported && first_nonce.is_some_and(|first| *first <= key.nonce)
+    }
+
+    /// Records that a list works on `nonce`. The row's run counts as stopped until [`Self::finish_list`].
+    pub(super) fn begin_row(&mut self, origin: Option<&Origin>, nonce: u64) {
+        let Some(Origin { run, .. }) = origin.filter(|_| !is_broken(Mutant::StoppedRunIsForgotten)) else {
+            return;
+        };
+        if self.account.stopped_runs.get(run).is_none_or(|first| nonce < *first) {
+            self.account.stopped_runs.insert(run.clone(), nonce);
+        }
+    }
+
+    /// Returns the names of the runs that `rows` belong to.
+    pub(super) fn runs_of(&self, rows: &[PaymentKey]) -> BTreeSet<String> {
+        let origins = rows.iter().flat_map(|key| &self.payment(*key).origin);
+        BTreeSet::from_iter(origins.map(|origin| &origin.run)).into_iter().cloned().collect()
+    }
+
+    /// Records that a list has shown the results of `rows`. The other rows of their stopped runs must be loaded.
+    pub(super) fn finish_list(&mut self, rows: &[PaymentKey]) {
+        let is_undecided = rows.iter().any(|key| self.twin_that_executed(*key).is_some());
+        if is_undecided {
+            return;
+        }
+        for key in rows.iter().copied() {
+            match self.status(key) {
+                Status::Ambiguous(_) | Status::Unknown => self.edit_payment(key, Payment::expect_report),
+                Status::Pending
+                    if self.payment(key).reporting == Reporting::ByName && !self.is_rejected(key) => {}
+                _ => self.mark_reported(key),
+            }
+        }
+        let runs = self.runs_of(rows);
+        let shown: BTreeSet<_> = rows.iter().collect();
+        // A row that was deleted from the file may have been paid all the same.
+        let is_left_out = |key: &PaymentKey| {
+            let is_in_runs =
+                self.payment(*key).origin.as_ref().is_some_and(|origin| runs.contains(&origin.run));
+            !shown.contains(key)
+                && is_in_runs
+                && self.is_in_stopped_run(*key)
+                && !self.status(*key).allows_retry()
+        };
+        let left_out: Vec<_> = self.slots().flat_map(Slot::keys).filter(is_left_out).collect();
+        for key in left_out {
+            self.edit_payment(key, Payment::expect_report);
+        }
+        self.account.stopped_runs.retain(|run, _| !runs.contains(run));
+    }
+
+    /// Records that the user has seen a payment's result. After a success, repeating the request makes a new
+    /// payment instead of resuming this one.
+    pub fn mark_reported(&mut self, key: PaymentKey) {
+        if !self.is_open(key) {
+            return;
+        }
+        let has_failed = matches!(self.status(key), Status::Failed(_));
+        self.edit_payment(key, |payment| {
+            if !has_failed || payment.obligation == Obligation::Untracked {
+                payment.reporting = Reporting::Reported;
+                return;
+            }
+            // A reorganisation can still turn the failure into a success, so a repeat must find the payment.
+            payment.expect_report();
+            // A developer's reverted calls would otherwise fill the listing.
+            if payment.origin.is_none() && payment.call.transfer().is_none() {
+                payment.obligation = Obligation::GivenUp;
+            }
+        });
+    }
+
+    /// Records that the user was told that these payments were dropped.
+    pub(super) fn retract(&mut self, payments: impl IntoIterator<Item = PaymentKey>) {
+        for key in payments {
+            if !self.payment(key).call.is_empty() && !is_broken(Mutant::RetractionIsForgotten) {
+                self.edit_payment(key, Payment::expect_report);
+            }
+        }
+    }
+
+    /// Records that the user no longer wants a payment, unless it may have been made.
+    pub(super) fn give_up(&mut self, payment: PaymentRef) {
+        if !matches!(self.status_of(payment), Status::Pending | Status::Unpaid | Status::Failed(_)) {
+            return;
+        }
+        self.edit_record(payment, |record| {
+            record.obligation = Obligation::GivenUp;
+            // If the row executes all the same, it must not disappear from the listing.
+            if record.is_row() {
+                record.expect_report();
+            }
+        });
+    }
+
+    /// Records the user's decision on whether a payment was made. Returns false, and changes nothing, if the
+    /// payment's status leaves no room for that decision.
+    pub fn resolve(&mut self, key: PaymentKey, decision: Decision) -> bool {
+        if let Some(twin) = self.twin_that_executed(key) {
+            self.resolve_shared(key, twin, decision);
+            return true;
+        }
+        match (self.status(key), decision) {
+            (Status::Ambiguous(inclusion), Decision::Paid) => {
+                let own = Attempt { id: inclusion.id, raw: None, ..self.latest_attempt(key).clone() };
+                // Insert the other transaction as the oldest attempt. The wallet lacks its bytes, so after a
+                // reorganisation it must resubmit its own.
+                self.edit(key.nonce, |slot| slot.attempts.insert(0, own));
+            }
+            (Status::Ambiguous(inclusion), Decision::NotPaid) => {
+                self.edit_payment(key, |payment| payment.disowned = Some(inclusion.id));
+            }
+            (Status::Unknown, Decision::Paid) => self.end(key, Ending::AssumedPaid),
+            (Status::Unknown, Decision::NotPaid) => self.end(key, Ending::Withdrawn),
+            // An awaited payment is exempt, because a script may still be repeating its command.
+            (Status::Paid(_), Decision::Paid)
+                if self.slot_of(key).is_unresolved(key.index)
+                    && self.payment(key).reporting != Reporting::Awaited =>
+            {
+                self.mark_reported(key);
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    /// Decides whether the executed `twin` has also made the payment `key`.
+    fn resolve_shared(&mut self, key: PaymentKey, twin: PaymentKey, decision: Decision) {
+        let executed = Some(self.id(twin));
+        self.edit(key.nonce, |slot| {
+            // The user now knows that the rejection was not the last word, so the twin stops no further names.
+            slot.set_rejected(twin.index, false);
+            slot.payments[twin.index].is_revived = false;
+            match decision {
+                Decision::Paid => {
+                    slot.payments[key.index].assigned = executed;
+                    slot.payments[twin.index].is_salvaged = false;
+                    slot.payments[twin.index].reporting = Reporting::Reported;
+                }
+                Decision::NotPaid => {
+                    slot.payments[key.index].disowned = executed;
+                    if !slot.has_transaction(key.index) {
+                        slot.payments[key.index].ending = Some(Ending::Withdrawn);
+                    }
+                }
+            }
+        });
+    }
+}

@@ -1,0 +1,143 @@
+//! Cancels payments without releasing others. Implements rule 6 of the parent module.
+//!
+//! A rejected row leaves a nonce gap, and the later rows wait behind it in the mempool. Whatever fills the gap,
+//! even a cancellation, *releases* those rows.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use synod_types::Gas;
+
+use super::replacing::adopt;
+use super::{Action, Engine, Notice, RequestKind, Sign, Stop};
+use crate::payments::fees::{Fees, TRANSFER_GAS};
+use crate::payments::journal::Journal;
+use crate::payments::mutants::{Mutant, is_broken};
+use crate::payments::record::{Call, Payment, PaymentKey, PaymentRef, Slot, Status};
+
+impl Engine {
+    /// Returns true if cancelling `payment` takes a transaction. The engine must have queried the nodes.
+    pub fn needs_cancellation(&self, journal: &Journal, payment: PaymentRef) -> bool {
+        let PaymentRef::Signed(key) = payment else { return false };
+        let is_unused = journal.slot_of(key).inclusion.is_none() && key.nonce >= self.view.nonce;
+        journal.status(key) == Status::Pending && is_unused && self.rival(journal, key).is_none()
+    }
+
+    /// Returns the other rows that may execute if `payments` are cancelled.
+    pub fn released_by_cancelling(&self, journal: &Journal, payments: &[PaymentRef]) -> Vec<PaymentKey> {
+        let replaced: BTreeSet<_> =
+            payments.iter().filter_map(|payment| self.nonce_to_replace(journal, *payment)).collect();
+        if replaced.last().is_none_or(|highest| *highest < self.first_gap(journal))
+            || is_broken(Mutant::CancelIgnoresRows)
+        {
+            return Vec::new();
+        }
+        let mut rows = self.blocked_payments(journal);
+        rows.retain(|key| journal.payment(*key).is_row() && !replaced.contains(&key.nonce));
+        rows
+    }
+
+    /// Returns the rows and the rejected payments of other commands that wait behind a nonce gap.
+    pub(super) fn blocked_payments(&self, journal: &Journal) -> Vec<PaymentKey> {
+        let is_blocked = |key: &PaymentKey| {
+            let slot = journal.slot_of(*key);
+            let is_held = || slot.attempts_of(key.index).any(|attempt| self.is_held(key.nonce, attempt.id));
+            !self.active.contains_key(key)
+                && journal.status(*key) == Status::Pending
+                && (journal.payment(*key).is_row() || journal.is_rejected(*key))
+                && slot.has_transaction(key.index)
+                && (!journal.is_displaced(*key) || is_held())
+        };
+        journal
+            .slots_from(self.first_gap(journal).saturating_add(1))
+            .flat_map(Slot::keys)
+            .filter(is_blocked)
+            .collect()
+    }
+
+    pub(super) fn announce_release(&mut self, mut blocked: Vec<PaymentKey>) {
+        // A node that has accepted a cancellation no longer holds the cancelled payment.
+        blocked.retain(|key| {
+            !self
+                .job_at(key.nonce)
+                .any(|(_, index)| self.jobs[index].is_signed() && self.jobs[index].is_accepted)
+        });
+        if !blocked.is_empty() && !is_broken(Mutant::ReleasesSilently) {
+            self.notices.push(Notice::Releases(blocked));
+        }
+    }
+
+    /// Gives up the payments that the command cancels, and queues one request for each nonce to replace.
+    pub(super) fn give_up_targets(&mut self, journal: &mut Journal) {
+        for index in &self.unbound {
+            journal.give_up(self.target(*index));
+        }
+        let with_nonce = |index: &usize| Some((self.nonce_to_replace(journal, self.target(*index))?, *index));
+        let by_nonce: BTreeMap<_, _> = self.unbound.iter().filter_map(with_nonce).collect();
+        self.unbound = by_nonce.into_values().rev().collect();
+        if is_broken(Mutant::CancelLowestFirst) {
+            self.unbound.make_contiguous().reverse();
+        }
+    }
+
+    /// Returns the next action until the nodes have accepted all cancellations. They are signed one at a time,
+    /// highest nonce first, so that neither a rejection nor a crash releases a later row.
+    pub(super) fn plan_cancellation(
+        &mut self,
+        journal: &mut Journal,
+        signer: Option<&dyn Sign>,
+    ) -> Result<Option<Action>, Stop> {
+        self.cancellation
+            .take_if(|key| key.nonce < self.view.nonce || journal.slot_of(*key).inclusion.is_some());
+        while self.cancellation.is_none() {
+            let Some(index) = self.unbound.pop_front_if(|index| self.jobs[*index].is_cancellation()) else {
+                return Ok(None);
+            };
+            let Some(nonce) = self.nonce_to_replace(journal, self.target(index)) else { continue };
+            let signer = signer.ok_or(Stop::NeedsKey)?;
+            let key = journal.edit(nonce, |slot| self.sign_cancellation(slot, signer));
+            self.bind(index, key, true);
+            self.cancellation = Some(key);
+        }
+        let Some(key) = self.cancellation.filter(|key| self.offered.insert(key.nonce)) else {
+            return Ok(Some(Action::Sleep));
+        };
+        let attempt = journal.latest_attempt(key);
+        self.in_flight.push((key, attempt.id));
+        Ok(Some(Action::Submit(Vec::from_iter(attempt.raw.clone()))))
+    }
+
+    fn sign_cancellation(&self, slot: &mut Slot, signer: &dyn Sign) -> PaymentKey {
+        let mut highest = Fees { max_fee: 0, max_tip: 0, gas_limit: Gas(TRANSFER_GAS), ..self.settings.fees };
+        for attempt in &slot.attempts {
+            highest.max_fee = highest.max_fee.max(attempt.fees.max_fee);
+            highest.max_tip = highest.max_tip.max(attempt.fees.max_tip);
+        }
+        let call = Call::empty(self.settings.filler_recipient);
+        let transaction = signer.sign(slot.nonce, &call, &highest.raised(&self.settings.fees));
+        adopt(slot, &transaction, None, &Payment::default())
+    }
+
+    fn nonce_to_replace(&self, journal: &Journal, payment: PaymentRef) -> Option<u64> {
+        match payment {
+            PaymentRef::Signed(key) if self.needs_cancellation(journal, payment) => Some(key.nonce),
+            _ => None,
+        }
+    }
+
+    fn target(&self, index: usize) -> PaymentRef {
+        match self.jobs[index].request.kind {
+            RequestKind::Cancel(target) => target,
+            _ => unreachable!("a command that cancels has no other requests"),
+        }
+    }
+
+    /// Returns the lowest nonce that may lack a transaction. A node's claim to hold a rejected transaction does
+    /// not count.
+    fn first_gap(&self, journal: &Journal) -> u64 {
+        let claimed = self.view.held_below.max(self.view.nonce);
+        let mut slots = journal.slots_from(self.view.nonce).take_while(|slot| slot.nonce < claimed);
+        slots
+            .find(|slot| slot.inclusion.is_none() && slot.offer().is_none())
+            .map_or(claimed, |slot| slot.nonce)
+    }
+}

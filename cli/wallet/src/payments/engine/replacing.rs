@@ -1,0 +1,114 @@
+//! Records transactions that the caller has signed, such as fee bumps, and finds those that compete for a nonce.
+
+use synod_types::TransactionId;
+
+use super::{Engine, Held, RequestKind, Signed, Stop};
+use crate::payments::journal::Journal;
+use crate::payments::record::{
+    Attempt, Obligation, Payment, PaymentKey, PaymentRef, Reporting, Slot, Status,
+};
+
+impl Engine {
+    /// Returns the pending transaction of a different payment that a replacement of `key` would evict.
+    pub fn rival(&self, journal: &Journal, key: PaymentKey) -> Option<TransactionId> {
+        let slot = journal.slot_of(key);
+        if let Some(offer) = slot.offer()
+            && offer.payment != key.index
+            && !slot.payments[offer.payment].call.is_empty()
+        {
+            return Some(offer.id);
+        }
+        let foreign = self.foreign_transaction(journal, key.nonce)?;
+        let may_be_fee_bump =
+            foreign.call == Some(journal.payment(key).call.digest()) && !journal.is_rejected(key);
+        (!may_be_fee_bump).then_some(foreign.id)
+    }
+
+    /// Returns a transaction that was signed elsewhere, and holds `nonce` in a mempool.
+    pub fn foreign_transaction(&self, journal: &Journal, nonce: u64) -> Option<&Held> {
+        let is_foreign =
+            |held: &&Held| journal.slot(nonce).is_none_or(|slot| slot.attempt_with_id(held.id).is_none());
+        self.view.held.get(&nonce)?.iter().find(is_foreign)
+    }
+
+    /// Returns true if a node lists the transaction in its mempool.
+    pub(super) fn is_held(&self, nonce: u64, id: TransactionId) -> bool {
+        self.view.held.get(&nonce).is_some_and(|held| held.iter().any(|one| one.id == id))
+    }
+
+    /// Records the transaction of the request at `index`, which is already signed.
+    pub(super) fn attach_signed(&mut self, journal: &mut Journal, index: usize) -> Result<(), Stop> {
+        let request = &self.jobs[index].request;
+        let RequestKind::Signed { transaction, replaces } = &request.kind else { return Ok(()) };
+        let known = journal.find(transaction.id);
+        let cancels = replaces.as_ref().is_some_and(|original| original.call != transaction.call);
+        let bumped = replaces.as_ref().filter(|_| !cancels).and_then(|original| journal.find(original.id));
+        // The payment continues with another nonce, so both transactions could execute.
+        if bumped
+            .or(known)
+            .is_some_and(|key| journal.payment(key).is_superseded && journal.slot_of(key).inclusion.is_none())
+        {
+            return Err(Stop::NotOwed);
+        }
+        let key = journal
+            .edit(transaction.nonce, |slot| adopt(slot, transaction, replaces.as_deref(), &request.payment));
+        if let Some(cancelled) =
+            replaces.as_ref().filter(|_| cancels).and_then(|original| journal.find(original.id))
+        {
+            journal.give_up(PaymentRef::Signed(cancelled));
+        }
+        self.bind(index, key, false);
+        self.jobs[index].is_first_submission = known.is_none();
+        Ok(())
+    }
+}
+
+/// Records an already signed transaction as the one to submit for its nonce. Returns the payment that the
+/// transaction belongs to, which is created if no recorded payment matches.
+pub(super) fn adopt(
+    slot: &mut Slot,
+    transaction: &Signed,
+    replaces: Option<&Signed>,
+    template: &Payment,
+) -> PaymentKey {
+    if let Some(original) = replaces.filter(|original| slot.attempt_with_id(original.id).is_none()) {
+        let known_count = slot.payments.len();
+        let key = adopt(slot, original, None, template);
+        // The cancelled transaction was signed by another wallet. Mark it as reported, so that a later
+        // request in this wallet does not resume it.
+        if key.index == known_count && original.call != transaction.call {
+            slot.payments[key.index].reporting = Reporting::Reported;
+        }
+    }
+    let bumped = replaces.filter(|original| original.call == transaction.call);
+    let known =
+        [Some(transaction), bumped].into_iter().flatten().find_map(|signed| slot.attempt_with_id(signed.id));
+    let is_equal = |index: &usize| {
+        slot.payments[*index].call == transaction.call
+            && matches!(slot.status(*index), Status::Pending | Status::Ambiguous(_))
+    };
+    let owner = known.map(|attempt| attempt.payment).or_else(|| (0..slot.payments.len()).rfind(is_equal));
+    let index = owner.unwrap_or_else(|| {
+        // A cancellation starts as reported, because no later payment request should resume it.
+        let reporting = if transaction.call.is_empty() { Reporting::Reported } else { Reporting::Awaited };
+        slot.add_payment(Payment { call: transaction.call.clone(), reporting, ..template.clone() }).index
+    });
+    slot.payments[index].is_revived = owner.is_some() && slot.is_rejected(index);
+    let payment = &mut slot.payments[index];
+    payment.is_lost = false;
+    if payment.obligation == Obligation::GivenUp {
+        payment.owe();
+    }
+    if payment.origin.is_none() || payment.is_wanted() {
+        payment.ending = None;
+    }
+    let raw = Some(transaction.raw.clone());
+    slot.add_attempt(Attempt {
+        payment: index,
+        id: transaction.id,
+        fees: transaction.fees,
+        raw,
+        is_rejected: false,
+    });
+    PaymentKey { nonce: slot.nonce, index }
+}

@@ -1,0 +1,153 @@
+//! Handles a new request that equals a payment of another name, its *twin*. Implements rule 4 of the parent
+//! module.
+//!
+//! The user may or may not mean the same debt. The request therefore becomes a payment of its own, but with
+//! the twin's nonce. If the twin executes, the new payment is ambiguous until the user decides.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use super::{Engine, Job, Notice, RequestKind, Stop};
+use crate::payments::fees::Fees;
+use crate::payments::journal::Journal;
+use crate::payments::mutants::{Mutant, is_broken};
+use crate::payments::record::{Attempt, Obligation, Payment, PaymentKey, PaymentRef, Status};
+
+/// The reason why an equal payment may be the same debt as a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kinship {
+    /// The payment was made, but damage to the journal has erased its name.
+    Salvaged,
+    /// The payment is an unfinished row, which a forced list replaces.
+    Replaced,
+    /// The user last saw the payment's rejection.
+    Rejected,
+}
+
+impl Engine {
+    /// Gives each queued request the nonce of its twin, if it has one.
+    pub(super) fn share_nonces(&mut self, journal: &mut Journal, has_key: bool) -> Result<(), Stop> {
+        let job = &self.jobs[0];
+        let is_plain = job.debt.is_none() && job.request.payment.origin.is_none();
+        if journal.account.is_incomplete && !is_plain {
+            return Err(Stop::JournalIncomplete);
+        }
+        let twins = self.find_twins(journal);
+        for (twin, kinship) in twins.values() {
+            match (*twin, journal.status_of(*twin)) {
+                (PaymentRef::Signed(key), Status::Unknown | Status::Ambiguous(_))
+                    if *kinship != Kinship::Salvaged =>
+                {
+                    return Err(Stop::EqualsUnknown(key));
+                }
+                // The user has not confirmed the new payment yet.
+                (_, Status::Pending) if !has_key => return Err(Stop::NeedsKey),
+                _ => {}
+            }
+        }
+        for (index, (twin, kinship)) in twins {
+            if kinship == Kinship::Replaced {
+                self.notices.extend(journal.record(twin).origin.clone().map(Notice::Replaced));
+                journal.give_up(twin);
+            }
+            let PaymentRef::Signed(key) = twin else { continue };
+            if kinship == Kinship::Rejected && journal.status(key) == Status::Pending {
+                self.notices.push(Notice::SharesNonce(key));
+            }
+            if !journal.status(key).allows_retry() && !is_broken(Mutant::NoNonceSharing) {
+                self.join(journal, index, key);
+            }
+        }
+        self.unbound.retain(|index| self.jobs[*index].payment.is_none());
+        Ok(())
+    }
+
+    /// Chooses at most one twin for each queued request, so that no two of the command's payments share a nonce.
+    fn find_twins(&self, journal: &Journal) -> BTreeMap<usize, (PaymentRef, Kinship)> {
+        let mut own_nonces: BTreeSet<_> =
+            self.jobs.iter().filter_map(|job| Some(job.payment?.nonce)).collect();
+        let mut taken: BTreeSet<_> = self.jobs.iter().filter_map(|job| job.debt).collect();
+        let mut twins = BTreeMap::new();
+        for kinship in [Kinship::Salvaged, Kinship::Replaced, Kinship::Rejected] {
+            let mut by_call: BTreeMap<_, VecDeque<_>> = BTreeMap::new();
+            for candidate in journal.all().filter(|candidate| self.is_kin(journal, *candidate, kinship)) {
+                // A single request such as "send all" can equal a payment with another call.
+                let first = &self.jobs[0].request.payment;
+                let record = journal.record(candidate);
+                let call = if record.is_equal_to(first) { &first.call } else { &record.call };
+                by_call.entry(call).or_default().push_back(candidate);
+            }
+            for index in &self.unbound {
+                let job = &self.jobs[*index];
+                let Some(candidates) = by_call.get_mut(&job.request.payment.call) else { continue };
+                if twins.contains_key(index) || !may_have_twin(journal, job, kinship) {
+                    continue;
+                }
+                while let Some(twin) = candidates.pop_front() {
+                    let is_free = match twin {
+                        PaymentRef::Signed(key) if !journal.is_debt(twin) => own_nonces.insert(key.nonce),
+                        _ => taken.insert(twin),
+                    };
+                    if is_free {
+                        twins.insert(*index, (twin, kinship));
+                        break;
+                    }
+                }
+            }
+        }
+        twins
+    }
+
+    fn is_kin(&self, journal: &Journal, payment: PaymentRef, kinship: Kinship) -> bool {
+        let record = journal.record(payment);
+        let is_replaceable =
+            kinship == Kinship::Replaced && self.settings.replaces_abandoned_rows && record.is_row();
+        let PaymentRef::Signed(key) = payment else { return is_replaceable };
+        let status = journal.status(key);
+        match (kinship, status) {
+            (Kinship::Salvaged, _) => {
+                record.is_salvaged && journal.account.compares_salvaged && !status.allows_retry()
+            }
+            (_, Status::AssumedPaid) => false,
+            (Kinship::Replaced, Status::Paid(_) | Status::Unmoved(_) | Status::Unclear(_)) => {
+                is_replaceable
+                    && (journal.slot_of(key).is_unresolved(key.index) || journal.is_in_stopped_run(key))
+            }
+            (Kinship::Replaced, _) => is_replaceable && record.is_wanted(),
+            (Kinship::Rejected, _) if self.settings.in_progress.contains(&key) => false,
+            (Kinship::Rejected, Status::Unpaid | Status::Failed(_) | Status::Ambiguous(_)) => false,
+            (Kinship::Rejected, Status::Pending) => {
+                let may_be_rejected = record.may_be_rejected && key.nonce >= self.view.held_below;
+                let can_execute =
+                    journal.slot_of(key).inclusion.is_none() && record.obligation != Obligation::GivenUp;
+                can_execute && (journal.is_rejected(key) || may_be_rejected)
+            }
+            (Kinship::Rejected, _) => journal.is_rejected(key) && record.assigned.is_none(),
+        }
+    }
+
+    /// Records the request as a payment with the nonce of `twin`. It has no transaction yet.
+    fn join(&mut self, journal: &mut Journal, index: usize, twin: PaymentKey) {
+        let mut payment = Payment { shares_nonce: true, ..self.new_payment(journal, index, twin.nonce) };
+        if journal.status(twin).inclusion().is_some() {
+            // A request that is identified by its purpose may not have built its call yet.
+            payment.call = journal.payment(twin).call.clone();
+        }
+        let fees = Fees { gas_limit: self.jobs[index].request.gas_limit, ..Fees::default() };
+        let key = journal.edit(twin.nonce, |slot| {
+            let key = slot.add_payment(payment);
+            let id = slot.placeholder_id(key.index);
+            slot.add_attempt(Attempt { payment: key.index, id, fees, raw: None, is_rejected: true });
+            key
+        });
+        self.bind(index, key, true);
+    }
+}
+
+fn may_have_twin(journal: &Journal, job: &Job, kinship: Kinship) -> bool {
+    if kinship != Kinship::Salvaged {
+        return job.debt.is_none();
+    }
+    // Even a recorded debt may have been paid in the part of the journal that is lost.
+    let is_decided = job.debt.is_some_and(|debt| journal.record(debt).disowned.is_some());
+    job.request.kind != RequestKind::SendAgain && !is_decided
+}

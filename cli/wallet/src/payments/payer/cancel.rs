@@ -1,0 +1,101 @@
+//! Cancels listed payments, and reports what became of each.
+
+use std::collections::BTreeSet;
+
+use serde_json::json;
+use synod_client::failure::{Exit, Failure, Outcome};
+use synod_files::keyfile::AccountKey;
+
+use super::Payer;
+use crate::payments::engine::{Request, Settings, Wait};
+use crate::payments::error::{PaymentError, Remedy};
+use crate::payments::record::{PaymentRef, Status};
+use crate::payments::unresolved::{UnresolvedPayment, describe};
+use crate::text::count;
+
+/// The result of cancelling payments.
+#[derive(Debug, Default)]
+pub struct Cancellation {
+    /// The payments that can never execute.
+    pub cancelled: Vec<UnresolvedPayment>,
+    /// The payments whose cancellation has reached the requested stage, but is not final.
+    pub provisional: Vec<UnresolvedPayment>,
+    /// The payments that were executed all the same.
+    pub executed: Vec<UnresolvedPayment>,
+    /// The payments that may have been made, or still may be.
+    pub undecided: Vec<UnresolvedPayment>,
+}
+
+impl Payer<'_> {
+    /// Fails if cancelling `payments` could let other rows execute. The journal must be synchronised.
+    pub fn demand_no_release(&self, payments: &[PaymentRef]) -> Result<(), PaymentError> {
+        let journal = self.journal();
+        let released = self.engine.released_by_cancelling(journal, payments);
+        if released.is_empty() {
+            return Ok(());
+        }
+        let origins = payments.iter().flat_map(|payment| &journal.record(*payment).origin);
+        let runs: BTreeSet<_> =
+            origins.map(|origin| origin.run.clone()).chain(journal.runs_of(&released)).collect();
+        let message = format!(
+            "nothing was cancelled, because that would fill a nonce gap, and could pay {}",
+            self.names(&released)
+        );
+        let failure = Failure::failed("would_release", message).details(json!({"runs": runs}));
+        Err(PaymentError::new(failure, Remedy::CancelRuns(Vec::from_iter(runs))))
+    }
+
+    /// Gives up `payments`, and replaces those that can still execute. Without a key, nothing is replaced.
+    pub fn cancel(
+        &mut self,
+        payments: &[PaymentRef],
+        settings: Settings,
+        key: Option<&AccountKey>,
+    ) -> Result<Cancellation, PaymentError> {
+        let wait = settings.wait;
+        let descriptions: Vec<_> =
+            payments.iter().map(|payment| describe(self.journal(), *payment)).collect();
+        let settings = Settings { is_persistent: true, raise_below: 0, ..settings };
+        self.begin(settings, Request::cancellations(payments.iter().copied()));
+        self.run(key)?;
+
+        let journal = self.journal();
+        let mut result = Cancellation::default();
+        for (payment, description) in payments.iter().zip(descriptions) {
+            let is_used =
+                matches!(payment, PaymentRef::Signed(key) if journal.slot_of(*key).inclusion.is_some());
+            let has_arrived = wait == Wait::Submitted || wait == Wait::Included && is_used;
+            match journal.status_of(*payment) {
+                status if status.allows_retry() => result.cancelled.push(description),
+                Status::Pending | Status::Failed(_) if has_arrived => result.provisional.push(description),
+                Status::Pending | Status::Failed(_) | Status::Ambiguous(_) | Status::Unknown => {
+                    result.undecided.push(description)
+                }
+                _ => result.executed.push(describe(journal, *payment)),
+            }
+        }
+        Ok(result)
+    }
+}
+
+impl Cancellation {
+    /// Fails unless every payment is cancelled, as far as the command has waited.
+    pub fn verdict(&self) -> Outcome<()> {
+        let payments = |all: &[UnresolvedPayment]| count(all.len() as u64, "payment");
+        if !self.executed.is_empty() {
+            let message = format!(
+                "too late: the chain has executed {} before the cancellation",
+                payments(&self.executed)
+            );
+            return Err(Failure::new(Exit::Refused, "too_late", message));
+        }
+        if !self.undecided.is_empty() {
+            let message = format!(
+                "{} may be made all the same, because the outcome depends on another transaction with the same nonce",
+                payments(&self.undecided)
+            );
+            return Err(Failure::new(Exit::Indeterminate, "not_cancelled", message));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,222 @@
+//! Keeps the names of payments when a new network carries over the state of an earlier one.
+//!
+//! Such a network has another genesis hash, and therefore another journal. Its genesis does not say where the
+//! state came from, so the user must link the networks. A genesis nonce above zero is the only sign.
+
+use std::collections::BTreeSet;
+
+use serde_json::json;
+use synod_client::failure::{Exit, Failure, Outcome};
+
+use super::Payer;
+use crate::home::directory_entries;
+use crate::payments::engine::{Request, RequestKind};
+use crate::payments::error::{PaymentError, Remedy};
+use crate::payments::journal::Journal;
+use crate::payments::list::Entry;
+use crate::payments::list::runs::Scope;
+use crate::payments::record::{
+    Attempt, Call, Ending, Inclusion, Obligation, Payment, PaymentRef, Reporting, Slot,
+};
+use crate::payments::store::{Key, Store};
+
+impl Payer<'_> {
+    /// Copies the account's payments from an earlier network. Returns false, and copies nothing, if this
+    /// network's genesis has not carried over the account's nonce.
+    pub fn link_network(&mut self, network: &str) -> Outcome<bool> {
+        let genesis_nonce = self.genesis_nonce()?;
+        if genesis_nonce == 0 || self.is_linked(network) {
+            return Ok(genesis_nonce > 0);
+        }
+        let mut earlier = Store::read_other_network(&self.wallet, network, self.sender)?;
+        earlier.load_from(0)?;
+        self.store.load_from(0)?;
+        self.store.update(|journal| {
+            carry_over(journal, earlier.journal(), genesis_nonce);
+            journal.account.earlier_networks.insert(network.to_owned(), true);
+        })?;
+        Ok(true)
+    }
+
+    /// Records that the names of an earlier network mean nothing on this one.
+    pub fn separate_network(&mut self, network: &str) -> Outcome<()> {
+        if self.is_linked(network) {
+            let message =
+                format!("the payments of network {network} are already linked, which cannot be undone");
+            return Err(Failure::failed("already_linked", message).hint("use new names for new payments"));
+        }
+        self.store.update(|journal| {
+            journal.account.earlier_networks.insert(network.to_owned(), false);
+        })
+    }
+
+    pub(super) fn check_request_against_earlier_networks(
+        &mut self,
+        request: &Request,
+    ) -> Result<(), PaymentError> {
+        match (&request.kind, &request.payment.origin) {
+            (RequestKind::Reference, Some(origin)) => self.check_name(&origin.run),
+            (RequestKind::Send, _) => self.demand_decision(|earlier| {
+                earlier.load_unseen(&request.payment.call)?;
+                let journal = earlier.journal();
+                let unseen =
+                    journal.slots().flat_map(Slot::keys).filter(|key| journal.is_in_stopped_run(*key));
+                let mut open = journal
+                    .listed()
+                    .chain(unseen.map(PaymentRef::Signed))
+                    .map(|payment| journal.record(payment));
+                Ok(open.any(|payment| payment.is_equal_to(&request.payment) && !payment.is_forgotten()))
+            }),
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) fn check_list_against_earlier_networks(
+        &mut self,
+        scope: Scope<'_>,
+        entries: &[Entry],
+    ) -> Result<(), PaymentError> {
+        if let Scope::Run(name) = scope {
+            return self.check_name(name);
+        }
+        self.demand_decision(|earlier| {
+            let calls: BTreeSet<Call> = entries.iter().map(|entry| entry.transfer.into()).collect();
+            for call in &calls {
+                earlier.load_matching(Key::call(call), |_| true)?;
+            }
+            let journal = earlier.journal();
+            let mut payments = journal.all().map(|payment| journal.record(payment));
+            Ok(payments.any(|payment| payment.origin.is_some() && calls.contains(&payment.call)))
+        })
+    }
+
+    pub(super) fn genesis_nonce(&self) -> Outcome<u64> {
+        match self.session.node.genesis_nonce(self.sender) {
+            Some(nonce) => Ok(nonce),
+            None => {
+                Ok(self.session.genesis()?.contracts.get(&self.sender).map_or(0, |account| account.nonce))
+            }
+        }
+    }
+
+    fn is_linked(&self, network: &str) -> bool {
+        self.journal().account.earlier_networks.get(network) == Some(&true)
+    }
+
+    fn check_name(&mut self, name: &str) -> Result<(), PaymentError> {
+        self.demand_decision(|earlier| {
+            Ok(earlier.run_named(name)?.is_some() || !earlier.journal().unpaid_in_run(name).is_empty())
+        })
+    }
+
+    /// Fails if the journal of an earlier network `knows` the request, and the user has not decided about it.
+    fn demand_decision(&mut self, knows: impl Fn(&mut Store) -> Outcome<bool>) -> Result<(), PaymentError> {
+        let networks = self.undecided_networks()?;
+        if networks.is_empty() {
+            return Ok(());
+        }
+        if self.genesis_nonce().is_ok_and(|nonce| nonce == 0) {
+            // The record spares later commands the download of the genesis.
+            let separate = networks.into_iter().map(|network| (network, false));
+            return Ok(self.store.update(|journal| journal.account.earlier_networks.extend(separate))?);
+        }
+        for network in networks {
+            let known = Store::read_other_network(&self.wallet, &network, self.sender)
+                .and_then(|mut earlier| knows(&mut earlier));
+            let finding = match known {
+                Ok(false) => continue,
+                Ok(true) => "knows this payment or run".to_owned(),
+                Err(failure) => format!("cannot be read ({failure})"),
+            };
+            let message = format!(
+                "nothing was sent, because this network has carried over the account from an earlier one, and the \
+                 wallet's journal for network {network} {finding}"
+            );
+            let failure = Failure::new(Exit::Indeterminate, "earlier_network", message)
+                .details(json!({"network": network}));
+            return Err(PaymentError::new(failure, Remedy::DecideNetwork(network)));
+        }
+        Ok(())
+    }
+
+    /// Returns the other networks with records of this account, newest first.
+    fn undecided_networks(&self) -> Outcome<Vec<String>> {
+        let mut networks = Vec::new();
+        for kind in ["payments", "lists"] {
+            let mut directories = directory_entries(&self.wallet.join(kind))?;
+            directories.retain(|directory| directory.is_dir());
+            directories
+                .sort_by_cached_key(|directory| directory.metadata().and_then(|data| data.modified()).ok());
+            for directory in directories.iter().rev() {
+                let network = directory.file_name().unwrap_or_default().to_string_lossy().into_owned();
+                let is_known = network == self.session.network.short()
+                    || self.journal().account.earlier_networks.contains_key(&network)
+                    || networks.contains(&network);
+                if !is_known && Store::accounts_on(&self.wallet, &network)?.contains(&self.sender) {
+                    networks.push(network);
+                }
+            }
+        }
+        Ok(networks)
+    }
+}
+
+/// Copies an earlier network's journal. The nonces below `genesis_nonce` were used there. The later payments
+/// are not part of the state, and their transactions are invalid here.
+fn carry_over(journal: &mut Journal, earlier: &Journal, genesis_nonce: u64) {
+    let identity = |payment: &Payment| {
+        (payment.origin.as_ref().map(|origin| origin.run.to_lowercase()), payment.call.digest())
+    };
+    let named =
+        journal.all().map(|payment| journal.record(payment)).filter(|payment| payment.origin.is_some());
+    let begun: BTreeSet<_> = named.map(identity).collect();
+    for slot in earlier.slots().take_while(|slot| slot.nonce < genesis_nonce) {
+        journal.edit(slot.nonce, |own| copy_used_nonce(own, slot));
+    }
+    let later = earlier.slots_from(genesis_nonce).flat_map(Slot::keys).map(PaymentRef::Signed);
+    for payment in later.chain(earlier.unsigned()) {
+        let record = earlier.record(payment);
+        let was_paid = record.obligation == Obligation::Untracked
+            && earlier.status_of(payment).is_paid()
+            && !record.call.is_empty();
+        if !(record.is_wanted() || was_paid) || record.assigned.is_some() || begun.contains(&identity(record))
+        {
+            continue;
+        }
+        let Payment { call, origin, note, purpose, created_at, is_repeated, .. } = record.clone();
+        let reporting = if origin.is_some() { Reporting::ByName } else { Reporting::Awaited };
+        let mut debt =
+            Payment { call, origin, note, purpose, created_at, is_repeated, reporting, ..Payment::default() };
+        debt.owe();
+        if debt.is_wanted() {
+            journal.add_unsigned(debt);
+        }
+    }
+    let account = &mut journal.account;
+    account.stopped_runs.extend(earlier.account.stopped_runs.clone());
+    account
+        .earlier_networks
+        .extend(earlier.account.earlier_networks.clone().into_iter().filter(|(_, is_linked)| *is_linked));
+    account.compares_salvaged |= earlier.account.compares_salvaged;
+    account.is_incomplete |= earlier.account.is_incomplete;
+}
+
+fn copy_used_nonce(own: &mut Slot, earlier: &Slot) {
+    if own.attempts.iter().any(|attempt| earlier.attempt_with_id(attempt.id).is_some()) {
+        return;
+    }
+    // If two linked networks disagree about the nonce, its outcome is unknown.
+    let receipt = earlier.inclusion.filter(|receipt| receipt.settled && own.payments.is_empty());
+    own.inclusion = receipt.map(|receipt| Inclusion { checked: false, ..receipt });
+    own.is_carried_over = true;
+    let first = own.payments.len();
+    for mut payment in earlier.payments.iter().cloned() {
+        if receipt.is_none() && payment.is_forgotten() && !payment.is_wanted() {
+            payment.ending.get_or_insert(Ending::AssumedPaid);
+        }
+        own.add_payment(payment);
+    }
+    for attempt in &earlier.attempts {
+        own.add_attempt(Attempt { payment: first + attempt.payment, raw: None, ..attempt.clone() });
+    }
+}

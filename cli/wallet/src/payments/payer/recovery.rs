@@ -1,0 +1,161 @@
+//! Repairs a journal from the chain, after a rollback of the network or damage to the file.
+
+use std::path::{Path, PathBuf};
+
+use synod_api::types::TransactionView;
+use synod_client::failure::{Exit, Failure, Outcome};
+use synod_client::node::Node;
+use synod_client::observer::Observer;
+use synod_types::{Address, Gas, Height};
+
+use super::Payer;
+use crate::home::locks;
+use crate::payments::engine::{Query, Settings, Wanted};
+use crate::payments::error::PaymentError;
+use crate::payments::fees::Fees;
+use crate::payments::observe::observe;
+use crate::payments::record::{Attempt, Call, Inclusion, Payment, PaymentRef, Reporting, Slot, Status};
+use crate::payments::store::Store;
+use crate::payments::unresolved::{UnresolvedPayment, describe};
+use crate::session::Session;
+
+/// The maximum number of nonces that a salvage looks up. A search of an account's history covers no more.
+const MOST_SALVAGED: usize = 100_000;
+/// The number of transactions that are fetched in one batch.
+const GROUP: usize = 5_000;
+
+/// The result of salvaging a journal.
+#[derive(Debug, Default)]
+pub struct Salvaged {
+    /// Where the damaged file is kept, if there was one.
+    pub original: Option<PathBuf>,
+    /// The number of transactions that were added from the nodes.
+    pub fetched: usize,
+    /// The number of used nonces for which neither the journal nor a node has the transaction.
+    pub missing: u64,
+}
+
+impl<'a> Payer<'a> {
+    /// Discards the receipts that the chain lacks after a rollback, and returns the lost payments.
+    pub fn reconcile(&mut self) -> Result<Vec<UnresolvedPayment>, PaymentError> {
+        self.store.load_from(0)?;
+        self.begin(Settings { confirms_rollback: true, ..Settings::default() }, Vec::new());
+        self.run(None)?;
+        let journal = self.journal();
+        let is_lost =
+            |payment: &PaymentRef| journal.record(*payment).is_lost && !journal.status_of(*payment).is_paid();
+        Ok(journal.listed().filter(is_lost).map(|payment| describe(journal, payment)).collect())
+    }
+
+    /// Opens a journal even if it is damaged, and adds the transactions that it does not account for.
+    pub fn salvage(
+        session: &'a Session,
+        wallet: &Path,
+        sender: Address,
+        output: &'a dyn Observer,
+    ) -> Result<(Self, Salvaged), PaymentError> {
+        let lock = locks::lock(wallet, &session.network, sender, &session.node, output)?;
+        let original = Store::rebuild(wallet, &session.network, sender, &lock)?;
+        drop(lock);
+        let mut payer = Self::open(session, wallet, sender, output)?;
+        payer.store.load_from(0)?;
+        payer.synchronise()?;
+        let salvaged = payer.fetch_unaccounted()?;
+        Ok((payer, Salvaged { original, ..salvaged }))
+    }
+
+    /// Lets unknown names pay, although the journal may have lost their payments.
+    pub fn accept_missing_payments(&mut self) -> Outcome<()> {
+        self.store.update(|journal| journal.account.is_incomplete = false)
+    }
+
+    /// Stops comparing new requests with the salvaged payments.
+    pub fn ignore_salvaged_payments(&mut self) -> Outcome<()> {
+        self.store.update(|journal| journal.account.compares_salvaged = false)
+    }
+
+    fn fetch_unaccounted(&mut self) -> Outcome<Salvaged> {
+        let node = &self.session.node;
+        // A lagging node would hide the newest payments, which are the most likely to be repeated.
+        if let Some(lag) = self.session.lag() {
+            let failure = Failure::new(Exit::Indeterminate, "chain_behind", lag);
+            return Err(failure.hint("repeat the command with a node that is up to date"));
+        }
+        let next_nonce =
+            node.checked_account(self.sender, false)?.value.nonce.max(node.proven_nonce(self.sender));
+        let used = self.genesis_nonce().unwrap_or_default()..next_nonce;
+        let mut salvaged = Salvaged::default();
+        let mut problem = None;
+        for peer in self.peers.clone() {
+            let unaccounted =
+                used.clone().rev().filter(|nonce| !self.journal().slot(*nonce).is_some_and(is_accounted_for));
+            // The nonces after the used ones cover what is executed while this command runs.
+            let nonces = unaccounted.take(MOST_SALVAGED).chain(next_nonce..next_nonce.saturating_add(1_024));
+            let query = Query {
+                nonces: nonces.map(|nonce| (nonce, Wanted::default())).collect(),
+                needs_mempool: true,
+                ..Query::default()
+            };
+            match peer.verified().map_err(Failure::from).and_then(|node| self.fetch_from(node, &query)) {
+                Ok(count) => salvaged.fetched += count,
+                Err(failure) => problem = Some(failure),
+            }
+        }
+        // The node that failed may hold a pending payment that no other node knows.
+        if let Some(failure) = problem {
+            return Err(failure);
+        }
+        let accounted =
+            self.journal().slots().filter(|slot| used.contains(&slot.nonce) && is_accounted_for(slot));
+        salvaged.missing = used.end.saturating_sub(used.start) - accounted.count() as u64;
+        self.store.update(|journal| journal.account.is_incomplete = salvaged.missing > 0)?;
+        Ok(salvaged)
+    }
+
+    /// Adds the executed and pending transactions that one node shows. Returns the number of new ones.
+    fn fetch_from(&mut self, node: &Node, query: &Query) -> Outcome<usize> {
+        let seen = observe(node, self.sender, query)?.observation;
+        let executed = seen.inclusions.values().map(|inclusion| inclusion.id);
+        let ids: Vec<_> = executed.chain(seen.mempool.iter().flatten().map(|held| held.id)).collect();
+        let mut count = 0;
+        for group in ids.chunks(GROUP) {
+            let views = node.checked_transactions(group)?;
+            self.store.update(|journal| {
+                for transaction in views.iter().flat_map(|view| &view.value.transaction) {
+                    if journal.find_at(transaction.nonce, transaction.id).is_none() {
+                        let inclusion = seen.inclusions.get(&transaction.nonce).copied();
+                        journal.edit(transaction.nonce, |slot| add_salvaged(slot, transaction, inclusion));
+                        journal.account.compares_salvaged = true;
+                        count += 1;
+                    }
+                }
+            })?;
+        }
+        Ok(count)
+    }
+}
+
+/// Returns true if a payment in the slot stands, or may stand, for the transaction that has used its nonce.
+fn is_accounted_for(slot: &Slot) -> bool {
+    slot.keys().any(|key| !matches!(slot.status(key.index), Status::Unpaid | Status::Pending))
+}
+
+fn add_salvaged(slot: &mut Slot, transaction: &TransactionView, inclusion: Option<Inclusion>) {
+    let call = Call::from(transaction);
+    let key = slot.add_payment(Payment {
+        call,
+        reporting: Reporting::Reported,
+        is_salvaged: true,
+        ..Payment::default()
+    });
+    let fees = Fees {
+        max_fee: transaction.max_fee,
+        max_tip: transaction.max_tip,
+        gas_limit: Gas(transaction.gas_limit),
+        valid_until: transaction.valid_until.map(Height),
+    };
+    let is_settled = inclusion.is_some_and(|inclusion| inclusion.settled);
+    let raw = (!is_settled).then(|| transaction.raw.clone());
+    slot.add_attempt(Attempt { payment: key.index, id: transaction.id, fees, raw, is_rejected: false });
+    slot.inclusion = inclusion.or(slot.inclusion);
+}

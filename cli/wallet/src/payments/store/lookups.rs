@@ -1,0 +1,100 @@
+//! Loads finished payments through the journal's index, when a command needs them.
+
+use synod_client::failure::Outcome;
+
+use super::{Key, Store};
+use crate::payments::record::{Call, Slot};
+
+impl Store {
+    /// Loads the journal records that match the index key `key`, highest nonce first. Stops as soon as
+    /// `is_enough` returns true for a record.
+    pub fn load_matching(&mut self, key: Key, mut is_enough: impl FnMut(&Slot) -> bool) -> Outcome<()> {
+        let mut bound = u64::MAX;
+        while let Some(nonce) = self.value_before(key, bound)? {
+            self.load_nonce(nonce)?;
+            if self.journal.slot(nonce).is_some_and(&mut is_enough) {
+                break;
+            }
+            bound = nonce;
+        }
+        Ok(())
+    }
+
+    /// Loads the journal's record for `nonce` from disk, if there is one.
+    pub fn load_nonce(&mut self, nonce: u64) -> Outcome<()> {
+        if self.journal.slot(nonce).is_none()
+            && let Some(offset) = self.value_before(Key::nonce(nonce), u64::MAX)?
+        {
+            self.load_offset(offset)?;
+        }
+        Ok(())
+    }
+
+    /// Loads the journal's records for `nonce` and all higher nonces from disk.
+    pub fn load_from(&mut self, nonce: u64) -> Outcome<()> {
+        if self.loaded_from.is_some_and(|first| first <= nonce) {
+            return Ok(());
+        }
+        let mut bound = (Key::LAST_NONCE, u64::MAX);
+        while let Some((key, offset)) = self.entry_before(bound)?.filter(|(key, _)| *key >= Key::nonce(nonce))
+        {
+            self.load_offset(offset)?;
+            bound = (key, 0);
+        }
+        self.loaded_from = Some(nonce);
+        Ok(())
+    }
+
+    /// Returns true if the payment journal has an index. With an index, finished payments are loaded on
+    /// demand; without one, the whole journal is in memory.
+    pub(crate) fn has_index(&self) -> bool {
+        self.index.is_some()
+    }
+
+    /// Looks up a run (named execution of a payment list), ignoring case. Returns its name as spelt in the
+    /// journal, or `None` if there is no such run.
+    pub fn run_named(&mut self, name: &str) -> Outcome<Option<String>> {
+        self.load_matching(Key::run(name), |slot| {
+            slot.payments.iter().any(|payment| payment.is_in_run(name))
+        })?;
+        let mut payments = self.journal.slots().rev().flat_map(|slot| &slot.payments);
+        let origin =
+            payments.find(|payment| payment.is_in_run(name)).and_then(|payment| payment.origin.as_ref());
+        Ok(origin.map(|origin| origin.run.clone()))
+    }
+
+    /// Loads the newest settled receipt below `nonce`.
+    pub(crate) fn load_last_receipt(&mut self, nonce: u64) -> Outcome<()> {
+        let mut bound = Key::nonce(nonce);
+        while let Some((key, _)) = self.entry_before((bound, 0))? {
+            self.load_nonce(key.to_nonce())?;
+            if self
+                .journal
+                .slot(key.to_nonce())
+                .is_some_and(|slot| slot.has_settled_receipt() || slot.is_carried_over)
+            {
+                break;
+            }
+            bound = key;
+        }
+        Ok(())
+    }
+
+    /// Loads the rows that a stopped run has worked on. If `call` is given, only equal rows are loaded.
+    pub(crate) fn load_stopped_run(&mut self, run: &str, call: Option<&Call>) -> Outcome<()> {
+        let Some(first) = self.journal.account.stopped_runs.get(run).copied() else { return Ok(()) };
+        let key = call.map_or(Key::run(run), |call| Key::both(Key::run(run), Key::call(call)));
+        self.load_matching(key, |slot| slot.nonce < first)
+    }
+
+    /// Loads the finished payments that equal `call`, and whose result the user may not know.
+    pub(crate) fn load_unseen(&mut self, call: &Call) -> Outcome<()> {
+        for run in Vec::from_iter(self.journal.account.stopped_runs.keys().cloned()) {
+            self.load_stopped_run(&run, Some(call))?;
+        }
+        if self.journal.account.compares_salvaged {
+            self.load_matching(Key::salvaged(call), |_| false)?;
+        }
+        Ok(())
+    }
+}

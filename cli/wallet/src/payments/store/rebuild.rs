@@ -1,0 +1,95 @@
+//! Replaces a damaged journal with one that holds its intact records.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use synod_client::failure::{Failure, Outcome};
+use synod_files::write::{Existing, sync_folder, write_private};
+use synod_types::Address;
+
+use super::log::{Log, push_line};
+use super::{Store, length, locate, track_repeats, upgrade};
+use crate::home::locks::NonceLock;
+use crate::home::network::Network;
+use crate::home::private_folder;
+use crate::payments::journal::{Journal, Record};
+use crate::payments::record::{Obligation, PaymentRef, Slot};
+
+impl Store {
+    /// Rebuilds the account's journal if it is damaged, and returns the path at which the original is kept.
+    /// The new journal is marked as incomplete, so the process may be killed at any point.
+    pub(crate) fn rebuild(
+        wallet: &Path,
+        network: &Network,
+        sender: Address,
+        _lock: &NonceLock,
+    ) -> Outcome<Option<PathBuf>> {
+        let (path, _) = locate(wallet, network, sender);
+        match Self::load(&path, false).and_then(|mut store| store.discard_index()) {
+            Ok(()) => return Ok(None),
+            Err(failure) if failure.code() != "journal_damaged" && path.exists() => return Err(failure),
+            Err(_) => {}
+        }
+        let mut journal = Journal::default();
+        let mut repeating = BTreeSet::new();
+        let mut original = None;
+        if path.exists() {
+            Log::open(&path, false)?.read_intact(|record| {
+                track_repeats(&mut repeating, &record);
+                journal.load(record);
+            })?;
+            original = Some(keep_copy(&path).map_err(|error| Failure::file(&path, &error))?);
+        }
+        if journal.has_old_format() {
+            upgrade::track_open_payments(&mut journal);
+        }
+        close_continued_payments(&mut journal);
+        journal.account.is_incomplete = true;
+        // The payments of a linked network may be among the lost records.
+        journal.account.earlier_networks.retain(|_, is_linked| !*is_linked);
+
+        let mut bytes = Vec::new();
+        for record in journal.all_records().iter().chain([&Record::RepeatBegun(Vec::from_iter(repeating))]) {
+            push_line(&mut bytes, record);
+        }
+        private_folder(path.parent().expect("the journal is in a directory"))?;
+        write_private(&path, &bytes, Existing::Replace).map_err(|error| Failure::file(&path, &error))?;
+        let index = path.with_extension("index");
+        if index.exists() {
+            fs::remove_file(&index).map_err(|error| Failure::file(&index, &error))?;
+        }
+        length::replace(&path, bytes.len() as u64)?;
+        Ok(original)
+    }
+}
+
+fn keep_copy(path: &Path) -> io::Result<PathBuf> {
+    let mut names = (1..u32::MAX).map(|number| path.with_extension(format!("damaged-{number}")));
+    let copy = names.find(|name| !name.exists()).ok_or(io::ErrorKind::AlreadyExists)?;
+    fs::copy(path, &copy)?;
+    File::open(&copy)?.sync_all()?;
+    sync_folder(path.parent().expect("the journal is in a directory"))?;
+    Ok(copy)
+}
+
+/// Closes each unpaid record that has a later, equal record of the same name. The line that closed it may be
+/// lost, and the user would then be invited to pay it again.
+fn close_continued_payments(journal: &mut Journal) {
+    let identity = |payment: PaymentRef| {
+        let record = journal.record(payment);
+        let name = record.origin.as_ref().map(|origin| (origin.run.to_lowercase(), origin.row));
+        (name, record.call.digest())
+    };
+    let signed = journal.slots().flat_map(Slot::keys).map(PaymentRef::Signed);
+    let newest: BTreeMap<_, _> = signed.map(|payment| (identity(payment), payment)).collect();
+    let is_continued = |payment: &PaymentRef| {
+        let has_successor = newest.get(&identity(*payment)).is_some_and(|newest| newest != payment);
+        has_successor && !journal.status_of(*payment).is_paid()
+    };
+    let continued: Vec<_> = journal.listed().filter(is_continued).collect();
+    for payment in continued {
+        journal.edit_record(payment, |record| record.obligation = Obligation::Untracked);
+    }
+}
