@@ -144,3 +144,32 @@ fn a_transaction_is_looked_up_at_every_node() {
     let both = format!("{},{}", first.url(), second.url());
     assert_eq!(home.run(&["chain", "tx", "--json", id(&paid), "--rpc", &both]).json()["status"], "included");
 }
+
+#[test]
+fn an_outdated_id_cancels_nothing_and_resuming_undoes_no_cancellation() {
+    let office = Office::open(false);
+    let invoice = office.send(0) + " --reference invoice --wait submitted";
+    office.handle(Handling::Rejects(person(0)));
+    let first = office.stops(&invoice, "insufficient_funds")["details"]["refused"].take();
+    office.json(&office.send(1));
+    office.stops(&(office.send(2) + " --reference invoice"), "reference_taken");
+    office.handle(Handling::Loses);
+    let second = office.json(&invoice);
+    office.stops(&format!("wallet cancel {}", first.as_str().unwrap()), "not_owed");
+
+    office.json(&format!("wallet cancel {} --wait submitted", id(&second)));
+    assert_eq!(office.listed()[0]["state"], "cancelling");
+    office.stops(&format!("wallet resume {}", id(&second)), "not_owed");
+}
+
+#[test]
+fn a_list_without_a_name_pays_its_owed_row_although_an_older_run_has_paid_an_equal_one() {
+    let office = Office::open(false);
+    office.json(&office.pay("march", &[0]));
+    office.handle(Handling::Rejects(person(0)));
+    office.stops(&office.pay("april", &[0]), "insufficient_funds");
+    office.handle(Handling::Forwards);
+    office.json(&office.send(1));
+    office.json("wallet pay april.csv --from dev1");
+    assert_eq!(office.received(), [2, 1, 0]);
+}

@@ -254,6 +254,9 @@ impl Treasurer {
                 self.office.run(&match payment["state"] == "ambiguous" {
                     true if is_same_debt => format!("wallet resolve {id} --paid"),
                     true => format!("wallet resolve {id} --not-paid"),
+                    false if payment["state"] == "cancelling" => {
+                        format!("wallet cancel {id} --release --timeout 1")
+                    }
                     false => format!("wallet resume {id} --timeout 1"),
                 });
             }

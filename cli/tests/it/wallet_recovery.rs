@@ -51,6 +51,7 @@ fn names_stop_on_a_new_network_until_it_is_linked_or_separated() {
         office.json(&format!("wallet network --accept {}", hash.as_str().unwrap()));
 
         office.stops("wallet pay march.csv --from dev1", "earlier_network");
+        office.stops(&office.send(2), "earlier_network");
         office.stops(&unconfirmed, "earlier_network");
         office.follow(&office.stops(&confirmed, "earlier_network"), decision);
         if decision == "--link" {
@@ -101,6 +102,28 @@ fn unknown_names_stop_if_no_node_shows_the_lost_payments() {
     office.stops(&second, "journal_incomplete");
     office.stops(&office.pay("march", &[2]), "journal_incomplete");
     office.json("wallet salvage --from dev1 --accept-risk");
+    office.json("wallet salvage --from dev1 --finish");
     office.json(&second);
     assert_eq!(office.received(), [1, 1, 0]);
+}
+
+#[test]
+fn after_a_salvage_every_equal_transaction_is_offered_and_months_are_not_mixed() {
+    let office = Office::open(false);
+    let march = office.json(&office.pay("march", &[0, 1]));
+    let april = office.json(&office.pay("april", &[0]));
+    zero_the_journal(&office);
+    office.json("wallet salvage --from dev1");
+
+    office.stops(&office.pay("april", &[0, 1]), "outcome_ambiguous");
+    office.stops("wallet resolve --run april --paid", "mixed_rows");
+    office.stops(&office.send(1).replace("1wei", "all"), "outcome_ambiguous");
+    let invoice = office.send(0) + " --reference invoice";
+    for run in [april, march] {
+        let stopped = office.stops(&invoice, "outcome_ambiguous");
+        assert_eq!(stopped["details"]["other"], run["rows"][0]["id"]);
+        office.follow(&stopped, "--not-paid");
+    }
+    office.json(&invoice);
+    assert_eq!(office.received(), [3, 1, 0]);
 }

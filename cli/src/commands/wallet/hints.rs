@@ -90,17 +90,19 @@ pub(super) fn first_step(error: &PaymentError) -> Option<String> {
             "`synod chain tx {other}` shows that transaction; if it made this payment, run `synod wallet resolve {id} --paid`; \
              if it was a separate payment, run `synod wallet resolve {id} --not-paid`"
         ),
-        Remedy::ResolveShared { id, ref run, .. } => {
+        Remedy::ResolveShared { id, ref run, is_salvaged } => {
+let further = if is_salvaged { "; `synod wallet payments` shows each equal transaction, and older equal transactions are offered next" } else { "" };
             let subject = run.as_ref().map_or_else(|| id.to_string(), |run| format!("--run {}", shell_word(run)));
             format!(
                 "if that was the same debt, run `synod wallet resolve {subject} --paid`; if this payment is owed in \
-                 addition, run `synod wallet resolve {subject} --not-paid`"
+                 addition, run `synod wallet resolve {subject} --not-paid`{further}"
             )
         }
         Remedy::ResumeOrRepeat(id) => format!(
             "to finish that payment and see its receipt, run `synod wallet resume {id}`; for a separate payment, repeat \
              this command with --again"
         ),
+Remedy::FreeReference(id) => format!("use a new reference, or first give up that payment with `synod wallet cancel {id}`"),
         Remedy::CancelRuns(ref runs) => {
             let runs = Vec::from_iter(runs.iter().map(|run| format!("--run {}", shell_word(run)))).join(" ");
             format!(
@@ -110,7 +112,7 @@ pub(super) fn first_step(error: &PaymentError) -> Option<String> {
         }
         Remedy::AwaitSettlement { blocks, seconds, is_named } => {
             let sooner = if is_named {
-                "give the payment up with `synod wallet cancel ID`, and use a new name after --reference or --run"
+                "give the payment up with `synod wallet cancel ID`, and send it alone with a new --reference"
             } else {
                 "send it with --again"
             };

@@ -171,7 +171,7 @@ impl<'a> Payment<'a> {
             if is_plain {
                 self.context
                     .output
-                    .note("no command has reported that payment yet; --again makes a second one");
+                    .note("no command has reported that payment as made; --again makes a second one");
             }
         }
         Ok(key)

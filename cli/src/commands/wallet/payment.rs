@@ -214,7 +214,7 @@ impl<'a> Payment<'a> {
             ),
             _ => return Ok(()),
         };
-        let repeat = if self.reference.is_some() { "a new reference" } else { "the same command" };
+        let repeat = if sent.record().origin.is_some() { "a new reference" } else { "the original command" };
         Err(failure.hint(format!(
             "`synod contract trace {}` shows what the token did; {repeat} would pay once more",
             view.id

@@ -6,7 +6,7 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_types::address::format_address;
-use synod_types::{Address, UnixMillis};
+use synod_types::{Address, Height, UnixMillis};
 use synod_wallet::{PaymentState, UnresolvedPayment};
 
 use super::hints::first_step;
@@ -53,6 +53,7 @@ pub(super) struct Row {
     /// For an ambiguous payment, the id of the transaction that used its nonce. That transaction has the same
     /// recipient, value and data, but was signed outside this wallet or under another name.
     other: Option<String>,
+    other_height: Option<Height>,
     #[serde(skip)]
     title: String,
 }
@@ -112,6 +113,7 @@ impl Row {
             row: payment.row,
             reference: payment.reference,
             created_at: payment.created_at,
+            other_height: payment.other_height,
             other: payment.other.map(|id| id.to_string()),
             title: format!("{amount} from {} to {recipient}", title(session, sender)?),
         })
@@ -140,6 +142,10 @@ fn describe(state: PaymentState) -> (&'static str, &'static str) {
         PaymentState::Unpaid => (
             "unpaid",
             "it is still owed; pay it with `synod wallet resume ID` or by repeating its list, or give it up with `synod wallet cancel ID`",
+        ),
+        PaymentState::Cancelling => (
+            "cancelling",
+            "it is given up, but can still execute until its nonce is finally used; if its cancellation is stuck, repeat `synod wallet cancel ID`",
         ),
         PaymentState::Lost => (
             "lost",
@@ -178,6 +184,9 @@ impl fmt::Display for Row {
             write!(formatter, ", row {row}")?;
         }
         write!(formatter, "\n  id       {}", self.id)?;
-        self.other.iter().try_for_each(|other| write!(formatter, "\n  other    {other}"))
+        self.other
+            .iter()
+            .zip(self.other_height)
+            .try_for_each(|(other, height)| write!(formatter, "\n  other    {other}, in block {height}"))
     }
 }

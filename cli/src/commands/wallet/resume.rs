@@ -13,6 +13,7 @@ use super::runs::title;
 use crate::context::Context;
 use crate::failure::Outcome;
 use crate::wallet::asset::Assets;
+use crate::wallet::names::book::{Book, Entry};
 use crate::wallet::payments::record::Call;
 use crate::wallet::payments::store::Store;
 use crate::wallet::payments::unresolved::not_found;
@@ -85,6 +86,25 @@ impl Resume {
                 token_gas(&payment, request, fees, self.force)
             }
         })?;
+        if to.is_none() {
+            let address = sender.create(sent.key.nonce);
+            context.output.note(format_args!("the contract's address is {}", format_address(&address)));
+            if let Some(earlier) = journal.find(self.id).filter(|earlier| earlier.nonce != sent.key.nonce) {
+                let ids: Vec<_> = journal
+                    .slot_of(earlier)
+                    .attempts_of(earlier.index)
+                    .map(|attempt| Some(attempt.id.to_string()))
+                    .collect();
+                // The address follows from the nonce, so a name from the first attempt must move.
+                let mut book = Book::open(&context.home()?, &session.network)?;
+                if let Some(entry) =
+                    book.entries().iter().find(|entry| ids.contains(&entry.transaction)).cloned()
+                {
+                    book.forget(&entry.name)?;
+                    book.remember(Entry { address, transaction: Some(sent.id().to_string()), ..entry })?;
+                }
+            }
+        }
         payment.finish(&mut sent)
     }
 }

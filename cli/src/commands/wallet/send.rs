@@ -20,6 +20,7 @@ use crate::wallet::asset::Transfer;
 use crate::wallet::draft::{Wei, both};
 use crate::wallet::fees::{TRANSFER_GAS, random_salt, suggested};
 use crate::wallet::names::{Account, Signer};
+use crate::wallet::payments::record::Purpose;
 use crate::wallet::payments::store::Store;
 use crate::wallet::recipients::Recipients;
 use crate::wallet::tokens::Token;
@@ -114,7 +115,7 @@ impl Sending<'_> {
 
     fn all_coins(&self) -> Outcome<()> {
         // The amount changes with the balance, so a repeated command is recognised by its request instead.
-        let request = format!("all to {}", self.to.address);
+        let request = Purpose::request_for_all(None, self.to.address);
         let mut sent = match self.payment.resume(&request)? {
             Some(sent) => sent,
             None => self.empty_the_account(&request)?,
@@ -175,7 +176,7 @@ impl Sending<'_> {
 
     /// Sends `amount` of a token, or the account's whole token balance if `amount` is `None`.
     fn tokens(&self, token: &Token, amount: Option<U256>) -> Outcome<()> {
-        let request = format!("all of {} to {}", token.contract.address, self.to.address);
+        let request = Purpose::request_for_all(Some(token.contract.address), self.to.address);
         let earlier = if amount.is_none() { self.payment.resume(&request)? } else { None };
         let mut sent = match earlier {
             Some(sent) => sent,

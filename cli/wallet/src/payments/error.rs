@@ -34,11 +34,13 @@ pub enum Remedy {
     /// Tell the wallet whether `other`, an identical transaction that was signed elsewhere with the same
     /// nonce, counts as the payment `id`.
     Resolve { id: TransactionId, other: TransactionId },
-    /// Tell the wallet whether the executed payment `other`, which has another name, is the same debt as `id`.
+    /// Tell the wallet whether an executed payment with another or an unknown name is the same debt as `id`.
     /// A list's rows can be decided together by their `run`.
-    ResolveShared { id: TransactionId, other: TransactionId, run: Option<String> },
+    ResolveShared { id: TransactionId, run: Option<String>, is_salvaged: bool },
     /// Either resume this equal payment, or ask for a separate one.
     ResumeOrRepeat(TransactionId),
+    /// Use another reference, or give up this owed payment.
+    FreeReference(TransactionId),
     /// Cancel these runs together, or allow their rows to be paid.
     CancelRuns(Vec<String>),
     /// Wait until the transaction that has used the payment's nonce is settled, or pay separately.
@@ -149,12 +151,17 @@ impl PaymentError {
         })
     }
 
+    pub(super) fn not_owed() -> Self {
+        let message = "nothing was done, because the payment was given up, or has continued under another id";
+        Self::new(Failure::new(Exit::Refused, "not_owed", message), Remedy::ListPayments)
+    }
+
     fn of_shared_nonce(journal: &Journal, key: PaymentKey, twin: PaymentKey) -> Self {
         let id = journal.id(key);
         let other = journal.id(twin);
         let height = journal.status(twin).inclusion().map(|inclusion| inclusion.height).unwrap_or_default();
         let message = format!(
-            "this payment was not made, because it may be the same debt as {}, which was executed in block {height}: {other}",
+            "this payment may be the same debt as {}, which was executed in block {height}: {other}",
             equal_payment(journal.payment(twin))
         );
         let details = json!({"id": id.to_string(), "other": other.to_string(), "height": height});
@@ -162,7 +169,7 @@ impl PaymentError {
         let run = origin.map(|origin| origin.run.clone());
         Self::new(
             Failure::new(Exit::Indeterminate, "outcome_ambiguous", message).details(details),
-            Remedy::ResolveShared { id, other, run },
+            Remedy::ResolveShared { id, run, is_salvaged: journal.payment(twin).is_salvaged },
         )
     }
 
@@ -204,7 +211,9 @@ impl From<Failure> for PaymentError {
 pub(super) fn equal_payment(payment: &Payment) -> String {
     match &payment.origin {
         Some(origin) => name_of(origin),
-        None if payment.is_salvaged => "an equal payment whose name the damaged journal has lost".to_owned(),
+        None if payment.is_salvaged => {
+            format!("the salvaged payment of {} UTC", date::brief(payment.created_at))
+        }
         None => format!("the equal payment of {} UTC", date::brief(payment.created_at)),
     }
 }

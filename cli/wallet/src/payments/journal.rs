@@ -45,6 +45,10 @@ pub(super) struct AccountState {
     pub(super) compares_salvaged: bool,
     /// True if the journal may lack payments that could not be salvaged.
     pub(super) is_incomplete: bool,
+    /// The number of used nonces that the damaged journal of a linked network does not explain.
+    pub(super) missing_linked: u64,
+    /// The number of missing transactions whose risk the user has accepted.
+    pub(super) accepted_missing: u64,
 }
 
 /// One record of the payment journal, stored as one line of its file.
@@ -66,6 +70,7 @@ pub(super) enum Record<'a> {
     /// The repeated payment of these transfers (`--again`) is complete, and the user has seen the result.
     RepeatFinished(Vec<Transfer>),
     /// The given number of following records count only if all of them were written.
+    #[serde(rename = "group, which needs synod 0.6 or later")]
     Group(usize),
 }
 

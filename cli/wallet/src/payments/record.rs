@@ -106,6 +106,9 @@ pub struct Payment {
     /// True if the payment was fetched from a node after damage to the journal, so that its name is unknown.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_salvaged: bool,
+    /// True if the payment has no name, and has superseded an equal one.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_plain_retry: bool,
 }
 
 /// Whether the user still wants a payment that has not succeeded. This is independent of the payment's nonce.
@@ -480,6 +483,16 @@ impl Payment {
     /// ignoring case.
     pub fn is_in_run(&self, name: &str) -> bool {
         self.origin.as_ref().is_some_and(|origin| is_same_name(&origin.run, name))
+    }
+}
+
+impl Purpose {
+    /// Returns the canonical request to send the whole balance of SYN or of a token.
+    pub fn request_for_all(token: Option<Address>, to: Address) -> String {
+        match token {
+            Some(token) => format!("all of {token} to {to}"),
+            None => format!("all to {to}"),
+        }
     }
 }
 

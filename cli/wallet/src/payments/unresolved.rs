@@ -2,12 +2,12 @@
 
 use serde::Serialize;
 use synod_client::failure::Failure;
-use synod_types::{Address, TransactionId, U256, UnixMillis};
+use synod_types::{Address, Height, TransactionId, U256, UnixMillis};
 
 use super::error::PaymentError;
 use super::journal::{Decision, Journal};
 use super::payer::Payer;
-use super::record::{Ending, Payment, PaymentKey, PaymentRef, Slot, Status};
+use super::record::{Ending, Obligation, Payment, PaymentKey, PaymentRef, Slot, Status};
 use crate::text::in_quotes;
 
 /// A payment that is still owed, or whose outcome is undetermined or has not yet been shown to the user.
@@ -35,6 +35,8 @@ pub struct UnresolvedPayment {
     /// For an ambiguous payment, the transaction that used its nonce. That transaction has the same
     /// recipient, value and data, but was signed outside this wallet or under another name.
     pub other: Option<TransactionId>,
+    /// The height of the block with the `other` transaction.
+    pub other_height: Option<Height>,
 }
 
 /// Why a payment is unresolved.
@@ -59,6 +61,8 @@ pub enum PaymentState {
     Unpaid,
     /// A rollback of the network has removed the payment from the chain. It keeps its nonce.
     Lost,
+    /// The payment was given up, but can still execute until another transaction with its nonce is final.
+    Cancelling,
 }
 
 impl Payer<'_> {
@@ -76,6 +80,9 @@ impl Payer<'_> {
         self.synchronise()?;
         let name = self.store.run_named(run)?.unwrap_or_default();
         self.store.load_stopped_run(&name, None)?;
+        if decision == Decision::Paid {
+            demand_one_sequence(self.journal(), run)?;
+        }
         let resolved = self.store.update(|journal| {
             let rows: Vec<_> = journal
                 .slots()
@@ -134,6 +141,27 @@ impl Payer<'_> {
     }
 }
 
+/// Fails unless the salvaged transactions that a run's rows equal follow each other as those rows do. If the run
+/// was paid only in part, its other rows equal the transactions of an earlier month.
+fn demand_one_sequence(journal: &Journal, run: &str) -> Result<(), Failure> {
+    let has_salvaged_twin = |key: &PaymentKey| {
+        journal.twin_that_executed(*key).is_some_and(|twin| journal.payment(twin).is_salvaged)
+    };
+    let rows: Vec<_> = journal
+        .unresolved()
+        .filter(|key| journal.payment(*key).is_in_run(run))
+        .filter(has_salvaged_twin)
+        .collect();
+    let number = |key: PaymentKey| journal.payment(key).origin.as_ref().and_then(|origin| origin.row);
+    if rows.windows(2).all(|pair| pair[0].nonce + 1 == pair[1].nonce && number(pair[0]) < number(pair[1])) {
+        return Ok(());
+    }
+    Err(Failure::failed(
+        "mixed_rows",
+        "the rows must be decided one by one, because their equal transactions may come from different runs",
+    ))
+}
+
 fn needs_no_decision(id: TransactionId, status: Status) -> PaymentError {
     let message = format!("the payment needs no decision, because it is {}: {id}", status.word());
     Failure::usage("nothing_to_resolve", message).into()
@@ -159,10 +187,13 @@ pub(super) fn describe(journal: &Journal, listed: PaymentRef) -> UnresolvedPayme
     let key = if let PaymentRef::Signed(key) = listed { Some(key) } else { None };
     let sent = payment.call.amount_sent();
     let (state, other) = match journal.status_of(listed) {
-        Status::Ambiguous(other) => (PaymentState::Ambiguous, Some(other.id)),
+        Status::Ambiguous(other) => (PaymentState::Ambiguous, Some(other)),
         Status::Unknown => (PaymentState::Unknown, None),
         Status::Unpaid => (PaymentState::Unpaid, None),
         Status::Failed(_) if payment.is_wanted() => (PaymentState::Unpaid, None),
+        Status::Pending | Status::Failed(_) if payment.obligation == Obligation::GivenUp => {
+            (PaymentState::Cancelling, None)
+        }
         Status::Pending if payment.is_lost => (PaymentState::Lost, None),
         Status::Pending if key.is_some_and(|key| journal.latest_attempt(key).is_rejected) => {
             (PaymentState::Rejected, None)
@@ -180,6 +211,7 @@ pub(super) fn describe(journal: &Journal, listed: PaymentRef) -> UnresolvedPayme
         amount: sent.amount,
         created_at: payment.created_at,
         state,
-        other,
+        other: other.map(|other| other.id),
+        other_height: other.map(|other| other.height),
     }
 }

@@ -182,7 +182,7 @@ fn records() -> Vec<Value> {
         Slot { nonce: 1, payments: vec![single], attempts: vec![attempt(2), attempt(3)], ..Slot::default() };
     vec![
         json!({"slot": paid}),
-        json!({"group": 2}),
+        json!({"group, which needs synod 0.6 or later": 2}),
         json!({"unsigned": [0, pending.payments[0]]}),
         json!({"slot": pending}),
         json!({"unsigned_closed": [1]}),

@@ -86,6 +86,7 @@ impl Paying<'_> {
         let mut warnings =
             Vec::from_iter(rows.into_iter().map(|(warning, rows)| format!("{}: {warning}", ranges(rows))));
         warnings.extend(changed_amounts(list, &due));
+        warnings.extend(self.equal_debts(list, &due));
         let begun = list.that_are(|status| status != Status::Unpaid);
         if self.command.options.again && !begun.is_empty() {
             warnings.push(format!(
@@ -95,6 +96,25 @@ impl Paying<'_> {
         }
         warnings.extend(session.lag());
         Ok(warnings)
+    }
+
+    /// Returns a warning about the rows of a named run that equal the owed rows of other runs.
+    fn equal_debts(&self, list: &List<'_>, due: &[&Entry]) -> Option<String> {
+        let run = self.command.run.as_ref()?;
+        let journal = list.payer.journal();
+        let unpaid = journal.listed().filter(|payment| !journal.status_of(*payment).is_paid());
+        let rows = unpaid
+            .map(|payment| journal.record(payment))
+            .filter(|record| record.is_row() && record.is_wanted() && !record.is_in_run(run));
+        let owed: HashSet<_> = rows.map(|record| record.call.amount_sent()).collect();
+        let equal: Vec<_> = due.iter().copied().filter(|entry| owed.contains(&entry.transfer)).collect();
+        let consequence = if self.command.force { "which --force replaces" } else { "which stay owed" };
+        (!equal.is_empty()).then(|| {
+            format!(
+                "{}: another run has equal unpaid rows, {consequence}; see `synod wallet payments`",
+                numbers(&equal)
+            )
+        })
     }
 
     /// Warns if the run still owes rows that the file no longer has.

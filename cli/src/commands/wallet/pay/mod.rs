@@ -38,7 +38,7 @@ use crate::wallet::list::{Entry, List};
 use crate::wallet::locks::{self, Claim};
 use crate::wallet::names::Signer;
 use crate::wallet::payments::engine::{Settings, Wait, filler_recipient};
-use crate::wallet::payments::error::PaymentError;
+use crate::wallet::payments::error::{PaymentError, Remedy};
 use crate::wallet::payments::record::{Origin, Status};
 use crate::wallet::tokens::Token;
 
@@ -293,6 +293,7 @@ fn unfinished(error: PaymentError, list: &List<'_>) -> Failure {
     let step = first_step(&error);
     let failure = error.failure;
     let hint = match step {
+        Some(step) if matches!(*error.remedy, Remedy::AwaitSettlement { .. }) => step,
         Some(step) if failure.exit() != Exit::Failed => format!("{step}; then {go_on}"),
         Some(step) => step,
         None => go_on.to_owned(),

@@ -184,7 +184,7 @@ pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
             (
                 Exit::Indeterminate,
                 "outcome_ambiguous",
-                format!("row {}: {step}; then run the same command again", ambiguous[0].row),
+                format!("{step}; then run the same command again"),
             )
         }
         [Some(first), ..] if first.payment.is_some_and(|key| list.payer.journal().slot_of(key).is_carried_over) => {
@@ -233,7 +233,7 @@ pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
     let details = serde_json::json!({"failed": rows("failed"), "unknown": rows("unknown"), "unclear": rows("unclear"), "ambiguous": rows("ambiguous")});
     let mut message = Vec::from_iter(parts).join("; ");
     if let Some(error) = first_ambiguous {
-        message += &format!(" (the first of them: {})", error.failure);
+        message += &format!(" (row {}: {})", rows("ambiguous")[0], error.failure);
     }
     Err(Failure::new(exit, code, message).hint(hint).details(details))
 }

@@ -32,6 +32,10 @@ impl Engine {
             return Vec::new();
         }
         let mut rows = self.blocked_payments(journal);
+        rows.retain(|key| {
+            let call = Some(journal.payment(*key).call.digest());
+            self.foreign_transaction(journal, key.nonce).is_none_or(|foreign| foreign.call == call)
+        });
         rows.retain(|key| journal.payment(*key).is_row() && !replaced.contains(&key.nonce));
         rows
     }

@@ -77,6 +77,7 @@ impl Engine {
                 payment.reporting = owed.reporting;
                 payment.expect_report();
             }
+            payment.is_plain_retry = payment.origin.is_none();
             // A transaction whose rejection was believed might execute after all.
             payment.shares_nonce = matches!(debt, PaymentRef::Signed(key) if key.nonce == nonce);
             journal.edit_record(debt, |owed| owed.is_superseded = true);
@@ -124,8 +125,12 @@ impl Engine {
             (_, Some(debt)) if !journal.record(debt).is_wanted() => Err(Stop::NotOwed),
             (_, Some(debt)) => Ok(Some(debt)),
             (RequestKind::Resume(id), _) => {
-                let is_current =
-                    |found: &PaymentRef| !journal.status_of(*found).allows_retry() || journal.is_debt(*found);
+                let is_current = |found: &PaymentRef| match journal.status_of(*found) {
+                    status if status.allows_retry() => journal.is_debt(*found),
+                    // Only the original command undoes a cancellation.
+                    Status::Pending => journal.record(*found).obligation != Obligation::GivenUp,
+                    _ => true,
+                };
                 journal.locate(*id).filter(is_current).map(Some).ok_or(Stop::NotOwed)
             }
             (RequestKind::SendAgain, _) => {
@@ -189,7 +194,8 @@ impl Engine {
     fn resume(&mut self, journal: &mut Journal, index: usize, key: PaymentKey) {
         let kind = &self.jobs[index].request.kind;
         // A program repeats its call after every timeout, which must not undo an operator's cancellation.
-        let keeps_cancellation = self.settings.is_persistent && journal.is_displaced(key);
+        let keeps_cancellation = self.settings.is_persistent && journal.is_displaced(key)
+            || matches!(kind, RequestKind::Resume(_));
         journal.edit_payment(key, |payment| {
             match kind {
                 RequestKind::Reference => {}
@@ -340,9 +346,8 @@ fn with_reference(journal: &Journal, wanted: &Payment) -> Result<Option<PaymentR
     for payment in journal.all().filter(|payment| journal.record(*payment).is_in_run(reference)) {
         let record = journal.record(payment);
         if journal.is_debt(payment) {
-            // The user may correct a failed payment under its reference, but a reference is not a run.
-            if record.is_row() && !record.is_equal_to(wanted) {
-                return Err(Stop::ReferenceTaken);
+            if !record.is_equal_to(wanted) {
+                return Err(Stop::ReferenceOwed(payment));
             }
             debt = Some(payment);
         } else if !journal.status_of(payment).allows_retry() {

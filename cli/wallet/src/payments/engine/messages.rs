@@ -250,6 +250,8 @@ pub enum Stop {
     InProgress(PaymentKey),
     /// The request's reference (idempotency key) was already used for a different payment.
     ReferenceTaken,
+    /// The request's reference belongs to this different payment, which is still owed.
+    ReferenceOwed(PaymentRef),
     /// The payment's transaction was rejected, and no node accepted it. `position` is its index in the last
     /// submitted batch.
     Rejected { payment: PaymentKey, id: TransactionId, position: usize },
@@ -307,7 +309,7 @@ impl Notice {
     /// Returns the payment whose success this notice retracts.
     pub fn retracted(&self) -> Option<PaymentKey> {
         match self {
-            Self::Dropped(key) => Some(*key),
+            Self::Dropped(key) | Self::NotMade(key) => Some(*key),
             _ => None,
         }
     }

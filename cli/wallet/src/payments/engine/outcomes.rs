@@ -217,10 +217,11 @@ impl Engine {
         }
     }
 
-    fn notice_not_made(&mut self, journal: &Journal, key: PaymentKey) {
+    fn notice_not_made(&mut self, journal: &mut Journal, key: PaymentKey) {
         let payment = journal.payment(key);
         let is_expected = payment.obligation == Obligation::GivenUp || payment.call.is_empty();
         if !is_expected && !self.active.contains_key(&key) && !journal.is_rejected(key) {
+            journal.retract([key]);
             self.notices.push(Notice::NotMade(key));
         }
     }

@@ -76,13 +76,23 @@ impl Engine {
                 let call = if record.is_equal_to(first) { &first.call } else { &record.call };
                 by_call.entry(call).or_default().push_back(candidate);
             }
-            for index in &self.unbound {
+            let mut requests = Vec::from_iter(&self.unbound);
+            if kinship == Kinship::Salvaged {
+                // The newest payments are the most likely to be repeated.
+                requests.reverse();
+                by_call.values_mut().for_each(|candidates| candidates.make_contiguous().reverse());
+            }
+            for index in requests {
                 let job = &self.jobs[*index];
                 let Some(candidates) = by_call.get_mut(&job.request.payment.call) else { continue };
-                if twins.contains_key(index) || !may_have_twin(journal, job, kinship) {
+                if twins.contains_key(index) || !may_have_twin(job, kinship) {
                     continue;
                 }
-                while let Some(twin) = candidates.pop_front() {
+                while let Some(twin) = candidates
+                    .iter()
+                    .position(|twin| !is_ruled_out(journal, job, *twin))
+                    .and_then(|at| candidates.remove(at))
+                {
                     let is_free = match twin {
                         PaymentRef::Signed(key) if !journal.is_debt(twin) => own_nonces.insert(key.nonce),
                         _ => taken.insert(twin),
@@ -143,11 +153,18 @@ impl Engine {
     }
 }
 
-fn may_have_twin(journal: &Journal, job: &Job, kinship: Kinship) -> bool {
+fn may_have_twin(job: &Job, kinship: Kinship) -> bool {
     if kinship != Kinship::Salvaged {
         return job.debt.is_none();
     }
     // Even a recorded debt may have been paid in the part of the journal that is lost.
-    let is_decided = job.debt.is_some_and(|debt| journal.record(debt).disowned.is_some());
-    job.request.kind != RequestKind::SendAgain && !is_decided
+    job.request.kind != RequestKind::SendAgain
+}
+
+/// Returns true if the user has declared that a salvaged `twin` is not the request's payment. The twins are
+/// offered newest first, so the nonce of the last decision rules out all higher ones.
+fn is_ruled_out(journal: &Journal, job: &Job, twin: PaymentRef) -> bool {
+    let (Some(PaymentRef::Signed(debt)), PaymentRef::Signed(twin)) = (job.debt, twin) else { return false };
+    let disowned = journal.payment(debt).disowned.and_then(|id| journal.find_at(debt.nonce, id));
+    disowned.is_some_and(|decided| journal.payment(decided).is_salvaged) && twin.nonce >= debt.nonce
 }

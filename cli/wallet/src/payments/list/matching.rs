@@ -39,9 +39,15 @@ impl RowMatcher<'_> {
         for (index, entry) in entries.iter().enumerate() {
             equal.entry(entry.transfer).and_modify(|(_, indexes)| indexes.push(index));
         }
+        let mut debts: HashMap<Transfer, usize> = HashMap::new();
+        for debt in
+            self.journal.unpaid_in_run(self.run).into_iter().filter(|debt| self.journal.is_debt(*debt))
+        {
+            *debts.entry(self.journal.record(debt).call.amount_sent()).or_default() += 1;
+        }
         let pairs: Vec<_> = equal
             .into_values()
-            .flat_map(|(payments, indexes)| self.pair(payments, indexes, entries))
+            .flat_map(|(payments, indexes)| self.pair(payments, indexes, entries, &debts))
             .collect();
         for entry in entries.iter_mut() {
             entry.payment = None;
@@ -62,9 +68,13 @@ impl RowMatcher<'_> {
         mut payments: Vec<RunPayment<'_>>,
         mut indexes: Vec<usize>,
         entries: &[Entry],
+        debts: &HashMap<Transfer, usize>,
     ) -> Vec<(usize, PaymentKey)> {
         payments.sort_by_key(|payment| (payment.origin.run != self.run, !payment.status.is_paid()));
-        payments.truncate(indexes.len());
+        // The run's own debts come before the receipts of other runs.
+        let own = payments.iter().filter(|payment| payment.origin.run == self.run).count();
+        let owed = debts.get(&payments[0].transfer).copied().unwrap_or_default();
+        payments.truncate(own.clamp(indexes.len().saturating_sub(owed), indexes.len()));
         payments.sort_by_key(|payment| payment.key);
         let mut pairs = HashMap::new();
         // The notes tell which of several equal invoices a run has paid.

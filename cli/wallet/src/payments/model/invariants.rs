@@ -9,7 +9,7 @@ use super::commands::{Command, CommandLine, Form, listing};
 use super::network::{Delivery, Source};
 use super::world::{Event, World};
 use crate::payments::engine::{Action, Notice, Wait};
-use crate::payments::record::{PaymentKey, Status};
+use crate::payments::record::{Obligation, PaymentKey, Status};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Violation {
@@ -137,7 +137,11 @@ impl World {
 
     /// Pays or cancels every listed payment, as `wallet payments` advises.
     fn follow_hints(mut self, cancels: bool) -> Option<Violation> {
-        for _ in 0..5 {
+        for round in 0..6 {
+            if round == 2 {
+                // A timeout advises the user to cancel another tool's stuck transaction by its own id.
+                self.network.drop_outside_transactions();
+            }
             self.network.execute_mempool();
             if !self.lists_every_debt() {
                 return Some(Violation::UnlistedDebt);
@@ -152,9 +156,14 @@ impl World {
                 let ids: Vec<_> = listing(&self.homes[home]).into_iter().map(|(id, _)| id).collect();
                 for id in ids {
                     let journal = &self.homes[home];
+                    let is_given_up = journal
+                        .find(id)
+                        .is_some_and(|key| journal.payment(key).obligation == Obligation::GivenUp);
                     let form = match journal.find(id).map_or(Status::Unpaid, |key| journal.status(key)) {
                         Status::Ambiguous(_) => Form::Resolve(id),
-                        Status::Pending | Status::Unpaid | Status::Failed(_) if cancels => Form::Cancel(id),
+                        Status::Pending | Status::Unpaid | Status::Failed(_) if cancels || is_given_up => {
+                            Form::Cancel(id)
+                        }
                         _ => Form::Resume(id),
                     };
                     self.run(home, form);

@@ -134,7 +134,7 @@ fn forms_for(mutant: Mutant) -> Vec<Form> {
         Mutant::ExpiryIgnoresNonce => vec![Form::SendExpiring(1), Form::Send(1), Form::SendExpiring(2)],
         Mutant::UnsettledFailureFreesNonce => vec![Form::Reference("invoice-1", 1)],
         Mutant::CancelLowestFirst => vec![Form::List("march", &[2, 3, 1]), Form::CancelRuns(&["march"])],
-        Mutant::RetryEvicts => vec![Form::Send(1), Form::Send(2)],
+        Mutant::RetryEvicts => vec![Form::List("march", &[1, 2]), Form::List("april", &[2, 3, 1])],
         _ => everything(true).forms,
     }
 }

@@ -12,6 +12,8 @@ use crate::payments::record::{Call, Inclusion};
 
 /// The `valid_until` height of all expiring transactions. Only [`ChainEvent::Expire`] reaches it.
 pub(super) const EXPIRY: Height = Height(1_024);
+/// The amount by which an outside tool raises a fee. The wallets never offer that much.
+const OUTSIDE_FEE_GWEI: u16 = 1_000;
 
 /// A simulated transaction, with only the fields needed to distinguish it from other transactions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -137,7 +139,7 @@ impl Transaction {
 
     /// Returns the fee bump that an outside tool would sign.
     pub(super) fn bumped(self) -> Self {
-        Self { fee_gwei: self.fee_gwei + 1_000, ..self }
+        Self { fee_gwei: self.fee_gwei + OUTSIDE_FEE_GWEI, ..self }
     }
 
     fn encode(self) -> [u8; 6] {
@@ -260,6 +262,10 @@ impl Network {
         for nonce in self.chain.len() as u8..highest {
             self.admit(Transaction { nonce, amount: 0, fee_gwei: 0, expires: false, salt: 0 });
         }
+    }
+
+    pub(super) fn drop_outside_transactions(&mut self) {
+        self.mempool.retain(|_, held| held.fee_gwei < OUTSIDE_FEE_GWEI);
     }
 
     pub(super) fn sources(&self) -> Vec<Source> {

@@ -75,7 +75,9 @@ impl User {
         } else {
             for key in command.payments() {
                 let Some(wanted) = self.of_key(line.home, journal, key) else { continue };
-                self.want(wanted);
+                if !matches!(line.form, Form::Resume(_)) {
+                    self.want(wanted);
+                }
                 if line.form.list().is_none() {
                     self.retried = vec![wanted];
                 }

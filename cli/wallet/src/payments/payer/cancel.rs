@@ -52,6 +52,11 @@ impl Payer<'_> {
         settings: Settings,
         key: Option<&AccountKey>,
     ) -> Result<Cancellation, PaymentError> {
+        // Closing an outdated record would call a payment cancelled that goes on with another nonce.
+        if payments.iter().any(|payment| self.journal().record(*payment).is_superseded) {
+            return Err(PaymentError::not_owed());
+        }
+        let may_be_paid = self.equal_to_salvaged(payments)?;
         let wait = settings.wait;
         let descriptions: Vec<_> =
             payments.iter().map(|payment| describe(self.journal(), *payment)).collect();
@@ -66,6 +71,7 @@ impl Payer<'_> {
                 matches!(payment, PaymentRef::Signed(key) if journal.slot_of(*key).inclusion.is_some());
             let has_arrived = wait == Wait::Submitted || wait == Wait::Included && is_used;
             match journal.status_of(*payment) {
+                _ if may_be_paid.contains(payment) => result.undecided.push(description),
                 status if status.allows_retry() => result.cancelled.push(description),
                 Status::Pending | Status::Failed(_) if has_arrived => result.provisional.push(description),
                 Status::Pending | Status::Failed(_) | Status::Ambiguous(_) | Status::Unknown => {
@@ -75,6 +81,20 @@ impl Payer<'_> {
             }
         }
         Ok(result)
+    }
+
+    /// Returns the debts among `payments` that a salvaged transaction may have paid.
+    fn equal_to_salvaged(&mut self, payments: &[PaymentRef]) -> Outcome<BTreeSet<PaymentRef>> {
+        if !self.journal().account.compares_salvaged {
+            return Ok(BTreeSet::new());
+        }
+        self.store.load_from(0)?;
+        let journal = self.journal();
+        let records = journal.all().map(|payment| journal.record(payment));
+        let salvaged: BTreeSet<_> =
+            records.filter(|record| record.is_salvaged).map(|record| &record.call).collect();
+        let debts = payments.iter().copied().filter(|payment| journal.is_debt(*payment));
+        Ok(debts.filter(|debt| salvaged.contains(&journal.record(*debt).call)).collect())
     }
 }
 
@@ -91,7 +111,7 @@ impl Cancellation {
         }
         if !self.undecided.is_empty() {
             let message = format!(
-                "{} may be made all the same, because the outcome depends on another transaction with the same nonce",
+                "{} may be paid all the same, because another transaction competes for the nonce, or may be the same debt",
                 payments(&self.undecided)
             );
             return Err(Failure::new(Exit::Indeterminate, "not_cancelled", message));

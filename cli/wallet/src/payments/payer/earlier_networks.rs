@@ -28,8 +28,7 @@ impl Payer<'_> {
         if genesis_nonce == 0 || self.is_linked(network) {
             return Ok(genesis_nonce > 0);
         }
-        let mut earlier = Store::read_other_network(&self.wallet, network, self.sender)?;
-        earlier.load_from(0)?;
+        let earlier = Store::read_for_linking(&self.wallet, network, self.sender)?;
         self.store.load_from(0)?;
         self.store.update(|journal| {
             carry_over(journal, earlier.journal(), genesis_nonce);
@@ -56,9 +55,15 @@ impl Payer<'_> {
     ) -> Result<(), PaymentError> {
         match (&request.kind, &request.payment.origin) {
             (RequestKind::Reference, Some(origin)) => self.check_name(&origin.run),
-            (RequestKind::Send, _) => self.demand_decision(|earlier| {
+            (RequestKind::Send, _) => self.demand_decision(|earlier, genesis_nonce| {
                 earlier.load_unseen(&request.payment.call)?;
+                earlier.load_from(genesis_nonce)?;
                 let journal = earlier.journal();
+                // A later link would list this payment as owed, although the request has made it.
+                let mut left_behind = journal.slots_from(genesis_nonce).flat_map(|slot| &slot.payments);
+                if left_behind.any(|payment| payment.is_equal_to(&request.payment)) {
+                    return Ok(true);
+                }
                 let unseen =
                     journal.slots().flat_map(Slot::keys).filter(|key| journal.is_in_stopped_run(*key));
                 let mut open = journal
@@ -79,7 +84,7 @@ impl Payer<'_> {
         if let Scope::Run(name) = scope {
             return self.check_name(name);
         }
-        self.demand_decision(|earlier| {
+        self.demand_decision(|earlier, _| {
             let calls: BTreeSet<Call> = entries.iter().map(|entry| entry.transfer.into()).collect();
             for call in &calls {
                 earlier.load_matching(Key::call(call), |_| true)?;
@@ -104,25 +109,30 @@ impl Payer<'_> {
     }
 
     fn check_name(&mut self, name: &str) -> Result<(), PaymentError> {
-        self.demand_decision(|earlier| {
+        self.demand_decision(|earlier, _| {
             Ok(earlier.run_named(name)?.is_some() || !earlier.journal().unpaid_in_run(name).is_empty())
         })
     }
 
     /// Fails if the journal of an earlier network `knows` the request, and the user has not decided about it.
-    fn demand_decision(&mut self, knows: impl Fn(&mut Store) -> Outcome<bool>) -> Result<(), PaymentError> {
+    /// `knows` also gets the account's genesis nonce.
+    fn demand_decision(
+        &mut self,
+        knows: impl Fn(&mut Store, u64) -> Outcome<bool>,
+    ) -> Result<(), PaymentError> {
         let networks = self.undecided_networks()?;
         if networks.is_empty() {
             return Ok(());
         }
-        if self.genesis_nonce().is_ok_and(|nonce| nonce == 0) {
+        let genesis_nonce = self.genesis_nonce().unwrap_or(u64::MAX);
+        if genesis_nonce == 0 {
             // The record spares later commands the download of the genesis.
             let separate = networks.into_iter().map(|network| (network, false));
             return Ok(self.store.update(|journal| journal.account.earlier_networks.extend(separate))?);
         }
         for network in networks {
             let known = Store::read_other_network(&self.wallet, &network, self.sender)
-                .and_then(|mut earlier| knows(&mut earlier));
+                .and_then(|mut earlier| knows(&mut earlier, genesis_nonce));
             let finding = match known {
                 Ok(false) => continue,
                 Ok(true) => "knows this payment or run".to_owned(),
@@ -198,7 +208,11 @@ fn carry_over(journal: &mut Journal, earlier: &Journal, genesis_nonce: u64) {
         .earlier_networks
         .extend(earlier.account.earlier_networks.clone().into_iter().filter(|(_, is_linked)| *is_linked));
     account.compares_salvaged |= earlier.account.compares_salvaged;
-    account.is_incomplete |= earlier.account.is_incomplete;
+    if earlier.account.is_incomplete {
+        let explained = earlier.slots().filter(|slot| slot.nonce < genesis_nonce).count() as u64;
+        account.missing_linked = (genesis_nonce - explained).max(1);
+        account.is_incomplete = true;
+    }
 }
 
 fn copy_used_nonce(own: &mut Slot, earlier: &Slot) {

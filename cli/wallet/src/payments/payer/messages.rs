@@ -7,7 +7,7 @@ use serde_json::json;
 use synod_api::types::{ErrorCode, Refusal};
 use synod_client::failure::{Exit, Failure};
 use synod_client::node::refused;
-use synod_types::{Height, TransactionId};
+use synod_types::{Address, Height, TransactionId};
 
 use super::Payer;
 use crate::home::locks;
@@ -38,7 +38,7 @@ impl Payer<'_> {
                     ));
                 }
                 Notice::SharesNonce(key) => warn(format!(
-                    "this payment takes the nonce of {}, which was rejected and stays owed; if both are the same debt, \
+                    "this payment takes the nonce of {}, which is unpaid and stays owed; if both are the same debt, \
                      cancel that payment afterwards: {}",
                     equal_payment(journal.payment(key)),
                     journal.id(key)
@@ -48,7 +48,7 @@ impl Payer<'_> {
                     "this payment counts as {}, so the run will not pay that row again", name_of(&origin)
                 )),
                 Notice::Releases(keys) => warn(format!(
-                    "this command fills a nonce gap, so these earlier payments may now be executed: {}", self.names(&keys)
+                    "this command fills a nonce gap, so these earlier payments may now be executed, unless it replaces them: {}", self.names(&keys)
                 )),
                 Notice::EqualPending(key) => {
                     let origin = journal.payment(key).origin.as_ref();
@@ -144,10 +144,13 @@ impl Payer<'_> {
                 error.failure = error.failure.at(&place);
                 error
             }
-            Stop::NotOwed => {
-                let message =
-                    "nothing was sent, because the payment was given up, or has continued under another id";
-                PaymentError::new(Failure::new(Exit::Refused, "not_owed", message), Remedy::ListPayments)
+            Stop::NotOwed => PaymentError::not_owed(),
+            Stop::ReferenceOwed(payment) => {
+                let message = "nothing was sent, because this reference belongs to a different payment that is still owed";
+                PaymentError::new(
+                    Failure::usage("reference_taken", message),
+                    Remedy::FreeReference(self.journal().id_of(payment)),
+                )
             }
             Stop::Cancelled(key) => {
                 let id = self.journal().id(key).to_string();
@@ -156,14 +159,19 @@ impl Payer<'_> {
                     .into()
             }
             Stop::RolledBack { id, height } => other_chain(
+                self.sender,
                 "rolled_back",
                 "the network was rolled back, and its chain contradicts",
                 id,
                 height,
             ),
-            Stop::ChainBehind { id, height } => {
-                other_chain("chain_behind", "the node is behind or was rolled back, and lacks", id, height)
-            }
+            Stop::ChainBehind { id, height } => other_chain(
+                self.sender,
+                "chain_behind",
+                "the node is behind or was rolled back, and lacks",
+                id,
+                height,
+            ),
             Stop::JournalIncomplete => {
                 let message = "nothing was sent, because the damaged journal has lost payments that no node has shown, and this may be one of them";
                 PaymentError::new(
@@ -333,8 +341,14 @@ impl Payer<'_> {
     }
 }
 
-fn other_chain(code: &'static str, problem: &str, id: TransactionId, height: Height) -> PaymentError {
-    let message = format!("{problem} the receipt that this wallet has from block {height}: {id}");
+fn other_chain(
+    sender: Address,
+    code: &'static str,
+    problem: &str,
+    id: TransactionId,
+    height: Height,
+) -> PaymentError {
+    let message = format!("{problem} a receipt of the account {sender} from block {height}: {id}");
     let details = json!({"receipt": id.to_string(), "height": height});
     PaymentError::new(Failure::new(Exit::Indeterminate, code, message).details(details), Remedy::Reconcile)
 }

@@ -280,6 +280,10 @@ impl<'a> Payer<'a> {
             is_known_reference = true;
         }
         self.store.load_unseen(&request.payment.call)?;
+        if request.payment.purpose.is_some() && self.journal().account.compares_salvaged {
+            // The index finds salvaged payments only by their calls.
+            self.store.load_from(0)?;
+        }
         let journal = self.store.journal();
         let is_candidate = |key: &PaymentKey| {
             let payment = journal.payment(*key);

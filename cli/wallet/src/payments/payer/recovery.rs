@@ -6,7 +6,7 @@ use synod_api::types::TransactionView;
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_client::node::Node;
 use synod_client::observer::Observer;
-use synod_types::{Address, Gas, Height};
+use synod_types::{Address, Gas, Height, UnixMillis};
 
 use super::Payer;
 use crate::home::locks;
@@ -14,10 +14,13 @@ use crate::payments::engine::{Query, Settings, Wanted};
 use crate::payments::error::PaymentError;
 use crate::payments::fees::Fees;
 use crate::payments::observe::observe;
-use crate::payments::record::{Attempt, Call, Inclusion, Payment, PaymentRef, Reporting, Slot, Status};
+use crate::payments::record::{
+    Attempt, Call, Inclusion, Payment, PaymentRef, Purpose, Reporting, Slot, Status,
+};
 use crate::payments::store::Store;
 use crate::payments::unresolved::{UnresolvedPayment, describe};
 use crate::session::Session;
+use crate::text::date;
 
 /// The maximum number of nonces that a salvage looks up. A search of an account's history covers no more.
 const MOST_SALVAGED: usize = 100_000;
@@ -33,6 +36,8 @@ pub struct Salvaged {
     pub fetched: usize,
     /// The number of used nonces for which neither the journal nor a node has the transaction.
     pub missing: u64,
+    /// True if unknown names stop, because the user has not accepted the risk of the missing transactions.
+    pub is_incomplete: bool,
 }
 
 impl<'a> Payer<'a> {
@@ -65,8 +70,11 @@ impl<'a> Payer<'a> {
     }
 
     /// Lets unknown names pay, although the journal may have lost their payments.
-    pub fn accept_missing_payments(&mut self) -> Outcome<()> {
-        self.store.update(|journal| journal.account.is_incomplete = false)
+    pub fn accept_missing_payments(&mut self, missing: u64) -> Outcome<()> {
+        self.store.update(|journal| {
+            journal.account.is_incomplete = false;
+            journal.account.accepted_missing = missing;
+        })
     }
 
     /// Stops comparing new requests with the salvaged payments.
@@ -108,7 +116,10 @@ impl<'a> Payer<'a> {
         let accounted =
             self.journal().slots().filter(|slot| used.contains(&slot.nonce) && is_accounted_for(slot));
         salvaged.missing = used.end.saturating_sub(used.start) - accounted.count() as u64;
-        self.store.update(|journal| journal.account.is_incomplete = salvaged.missing > 0)?;
+        let account = &self.journal().account;
+        salvaged.missing = salvaged.missing.saturating_add(account.missing_linked);
+        salvaged.is_incomplete = salvaged.missing > account.accepted_missing;
+        self.store.update(|journal| journal.account.is_incomplete = salvaged.is_incomplete)?;
         Ok(salvaged)
     }
 
@@ -121,10 +132,13 @@ impl<'a> Payer<'a> {
         for group in ids.chunks(GROUP) {
             let views = node.checked_transactions(group)?;
             self.store.update(|journal| {
-                for transaction in views.iter().flat_map(|view| &view.value.transaction) {
+                for view in views.iter().map(|view| &view.value) {
+                    let Some(transaction) = &view.transaction else { continue };
+                    let time = view.block_time.unwrap_or_else(date::now);
                     if journal.find_at(transaction.nonce, transaction.id).is_none() {
                         let inclusion = seen.inclusions.get(&transaction.nonce).copied();
-                        journal.edit(transaction.nonce, |slot| add_salvaged(slot, transaction, inclusion));
+                        journal
+                            .edit(transaction.nonce, |slot| add_salvaged(slot, transaction, inclusion, time));
                         journal.account.compares_salvaged = true;
                         count += 1;
                     }
@@ -140,10 +154,22 @@ fn is_accounted_for(slot: &Slot) -> bool {
     slot.keys().any(|key| !matches!(slot.status(key.index), Status::Unpaid | Status::Pending))
 }
 
-fn add_salvaged(slot: &mut Slot, transaction: &TransactionView, inclusion: Option<Inclusion>) {
+fn add_salvaged(
+    slot: &mut Slot,
+    transaction: &TransactionView,
+    inclusion: Option<Inclusion>,
+    created_at: UnixMillis,
+) {
     let call = Call::from(transaction);
+    // Any transfer may have come from a request to send the whole balance, whose amount a repeat would not match.
+    let purpose = call.transfer().map(|transfer| Purpose {
+        request: Purpose::request_for_all(transfer.token, transfer.to),
+        action: String::new(),
+    });
     let key = slot.add_payment(Payment {
         call,
+        purpose,
+        created_at,
         reporting: Reporting::Reported,
         is_salvaged: true,
         ..Payment::default()

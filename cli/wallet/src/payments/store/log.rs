@@ -204,7 +204,7 @@ impl Log {
 pub(super) fn damaged(path: &Path, problem: &str) -> Failure {
     let account = path.file_stem().unwrap_or_default().display();
     Failure::failed("journal_damaged", format!("{}: {problem}", path.display())).hint(format!(
-        "do not delete the file, because payments could then be repeated; restore a backup if you have one, and run \
+        "without this journal, payments could be repeated; restore a backup if you have one, and in any case run \
          `synod wallet salvage --from {account}`"
     ))
 }

@@ -1,6 +1,6 @@
 //! Replaces a damaged journal with one that holds its intact records.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use synod_files::write::{Existing, sync_folder, write_private};
 use synod_types::Address;
 
 use super::log::{Log, push_line};
-use super::{Store, length, locate, track_repeats, upgrade};
+use super::{Store, length, locate, locate_on, track_repeats, upgrade};
 use crate::home::locks::NonceLock;
 use crate::home::network::Network;
 use crate::home::private_folder;
@@ -32,26 +32,22 @@ impl Store {
             Err(failure) if failure.code() != "journal_damaged" && path.exists() => return Err(failure),
             Err(_) => {}
         }
-        let mut journal = Journal::default();
-        let mut repeating = BTreeSet::new();
-        let mut original = None;
-        if path.exists() {
-            Log::open(&path, false)?.read_intact(|record| {
-                track_repeats(&mut repeating, &record);
-                journal.load(record);
-            })?;
-            original = Some(keep_copy(&path).map_err(|error| Failure::file(&path, &error))?);
-        }
-        if journal.has_old_format() {
-            upgrade::track_open_payments(&mut journal);
-        }
-        close_continued_payments(&mut journal);
-        journal.account.is_incomplete = true;
+        let mut store = Self::of_intact_records(&path)?;
+        let original = path
+            .exists()
+            .then(|| keep_copy(&path))
+            .transpose()
+            .map_err(|error| Failure::file(&path, &error))?;
+        let Self { journal, repeating, .. } = &mut store;
         // The payments of a linked network may be among the lost records.
         journal.account.earlier_networks.retain(|_, is_linked| !*is_linked);
 
         let mut bytes = Vec::new();
-        for record in journal.all_records().iter().chain([&Record::RepeatBegun(Vec::from_iter(repeating))]) {
+        for record in journal
+            .all_records()
+            .iter()
+            .chain([&Record::RepeatBegun(Vec::from_iter(repeating.iter().copied()))])
+        {
             push_line(&mut bytes, record);
         }
         private_folder(path.parent().expect("the journal is in a directory"))?;
@@ -62,6 +58,37 @@ impl Store {
         }
         length::replace(&path, bytes.len() as u64)?;
         Ok(original)
+    }
+
+    /// Loads an account's whole journal of another network, or its intact records if it is damaged.
+    pub(crate) fn read_for_linking(wallet: &Path, network: &str, sender: Address) -> Outcome<Self> {
+        let whole = Self::read_other_network(wallet, network, sender)
+            .and_then(|mut store| store.load_from(0).map(|()| store));
+        match whole {
+            Err(failure) if failure.code() == "journal_damaged" => {
+                Self::of_intact_records(&locate_on(wallet, network, sender).0)
+            }
+            whole => whole,
+        }
+    }
+
+    /// Reads what is left of a damaged or missing journal into memory.
+    fn of_intact_records(path: &Path) -> Outcome<Self> {
+        let mut store = Self::default();
+        let Self { journal, repeating, .. } = &mut store;
+        if path.exists() {
+            Log::open(path, false)?.read_intact(|record| {
+                track_repeats(repeating, &record);
+                journal.load(record);
+            })?;
+        }
+        if journal.has_old_format() {
+            upgrade::track_open_payments(journal);
+        }
+        close_continued_payments(journal);
+        journal.account.is_incomplete = true;
+        journal.account.accepted_missing = 0;
+        Ok(store)
     }
 }
 
@@ -82,10 +109,16 @@ fn close_continued_payments(journal: &mut Journal) {
         let name = record.origin.as_ref().map(|origin| (origin.run.to_lowercase(), origin.row));
         (name, record.call.digest())
     };
-    let signed = journal.slots().flat_map(Slot::keys).map(PaymentRef::Signed);
+    let signed = journal
+        .slots()
+        .flat_map(Slot::keys)
+        .filter(|key| journal.payment(*key).origin.is_some() || journal.payment(*key).is_plain_retry)
+        .map(PaymentRef::Signed);
     let newest: BTreeMap<_, _> = signed.map(|payment| (identity(payment), payment)).collect();
     let is_continued = |payment: &PaymentRef| {
-        let has_successor = newest.get(&identity(*payment)).is_some_and(|newest| newest != payment);
+        let has_successor = newest
+            .get(&identity(*payment))
+            .is_some_and(|newest| newest > payment || matches!(payment, PaymentRef::Unsigned(_)));
         has_successor && !journal.status_of(*payment).is_paid()
     };
     let continued: Vec<_> = journal.listed().filter(is_continued).collect();
