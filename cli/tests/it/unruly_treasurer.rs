@@ -100,11 +100,11 @@ impl Treasurer {
         let wait = self.pick(&["submitted", "included", "included", "final"]);
         let flags = format!("--wait {wait} --timeout 1");
         match self.random.below(if self.intentions.is_empty() { 7 } else { 13 }) {
-            0 | 1 => self.pay_list(&flags),
+            0 | 1 => self.pay_list(&flags)?,
             2 | 3 => {
                 self.month += 1;
                 let force = self.pick(&["", "", "--force"]);
-                self.pay_list(&format!("{flags} {force}"));
+                self.pay_list(&format!("{flags} {force}"))?;
             }
             4 => {
                 let name = format!("invoice-{to}-{}", self.random.below(2));
@@ -127,9 +127,16 @@ impl Treasurer {
         self.check(&[Belief::Paid])
     }
 
-    fn pay_list(&mut self, flags: &str) {
+    fn pay_list(&mut self, flags: &str) -> Verdict {
         let run = format!("month-{}", self.month);
+        let is_new = self.intentions.iter().all(|one| one.name.as_ref() != Some(&run));
+        let before = self.office.received();
         let ended = self.office.run(&format!("{} {flags}", self.office.pay(&run, &PEOPLE)));
+        let after = self.office.received();
+        let claims_payment = is_new && ended.code == 0 && !ended.stdout.contains(", submitted");
+        if claims_payment && PEOPLE.map(usize::from).iter().any(|to| after[*to] == before[*to]) {
+            return Err("a new run has shown an old receipt".to_owned());
+        }
         if flags.contains("--force") && !has_stopped_early(&ended) {
             // The new run's rows stand for the old ones, which the wallet names. A run is never repeated after
             // the next has begun.
@@ -148,6 +155,7 @@ impl Treasurer {
             }
         }
         self.note_named(&run, &PEOPLE, &ended);
+        Ok(())
     }
 
     fn note_named(&mut self, name: &str, people: &[u8], ended: &Ran) {

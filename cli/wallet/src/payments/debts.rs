@@ -103,6 +103,10 @@ impl Journal {
             return;
         }
         for key in rows.iter().copied() {
+            // A list with nothing left to pay does not run the engine, but still shows that its rows are wanted.
+            if self.payment(key).obligation == Obligation::GivenUp {
+                self.edit_payment(key, Payment::owe);
+            }
             match self.status(key) {
                 Status::Ambiguous(_) | Status::Unknown => self.edit_payment(key, Payment::expect_report),
                 Status::Pending
@@ -163,13 +167,7 @@ impl Journal {
         if !matches!(self.status_of(payment), Status::Pending | Status::Unpaid | Status::Failed(_)) {
             return;
         }
-        self.edit_record(payment, |record| {
-            record.obligation = Obligation::GivenUp;
-            // If the row executes all the same, it must not disappear from the listing.
-            if record.is_row() {
-                record.expect_report();
-            }
-        });
+        self.edit_record(payment, Payment::give_up);
     }
 
     /// Records the user's decision on whether a payment was made. Returns false, and changes nothing, if the
@@ -213,6 +211,8 @@ impl Journal {
             match decision {
                 Decision::Paid => {
                     slot.payments[key.index].assigned = executed;
+                    // After a rollback, only one of the two payments may be owed.
+                    slot.payments[twin.index].obligation = Obligation::GivenUp;
                     slot.payments[twin.index].is_salvaged = false;
                     slot.payments[twin.index].reporting = Reporting::Reported;
                 }

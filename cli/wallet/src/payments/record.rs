@@ -463,6 +463,14 @@ impl Payment {
         }
     }
 
+    pub(super) fn give_up(&mut self) {
+        self.obligation = Obligation::GivenUp;
+        // If the row executes all the same, it must not disappear from the listing.
+        if self.is_row() {
+            self.expect_report();
+        }
+    }
+
     /// Notes that the user has yet to see the payment's outcome.
     pub(super) fn expect_report(&mut self) {
         if self.reporting != Reporting::Awaited {

@@ -23,7 +23,7 @@ impl Engine {
         for index in std::mem::take(&mut self.unbound) {
             match self.jobs[index].request.kind {
                 RequestKind::Row(Some(key)) => {
-                    if journal.is_open(key) {
+                    if journal.payment(key).obligation == Obligation::GivenUp {
                         journal.edit_payment(key, Payment::owe);
                     }
                     if journal.status(key) == Status::Pending {

@@ -12,7 +12,9 @@ impl Engine {
     /// Returns the pending transaction of a different payment that a replacement of `key` would evict.
     pub fn rival(&self, journal: &Journal, key: PaymentKey) -> Option<TransactionId> {
         let slot = journal.slot_of(key);
-        if let Some(offer) = slot.offer()
+        // If the payment's own transaction is in a mempool, the other payment has not taken its place.
+        let is_held = slot.attempts_of(key.index).any(|attempt| self.is_held(key.nonce, attempt.id));
+        if let Some(offer) = slot.offer().filter(|_| !is_held)
             && offer.payment != key.index
             && !slot.payments[offer.payment].call.is_empty()
         {

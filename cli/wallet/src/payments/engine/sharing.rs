@@ -47,7 +47,8 @@ impl Engine {
         for (index, (twin, kinship)) in twins {
             if kinship == Kinship::Replaced {
                 self.notices.extend(journal.record(twin).origin.clone().map(Notice::Replaced));
-                journal.give_up(twin);
+                // Even an executed twin is given up, or a rollback would make both rows owed.
+                journal.edit_record(twin, Payment::give_up);
             }
             let PaymentRef::Signed(key) = twin else { continue };
             if kinship == Kinship::Rejected && journal.status(key) == Status::Pending {

@@ -150,7 +150,9 @@ impl World {
                 return self.check();
             }
             for home in [0, 1] {
-                if cancels {
+                let is_all_given_up =
+                    listing(&self.homes[home]).iter().all(|(_, payment)| !payment.is_wanted());
+                if cancels || is_all_given_up {
                     self.run(home, Form::CancelRuns(&RUNS));
                 }
                 let ids: Vec<_> = listing(&self.homes[home]).into_iter().map(|(id, _)| id).collect();

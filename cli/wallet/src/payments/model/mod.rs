@@ -65,7 +65,7 @@ fn check_walks(count: u64) {
         }
     }
     failures.sort_by_key(|(_, _, (_, events))| events.len());
-    for (seed, has_committee, found) in failures.iter().take(5) {
+    for (seed, has_committee, found) in failures.iter().take(10) {
         eprintln!("committee: {has_committee}; {}", describe(found));
         eprintln!(
             "replay: SYNOD_SEED={seed} SYNOD_PAYMENT_WALKS=1 cargo test -p synod-wallet --lib random_walks"

@@ -189,8 +189,7 @@ fn carry_over(journal: &mut Journal, earlier: &Journal, genesis_nonce: u64) {
         let was_paid = record.obligation == Obligation::Untracked
             && earlier.status_of(payment).is_paid()
             && !record.call.is_empty();
-        if !(record.is_wanted() || was_paid) || record.assigned.is_some() || begun.contains(&identity(record))
-        {
+        if !(record.is_wanted() || was_paid) || begun.contains(&identity(record)) {
             continue;
         }
         let Payment { call, origin, note, purpose, created_at, is_repeated, .. } = record.clone();
