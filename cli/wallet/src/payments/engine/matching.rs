@@ -96,7 +96,7 @@ impl Engine {
         }
         match earlier {
             Some(PaymentRef::Signed(key)) if !journal.is_debt(PaymentRef::Signed(key)) => {
-                self.resume(journal, index, key)
+                self.resume(journal, index, key);
             }
             debt => {
                 self.jobs[index].debt = debt;

@@ -75,7 +75,7 @@ impl Payer<'_> {
                 status if status.allows_retry() => result.cancelled.push(description),
                 Status::Pending | Status::Failed(_) if has_arrived => result.provisional.push(description),
                 Status::Pending | Status::Failed(_) | Status::Ambiguous(_) | Status::Unknown => {
-                    result.undecided.push(description)
+                    result.undecided.push(description);
                 }
                 _ => result.executed.push(describe(journal, *payment)),
             }
