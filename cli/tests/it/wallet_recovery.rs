@@ -45,7 +45,7 @@ fn names_stop_on_a_new_network_until_it_is_linked_or_separated() {
         office.json(&unconfirmed);
         let sender = office.json(&left_behind)["from"].take();
         office.begin_network(|genesis| {
-            genesis["contracts"][sender.as_str().unwrap()] = json!({"nonce": 2, "code": "0x"})
+            genesis["contracts"][sender.as_str().unwrap()] = json!({"nonce": 2, "code": "0x"});
         });
         let hash = office.json("chain status")["genesis_hash"].take();
         office.json(&format!("wallet network --accept {}", hash.as_str().unwrap()));
