@@ -31,17 +31,18 @@ use crate::wallet::payments::store::Store;
 /// without a transaction.
 #[derive(Debug, Args)]
 #[command(
+    override_usage = "synod wallet cancel [OPTIONS] <ID>\n       synod wallet cancel [OPTIONS] --run <NAME>",
     after_help = "Examples:\n  synod wallet cancel 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8\n  synod wallet cancel --run 2026-03"
 )]
 pub(crate) struct Cancel {
     /// Id of the payment, as shown by `synod wallet payments`
-    #[arg(value_parser = parse_id, required_unless_present = "run")]
+    #[arg(value_parser = parse_id, required = true)]
     id: Option<TransactionId>,
     /// Cancel all unpaid rows of this run, or the payment with this reference; may be repeated
     #[arg(long, value_name = "NAME", value_parser = parse_name, conflicts_with = "id")]
     run: Vec<String>,
     /// Account that pays the run, if several accounts have a run with that name
-    #[arg(long, value_name = "ACCOUNT", conflicts_with = "id")]
+    #[arg(long, value_name = "ACCOUNT", requires = "run")]
     from: Option<String>,
     /// Cancel even if other rows wait behind the payment, and will then be paid
     #[arg(long)]

@@ -27,17 +27,18 @@ use crate::wallet::payments::unresolved::not_found;
 #[derive(Debug, Args)]
 #[command(
     group = ArgGroup::new("decision").required(true),
+    override_usage = "synod wallet resolve [OPTIONS] <--paid|--not-paid> <ID>\n       synod wallet resolve [OPTIONS] <--paid|--not-paid> --run <NAME>",
     after_help = "Examples:\n  synod wallet resolve 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8 --paid\n  synod wallet resolve --run 2026-04 --not-paid"
 )]
 pub(crate) struct Resolve {
     /// Transaction id of the payment, as shown by `synod wallet payments`
-    #[arg(value_parser = parse_id, required_unless_present = "run")]
+    #[arg(value_parser = parse_id, required = true)]
     id: Option<TransactionId>,
     /// Decide all rows of this run that need a decision
     #[arg(long, value_name = "NAME", value_parser = parse_name, conflicts_with = "id")]
     run: Option<String>,
     /// Account that pays the run, if several accounts have a run with that name
-    #[arg(long, value_name = "ACCOUNT", conflicts_with = "id")]
+    #[arg(long, value_name = "ACCOUNT", requires = "run")]
     from: Option<String>,
     /// Mark the payment as made, for example because the other transaction was a fee bump
     #[arg(long, group = "decision")]
