@@ -65,7 +65,11 @@ pub(crate) fn find(node: &Node, dropped: &ReorganisationView) -> Vec<DroppedPaym
                 && accounts.contains(&transaction.sender)
                 && let Err(failure) = retract(node, &transaction)
             {
-                node.warn(format!("do not send the dropped payment {} again, because the wallet cannot record the drop: {failure}", transaction.id));
+                node.warn(format!(
+                    "do not send the dropped payment {} again, because the wallet cannot record the drop: \
+                     {failure}",
+                    transaction.id
+                ));
             }
             payments.push(DroppedPayment {
                 id: transaction.id.to_string(),

@@ -30,10 +30,9 @@ impl Rerun {
             Self::Resumes => {
                 "run the same command again to wait for this payment (it does not pay twice)".to_owned()
             }
-            Self::PaysAgain => {
-                "run the command without --again to wait for this payment (with --again it pays once more)"
-                    .to_owned()
-            }
+            Self::PaysAgain => "run the command without --again to wait for this payment (with --again it \
+                                pays once more)"
+                .to_owned(),
             Self::ResumesById(_) => format!("run `synod wallet resume {id}` to wait for this payment"),
             Self::Replaces => format!("see its status with `synod chain tx {id}`"),
         }
@@ -82,32 +81,39 @@ pub(super) fn first_step(error: &PaymentError) -> Option<String> {
         Remedy::AwaitCommand(id) => {
             format!("`synod chain tx {id}` shows its status; for a second payment, add --again")
         }
-        Remedy::SendAgain => {
-            "this transaction can never execute; if you still want to make the payment, send it again"
-                .to_owned()
-        }
+        Remedy::SendAgain => "this transaction can never execute; if you still want to make the payment, \
+                              send it again"
+            .to_owned(),
         Remedy::Resolve { id, other } => format!(
-            "`synod chain tx {other}` shows that transaction; if it made this payment, run `synod wallet resolve {id} --paid`; \
-             if it was a separate payment, run `synod wallet resolve {id} --not-paid`"
+            "`synod chain tx {other}` shows that transaction; if it made this payment, run `synod wallet \
+             resolve {id} --paid`; if it was a separate payment, run `synod wallet resolve {id} --not-paid`"
         ),
         Remedy::ResolveShared { id, ref run, is_salvaged } => {
-let further = if is_salvaged { "; `synod wallet payments` shows each equal transaction, and older equal transactions are offered next" } else { "" };
-            let subject = run.as_ref().map_or_else(|| id.to_string(), |run| format!("--run {}", shell_word(run)));
+            let further = if is_salvaged {
+                "; `synod wallet payments` shows each equal transaction, and older equal transactions are \
+                 offered next"
+            } else {
+                ""
+            };
+            let subject =
+                run.as_ref().map_or_else(|| id.to_string(), |run| format!("--run {}", shell_word(run)));
             format!(
-                "if that was the same debt, run `synod wallet resolve {subject} --paid`; if this payment is owed in \
-                 addition, run `synod wallet resolve {subject} --not-paid`{further}"
+                "if that was the same debt, run `synod wallet resolve {subject} --paid`; if this payment is \
+                 owed in addition, run `synod wallet resolve {subject} --not-paid`{further}"
             )
         }
         Remedy::ResumeOrRepeat(id) => format!(
-            "to finish that payment and see its receipt, run `synod wallet resume {id}`; for a separate payment, repeat \
-             this command with --again"
+            "to finish that payment and see its receipt, run `synod wallet resume {id}`; for a separate \
+             payment, repeat this command with --again"
         ),
-Remedy::FreeReference(id) => format!("use a new reference, or first give up that payment with `synod wallet cancel {id}`"),
+        Remedy::FreeReference(id) => {
+            format!("use a new reference, or first give up that payment with `synod wallet cancel {id}`")
+        }
         Remedy::CancelRuns(ref runs) => {
             let runs = Vec::from_iter(runs.iter().map(|run| format!("--run {}", shell_word(run)))).join(" ");
             format!(
-                "to cancel all unpaid rows, run `synod wallet cancel {runs}`; if the other rows should be paid, repeat \
-                 this command with --release"
+                "to cancel all unpaid rows, run `synod wallet cancel {runs}`; if the other rows should be \
+                 paid, repeat this command with --release"
             )
         }
         Remedy::AwaitSettlement { blocks, seconds, is_named } => {
@@ -117,51 +123,58 @@ Remedy::FreeReference(id) => format!("use a new reference, or first give up that
                 "send it with --again"
             };
             format!(
-                "the payment can be repeated safely after {}, which take about {}; to pay sooner, {sooner}, at the risk \
-                 of paying twice if a reorganisation drops that block",
+                "the payment can be repeated safely after {}, which take about {}; to pay sooner, {sooner}, \
+                 at the risk of paying twice if a reorganisation drops that block",
                 count(blocks, "more block"),
                 count(seconds.div_ceil(60), "minute")
             )
         }
         Remedy::AwaitRival(id) => format!(
-            "wait for that transaction; if it is stuck, use `synod wallet bump {id}` or `synod wallet cancel {id}`"
+            "wait for that transaction; if it is stuck, use `synod wallet bump {id}` or `synod wallet \
+             cancel {id}`"
         ),
-        Remedy::ListPayments => "`synod wallet payments` lists what is still owed, with the current ids".to_owned(),
-        Remedy::Reconcile => "use a node that is up to date; if the operators have rolled the network back, run `synod wallet reconcile`".to_owned(),
+        Remedy::ListPayments => {
+            "`synod wallet payments` lists what is still owed, with the current ids".to_owned()
+        }
+        Remedy::Reconcile => "use a node that is up to date; if the operators have rolled the network back, \
+                              run `synod wallet reconcile`"
+            .to_owned(),
         Remedy::Salvage(sender) => {
             let sender = format_address(&sender);
             format!(
-                "run `synod wallet salvage --from {sender}` with --rpc and a node that has all blocks; if there is none, \
-                 check your books, and add --accept-risk to that command"
+                "run `synod wallet salvage --from {sender}` with --rpc and a node that has all blocks; if \
+                 there is none, check your books, and add --accept-risk to that command"
             )
         }
         Remedy::DecideNetwork(ref network) => format!(
-            "if this network's state came from there, run `synod wallet network --link {network}`; if the networks \
-             are unrelated, run `synod wallet network --separate {network}`"
+            "if this network's state came from there, run `synod wallet network --link {network}`; if the \
+             networks are unrelated, run `synod wallet network --separate {network}`"
         ),
         Remedy::CheckEarlierNetwork(id) => format!(
-            "look it up at a node of that network, or ask the recipient, and record the answer with \
-             `synod wallet resolve {id} --paid` or `synod wallet resolve {id} --not-paid`"
+            "look it up at a node of that network, or ask the recipient, and record the answer with `synod \
+             wallet resolve {id} --paid` or `synod wallet resolve {id} --not-paid`"
         ),
         Remedy::UseArchiveNode(id) => format!(
-            "repeat the command with --rpc and a node that has all blocks; if there is none, ask the recipient, and record the \
-             answer with `synod wallet resolve {id} --paid` or --not-paid"
+            "repeat the command with --rpc and a node that has all blocks; if there is none, ask the \
+             recipient, and record the answer with `synod wallet resolve {id} --paid` or --not-paid"
         ),
         Remedy::CancelEarlier(id) => format!(
-            "cancel the earlier payment with `synod wallet cancel {id}`; to keep it, pay into the account, or raise its fee with \
-             `synod wallet bump {id}`"
+            "cancel the earlier payment with `synod wallet cancel {id}`; to keep it, pay into the account, \
+             or raise its fee with `synod wallet bump {id}`"
         ),
         Remedy::Withdraw(id) => format!(
-            "its nonce is far ahead of the account; if that was a mistake, give the payment up with `synod wallet resolve {id} --not-paid`, \
-             but note that a node that kept it could execute it once the account reaches that nonce"
+            "its nonce is far ahead of the account; if that was a mistake, give the payment up with `synod \
+             wallet resolve {id} --not-paid`, but note that a node that kept it could execute it once the \
+             account reaches that nonce"
         ),
         Remedy::Bump => "wait, or offer more with --max-fee and --tip".to_owned(),
         Remedy::BumpEarlier(id) => format!("raise that transaction's fee with `synod wallet bump {id}`"),
         Remedy::FillGap { sender, nonce, max_fee } => {
             let sender = format_address(&sender);
             format!(
-                "submit the transaction with nonce {nonce}, or fill the gap with an empty payment: `synod wallet sign \
-                 --from {sender} --to {sender} 0 --nonce {nonce} --max-fee {}gwei --tip 0gwei | synod wallet submit -`",
+                "submit the transaction with nonce {nonce}, or fill the gap with an empty payment: `synod \
+                 wallet sign --from {sender} --to {sender} 0 --nonce {nonce} --max-fee {}gwei --tip 0gwei | \
+                 synod wallet submit -`",
                 format_gwei(U256::from(max_fee))
             )
         }

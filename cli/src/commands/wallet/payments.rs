@@ -129,31 +129,38 @@ fn describe(state: PaymentState) -> (&'static str, &'static str) {
         ),
         PaymentState::Ambiguous => (
             "ambiguous",
-            "if the other transaction made it, run `synod wallet resolve ID --paid`; otherwise use --not-paid",
+            "if the other transaction made it, run `synod wallet resolve ID --paid`; otherwise use \
+             --not-paid",
         ),
         PaymentState::Unknown => (
             "unknown",
-            "its nonce is used; query a node that has all blocks with --rpc, or decide with `synod wallet resolve ID --paid` or --not-paid",
+            "its nonce is used; query a node that has all blocks with --rpc, or decide with `synod wallet \
+             resolve ID --paid` or --not-paid",
         ),
         PaymentState::Unreported => (
             "unreported",
-            "it is in a block; `synod wallet resume ID` shows the receipt, and `synod wallet resolve --run NAME --paid` confirms a whole run",
+            "it is in a block; `synod wallet resume ID` shows the receipt, and `synod wallet resolve --run \
+             NAME --paid` confirms a whole run",
         ),
         PaymentState::Unpaid => (
             "unpaid",
-            "it is still owed; pay it with `synod wallet resume ID` or by repeating its list, or give it up with `synod wallet cancel ID`",
+            "it is still owed; pay it with `synod wallet resume ID` or by repeating its list, or give it up \
+             with `synod wallet cancel ID`",
         ),
         PaymentState::Cancelling => (
             "cancelling",
-            "it is given up, but can still execute until its nonce is finally used; if its cancellation is stuck, repeat `synod wallet cancel ID`",
+            "it is given up, but can still execute until its nonce is finally used; if its cancellation is \
+             stuck, repeat `synod wallet cancel ID`",
         ),
         PaymentState::Lost => (
             "lost",
-            "a rollback has undone it; pay it with `synod wallet resume ID` or by repeating its list, or give it up with `synod wallet cancel ID`",
+            "a rollback has undone it; pay it with `synod wallet resume ID` or by repeating its list, or \
+             give it up with `synod wallet cancel ID`",
         ),
         _ => (
             "pending",
-            "wait for it with `synod wallet resume ID`, or use `synod wallet bump ID` or `synod wallet cancel ID`",
+            "wait for it with `synod wallet resume ID`, or use `synod wallet bump ID` or `synod wallet \
+             cancel ID`",
         ),
     }
 }

@@ -28,9 +28,8 @@ use crate::wallet::payments::store::Store;
 /// Signs the payment again with the same nonce and a fee that is at least 12.5% higher. Only one of the two
 /// transactions can be executed.
 #[derive(Debug, Args)]
-#[command(
-    after_help = "Example:\n  synod wallet bump 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8"
-)]
+#[command(after_help = "Example:\n  synod wallet bump \
+                        0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8")]
 pub(crate) struct Bump {
     /// Transaction id of the pending payment
     #[arg(value_parser = parse_id)]
@@ -101,7 +100,8 @@ impl Replacement {
                 let mut bumped = Unsigned { valid_until: fees.valid_until, ..current.clone() };
                 renew_gas(context, session, &mut bumped, &self.fees, force)?;
                 if fees.max_fee == 0 && bumped == current {
-                    let message = "the replacement would be the same transaction: without fees, there is no fee to raise";
+                    let message = "the replacement would be the same transaction: without fees, there is no \
+                                   fee to raise";
                     return Err(Failure::new(Exit::Refused, "no_fees", message)
                         .hint("`synod wallet history ACCOUNT` shows why the transaction is pending"));
                 }
@@ -188,9 +188,14 @@ fn find(context: &Context, session: &Session, id: TransactionId) -> Outcome<(Sig
         let (slot, attempt) = found.expect("the journal has the transaction");
         return stored(session, sender, slot, attempt);
     }
-    let mut failure =
-        Failure::failed("unknown_transaction", format!("neither this wallet nor a node has the transaction {id}"))
-            .hint("`synod wallet payments` and `synod wallet history ACCOUNT` list the pending payments; an unpaid one needs `synod wallet resume ID`");
+    let mut failure = Failure::failed(
+        "unknown_transaction",
+        format!("neither this wallet nor a node has the transaction {id}"),
+    )
+    .hint(
+        "`synod wallet payments` and `synod wallet history ACCOUNT` list the pending payments; an unpaid \
+         one needs `synod wallet resume ID`",
+    );
     for node in session.node.each() {
         match node.checked_transaction(id).map(|view| view.value.transaction) {
             Ok(Some(transaction)) => return signing::verify(&transaction.raw, &session.network),

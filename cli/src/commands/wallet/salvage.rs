@@ -60,11 +60,13 @@ impl Salvage {
             return Ok(());
         }
         let message = format!(
-            "no node shows {} of the account, so every reference or row that the journal does not know will stop",
+            "no node shows {} of the account, so every reference or row that the journal does not know will \
+             stop",
             count(missing, "transaction")
         );
         Err(Failure::new(Exit::Indeterminate, "journal_incomplete", message).hint(
-            "repeat the command with --rpc and a node that has all blocks; if there is none, check your books, and add --accept-risk",
+            "repeat the command with --rpc and a node that has all blocks; if there is none, check your \
+             books, and add --accept-risk",
         ))
     }
 }

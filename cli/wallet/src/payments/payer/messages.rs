@@ -38,17 +38,20 @@ impl Payer<'_> {
                     ));
                 }
                 Notice::SharesNonce(key) => warn(format!(
-                    "this payment takes the nonce of {}, which is unpaid and stays owed; if both are the same debt, \
-                     cancel that payment afterwards: {}",
+                    "this payment takes the nonce of {}, which is unpaid and stays owed; if both are the \
+                     same debt, cancel that payment afterwards: {}",
                     equal_payment(journal.payment(key)),
                     journal.id(key)
                 )),
                 Notice::Replaced(origin) => replaced.push(origin),
                 Notice::PaysRow(origin) => warn(format!(
-                    "this payment counts as {}, so the run will not pay that row again", name_of(&origin)
+                    "this payment counts as {}, so the run will not pay that row again",
+                    name_of(&origin)
                 )),
                 Notice::Releases(keys) => warn(format!(
-                    "this command fills a nonce gap, so these earlier payments may now be executed, unless it replaces them: {}", self.names(&keys)
+                    "this command fills a nonce gap, so these earlier payments may now be executed, unless \
+                     it replaces them: {}",
+                    self.names(&keys)
                 )),
                 Notice::EqualPending(key) => {
                     let origin = journal.payment(key).origin.as_ref();
@@ -61,13 +64,19 @@ impl Payer<'_> {
                     ));
                 }
                 Notice::Resubmitted(key) => {
-                    self.output.note(&format_args!("submitted an earlier payment again: {}", journal.id(key)));
+                    self.output
+                        .note(&format_args!("submitted an earlier payment again: {}", journal.id(key)));
                 }
                 Notice::NotMade(key) => warn(format!(
-                    "an earlier payment was not made, because it expired or another transaction used its nonce: {}",
+                    "an earlier payment was not made, because it expired or another transaction used its \
+                     nonce: {}",
                     journal.id(key)
                 )),
-                Notice::Filled => warn("the unused nonces below this payment are filled with empty transactions, each of which costs a fee".to_owned()),
+                Notice::Filled => warn(
+                    "the unused nonces below this payment are filled with empty transactions, each of which \
+                     costs a fee"
+                        .to_owned(),
+                ),
                 Notice::Dropped(_) if self.engine.settings.confirms_rollback => {}
                 Notice::Dropped(key) => warn(dropped_message(journal, key)),
             }
@@ -146,7 +155,8 @@ impl Payer<'_> {
             }
             Stop::NotOwed => PaymentError::not_owed(),
             Stop::ReferenceOwed(payment) => {
-                let message = "nothing was sent, because this reference belongs to a different payment that is still owed";
+                let message = "nothing was sent, because this reference belongs to a different payment that \
+                               is still owed";
                 PaymentError::new(
                     Failure::usage("reference_taken", message),
                     Remedy::FreeReference(self.journal().id_of(payment)),
@@ -173,7 +183,8 @@ impl Payer<'_> {
                 height,
             ),
             Stop::JournalIncomplete => {
-                let message = "nothing was sent, because the damaged journal has lost payments that no node has shown, and this may be one of them";
+                let message = "nothing was sent, because the damaged journal has lost payments that no node \
+                               has shown, and this may be one of them";
                 PaymentError::new(
                     Failure::new(Exit::Indeterminate, "journal_incomplete", message),
                     Remedy::Salvage(self.sender),
@@ -205,7 +216,8 @@ impl Payer<'_> {
         let mut failure = refused(&Refusal { hint: None, ..refusal.clone() });
         if journal.status(key) == Status::Pending {
             self.output.note(&format_args!(
-                "a node can keep a rejected transaction and execute it later, so a retry will use the same nonce: {id}"
+                "a node can keep a rejected transaction and execute it later, so a retry will use the same \
+                 nonce: {id}"
             ));
             let mut details =
                 refusal.details.as_ref().and_then(|details| details.as_object().cloned()).unwrap_or_default();

@@ -273,7 +273,12 @@ pub(super) fn replay_list(path: &Path, mut apply: impl FnMut(Event)) -> Outcome<
             Ok(event) => apply(event),
             Err(_) if line == MIGRATING_LINE.as_bytes() || line == MIGRATED_LINE.as_bytes() => {}
             Err(_) if !has_end => break,
-            Err(error) => return Err(damaged(path, &format!("event {number} is damaged: {error}")).hint("restore the file from a backup; without it, the wallet does not know which payments it has made")),
+            Err(error) => {
+                return Err(damaged(path, &format!("event {number} is damaged: {error}")).hint(
+                    "restore the file from a backup; without it, the wallet does not know which payments it \
+                     has made",
+                ));
+            }
         }
         length += line.len() as u64 + 1;
     }
@@ -289,8 +294,10 @@ fn payment_with(slot: &mut Slot, call: Call) -> usize {
 
 fn read_outbox_record(path: &Path, network: &Network) -> Outcome<(OutboxRecord, Signed)> {
     let damaged = |problem: &dyn std::fmt::Display| {
-        Failure::failed("record_damaged", format!("{}: {problem}", path.display()))
-            .hint("the file holds a payment that may be pending; remove it only if you know that the payment is settled")
+        Failure::failed("record_damaged", format!("{}: {problem}", path.display())).hint(
+            "the file holds a payment that may be pending; remove it only if you know that the payment is \
+             settled",
+        )
     };
     let record: OutboxRecord =
         serde_json::from_slice(&read_bytes(path, RECORD_LIMIT)?).map_err(|error| damaged(&error))?;
