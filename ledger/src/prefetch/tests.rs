@@ -188,7 +188,11 @@ fn workers_that_race_the_ledger_change_no_block_and_no_proof() {
         let mut pair = Pair::open(Options { index, threads, ..tight_options() }, seed);
         let prefetcher = pair.ledger.reader().prefetcher();
         assert!(prefetcher.0.is_open());
-        for _ in 0..120 {
+        for step in 0..1_200 {
+            // A few seeds need more steps to include both kinds of rewind.
+            if step >= 120 && pair.shallow_rewinds > 0 && pair.deep_rewinds > 0 {
+                break;
+            }
             let count = 1 + pair.choices.below(10);
             let transactions = pair.payments(count);
             prefetcher.hint(&transactions);
