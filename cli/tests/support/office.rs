@@ -15,7 +15,7 @@ use super::{Home, Ran, ask, ran};
 /// The depth at which a mined block is settled.
 const SETTLED_DEPTH: u64 = 8;
 
-/// What the proxy does with submitted transactions.
+/// The proxy's treatment of submitted transactions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Handling {
     Forwards,

@@ -1,4 +1,4 @@
-//! What the user owes, and which results the user has seen. This module extends [`Journal`], and does no I/O.
+//! Tracks owed payments and reported results. This module extends [`Journal`], and does no I/O.
 //!
 //! A *debt* is a wanted payment without a live nonce: nothing was signed for it yet, or none of its
 //! transactions can succeed.
@@ -116,7 +116,7 @@ impl Journal {
         }
         let runs = self.runs_of(rows);
         let shown: BTreeSet<_> = rows.iter().collect();
-        // A row that was deleted from the file may have been paid all the same.
+        // A row that was deleted from the file may have been paid anyway.
         let is_left_out = |key: &PaymentKey| {
             let is_in_runs =
                 self.payment(*key).origin.as_ref().is_some_and(|origin| runs.contains(&origin.run));

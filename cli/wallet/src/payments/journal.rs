@@ -34,7 +34,7 @@ pub struct Journal {
     stored_account: Option<AccountState>,
 }
 
-/// What the journal records about the account as a whole.
+/// The state of the account as a whole.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct AccountState {
     /// The runs whose last command has not shown its results, each with the lowest nonce that it worked on.

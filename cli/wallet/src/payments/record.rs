@@ -178,7 +178,7 @@ pub enum Reporting {
     AwaitedWhilePending,
     /// A wallet command has shown the payment's result to the user.
     Reported,
-    /// What the user knows about the payment is out of date, for example because a reorganisation has dropped
+    /// The last reported result is out of date, for example because a reorganisation has dropped
     /// it. An equal plain request stops until the user has seen the outcome.
     OutcomeDue,
 }
@@ -465,7 +465,7 @@ impl Payment {
 
     pub(super) fn give_up(&mut self) {
         self.obligation = Obligation::GivenUp;
-        // If the row executes all the same, it must not disappear from the listing.
+        // If the row executes anyway, it must not disappear from the listing.
         if self.is_row() {
             self.expect_report();
         }

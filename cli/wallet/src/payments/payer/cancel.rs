@@ -20,7 +20,7 @@ pub struct Cancellation {
     pub cancelled: Vec<UnresolvedPayment>,
     /// The payments whose cancellation has reached the requested stage, but is not final.
     pub provisional: Vec<UnresolvedPayment>,
-    /// The payments that were executed all the same.
+    /// The payments that were executed anyway.
     pub executed: Vec<UnresolvedPayment>,
     /// The payments that may have been made, or still may be.
     pub undecided: Vec<UnresolvedPayment>,
@@ -111,7 +111,7 @@ impl Cancellation {
         }
         if !self.undecided.is_empty() {
             let message = format!(
-                "{} may be paid all the same, because another transaction competes for the nonce, or may be the same debt",
+                "{} may be paid anyway, because another transaction competes for the nonce, or may be the same debt",
                 payments(&self.undecided)
             );
             return Err(Failure::new(Exit::Indeterminate, "not_cancelled", message));

@@ -23,7 +23,7 @@ pub(super) struct SyncedLength {
     path: PathBuf,
 }
 
-/// What the length file says about its journal.
+/// The length that a journal must have, according to its length file.
 pub(super) enum ExpectedLength {
     AtLeast(u64),
     /// There is no file, as with a journal of release 0.5.0.
