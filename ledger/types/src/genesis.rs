@@ -246,19 +246,26 @@ pub struct ProofOfWork {
     /// A false value is not serialised, so networks that predate this field keep their genesis hash.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub monotonic_time: bool,
+    /// True if the difficulty adjustment counts at most [`ProofOfWork::counted_gap_seconds`] between two blocks,
+    /// so that a pause leaves no backlog of cheap blocks. The rule requires `monotonic_time`.
+    ///
+    /// A false value is not serialised, so networks that predate this field keep their genesis hash.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not", serialize_with = "named::forgive_pauses")]
+    pub forgive_pauses: bool,
 }
 
 impl ProofOfWork {
     /// Returns the default proof-of-work parameters for a new network, with the initial target `bits`.
     ///
-    /// `monotonic_time` is enabled only if `ordering` is proof of work. Other protocols ignore that rule, and
-    /// leaving it off keeps the genesis readable by releases that do not know it.
+    /// `monotonic_time` and `forgive_pauses` are enabled only if `ordering` is proof of work. Other protocols
+    /// ignore those rules, and leaving them off keeps the genesis readable by releases that do not know them.
     pub fn of_new_network(ordering: Ordering, bits: u32) -> Self {
-        Self { monotonic_time: !ordering.has_committee(), ..Self::testnet(bits) }
+        let is_mined = !ordering.has_committee();
+        Self { monotonic_time: is_mined, forgive_pauses: is_mined, ..Self::testnet(bits) }
     }
 
     /// Returns the default proof-of-work parameters of a test network with the initial target `bits`. The
-    /// rule `monotonic_time` is off.
+    /// rules `monotonic_time` and `forgive_pauses` are off.
     pub fn testnet(bits: u32) -> Self {
         Self {
             bits,
@@ -270,7 +277,16 @@ impl ProofOfWork {
             halving_interval: 1_000_000,
             settled_depth: 100,
             monotonic_time: false,
+            forgive_pauses: false,
         }
+    }
+
+    /// Returns the longest gap between two blocks that the difficulty adjustment counts, or `None` if it counts
+    /// every gap in full.
+    ///
+    /// The limit is one half-life, but at least 20 block intervals, which an ordinary gap never reaches by chance.
+    pub fn counted_gap_seconds(&self) -> Option<u32> {
+        self.forgive_pauses.then(|| self.half_life_seconds.max(self.spacing_seconds.saturating_mul(20)))
     }
 
     /// Returns the reward of the block at `height`, in wei. The genesis block has no reward.
@@ -416,6 +432,27 @@ mod tests {
                 "committees have no use for it"
             );
         }
+    }
+
+    #[test]
+    fn only_new_mined_networks_forgive_pauses_and_only_with_monotonic_time() {
+        let with = |pow| Genesis { pow, ..sample() };
+        let new = ProofOfWork::of_new_network(Ordering::Pow, 0x1f00_ffff);
+        let released = with(ProofOfWork { forgive_pauses: false, ..new.clone() });
+        assert!(!released.to_json().contains("forgive_pauses"), "older nodes read it");
+        assert_ne!(with(new.clone()).hash(), released.hash());
+        assert!(!ProofOfWork::of_new_network(Ordering::Pbft, 1).forgive_pauses);
+
+        assert_eq!(released.pow.counted_gap_seconds(), None);
+        assert_eq!(new.counted_gap_seconds(), Some(40));
+        assert_eq!(
+            ProofOfWork { half_life_seconds: 3_600, ..new.clone() }.counted_gap_seconds(),
+            Some(3_600)
+        );
+
+        let text = with(ProofOfWork { monotonic_time: false, ..new }).to_json();
+        let error = Genesis::from_json(&text).expect_err("the rules conflict").to_string();
+        assert!(error.contains("pow.forgive_pauses") && error.contains("monotonic_time"), "{error}");
     }
 
     #[test]

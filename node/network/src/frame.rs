@@ -60,9 +60,23 @@ pub(super) async fn read_body(
     length: usize,
     time_limit: Duration,
 ) -> Result<Vec<u8>, FrameError> {
+    read_body_reporting(stream, length, time_limit, |_| {}).await
+}
+
+/// Reads a frame's body like [`read_body`]. While a body of several chunks is incomplete, calls `report` with the
+/// number of the frame's bytes that have arrived, including its length.
+pub(super) async fn read_body_reporting(
+    stream: &mut (impl AsyncRead + Unpin),
+    length: usize,
+    time_limit: Duration,
+    report: impl Fn(usize),
+) -> Result<Vec<u8>, FrameError> {
     let mut body = Vec::with_capacity(length.min(CHUNK));
     while body.len() < length {
         let start = body.len();
+        if length > CHUNK {
+            report(size_of::<u32>() + start);
+        }
         body.resize(length.min(start + CHUNK), 0);
         within(time_limit, stream.read_exact(&mut body[start..])).await?;
     }

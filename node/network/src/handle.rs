@@ -159,9 +159,11 @@ impl Network {
             return Err(RequestError::TooLarge { bytes, limit });
         }
         // Start the timeout only after acquiring a slot, because the peer is not to blame for this node's
-        // other requests. Requests about members are small, and must not wait behind block downloads.
+        // other requests. Requests about members and clocks are small, and must not wait behind block downloads.
         let _place = match subject {
-            Subject::Members | Subject::Readiness | Subject::Membership | Subject::Seats => None,
+            Subject::Members | Subject::Readiness | Subject::Membership | Subject::Seats | Subject::Clock => {
+                None
+            }
             _ => Some(self.0.asking.acquire().await.map_err(|_| RequestError::Stopped)?),
         };
         let asking = Box::pin(self.ask(peer, subject, &query));
@@ -174,7 +176,8 @@ impl Network {
         let answer = answer.unwrap_or(Err(RequestError::TimedOut));
         match &answer {
             Ok(answer) => self.0.metrics.received(Carrier::Response, answer.len()),
-            Err(RequestError::TimedOut) => self.demote(peer, Demerit::Slow),
+            // On a slow link, a clock request waits behind the blocks that this node has asked for.
+            Err(RequestError::TimedOut) if subject != Subject::Clock => self.demote(peer, Demerit::Slow),
             Err(_) => {}
         }
         answer

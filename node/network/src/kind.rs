@@ -66,11 +66,13 @@ pub enum Subject {
     Peers,
     /// Requests for the genesis file ([`Network::serve_genesis`](super::Network::serve_genesis)).
     Genesis,
+    /// Requests for a proof-of-work node's wall clock.
+    Clock,
 }
 
 impl Subject {
     /// All kinds of request.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Sync,
         Self::Pool,
         Self::Members,
@@ -80,6 +82,7 @@ impl Subject {
         Self::Seats,
         Self::Peers,
         Self::Genesis,
+        Self::Clock,
     ];
 
     /// Returns the libp2p protocol name for this kind of request.
@@ -94,6 +97,7 @@ impl Subject {
             Self::Seats => "seats",
             Self::Peers => "peers",
             Self::Genesis => "genesis",
+            Self::Clock => "clock",
         };
         wire_name(genesis, word)
     }
@@ -189,9 +193,19 @@ mod tests {
         let genesis = B256::repeat_byte(0xab);
         assert_eq!(wire_name(&genesis, "vote"), "/synod/abababab/vote/1");
         let subjects = Subject::ALL.map(|subject| subject.name(&genesis));
-        let expected =
-            ["sync", "pool", "members", "readiness", "probe", "membership", "seats", "peers", "genesis"]
-                .map(|word| format!("/synod/abababab/{word}/1"));
+        let expected = [
+            "sync",
+            "pool",
+            "members",
+            "readiness",
+            "probe",
+            "membership",
+            "seats",
+            "peers",
+            "genesis",
+            "clock",
+        ]
+        .map(|word| format!("/synod/abababab/{word}/1"));
         assert_eq!(subjects, expected);
         assert_eq!(Topic::Transactions.topic(&genesis).hash().as_str(), "/synod/abababab/batch/1");
         assert_eq!(Topic::of(&Topic::Blocks.topic(&genesis).hash(), &genesis), Some(Topic::Blocks));

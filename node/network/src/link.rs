@@ -11,7 +11,7 @@ use super::outbox::{Outbox, SharedQuota};
 use super::policy::{AdmissionPolicy, Outcome, SYNC_ONLY_TIMEOUT};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use synod_types::PublicKey;
@@ -42,6 +42,8 @@ pub struct PeerInfo {
     pub score: f64,
     /// The number of direct messages queued for the peer.
     pub queued: usize,
+    /// The number of bytes that have arrived of a long direct message that is still incomplete, or 0.
+    pub receiving_bytes: usize,
     /// The validator keys that the peer has proven to hold. Empty for peers with an older release.
     pub keys: Vec<PublicKey>,
 }
@@ -73,6 +75,7 @@ pub(super) struct Link {
     pub(super) health: Health,
     /// A human-readable reason why the last dial did not lead to a session.
     pub(super) dial_problem: watch::Sender<String>,
+    receiving_bytes: AtomicUsize,
     bucket: Mutex<Bucket>,
     live: Mutex<Option<Live>>,
     scores: Mutex<Scores>,
@@ -116,6 +119,7 @@ impl Link {
             serving: Arc::new(Semaphore::new(limits.serving.0)),
             health: Health::default(),
             dial_problem: watch::Sender::new("no answer".to_owned()),
+            receiving_bytes: AtomicUsize::new(0),
             bucket: Mutex::new(Bucket::new(limits.request_burst, limits.requests_per_second, Instant::now())),
             live: Mutex::default(),
             scores: Mutex::default(),
@@ -174,6 +178,12 @@ impl Link {
 
     pub(super) fn down(&self) {
         *lock(&self.live) = None;
+        self.set_receiving(0);
+    }
+
+    /// Updates [`PeerInfo::receiving_bytes`].
+    pub(super) fn set_receiving(&self, bytes: usize) {
+        self.receiving_bytes.store(bytes, Ordering::Relaxed);
     }
 
     pub(super) fn is_up(&self) -> bool {
@@ -251,6 +261,7 @@ impl Link {
             standing: scores.standing,
             score: scores.score,
             queued: self.outbox.len(),
+            receiving_bytes: self.receiving_bytes.load(Ordering::Relaxed),
             keys: live.outcome.keys.clone(),
         })
     }

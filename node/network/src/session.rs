@@ -175,8 +175,10 @@ impl Session {
         }
         let share = self.budget.take(length).await;
         let time_limit = self.clocks.stalled;
-        let reading = frame::read_body(stream, length, time_limit);
+        let reading =
+            frame::read_body_reporting(stream, length, time_limit, |bytes| self.link.set_receiving(bytes));
         let read = unless_contended(share.semaphore(), time_limit, reading).await;
+        self.link.set_receiving(0);
         let data = read.ok_or(FrameError::Stalled(time_limit))??;
         self.metrics.received(Carrier::Direct, length);
         if disorder.is_off() {

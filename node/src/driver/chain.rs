@@ -1,34 +1,33 @@
 //! Provides the rest of the node with read access to the chain: the ledger's reader, the cumulative work by
 //! height, and tip notifications for subscribers.
 
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering as Atomic};
-use std::sync::{Mutex, PoisonError, RwLock};
+use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use alloy_primitives::U256;
 use synod_consensus_core::pow::Target;
+use synod_consensus_core::pow::settlement::{SettledHeights, Settlement, WatchedHeights};
 use synod_ledger::Reader;
 use synod_ledger::block_log::HistoryError;
+use synod_ledger::execution::genesis_block;
 use synod_types::{Block, BlockHash, Header, Height};
 use tokio::sync::watch;
 
+use super::clock::Clock;
 use super::recent::Recent;
 use super::storage::block_log::SharedBlocks;
 use super::storage::disk::NodeDisk;
 use super::storage::jobs::Jobs;
+use super::storage::watched::{WatchedBlock, WatchedBlocks, WatchedFile};
 use crate::rpc::backend::Tips;
 use crate::rpc::changes::BlockTree;
 use crate::rpc::types::Cursor;
-
-/// The number of confirmations of the `safe` block under proof of work.
-pub(super) const SAFE_DEPTH: u64 = 6;
 
 /// Read access to the chain, shared between the node's threads.
 pub(super) struct Chain {
     reader: Reader<SharedBlocks<NodeDisk>>,
     blocks: SharedBlocks<NodeDisk>,
-    /// The cumulative proof of work at each height of the best chain, starting at the genesis. `None` under a
-    /// committee.
-    work: Option<RwLock<Vec<U256>>>,
     tips: watch::Sender<Tips>,
     /// Serialises the notifications of the head block and the last settled block. Both the consensus thread
     /// and the execution thread send them, and an older value must not overwrite a newer one.
@@ -43,39 +42,79 @@ pub(super) struct Chain {
 }
 
 /// The rule that decides when a block counts as settled.
-#[derive(Debug)]
 enum Settling {
-    /// Under proof of work, a block is settled at this depth. The depth is only informational, and does not
-    /// prevent a deeper reorganisation.
-    Depth(u64),
+    /// Under proof of work, blocks settle by depth and work, which does not prevent a deeper reorganisation.
+    Mined(Box<Mined>),
     /// Under a committee, blocks are final up to this height, which is that of the latest certificate.
     Certified(AtomicU64),
 }
 
+/// The state of settling under proof of work.
+struct Mined {
+    /// Covers all appended blocks, even before they are durable.
+    settlement: RwLock<Settlement>,
+    /// The heights as of the last commit.
+    reported: Mutex<SettledHeights>,
+    watched_file: Mutex<WatchedFile>,
+}
+
+impl Mined {
+    fn reported(&self) -> MutexGuard<'_, SettledHeights> {
+        self.reported.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn settlement(&self) -> RwLockReadGuard<'_, Settlement> {
+        self.settlement.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn settlement_mut(&self) -> RwLockWriteGuard<'_, Settlement> {
+        self.settlement.write().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Applies the rule to the chain in `reader`, whose `headers` begin at height 1.
+    fn open(reader: &Reader<SharedBlocks<NodeDisk>>, headers: &[Header], folder: &Path) -> Self {
+        let genesis = reader.genesis();
+        let mut settlement =
+            Settlement::new(&genesis.pow, genesis.testnet, &genesis_block(genesis).header, headers);
+        let watched_file = WatchedFile::open(folder);
+        if let Some(watched) = watched_file.stored() {
+            let height_on_chain = |block: WatchedBlock| {
+                let header = block.height.0.checked_sub(1).and_then(|index| headers.get(index as usize));
+                if header.is_some_and(|header| header.hash() == block.hash) {
+                    block.height
+                } else {
+                    Height(0)
+                }
+            };
+            let safe = height_on_chain(watched.safe);
+            settlement.restore(WatchedHeights { safe, settled: height_on_chain(watched.settled) });
+        }
+        Self {
+            reported: Mutex::new(settlement.heights()),
+            settlement: RwLock::new(settlement),
+            watched_file: Mutex::new(watched_file),
+        }
+    }
+}
+
 impl Chain {
-    /// Creates a view of the chain in `reader`. Under proof of work, `headers` must contain all headers from
-    /// height 1 on.
+    /// Creates a view of the chain in `reader`, whose data directory is `folder`. Under proof of work, `headers`
+    /// must contain all headers from height 1 on.
     pub(super) fn new(
         reader: Reader<SharedBlocks<NodeDisk>>,
         blocks: SharedBlocks<NodeDisk>,
         headers: &[Header],
+        folder: &Path,
     ) -> Self {
         let settling = match reader.rules().ordering.has_committee() {
             true => Settling::Certified(AtomicU64::new(0)),
-            false => Settling::Depth(reader.rules().pow.settled_depth),
+            false => Settling::Mined(Box::new(Mined::open(&reader, headers, folder))),
         };
-        let mut work = vec![U256::ZERO];
-        for header in headers {
-            let below = *work.last().expect("the genesis block is there");
-            work.push(below.saturating_add(work_of(header)));
-        }
         let head = reader.head();
-        let work = matches!(settling, Settling::Depth(_)).then(|| RwLock::new(work));
         let start = Cursor { height: head.height(), hash: head.hash };
         let chain = Self {
             reader,
             blocks,
-            work,
             tips: watch::channel(Tips { head: start, settled: start }).0,
             publishing: Mutex::default(),
             settling,
@@ -98,26 +137,43 @@ impl Chain {
     }
 
     /// Updates the cumulative work after a block was appended.
-    pub(super) fn appended(&self, height: Height, header: &Header) {
-        let Some(work) = &self.work else { return };
-        let mut work = work.write().unwrap_or_else(PoisonError::into_inner);
-        work.truncate(height.0 as usize);
-        let below = *work.last().expect("the genesis block is there");
-        work.push(below.saturating_add(work_of(header)));
+    pub(super) fn appended(&self, header: &Header, clock: &Clock) {
+        if let Settling::Mined(mined) = &self.settling {
+            mined.settlement_mut().append(header, clock.now(), clock.wall());
+        }
     }
 
-    /// Updates the cumulative work after all blocks above `height` were reverted.
+    /// Updates the cumulative work and the settled heights after all blocks above `height` were reverted.
     pub(super) fn rewound(&self, height: Height) {
         self.durable.fetch_min(height.0, Atomic::AcqRel);
-        let Some(work) = &self.work else { return };
-        work.write().unwrap_or_else(PoisonError::into_inner).truncate(height.0 as usize + 1);
+        let Settling::Mined(mined) = &self.settling else { return };
+        mined.settlement_mut().rewind(height);
+        // The remaining blocks need not be durable yet, so no height may rise here.
+        let left = mined.settlement().heights();
+        let mut reported = mined.reported();
+        reported.safe = reported.safe.min(left.safe);
+        reported.settled = reported.settled.min(left.settled);
+        reported.settled_by_work = reported.settled_by_work.min(left.settled_by_work);
     }
 
     /// Records that all appended blocks are durable, and notifies subscribers. Only the thread that owns the
     /// ledger may call this.
     pub(super) fn committed(&self) {
         self.durable.store(self.reader.head().height().0, Atomic::Release);
+        if let Settling::Mined(mined) = &self.settling {
+            self.store_watched_blocks(mined);
+            *mined.reported() = mined.settlement().heights();
+        }
         self.publish();
+    }
+
+    fn store_watched_blocks(&self, mined: &Mined) {
+        let Some(watched) = mined.settlement().watched() else { return };
+        let block = |height| Some(WatchedBlock { height, hash: self.hash_at(height)? });
+        if let (Some(safe), Some(settled)) = (block(watched.safe), block(watched.settled)) {
+            let mut file = mined.watched_file.lock().unwrap_or_else(PoisonError::into_inner);
+            file.store(WatchedBlocks { safe, settled });
+        }
     }
 
     /// Returns the height of the last block that would survive a power failure.
@@ -144,29 +200,36 @@ impl Chain {
         self.tips.subscribe()
     }
 
-    /// Returns the height of the block at `depth`, where the last durable block has depth 1.
-    pub(super) fn at_depth(&self, depth: u64) -> Height {
-        let head = self.durable_height().0;
-        Height(head.saturating_sub(depth.saturating_sub(1)))
-    }
-
     /// Returns the height of the last settled block.
     pub(super) fn settled_height(&self) -> Height {
         match &self.settling {
-            Settling::Depth(depth) => self.at_depth(*depth),
+            Settling::Mined(mined) => mined.reported().settled.min(self.durable_height()),
             // The other members can certify a block before this node has synced it. A power failure would then
             // take a block from this node that it has reported as final.
             Settling::Certified(height) => self.durable_height().min(Height(height.load(Atomic::Acquire))),
         }
     }
 
-    /// Returns the height of the `safe` block: the last certified block, or under proof of work the block at
-    /// depth [`SAFE_DEPTH`].
-    pub(super) fn safe_height(&self) -> Height {
-        match self.settling {
-            Settling::Depth(_) => self.at_depth(SAFE_DEPTH),
+    /// Returns the height of the last settled block, without those that proof of work has settled only by time.
+    pub(super) fn firmly_settled_height(&self) -> Height {
+        match &self.settling {
+            Settling::Mined(mined) => mined.reported().settled_by_work.min(self.durable_height()),
             Settling::Certified(_) => self.settled_height(),
         }
+    }
+
+    /// Returns the height of the `safe` block, which under a committee is the last certified block.
+    pub(super) fn safe_height(&self) -> Height {
+        match &self.settling {
+            Settling::Mined(mined) => mined.reported().safe.min(self.durable_height()),
+            Settling::Certified(_) => self.settled_height(),
+        }
+    }
+
+    /// Returns the number of blocks that have the settled depth under proof of work, but lack the work.
+    pub(super) fn blocks_lacking_work(&self) -> u64 {
+        let Settling::Mined(mined) = &self.settling else { return 0 };
+        mined.settlement().blocks_lacking_work()
     }
 
     /// Records that the committee has certified all blocks up to `height`, and notifies subscribers.
@@ -180,14 +243,14 @@ impl Chain {
 
     /// Returns the cumulative work of the best chain up to `height`.
     pub(super) fn work_at(&self, height: Height) -> Option<U256> {
-        let Some(work) = &self.work else { return Some(U256::ZERO) };
-        let work = work.read().unwrap_or_else(PoisonError::into_inner);
-        let recorded = height.0.min(work.len() as u64 - 1);
-        let below = work[recorded as usize];
-        drop(work);
+        let Settling::Mined(mined) = &self.settling else { return Some(U256::ZERO) };
+        let settlement = mined.settlement();
+        let recorded = height.min(settlement.height());
+        let below = settlement.work_at(recorded)?.0;
+        drop(settlement);
         // Readers see new blocks a moment before their work is recorded.
         let add = |sum: U256, height| Some(sum.saturating_add(work_of(&self.header_at(Height(height))?)));
-        (recorded + 1..=height.0).try_fold(below, add)
+        (recorded.0 + 1..=height.0).try_fold(below, add)
     }
 
     /// Returns a cursor (height and hash) for the best chain's block at `height`.
@@ -283,7 +346,7 @@ mod tests {
     fn a_certified_block_is_neither_final_nor_announced_before_its_sync() {
         let folder = tempfile::tempdir().unwrap();
         let (mut ledger, blocks) = open_ledger(&folder);
-        let chain = Chain::new(ledger.reader(), blocks, &[]);
+        let chain = Chain::new(ledger.reader(), blocks, &[], folder.path());
         let reported = || {
             let tips = *chain.tips().borrow();
             [chain.settled_height(), chain.safe_height(), tips.settled.height, tips.head.height]
@@ -305,7 +368,7 @@ mod tests {
             ledger.commit().unwrap();
         }
         for _ in 0..200 {
-            let chain = Chain::new(ledger.reader(), blocks.clone(), &[]);
+            let chain = Chain::new(ledger.reader(), blocks.clone(), &[], folder.path());
             std::thread::scope(|scope| {
                 let ordering = scope.spawn(|| {
                     for height in (1..=200).map(Height) {

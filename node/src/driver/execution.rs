@@ -209,7 +209,7 @@ where
         self.group.executed.extend(asked.map(|position| (position, executed.hash)));
         self.group.written.add(executed);
         self.group.changed = true;
-        self.chain.appended(executed.height(), &executed.header);
+        self.chain.appended(&executed.header, &self.clock);
     }
 
     /// Records the digest of the proposal from which the new tip block was built, so that the mempool stops

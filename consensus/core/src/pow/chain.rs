@@ -29,8 +29,8 @@ pub(super) struct Chain {
     /// The blocks to append after the in-flight blocks, up to `target`.
     route: VecDeque<BlockHash>,
     target: BlockHash,
-    /// The highest height that was reported as settled (deep enough to be considered safe). A reorganisation
-    /// below that height lowers it.
+    /// The highest height that has reached the settled depth. A reorganisation below that height lowers it.
+    /// What a node reports as settled also depends on work ([`super::settlement`]).
     settled: u64,
     /// True while a branch that is too large for memory is executed as it is downloaded.
     committed: bool,
@@ -78,10 +78,9 @@ impl ProofOfWork {
     fn target(&mut self) -> Rank {
         self.chain.committed |= self.bodies.is_over(self.config.limits.body_bytes);
         if self.chain.committed {
-            let planned = self.bodies.planned();
             let wanted = self.tree.heaviest_wanted();
-            if let (Some((tip, missing)), Some(wanted)) = (planned, wanted)
-                && wanted.2 == tip
+            if let (Some(missing), Some(wanted)) = (self.downloads.first_missing(), wanted)
+                && wanted.2 == self.downloads.tip()
                 && let Some(below) = self.tree.node(missing).map(|node| node.header.parent())
                 && let Some(rank) = self.tree.rank_of(below)
             {
@@ -123,6 +122,7 @@ impl ProofOfWork {
     fn rewind(&mut self, fork: BlockHash, fork_height: u64, cx: &mut Cx<'_>) {
         let undone = self.tree.rewind_spine(fork_height);
         let depth = undone.len() as u64;
+        self.sharing.rewind(fork_height);
         let mut to = position(fork_height);
         let mut block_hash = fork;
         if mutant!("pow-9-rewind-too-little") && depth > 1 {
@@ -183,6 +183,9 @@ impl ProofOfWork {
         let tip = self.tree.tip();
         let height = tip.height;
         let work = tip.work;
+        if tip.from.is_some() {
+            self.sharing.raise(height);
+        }
         let settled = height.saturating_sub(self.config.rules.settled_depth);
         self.chain.settled = self.chain.settled.max(settled);
         if work > self.advertised.work {

@@ -35,6 +35,22 @@ pub struct Rules {
     pub settled_depth: u64,
     /// True if a block's timestamp must be at least its parent's timestamp.
     pub monotonic_time: bool,
+    /// The maximum number of seconds between two blocks that the difficulty rule counts, or `None` on a network
+    /// that forgives no pauses (POW-15).
+    pub counted_gap_seconds: Option<u32>,
+}
+
+/// What the rules need to know about a block in order to check or build its child.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Parent {
+    /// The block's height.
+    pub height: u64,
+    /// The block's timestamp, in seconds.
+    pub time: u32,
+    /// The median timestamp of the last eleven blocks up to this block.
+    pub median_time: u32,
+    /// The sum of [`Rules::forgiven_seconds`] over this block and its ancestors.
+    pub forgiven_seconds: u32,
 }
 
 /// The reason why a genesis has invalid proof-of-work parameters.
@@ -69,11 +85,25 @@ impl Rules {
             future_limit_seconds: parameters.future_limit_seconds,
             settled_depth: parameters.settled_depth,
             monotonic_time: parameters.monotonic_time,
+            counted_gap_seconds: parameters.counted_gap_seconds(),
         })
     }
 
-    /// Checks that a header has the required difficulty and a valid timestamp. `height` and `time` are those
-    /// of the parent block, and `median` is the median timestamp of the last eleven blocks up to the parent.
+    /// Returns the part of the gap between a block and its parent that the difficulty rule does not count.
+    pub fn forgiven_seconds(&self, parent_time: u32, time: u32) -> u32 {
+        forgiven_seconds(self.counted_gap_seconds, parent_time, time)
+    }
+
+    /// Returns the target for a child of `parent`.
+    ///
+    /// Forgiven time only ever lowers the target. No choice of timestamps therefore makes a block cheaper than
+    /// on a network that forgives nothing.
+    pub fn next_target(&self, parent: &Parent) -> Target {
+        self.asert.next_target(parent.height, parent.time.saturating_sub(parent.forgiven_seconds))
+    }
+
+    /// Checks a header like [`Rules::check_header`], on a branch without forgiven pauses.
+    #[deprecated(note = "use `check_header`, which is also correct after a forgiven pause")]
     pub fn check_child(
         &self,
         header: &Header,
@@ -81,7 +111,16 @@ impl Rules {
         time: u32,
         median: u32,
     ) -> Result<(), HeaderError> {
-        let expected = self.asert.next_target(height, time).to_compact();
+        self.check_header(header, &Parent { height, time, median_time: median, forgiven_seconds: 0 })
+    }
+
+    /// Checks that a header has the required difficulty and a valid timestamp.
+    ///
+    /// # Errors
+    /// Returns the rule that the header violates.
+    pub fn check_header(&self, header: &Header, parent: &Parent) -> Result<(), HeaderError> {
+        let Parent { time, median_time: median, .. } = *parent;
+        let expected = self.next_target(parent).to_compact();
         if header.bits != expected {
             return Err(HeaderError::WrongBits { found: header.bits, expected });
         }
@@ -98,6 +137,16 @@ impl Rules {
     /// Returns the highest (easiest) target that the network allows.
     pub fn limit(&self) -> Target {
         self.asert.limit
+    }
+}
+
+/// Implements [`Rules::forgiven_seconds`] for the given [`Rules::counted_gap_seconds`].
+pub(super) fn forgiven_seconds(counted_gap_seconds: Option<u32>, parent_time: u32, time: u32) -> u32 {
+    match counted_gap_seconds {
+        Some(counted) if !mutant!("pow-15-pause-repaid") => {
+            time.saturating_sub(parent_time).saturating_sub(counted)
+        }
+        _ => 0,
     }
 }
 
@@ -122,9 +171,9 @@ pub struct Limits {
     /// The size in bytes of the largest block that is announced in full. Larger blocks are announced by
     /// header, and peers fetch the body.
     pub inline_body_bytes: usize,
-    /// The maximum total number of outstanding body requests.
+    /// The maximum number of missing bodies that are requested at once.
     pub requests: usize,
-    /// The maximum number of outstanding body requests to one peer.
+    /// The maximum number of outstanding body requests to one peer. A slow peer gets fewer.
     pub requests_per_peer: usize,
     /// The maximum number of blocks passed to the ledger whose results are outstanding.
     pub appends_in_flight: usize,
@@ -132,8 +181,10 @@ pub struct Limits {
     pub peers: usize,
     /// The maximum number of invalid block hashes that are remembered (POW-7).
     pub condemned: usize,
-    /// The time in milliseconds after which a request without a response is sent to another peer.
+    /// The time in milliseconds after which a request without a response may also be sent to another peer.
     pub request_timeout_ms: u64,
+    /// The time in milliseconds after which a peer's requests are given up if nothing of a response arrives.
+    pub stall_timeout_ms: u64,
     /// The interval in milliseconds at which peers are polled for their tips, to recover from lost
     /// announcements (GEN-8).
     pub tip_interval_ms: u64,
@@ -158,11 +209,12 @@ impl Default for Limits {
             body_bytes: 64 * 1024 * 1024,
             inline_body_bytes: 256 * 1024,
             requests: 32,
-            requests_per_peer: 8,
+            requests_per_peer: 16,
             appends_in_flight: 16,
             peers: 256,
             condemned: 1_024,
             request_timeout_ms: 2_000,
+            stall_timeout_ms: 30_000,
             tip_interval_ms: 5_000,
             template_interval_ms: 3_000,
             template_pause_ms: 250,

@@ -91,7 +91,7 @@ impl ProofOfWork {
     /// Checks a header's target and timestamp against its ancestors. The proof of work was already checked
     /// when the message was verified.
     fn check_on(&self, newcomer: &Newcomer, place: &Place) -> Result<(), HeaderError> {
-        self.config.rules.check_child(newcomer.header.header(), place.height, place.time, place.median_time())
+        self.config.rules.check_header(newcomer.header.header(), &place.as_parent())
     }
 
     /// Buffers a header with a future timestamp, and schedules a retry for when the timestamp becomes

@@ -6,9 +6,11 @@ use synod_types::codec::{self, BLOCK_LIMIT, DecodeError};
 use synod_types::{BlockHash, Height};
 
 use super::body::Body;
+use super::clock::ClockReading;
 use super::compact::Work;
 use super::config::Rules;
 use super::header::{HashedHeader, HeaderError, check_work};
+use crate::protocol::Peer;
 
 /// The maximum size of an encoded message in bytes: a full block plus framing.
 pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64;
@@ -114,13 +116,27 @@ pub enum Job {
     },
 }
 
-/// The result of a mining job.
+/// The result of a mining job, or a measurement that the driver has made.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Outcome {
     /// A block template that is ready for mining.
     Assembled(Body),
     /// A block solved by the built-in miner or an external miner.
     Solved(Body),
+    /// A long message from a peer is still arriving. The driver reports this whenever more of it has arrived.
+    Receiving {
+        /// The sender of the message.
+        peer: Peer,
+        /// The number of bytes that have arrived so far.
+        bytes: u64,
+    },
+    /// A peer has reported its wall clock.
+    ClockRead {
+        /// The peer whose clock was read.
+        peer: Peer,
+        /// The peer's clock and the local one.
+        reading: ClockReading,
+    },
 }
 
 /// An event that the protocol reports to operators and subscribers.
@@ -135,8 +151,7 @@ pub enum Event {
         /// How many blocks were undone.
         depth: u64,
     },
-    /// A reorganisation reverted blocks that were deep enough to have been reported as safe, or "settled"
-    /// (POW-14).
+    /// A reorganisation reverted blocks that had reached the settled depth (POW-14).
     SettledReversed {
         /// How many blocks were undone.
         depth: u64,

@@ -3,7 +3,7 @@
 //!
 //! The protocol does not search for nonces itself. It requests a template from the ledger, and passes it to
 //! the built-in miner or, over RPC, to external miners. A solution is treated like any other block. Mining
-//! pauses while a longer chain is being fetched, because the tip is about to change.
+//! pauses while the bodies of a longer chain are being fetched, because the tip is about to change.
 
 use synod_types::{BlockHash, Height, mutant};
 
@@ -56,7 +56,7 @@ impl ProofOfWork {
     fn assemble(&mut self, cx: &mut Cx<'_>) {
         let tip = self.tree.tip();
         let place = self.tree.place(tip.header.hash()).expect("the tip is known");
-        let median_passed = place.median_time().saturating_add(1);
+        let median_passed = place.as_parent().median_time.saturating_add(1);
         let early_ms = (u64::from(median_passed) * 1000).saturating_sub(cx.wall().0);
         if early_ms > 0 {
             // The block's time would be in the future. Many such blocks would compete for the same second,
@@ -68,7 +68,7 @@ impl ProofOfWork {
         // wait.
         let lowest = if self.config.rules.monotonic_time { place.time } else { 0 };
         let earliest = median_passed.max(lowest);
-        let bits = self.config.rules.asert.next_target(place.height, place.time).to_compact();
+        let bits = self.config.rules.next_target(&place.as_parent()).to_compact();
         cx.effect(Effect::Start(Job::Assemble {
             parent: place.hash,
             height: Height(place.height + 1),

@@ -1,8 +1,8 @@
 //! Implements Bitcoin-style proof of work (Nakamoto 2008) with the ASERT difficulty adjustment.
 //!
 //! A node that solves the hash puzzle proposes a block. Each node's tip is the end of the heaviest valid
-//! chain that it has. There are no votes, and no block is ever final: `settled` only means a certain depth,
-//! and the most work always wins.
+//! chain that it has. There are no votes, and no block is ever final: `settled` only means a certain depth
+//! and work, and the most work always wins.
 //!
 //! **The numbered rules**, and where they are implemented:
 //! - POW-1 [`compact`], [`header`]: a target has one canonical encoding, and a single function compares a
@@ -14,7 +14,7 @@
 //!   is not penalised.
 //! - POW-4 [`asert`]: the difficulty follows an integer formula from a fixed anchor. Only the result is
 //!   clamped.
-//! - POW-5 [`sync`], [`bodies`]: headers are synced first. Bodies are fetched only for the heaviest branch.
+//! - POW-5 [`sync`], [`downloads`]: headers are synced first. Bodies are fetched only for the heaviest branch.
 //! - POW-6 [`body`], [`bodies`]: if a body does not match its header, the sender is at fault, and the header
 //!   stays valid.
 //! - POW-7 [`chain`]: a block that the ledger rejects is marked invalid (*condemned*) together with its
@@ -26,10 +26,17 @@
 //! - POW-11 [`mining`]: a template is dropped when the tip changes.
 //! - POW-12, POW-14 [`chain`]: the settled depth is only informational. A deeper reorganisation raises an
 //!   event.
+//! - POW-15 [`config`]: on newer networks, the difficulty rule forgives the part of a gap between two blocks that
+//!   exceeds a limit, so a pause leaves no backlog of cheap blocks.
+//! - POW-16 [`settlement`]: a settled block needs work as well as depth.
+//! - POW-17 [`clock`]: the clocks of the peers cause only warnings, and the local clock has a vote.
+//! - POW-18 [`private_branch`]: a node warns if no peer has its blocks, or if a peer reports more work.
+//! - POW-19 [`transfer`], [`deadlines`], [`downloads`]: requests fit the peer's link, and time out only on lack of
+//!   progress.
 //! - GEN-8, P2P-9 [`sync`]: repeated requests make up for lost messages, and peers must prove the work that
 //!   they claim.
 //!
-//! After handling its input, every step updates the tip ([`chain`]), then requests bodies ([`bodies`]), and
+//! After handling its input, every step updates the tip ([`chain`]), then requests bodies ([`downloads`]), and
 //! finally updates the template ([`mining`]).
 //!
 //! **Inherent limits** (POW-13): selfish mining is profitable with a third of the hash rate, or with a
@@ -44,14 +51,19 @@ mod clock;
 pub mod compact;
 mod condemned;
 pub mod config;
+mod deadlines;
+mod downloads;
 pub mod header;
 mod headers;
 pub mod messages;
 mod mining;
 mod orphans;
+mod private_branch;
+pub mod settlement;
 mod status;
 mod sync;
 mod timers;
+mod transfer;
 mod tree;
 mod trunk;
 
@@ -61,17 +73,20 @@ use synod_types::Header;
 
 pub use body::Body;
 pub use chain::position as chain_position;
+pub use clock::ClockReading;
 pub use compact::{CompactError, Target, Work};
 pub use condemned::live_records;
-pub use config::{Config, Limits, Rules, RulesError};
+pub use config::{Config, Limits, Parent, Rules, RulesError};
 pub use header::{HashedHeader, HeaderError};
 pub use messages::{Event, Fault, Job, MESSAGE_LIMIT, Message, Outcome, Record};
 
 use self::bodies::Bodies;
 use self::chain::Chain;
 use self::condemned::Condemned;
+use self::downloads::Downloads;
 use self::mining::Mining;
 use self::orphans::{Newcomer, Orphans};
+use self::private_branch::Sharing;
 use self::sync::{Claim, PeerState};
 use self::timers::{Timer, Timers};
 use self::tree::Tree;
@@ -100,10 +115,15 @@ pub struct ProofOfWork {
     orphans: Orphans,
     peers: BTreeMap<Peer, PeerState>,
     bodies: Bodies,
+    downloads: Downloads,
+    sharing: Sharing,
     chain: Chain,
     mining: Mining,
     timers: Timers,
     early_at: Option<Time>,
+    is_deadline_check_scheduled: bool,
+    /// The wall clock minus the monotonic clock at the latest input.
+    wall_offset_ms: i64,
     /// The chain tip that this node advertises to peers: the block with the most total work that it has
     /// executed since startup.
     advertised: Claim,
@@ -136,7 +156,7 @@ impl Protocol for ProofOfWork {
         for Record::Condemned { block_hash } in records {
             condemned.insert(block_hash);
         }
-        let tree = Tree::new(config.rules.genesis, &history.chain, config.limits.recent_blocks);
+        let tree = Tree::new(&config.rules, &history.chain, config.limits.recent_blocks);
         let tip = tree.tip();
         let advertised = Claim { hash: tip.header.hash(), height: tip.height, work: tip.work };
         let mut machine = Self {
@@ -146,9 +166,13 @@ impl Protocol for ProofOfWork {
             condemned,
             peers: BTreeMap::new(),
             bodies: Bodies::default(),
+            downloads: Downloads::default(),
+            sharing: Sharing::default(),
             mining: Mining::default(),
             timers: Timers::default(),
             early_at: None,
+            is_deadline_check_scheduled: false,
+            wall_offset_ms: 0,
             advertised,
             config,
         };
@@ -159,16 +183,19 @@ impl Protocol for ProofOfWork {
     }
 
     fn step(&mut self, input: Input<Self>, cx: &mut Cx<'_>) {
+        self.note_wall_clock(cx);
         match input {
             Input::Message { from, message } => self.on_message(from, message.into_inner(), cx),
             Input::Connected(peer) => self.connected(peer, cx),
-            Input::Disconnected(peer) => self.disconnected(peer, cx),
+            Input::Disconnected(peer) => self.disconnected(peer),
             Input::Demand { .. } => self.on_demand(cx),
             Input::Executed { block_hash, .. } => self.on_executed(block_hash, cx),
             Input::Refused { block_hash, reason } => self.on_refused(block_hash, reason, cx),
             Input::Loaded { block_hash, body } => self.on_loaded(block_hash, body, cx),
             Input::Done(Outcome::Assembled(template)) => self.on_assembled(&template, cx),
             Input::Done(Outcome::Solved(body)) => self.on_solved(body, cx),
+            Input::Done(Outcome::Receiving { peer, bytes }) => self.on_receiving(peer, bytes, cx),
+            Input::Done(Outcome::ClockRead { peer, reading }) => self.on_clock_read(peer, reading),
             Input::Wake => self.on_wake(cx),
         }
         self.pursue(cx);
@@ -186,6 +213,11 @@ impl Protocol for ProofOfWork {
 impl ProofOfWork {
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_>) {
         let from_peer = Some(from);
+        // Gossip has a stream of its own, so it can overtake a long message.
+        let is_gossip = matches!(message, Message::NewBlock(_) | Message::NewHeader(_));
+        if !is_gossip && let Some(peer) = self.peers.get_mut(&from) {
+            peer.transfer.note_complete_message();
+        }
         match message {
             Message::AskTip => cx.send(from, self.own_tip()),
             Message::Tip { block_hash, height, work } => {
@@ -197,14 +229,12 @@ impl ProofOfWork {
             Message::Body(body) => self.on_body(from, body, cx),
             Message::NoBody { block_hash } => self.on_no_body(from, block_hash, cx),
             Message::NewBlock(body) => {
-                self.note_time(from, body.header().header().time, cx.wall());
                 self.introduce(
                     Newcomer { header: *body.header(), body: Some(body), from: from_peer, asked: false },
                     cx,
                 );
             }
             Message::NewHeader(header) => {
-                self.note_time(from, header.header().time, cx.wall());
                 self.introduce(Newcomer { header, body: None, from: from_peer, asked: false }, cx);
             }
         }
@@ -214,8 +244,8 @@ impl ProofOfWork {
         while let Some(timer) = self.timers.take_due(cx.now()) {
             match timer {
                 Timer::Tips => self.ask_tips(cx),
-                Timer::Headers(peer) => self.headers_timed_out(peer, cx),
-                Timer::Body(hash) => self.body_timed_out(hash, cx),
+                Timer::Deadlines => self.check_deadlines(cx),
+                Timer::Sharing => self.poll_for_sharing(cx),
                 Timer::Retry(hash) => self.tree.unstall(hash),
                 Timer::Early => self.admit_due(cx),
                 Timer::Template => self.template_is_old(cx),
@@ -227,6 +257,7 @@ impl ProofOfWork {
     fn pursue(&mut self, cx: &mut Cx<'_>) {
         self.pursue_chain(cx);
         self.request_bodies(cx);
+        self.await_sharing(cx);
         self.mine_on_tip(cx);
     }
 

@@ -4,6 +4,7 @@ use synod_types::{BlockHash, Height};
 
 use super::chain::position;
 use super::compact::Work;
+use super::sync::PeerState;
 use super::{ProofOfWork, Protocol, Status};
 
 /// The last block of a chain, with its height and cumulative work.
@@ -68,12 +69,13 @@ impl ProofOfWork {
     /// body requests.
     pub fn sizes(&self) -> [usize; 5] {
         let (nodes, side) = self.tree.sizes();
-        [nodes, side, self.orphans.len(), self.condemned.len(), self.bodies.requested()]
+        [nodes, side, self.orphans.len(), self.condemned.len(), self.downloads.requested()]
     }
 
     pub(super) fn describe(&self) -> Status {
         let tip = self.tip();
         let [_, side, orphans, condemned, requested] = self.sizes();
+        let clocks = self.clock_vote();
         Status {
             protocol: Self::NAME,
             position: position(tip.height.0),
@@ -90,15 +92,33 @@ impl ProofOfWork {
                 ("condemned", condemned.to_string()),
                 ("bodies_requested", requested.to_string()),
                 ("mining", self.mining.is_on().to_string()),
-                ("clock_ahead_seconds", self.clock_ahead_seconds().unwrap_or_default().to_string()),
+                ("clock_ahead_seconds", clocks.ahead_of_majority.to_string()),
+                ("clock_disputed_seconds", clocks.ahead_of_half.to_string()),
+                ("shared_height", self.sharing.height().to_string()),
+                ("private_branch", self.sharing.is_private().to_string()),
+                ("proven_height", self.proven_height().to_string()),
+                ("peer_lead_blocks", self.reported_lead_blocks().to_string()),
             ],
         }
     }
 
-    /// Returns the number of peers that have advertised a tip with no more work than the executed chain has.
+    /// Returns the number of peers that have advertised a tip with no more work than the executed chain has, or
+    /// that have had time to prove more work and have not done so.
     fn caught_up_with_peers(&self) -> usize {
         let work = self.tree.tip().work;
-        self.peers.values().filter(|peer| peer.claim.is_some_and(|claim| claim.work <= work)).count()
+        let has_proof = self.tree.heaviest_wanted().is_some_and(|rank| rank.0 > work) || self.chain.is_busy();
+        let is_caught_up = |peer: &&PeerState| {
+            peer.claim.is_some_and(|claim| claim.work <= work) || !has_proof && !peer.is_new()
+        };
+        self.peers.values().filter(is_caught_up).count()
+    }
+
+    /// Returns the greatest height of a heavier chain whose headers a peer has sent, even if its bodies are
+    /// unavailable. Returns the tip's height if there is no such chain.
+    fn proven_height(&self) -> u64 {
+        let tip = self.tree.tip();
+        let sent = self.peers.values().filter_map(|peer| self.tree.node(peer.last_header?));
+        sent.filter(|node| node.work > tip.work).map(|node| node.height).max().unwrap_or(tip.height)
     }
 
     fn best_header_height(&self) -> u64 {
@@ -112,10 +132,10 @@ impl ProofOfWork {
         if self.chain.is_busy() {
             return format!("the ledger to execute blocks after {height}");
         }
-        if best > height && self.bodies.requested() > 0 {
-            return format!("{} block bodies from peers ({height} of {best})", self.bodies.requested());
+        if best > height && self.downloads.requested() > 0 {
+            return format!("{} block bodies from peers ({height} of {best})", self.downloads.requested());
         }
-        if self.is_syncing() {
+        if self.is_syncing() || self.is_fetching_headers() {
             return "headers from peers".to_owned();
         }
         match (self.mining.is_on(), self.peers.is_empty()) {

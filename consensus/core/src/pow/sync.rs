@@ -5,15 +5,22 @@
 //! Several sessions can run concurrently. Beyond a small number, one more starts per tip-polling interval
 //! with a random peer, so a single honest peer among many dishonest ones is eventually queried. A peer that
 //! fails to prove its claim is *demoted*: its claims are ignored for a period that doubles with each failure.
+//!
+//! A response has up to 160 kB, and a request cannot ask for less. On a slow link, the node therefore avoids
+//! fetching the same headers twice (POW-19): a session skips the headers that other peers have sent, and ends
+//! once it brings nothing new.
 
+use synod_types::block::HEADER_LENGTH;
 use synod_types::{BlockHash, Height, mutant};
 
+use super::clock::PeerClock;
 use super::compact::Work;
 use super::header::HashedHeader;
 use super::headers::Verdict;
 use super::messages::{Fault, HEADERS_LIMIT, Message};
 use super::orphans::Newcomer;
 use super::timers::Timer;
+use super::transfer::Transfer;
 use super::{Cx, ProofOfWork};
 use crate::protocol::Peer;
 use crate::time::Time;
@@ -26,13 +33,29 @@ const SESSIONS_AT_ONCE: usize = 2;
 const DEMOTION_DOUBLINGS: u32 = 3;
 /// The number of peers that are polled for their tips in each interval.
 const TIPS_ASKED: usize = 8;
+/// The number of tip-polling intervals for which a peer counts as newly connected.
+const NEW_PEER_INTERVALS: u32 = 2;
+/// While slow sessions are running, the chance in each tip-polling interval that another session starts although
+/// its peer seems no faster, in parts per million.
+const EXTRA_SESSION_CHANCE: u64 = 125_000;
+/// The longest pause between header requests to a peer whose chain continues in the future.
+const EARLY_PAUSE_MS: u64 = 60_000;
 
 /// The state of a connected peer.
 #[derive(Debug, Default)]
 pub(super) struct PeerState {
     /// The heaviest tip that the peer has advertised.
     pub(super) claim: Option<Claim>,
+    /// The most work that the peer has advertised, even if it has failed to prove that work.
+    pub(super) reported_work: Work,
     pub(super) session: Option<Session>,
+    /// A session whose request was given up. It continues if the response arrives after all.
+    pub(super) abandoned_session: Option<Session>,
+    /// The last header that the peer has sent in any session.
+    pub(super) last_header: Option<BlockHash>,
+    /// Set while the peer's chain continues with headers that are too far in the future.
+    early: Option<EarlyHeaders>,
+    pub(super) transfer: Transfer,
     /// The number of consecutive headers from this peer whose branches had no more total work than the local
     /// tip. Used to limit floods of cheap headers.
     pub(super) side_headers: usize,
@@ -41,13 +64,47 @@ pub(super) struct PeerState {
     pub(super) steps_back: usize,
     /// The highest cumulative work of any header that the peer has forwarded.
     pub(super) passed_on: Work,
-    /// The number of outstanding body requests to the peer.
-    pub(super) requests: usize,
     /// The end of the back-off period, during which no headers or bodies are requested from the peer.
     pub(super) demoted_until: Time,
-    /// The number of seconds by which the local clock was ahead of the peer's latest announced block.
-    pub(super) clock_ahead_seconds: Option<i64>,
+    pub(super) clock: Option<PeerClock>,
     failures: u32,
+    /// The number of tip-polling intervals that have ended since the peer connected.
+    intervals: u32,
+}
+
+impl PeerState {
+    /// True if the peer has an open request for headers or bodies.
+    pub(super) fn is_busy(&self) -> bool {
+        self.session.is_some() || !self.transfer.bodies.is_empty()
+    }
+
+    /// True if a part of a response has arrived, and the rest is still to come.
+    pub(super) fn is_sending_long_message(&self) -> bool {
+        self.is_busy() && self.transfer.has_partial_response()
+    }
+
+    /// True if the peer has connected so recently that it may not have proved its work yet.
+    pub(super) fn is_new(&self) -> bool {
+        self.intervals < NEW_PEER_INTERVALS
+    }
+
+    /// Returns the highest rate at which the peer can be expected to respond, in bytes per second.
+    pub(super) fn expected_rate(&self, now: Time, timeout_ms: u64) -> u64 {
+        match self.is_busy() {
+            true => self.transfer.current_rate(now, timeout_ms),
+            false => self.transfer.rate().unwrap_or(u64::MAX),
+        }
+    }
+}
+
+/// Headers that a peer has sent, and that this node cannot accept yet. Each new block of a peer with a fast
+/// clock is an orphan here, and would otherwise fetch all these headers again.
+#[derive(Debug, Clone, Copy)]
+struct EarlyHeaders {
+    /// The wall-clock time, in seconds, at which the last of the headers becomes acceptable.
+    due_seconds: u64,
+    /// The time at which the peer is asked again in any case, because its chain may have changed.
+    retry_at: Time,
 }
 
 /// A tip that a peer claims to have.
@@ -61,7 +118,6 @@ pub(super) struct Claim {
 /// A running header synchronisation with one peer.
 #[derive(Debug)]
 pub(super) struct Session {
-    deadline: Time,
     /// The last header that the peer has sent.
     pub(super) last: Option<BlockHash>,
     /// The number of low-work headers that the peer may still send in this sync. A header counts if its
@@ -74,17 +130,16 @@ impl ProofOfWork {
         if self.peers.len() >= self.config.limits.peers {
             return;
         }
-        self.disconnected(peer, cx);
+        self.disconnected(peer);
         self.peers.insert(peer, PeerState::default());
         cx.send(peer, Message::AskTip);
         cx.send(peer, self.own_tip());
     }
 
-    pub(super) fn disconnected(&mut self, peer: Peer, cx: &mut Cx<'_>) {
-        self.end_session(peer);
+    pub(super) fn disconnected(&mut self, peer: Peer) {
+        self.abandon_requests(peer);
         self.orphans.forget(peer);
         self.peers.remove(&peer);
-        self.requests_lost(peer, cx);
     }
 
     /// Builds the `Tip` message for the heaviest block that this node has executed and stored. During a
@@ -95,14 +150,17 @@ impl ProofOfWork {
     }
 
     pub(super) fn on_tip(&mut self, from: Peer, claim: Claim, cx: &mut Cx<'_>) {
+        self.note_peer_tip(claim.hash);
+        self.detect_lost_requests(from, cx);
         let Some(peer) = self.peers.get_mut(&from) else { return };
+        peer.reported_work = peer.reported_work.max(claim.work);
         // A peer's advertised work only rises (P2P-9). An older message that arrives late changes nothing
         // (GEN-7).
         if peer.claim.is_some_and(|before| before.work > claim.work) {
             return;
         }
         peer.claim = Some(claim);
-        if self.is_worth_asking(from, cx.now()) && self.sessions_running() < SESSIONS_AT_ONCE {
+        if self.is_worth_asking(from, cx) && self.may_begin_session_now(from, cx.now()) {
             self.begin_session(from, cx);
         }
     }
@@ -129,7 +187,9 @@ impl ProofOfWork {
                 // would stay for ever.
                 let Some(from) = from.filter(|from| self.peers.contains_key(from)) else { return };
                 self.orphans.insert(orphan);
-                self.begin_session(from, cx);
+                if self.has_bandwidth_for(from, cx.now()) {
+                    self.begin_session(from, cx);
+                }
             }
             Verdict::Known => {
                 if let Some(from) = from {
@@ -145,30 +205,31 @@ impl ProofOfWork {
         let limit = self.config.limits.headers_per_message.min(HEADERS_LIMIT) as u64;
         let headers =
             (fork + 1..=fork.saturating_add(limit)).map_while(|height| self.tree.chain_header(height));
-        let headers = headers.collect();
-        cx.send(from, Message::Headers { headers });
+        let headers: Vec<HashedHeader> = headers.collect();
+        let bytes = headers.len() * HEADER_LENGTH;
+        self.upload(from, Message::Headers { headers }, bytes, cx);
     }
 
     pub(super) fn on_headers(&mut self, from: Peer, headers: &[HashedHeader], cx: &mut Cx<'_>) {
-        // This is a response to an earlier request, perhaps from before a restart. The current request keeps
-        // its deadline (GEN-7).
+        // This is a response to an earlier request, perhaps from before a restart. The current request stays
+        // open (GEN-7).
         if headers.first().is_some_and(|first| !self.tree.contains(first.parent())) {
             return;
         }
-        // Ignore a response that arrives too late. The peer is queried again when it claims more work.
-        let Some(session) = self.end_session(from) else { return };
-        let Some(peer) = self.peers.get_mut(&from) else { return };
-        peer.session = Some(session);
+        if !self.take_as_response(from, headers, cx.now()) {
+            return;
+        }
+        let is_redundant = headers.last().is_some_and(|last| self.tree.contains(last.hash()));
+        if let Some(last) = headers.last() {
+            self.infer_clock(from, last.header().time, cx);
+        }
         for header in headers {
             let newcomer = Newcomer { header: *header, body: None, from: Some(from), asked: true };
             match self.admit(newcomer, cx) {
                 Verdict::Known => {}
                 // This is not a fault. The remaining headers are requested once their timestamps are
                 // acceptable.
-                Verdict::Early => {
-                    self.end_session(from);
-                    return;
-                }
+                Verdict::Early => return self.postpone_session(from, header.parent(), headers, cx),
                 Verdict::Orphan | Verdict::Refused => return self.fail_session(from, cx),
                 // This need not be the peer's fault, so it is not accused. But other peers get their turn
                 // first.
@@ -178,20 +239,60 @@ impl ProofOfWork {
                 }
             }
         }
-        self.go_on_after(from, headers, cx);
+        self.continue_session(from, headers, is_redundant, cx);
+    }
+
+    /// Returns true if `headers` are the response to a request of this node, and records the response.
+    fn take_as_response(&mut self, from: Peer, headers: &[HashedHeader], now: Time) -> bool {
+        let Some(peer) = self.peers.get_mut(&from) else { return false };
+        let Some(session) = &peer.session else {
+            peer.session = peer.abandoned_session.take();
+            return peer.session.is_some();
+        };
+        // A request that was sent twice gets two responses. If the second one continued the session too, every
+        // later request would also be sent twice.
+        if headers.iter().any(|header| Some(header.hash()) == session.last) {
+            return false;
+        }
+        peer.abandoned_session = None;
+        let bytes = (headers.len() * HEADER_LENGTH) as u64;
+        peer.transfer.note_response(bytes, now, self.config.limits.request_timeout_ms);
+        true
+    }
+
+    /// Ends a session whose headers after `accepted` are too far in the future.
+    fn postpone_session(&mut self, from: Peer, accepted: BlockHash, headers: &[HashedHeader], cx: &Cx<'_>) {
+        let Some(peer) = self.peers.get_mut(&from) else { return };
+        let latest = headers.last().map_or(0, |last| last.header().time);
+        peer.session = None;
+        peer.last_header = Some(accepted);
+        peer.early = Some(EarlyHeaders {
+            due_seconds: latest.saturating_sub(self.config.rules.future_limit_seconds).into(),
+            retry_at: cx.now().plus_ms(EARLY_PAUSE_MS),
+        });
     }
 
     /// Continues a header sync after a response. If the response had the maximum number of headers, requests
-    /// the next ones. Otherwise the sync ends.
-    fn go_on_after(&mut self, from: Peer, headers: &[HashedHeader], cx: &mut Cx<'_>) {
+    /// the next ones, unless another peer has been faster. Otherwise the sync ends.
+    fn continue_session(
+        &mut self,
+        from: Peer,
+        headers: &[HashedHeader],
+        is_redundant: bool,
+        cx: &mut Cx<'_>,
+    ) {
         let last = headers.last().map(|header| header.hash());
         let Some(peer) = self.peers.get_mut(&from) else { return };
         let claim = peer.claim;
         let session = peer.session.take();
+        peer.last_header = last.or(peer.last_header);
         if let (Some(last), Some(session)) = (last, session)
             && headers.len() >= self.config.limits.headers_per_message.min(HEADERS_LIMIT)
         {
-            return self.ask_headers(from, Some(last), session.allowance, cx);
+            if !is_redundant || self.sessions_with_progress(cx.now()).is_empty() {
+                self.ask_headers(from, Some(last), session.allowance, cx);
+            }
+            return;
         }
         let is_kept = claim.is_none_or(|claim| self.tree.contains(claim.hash) || !self.is_news(&claim));
         if is_kept {
@@ -213,11 +314,8 @@ impl ProofOfWork {
 
     /// Starts a header sync with `peer`, unless a sync is already running or the peer is in a back-off
     /// period.
-    pub(super) fn begin_session(&mut self, peer: Peer, cx: &mut Cx<'_>) {
-        let Some(state) = self.peers.get(&peer) else { return };
-        if state.session.is_some() || state.demoted_until > cx.now() {
-            return;
-        }
+    fn begin_session(&mut self, peer: Peer, cx: &mut Cx<'_>) {
+        let Some(state) = self.peers.get(&peer).filter(|state| is_available(state, cx)) else { return };
         // The claimed height is no limit, because the peer's chain may have grown since its claim.
         let allowance = match &state.claim {
             Some(claim) if self.is_news(claim) => self.headers_by_schedule(cx),
@@ -227,25 +325,16 @@ impl ProofOfWork {
     }
 
     fn ask_headers(&mut self, to: Peer, after: Option<BlockHash>, allowance: usize, cx: &mut Cx<'_>) {
-        let deadline = cx.now().plus_ms(self.config.limits.request_timeout_ms);
-        let locator = self.locator(after);
+        self.begin_request(to, cx);
+        let locator = self.locator(after, self.peers.get(&to).and_then(|peer| peer.last_header));
         let Some(peer) = self.peers.get_mut(&to) else { return };
-        peer.session = Some(Session { deadline, last: after, allowance });
-        self.timers.set(deadline, Timer::Headers(to));
+        peer.session = Some(Session { last: after, allowance });
         cx.send(to, Message::AskHeaders { locator });
     }
 
-    /// Removes and returns the running header sync with a peer, and cancels its timeout.
-    fn end_session(&mut self, peer: Peer) -> Option<Session> {
-        let session = self.peers.get_mut(&peer)?.session.take()?;
-        self.timers.clear(session.deadline, Timer::Headers(peer));
-        Some(session)
-    }
-
-    pub(super) fn headers_timed_out(&mut self, peer: Peer, cx: &mut Cx<'_>) {
-        if self.end_session(peer).is_some() {
-            self.accuse(peer, Fault::TimedOut(self.config.limits.request_timeout_ms), cx);
-            self.demote(peer, cx.now());
+    fn end_session(&mut self, peer: Peer) {
+        if let Some(state) = self.peers.get_mut(&peer) {
+            state.session = None;
         }
     }
 
@@ -271,26 +360,55 @@ impl ProofOfWork {
         let pause = self.config.limits.tip_interval_ms;
         let jitter = cx.random().below(pause / 4 + 1);
         self.timers.set(cx.now().plus_ms(pause + jitter), Timer::Tips);
+        for peer in self.peers.values_mut() {
+            peer.intervals = peer.intervals.saturating_add(1);
+        }
         if mutant!("gen-8-no-retransmit") {
             return;
         }
-        let mut peers: Vec<Peer> = self.peers.keys().copied().collect();
-        for _ in 0..TIPS_ASKED.min(peers.len()) {
-            let chosen = cx.random().below(peers.len() as u64) as usize;
-            cx.send(peers.swap_remove(chosen), Message::AskTip);
-        }
+        self.request_tips(cx);
         let worthy: Vec<Peer> =
-            self.peers.keys().copied().filter(|peer| self.is_worth_asking(*peer, cx.now())).collect();
-        if let Some(peer) = cx.random().pick(&worthy) {
+            self.peers.keys().copied().filter(|peer| self.is_worth_asking(*peer, cx)).collect();
+        if let Some(peer) = cx.random().pick(&worthy)
+            && (self.has_bandwidth_for(*peer, cx.now()) || cx.random().chance(EXTRA_SESSION_CHANCE))
+        {
             self.begin_session(*peer, cx);
         }
     }
 
-    fn is_worth_asking(&self, peer: Peer, now: Time) -> bool {
+    /// Asks a few random peers for their tips.
+    pub(super) fn request_tips(&mut self, cx: &mut Cx<'_>) {
+        if mutant!("gen-8-no-retransmit") {
+            return;
+        }
+        // The response of a peer that is sending a long message would have to wait behind that message.
+        let responsive = self.peers.iter().filter(|(_, state)| !state.is_sending_long_message());
+        let mut peers: Vec<Peer> = responsive.map(|(peer, _)| *peer).collect();
+        for _ in 0..TIPS_ASKED.min(peers.len()) {
+            let chosen = cx.random().below(peers.len() as u64) as usize;
+            cx.send(peers.swap_remove(chosen), Message::AskTip);
+        }
+    }
+
+    fn is_worth_asking(&self, peer: Peer, cx: &Cx<'_>) -> bool {
         let Some(state) = self.peers.get(&peer) else { return false };
-        state.session.is_none()
-            && state.demoted_until <= now
-            && state.claim.is_some_and(|claim| self.is_news(&claim))
+        is_available(state, cx) && state.claim.is_some_and(|claim| self.is_news(&claim))
+    }
+
+    /// True if a session with `peer` need not wait for the next tip-polling interval.
+    fn may_begin_session_now(&self, peer: Peer, now: Time) -> bool {
+        self.sessions_with_progress(now).len() < SESSIONS_AT_ONCE && self.has_bandwidth_for(peer, now)
+    }
+
+    /// True unless the running sessions are slow, and another one with `peer` would probably only take
+    /// bandwidth from them.
+    fn has_bandwidth_for(&self, peer: Peer, now: Time) -> bool {
+        let Some(candidate) = self.peers.get(&peer) else { return false };
+        let timeout_ms = self.config.limits.request_timeout_ms;
+        let running = self.sessions_with_progress(now);
+        let waits_ms = running.iter().map(|transfer| transfer.waited_ms(now));
+        waits_ms.clone().all(|waited_ms| waited_ms < timeout_ms)
+            || candidate.transfer.may_join(&running, waits_ms.min().unwrap_or(0), now, timeout_ms)
     }
 
     /// True if a peer's advertised tip has more work than every known block.
@@ -299,22 +417,24 @@ impl ProofOfWork {
         claim.work > known.max(self.tree.heaviest_ready().0) && !self.tree.contains(claim.hash)
     }
 
-    fn sessions_running(&self) -> usize {
-        self.peers.values().filter(|peer| peer.session.is_some()).count()
+    /// Returns the transfers of the running sessions whose peers are not silent.
+    fn sessions_with_progress(&self, now: Time) -> Vec<&Transfer> {
+        let running = self.peers.values().filter(|peer| peer.session.is_some()).map(|peer| &peer.transfer);
+        running.filter(|transfer| !transfer.is_silent(now, self.config.limits.request_timeout_ms)).collect()
     }
 
-    /// True if this node is catching up: it is downloading the headers or bodies of a chain that is more than
-    /// two blocks ahead of its tip.
+    /// True if this node is catching up: it is downloading the bodies of a heavier chain that is more than two
+    /// blocks ahead of its tip. A claim without headers does not count, or any peer could stop the mining.
     pub(super) fn is_syncing(&self) -> bool {
-        let tip = self.tree.tip().height;
-        let is_ahead = |height: u64| height > tip + 2;
-        let wanted = self.tree.heaviest_wanted().filter(|rank| rank.0 > self.tree.tip().work);
-        let wanted = wanted.and_then(|rank| self.tree.node(rank.2)).is_some_and(|node| is_ahead(node.height));
-        wanted
-            || self
-                .peers
-                .values()
-                .any(|peer| peer.session.is_some() && peer.claim.is_some_and(|claim| is_ahead(claim.height)))
+        let tip = self.tree.tip();
+        let wanted = self.tree.heaviest_wanted().filter(|rank| rank.0 > tip.work);
+        wanted.and_then(|rank| self.tree.node(rank.2)).is_some_and(|node| node.height > tip.height + 2)
+    }
+
+    /// True if a peer that claims to be more than two blocks ahead has been asked for its headers.
+    pub(super) fn is_fetching_headers(&self) -> bool {
+        let is_ahead = |claim: Claim| claim.height > self.tree.tip().height + 2;
+        self.peers.values().any(|peer| peer.session.is_some() && peer.claim.is_some_and(is_ahead))
     }
 
     /// Returns an upper bound on the number of blocks in any valid branch, given the time since the genesis.
@@ -330,16 +450,24 @@ impl ProofOfWork {
     }
 
     /// Builds a block locator: hashes at growing distances from `after`, or from the heaviest known header,
-    /// down to the genesis block.
-    fn locator(&self, after: Option<BlockHash>) -> Vec<BlockHash> {
-        let heaviest = self.tree.heaviest_wanted().into_iter().chain([self.tree.heaviest_ready()]).max();
-        let mut at = after.or(heaviest.map(|rank| rank.2)).unwrap_or(self.config.rules.genesis.hash());
+    /// down to the genesis block. `peers_branch` is a block that was on the peer's chain earlier.
+    fn locator(&self, after: Option<BlockHash>, peers_branch: Option<BlockHash>) -> Vec<BlockHash> {
+        let ready = self.tree.heaviest_ready();
+        let (most_work, _, heaviest) = self.tree.heaviest_wanted().map_or(ready, |wanted| wanted.max(ready));
+        let mut at = after.unwrap_or(heaviest);
         let mut locator = Vec::new();
+        // Skip the headers that other peers have sent meanwhile, if this peer has them too.
+        if self.tree.place(at).is_some_and(|place| place.work < most_work) {
+            locator.push(heaviest);
+        }
         while (locator.len() as u64) < LOCATOR_DENSE && !self.tree.is_on_chain(at) {
             locator.push(at);
             let Some(node) = self.tree.node(at) else { break };
             at = node.header.parent();
         }
+        // A peer on a side branch would otherwise send that whole branch again for each new block.
+        let is_side_branch = |hash: &BlockHash| self.tree.contains(*hash) && !self.tree.is_on_chain(*hash);
+        locator.extend(peers_branch.filter(|hash| is_side_branch(hash) && !locator.contains(hash)));
         let mut height = self.tree.chain_height(at).unwrap_or(self.tree.tip().height);
         let mut step = 1;
         while height > 0 {
@@ -352,4 +480,10 @@ impl ProofOfWork {
         locator.push(self.config.rules.genesis.hash());
         locator
     }
+}
+
+/// True if a new session with the peer may begin.
+fn is_available(peer: &PeerState, cx: &Cx<'_>) -> bool {
+    let is_early = |early: EarlyHeaders| cx.wall().seconds() < early.due_seconds && cx.now() < early.retry_at;
+    peer.session.is_none() && peer.demoted_until <= cx.now() && !peer.early.is_some_and(is_early)
 }

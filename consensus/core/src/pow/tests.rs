@@ -13,6 +13,13 @@ use crate::effects::Effect;
 use crate::journal::{Durable, FrameNumber, Journal};
 use crate::replica::Replica;
 
+#[path = "pause_tests.rs"]
+mod pauses;
+#[path = "slow_link_tests.rs"]
+mod slow_links;
+#[path = "warning_tests.rs"]
+mod warnings;
+
 const START: u64 = 1_700_000_000;
 const BITS: u32 = 0x207f_ffff;
 
@@ -32,6 +39,8 @@ struct Story {
     journal: Instant,
     records: Vec<Record>,
     now: Time,
+    /// The time by which the wall clock has been set forward.
+    clock_set_ms: u64,
     sent: Vec<(Peer, Message)>,
     told: Vec<Event>,
     accused: Vec<(Peer, Fault)>,
@@ -77,6 +86,7 @@ impl Story {
             journal,
             records: Vec::new(),
             now: Time(0),
+            clock_set_ms: 0,
             sent: Vec::new(),
             told: Vec::new(),
             accused: Vec::new(),
@@ -93,11 +103,15 @@ impl Story {
         story
     }
 
+    /// Returns the wall clock, which is far ahead, so that no ordinary block is from the future.
+    fn wall(&self) -> UnixMillis {
+        UnixMillis((START + 1_000_000) * 1000 + self.now.0 / 1000 + self.clock_set_ms)
+    }
+
     fn give(&mut self, input: Input<ProofOfWork>) {
-        // The wall clock of these tests is far ahead, so that no block is from the future.
         self.inputs.push_back(input);
         while let Some(input) = self.inputs.pop_front() {
-            self.replica.step(input, self.now, UnixMillis((START + 1_000_000) * 1000));
+            self.replica.step(input, self.now, self.wall());
             self.carry_out();
         }
     }
@@ -191,6 +205,11 @@ fn tip_of(chain: &[Body]) -> Header {
 fn child(config: &Config, below: &[Body], time: u32, tag: u8) -> Body {
     let parent = tip_of(below);
     let height = below.len() as u64;
+    let times: Vec<u32> =
+        [genesis().time].into_iter().chain(below.iter().map(|body| body.header().header().time)).collect();
+    let counted_gap = config.rules.counted_gap_seconds.unwrap_or(u32::MAX);
+    let forgiven: u32 =
+        times.windows(2).map(|pair| pair[1].saturating_sub(pair[0]).saturating_sub(counted_gap)).sum();
     let commitment = Commitment {
         format: FORMAT_VERSION,
         position: chain_position(height + 1),
@@ -205,7 +224,7 @@ fn child(config: &Config, below: &[Body], time: u32, tag: u8) -> Body {
         parent: parent.hash(),
         commitment: commitment.digest(),
         time,
-        bits: config.rules.asert.next_target(height, parent.time).to_compact(),
+        bits: config.rules.asert.next_target(height, parent.time - forgiven).to_compact(),
         nonce: 0,
     };
     solved(Block { header, commitment, transactions: Vec::new() })
@@ -216,6 +235,13 @@ fn solved(mut block: Block) -> Body {
     block.header.nonce =
         (0..).find(|nonce| target.is_met_by(Header { nonce: *nonce, ..block.header }.hash())).unwrap();
     Body::from_block(&block)
+}
+
+/// Returns the message with which a peer reports `chain` as its own.
+fn tip_message(chain: &[Body]) -> Message {
+    let work =
+        chain.iter().fold(Work::default(), |sum, body| sum.plus(header::work_of(body.header().header())));
+    Message::Tip { block_hash: tip_of(chain).hash(), height: Height(chain.len() as u64), work }
 }
 
 fn headers(blocks: &[Body]) -> Vec<HashedHeader> {

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use synod_types::BlockHash;
 
-use crate::protocol::Peer;
 use crate::time::Time;
 
 /// The action to take when a timer expires.
@@ -12,10 +11,10 @@ use crate::time::Time;
 pub(super) enum Timer {
     /// Poll peers for their chain tips.
     Tips,
-    /// A header request to the peer has timed out.
-    Headers(Peer),
-    /// A request for the block's body has timed out.
-    Body(BlockHash),
+    /// Check the progress of the open requests.
+    Deadlines,
+    /// Ask the peers whether they have this node's newest block, or stop waiting for that.
+    Sharing,
     /// A body that no peer had may be requested again.
     Retry(BlockHash),
     /// A buffered header with a future timestamp may now be acceptable.

@@ -16,6 +16,7 @@ use alloy_primitives::U256;
 use synod_types::{BlockHash, Header, mutant};
 
 use super::compact::Work;
+use super::config::{Parent, Rules};
 use super::header::{HashedHeader, MEDIAN_SPAN, median_time, work_of};
 use super::trunk::Trunk;
 use crate::protocol::Peer;
@@ -29,6 +30,8 @@ pub(super) struct Node {
     pub(super) work: Work,
     /// Times of this block and its ancestors, newest first.
     times: [u32; MEDIAN_SPAN],
+    /// The total of the forgiven seconds on this branch (POW-15).
+    forgiven_seconds: u32,
     /// The header's arrival sequence number, which breaks ties in work.
     arrival: u64,
     children: Vec<BlockHash>,
@@ -51,13 +54,19 @@ pub(super) struct Place {
     pub(super) height: u64,
     pub(super) work: Work,
     times: [u32; MEDIAN_SPAN],
+    forgiven_seconds: u32,
     complete: bool,
 }
 
 impl Place {
-    /// Returns the median time past for a child of this block.
-    pub(super) fn median_time(&self) -> u32 {
-        median_time(&self.times[..MEDIAN_SPAN.min(self.height as usize + 1)])
+    /// Returns what the rules need in order to check or build a child of this block.
+    pub(super) fn as_parent(&self) -> Parent {
+        Parent {
+            height: self.height,
+            time: self.time,
+            median_time: median_time(&self.times[..MEDIAN_SPAN.min(self.height as usize + 1)]),
+            forgiven_seconds: self.forgiven_seconds,
+        }
     }
 }
 
@@ -81,10 +90,11 @@ pub(super) struct Tree {
 
 impl Tree {
     /// Builds the tree at startup from the executed chain in the block log.
-    pub(super) fn new(genesis: HashedHeader, chain: &[Header], recent_blocks: u64) -> Self {
+    pub(super) fn new(rules: &Rules, chain: &[Header], recent_blocks: u64) -> Self {
+        let genesis = rules.genesis;
         let mut tree = Self {
             nodes: BTreeMap::new(),
-            trunk: Trunk::default(),
+            trunk: Trunk::new(rules.counted_gap_seconds),
             spine: VecDeque::new(),
             ready: BTreeSet::new(),
             wanted: BTreeSet::new(),
@@ -126,12 +136,16 @@ impl Tree {
             Some((work, times)) => (work.plus(work_of(header.header())), pushed(times, header.header().time)),
             None => (Work::default(), pushed([0; MEDIAN_SPAN], header.header().time)),
         };
+        let forgiven_seconds = height.checked_sub(1).map_or(0, |below| {
+            self.trunk.forgiven_at(below).saturating_add(self.trunk.forgiven_between(times[1], times[0]))
+        });
         self.arrivals += 1;
         Node {
             header,
             height,
             work,
             times,
+            forgiven_seconds,
             arrival: self.arrivals,
             children: self.spine.front().copied().into_iter().collect(),
             from: None,
@@ -162,13 +176,15 @@ impl Tree {
                 height: node.height,
                 work: node.work,
                 times: node.times,
+                forgiven_seconds: node.forgiven_seconds,
                 complete: node.complete,
             });
         }
         let height = self.trunk.height_of(hash)?;
         let times = self.trunk.times_at(height);
         let work = self.trunk.work_at(height);
-        Some(Place { hash, time: times[0], height, work, times, complete: true })
+        let forgiven_seconds = self.trunk.forgiven_at(height);
+        Some(Place { hash, time: times[0], height, work, times, forgiven_seconds, complete: true })
     }
 
     /// Returns the tip of the executed chain.
@@ -215,12 +231,14 @@ impl Tree {
     /// Panics if the header's parent is unknown.
     pub(super) fn insert(&mut self, header: HashedHeader, from: Option<Peer>) {
         let parent = self.place(header.parent()).expect("a header is inserted above a known one");
+        let forgiven = self.trunk.forgiven_between(parent.time, header.header().time);
         self.arrivals += 1;
         let node = Node {
             header,
             height: parent.height + 1,
             work: parent.work.plus(work_of(header.header())),
             times: pushed(parent.times, header.header().time),
+            forgiven_seconds: parent.forgiven_seconds.saturating_add(forgiven),
             arrival: self.arrivals,
             children: Vec::new(),
             from,

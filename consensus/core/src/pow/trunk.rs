@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use synod_types::{BlockHash, Header};
 
 use super::compact::Work;
+use super::config::forgiven_seconds;
 use super::header::{HashedHeader, MEDIAN_SPAN, work_of};
 
 /// The distance in blocks between stored sums of work. Sums in between are computed.
@@ -22,9 +23,17 @@ pub(super) struct Trunk {
     heights: BTreeMap<u64, u32>,
     top: Option<HashedHeader>,
     top_work: Work,
+    /// See [`super::Rules::counted_gap_seconds`].
+    counted_gap_seconds: Option<u32>,
+    /// The height of each block that ends a pause, with the total of the forgiven seconds up to that block.
+    pauses: Vec<(u32, u32)>,
 }
 
 impl Trunk {
+    pub(super) fn new(counted_gap_seconds: Option<u32>) -> Self {
+        Self { counted_gap_seconds, ..Self::default() }
+    }
+
     /// Returns the number of stored headers, which is one more than the highest stored height.
     pub(super) fn len(&self) -> u64 {
         self.headers.len() as u64
@@ -38,6 +47,11 @@ impl Trunk {
         if self.headers.len().is_multiple_of(WORK_STRIDE) {
             self.work.push(work);
         }
+        let forgiven =
+            self.top.map_or(0, |top| self.forgiven_between(top.header().time, header.header().time));
+        if forgiven > 0 {
+            self.pauses.push((height, self.forgiven_at(height.into()).saturating_add(forgiven)));
+        }
         self.headers.push(*header.header());
         self.heights.insert(key(header.hash()), height);
         self.top = Some(*header);
@@ -48,6 +62,7 @@ impl Trunk {
     pub(super) fn pop(&mut self) -> Option<HashedHeader> {
         let popped = self.top?;
         self.headers.pop();
+        self.pauses.pop_if(|(height, _)| *height as usize == self.headers.len());
         self.heights.remove(&key(popped.hash()));
         self.work.truncate(self.headers.len().div_ceil(WORK_STRIDE));
         self.top = self.headers.last().map(|header| HashedHeader::new(*header));
@@ -82,6 +97,17 @@ impl Trunk {
         let start = height / WORK_STRIDE;
         let above = &self.headers[start * WORK_STRIDE + 1..=height];
         above.iter().fold(self.work[start], |sum, header| sum.plus(work_of(header)))
+    }
+
+    /// Returns the seconds that are forgiven between a parent's timestamp and its child's.
+    pub(super) fn forgiven_between(&self, parent_time: u32, time: u32) -> u32 {
+        forgiven_seconds(self.counted_gap_seconds, parent_time, time)
+    }
+
+    /// Returns the total of the forgiven seconds up to and including the block at `height`.
+    pub(super) fn forgiven_at(&self, height: u64) -> u32 {
+        let count = self.pauses.partition_point(|(end, _)| u64::from(*end) <= height);
+        self.pauses[..count].last().map_or(0, |(_, total)| *total)
     }
 
     /// Returns the timestamps of the block at `height` and its ancestors, newest first.

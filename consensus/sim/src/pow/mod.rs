@@ -11,6 +11,8 @@ mod disks;
 mod drive;
 mod ending;
 mod facts;
+#[cfg(test)]
+mod friends;
 mod garble;
 mod node;
 mod setting;

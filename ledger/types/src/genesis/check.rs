@@ -128,6 +128,13 @@ impl Genesis {
             "pow.future_limit_seconds",
             "must be from 1 to 7200",
         )?;
+        // Timestamps that go back and forth would let a miner have the same time forgiven again and again, which
+        // raises the difficulty without a limit.
+        demand(
+            pow.monotonic_time || !pow.forgive_pauses,
+            "pow.forgive_pauses",
+            "requires pow.monotonic_time",
+        )?;
         demand(pow.halving_interval >= 1, "pow.halving_interval", "must be at least 1")?;
         demand((1..=100_000).contains(&pow.settled_depth), "pow.settled_depth", "must be from 1 to 100000")?;
         demand(pow.reward < 1 << 120, "pow.reward", "must be below 2^120 wei")

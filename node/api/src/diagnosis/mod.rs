@@ -6,12 +6,16 @@
 
 mod hash_split;
 mod isolation;
+mod mining;
 mod network;
 
 use std::collections::BTreeMap;
 
 pub use self::hash_split::{HASH_SPLIT, hash_split_height, of_hash_split};
 pub use self::isolation::{ISOLATED, PeerFacts, of_isolation};
+pub use self::mining::{
+    CLOCK, CLOCK_DISPUTED, LOW_WORK, PEER_AHEAD, PRIVATE_BRANCH, of_branch, of_low_work, of_peer_clocks,
+};
 pub use self::network::{Answer, Witness, of_fork, of_network, of_wall_clock};
 use crate::shell::shell_word;
 use crate::types::{CommitteeView, Concern, MemberView, NoVote, Remedy};
@@ -97,6 +101,7 @@ pub fn of_view(name: &str, facts: &BTreeMap<String, String>) -> Option<Concern> 
 /// `ahead_seconds` is how far the clock is ahead of the timestamps of peers' blocks, and is negative if the
 /// clock is behind. The node accepts blocks whose timestamps are up to `future_limit_seconds` ahead of its
 /// clock.
+#[deprecated(note = "use `of_peer_clocks`, because the age of a block says little about clocks")]
 pub fn of_clock(ahead_seconds: i64, future_limit_seconds: u32) -> Option<Concern> {
     if ahead_seconds < -CLOCK_BEHIND_SECONDS.max(i64::from(future_limit_seconds)) {
         let off = duration(ahead_seconds.unsigned_abs());

@@ -173,6 +173,7 @@ fn what_a_committee_still_bears_is_counted() {
     assert!(sentence("mvvvvvvvvs", 7).contains("can lose 2 more"));
 }
 
+#[allow(deprecated)]
 #[test]
 fn a_clock_that_is_off_is_named_in_both_directions() {
     assert!([0, -30, 599].into_iter().all(|ahead| of_clock(ahead, 5).is_none()));

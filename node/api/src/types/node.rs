@@ -10,7 +10,7 @@ use super::block::BlockSummary;
 use super::peer::{LinkView, ReachView};
 use super::reorganisation::ReorganisationView;
 use super::text;
-use crate::diagnosis::{PeerFacts, of_isolation};
+use crate::diagnosis::{PEER_AHEAD, PRIVATE_BRANCH, PeerFacts, of_isolation};
 
 /// The result of `synod_status`: the node's identity, chain tip, peers and health.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,10 +42,10 @@ pub struct StatusView {
     pub peer_id: String,
     /// The block at the chain tip.
     pub head: BlockSummary,
-    /// The height of the `safe` block, which under proof of work has 6 confirmations.
+    /// The height of the `safe` block, which under proof of work has at least 6 confirmations.
     pub safe_height: Height,
-    /// The highest settled height. Under a committee it is certified and final. Under proof of work it is at the depth
-    /// that the genesis sets, and can still be reversed.
+    /// The highest settled height. Under a committee it is certified and final. Under proof of work it has at
+    /// least the depth that the genesis sets, and can still be reversed; see [`StatusView::reliable_height`].
     pub settled_height: Height,
     /// The number of times that a reorganisation reverted settled (deeply confirmed) blocks since the node
     /// started (rule POW-14).
@@ -152,11 +152,58 @@ impl StatusView {
 
     /// Returns true if a proof-of-work node may be on a fork that no other node has, so that even its deeply
     /// confirmed blocks may be reverted. The risk exists while the node has no peers, and after it reconnects
-    /// until it has caught up with at least one peer.
+    /// until it has caught up with at least one peer, or the peers have failed to prove more work.
     pub fn may_be_on_own_branch(&self) -> bool {
         let has_caught_up = self.facts.get("caught_up_with_peers").is_none_or(|count| count != "0");
         self.ordering == Ordering::Pow.name()
             && (self.isolation().is_some() || self.peers > 0 && !has_caught_up)
+    }
+
+    /// Returns a warning if the network may not share a proof-of-work node's newest blocks: the node is isolated,
+    /// no peer has those blocks, or a peer reports more work.
+    pub fn branch_warning(&self) -> Option<Concern> {
+        if self.ordering != Ordering::Pow.name() {
+            return None;
+        }
+        let is_about_branch =
+            |concern: &&Concern| [PEER_AHEAD, PRIVATE_BRANCH].contains(&concern.code.as_str());
+        self.isolation().or_else(|| self.concerns.iter().find(is_about_branch).cloned())
+    }
+
+    /// Returns the height up to which a peer is known to have a proof-of-work node's chain. Returns `None` if the
+    /// node has no peer or needs none, or if its release does not report that height.
+    pub fn shared_height(&self) -> Option<Height> {
+        if self.peers == 0 || self.facts.contains_key(Self::SOLO) {
+            return None;
+        }
+        self.height_fact("shared_height")
+    }
+
+    /// The key in `facts` of [`StatusView::settled_by_work_height`].
+    #[doc(hidden)]
+    pub const SETTLED_BY_WORK: &str = "settled_by_work_height";
+
+    /// Returns the height of the last block that has both the settled depth and enough work on top. The node has
+    /// settled any later blocks only by time. Returns `None` under a committee, and for older releases.
+    pub fn settled_by_work_height(&self) -> Option<Height> {
+        self.height_fact(Self::SETTLED_BY_WORK)
+    }
+
+    /// Returns the height of the last settled block that needs no warning. Under proof of work, that block has
+    /// enough work on top, and a peer has it too.
+    pub fn reliable_height(&self) -> Height {
+        let limits = [self.settled_by_work_height(), self.shared_height()];
+        limits.into_iter().flatten().fold(self.settled_height, Height::min)
+    }
+
+    /// Returns the height of the heaviest chain whose headers a peer has sent to a proof-of-work node. Unlike the
+    /// heights that peers report, it is proven. Returns `None` for older releases.
+    pub fn proven_height(&self) -> Option<Height> {
+        self.height_fact("proven_height")
+    }
+
+    fn height_fact(&self, name: &str) -> Option<Height> {
+        self.facts.get(name)?.parse().ok().map(Height)
     }
 
     /// Returns how far a test network's time was moved forward, in milliseconds.

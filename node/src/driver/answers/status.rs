@@ -35,6 +35,7 @@ impl NodeBackend {
             let pow = [
                 ("settled_depth", genesis.pow.settled_depth),
                 ("spacing_seconds", genesis.pow.spacing_seconds.into()),
+                (StatusView::SETTLED_BY_WORK, self.chain.firmly_settled_height().0),
             ];
             let pow = pow.into_iter().filter(|_| self.rpc_backend.mining().is_some());
             let facts = facts.chain(pow.map(|(name, value)| (name.to_owned(), value.to_string())));
@@ -56,6 +57,7 @@ impl NodeBackend {
         let isolation = diagnosis::of_isolation(&peers);
         let isolated = isolation.is_some();
         concerns.extend(isolation);
+        concerns.extend(self.mining_concerns(&facts));
         concerns.extend(self.own_concerns());
         let stops = concerns.iter().find(|concern| concern.stops).map(|concern| concern.sentence.clone());
         let reason = syncing.as_ref().map(|sync| sync.waiting_for.clone()).or(stops);
@@ -125,13 +127,7 @@ impl NodeBackend {
     ) -> Vec<Concern> {
         let test_time = self.clock.test_time();
         let Some(rpc_backend) = self.rpc_backend.committee() else {
-            let limit = self.chain.reader().genesis().pow.future_limit_seconds;
-            let ahead = facts.get("clock_ahead_seconds").and_then(|text| text.parse().ok());
-            // A peer's last block may be from before the test network's time was moved.
-            let ahead =
-                ahead.map(|ahead: i64| ahead - ahead.clamp(0, (test_time.ahead_ms / 1_000).cast_signed()));
-            let clock = ahead.and_then(|ahead| diagnosis::of_clock(ahead, limit));
-            return clock.into_iter().chain(chain_ahead(&self.chain, now)).collect();
+            return Vec::from_iter(chain_ahead(&self.chain, now));
         };
         let seconds_since = |time: UnixMillis| now.0.saturating_sub(time.0) / 1_000;
         // Waiting times count only from the node's start, and exclude time that a test network skipped.
@@ -148,6 +144,18 @@ impl NodeBackend {
             waits_for: &waits_for,
         }));
         concerns.extend(diagnosis::of_view(&self.config.name, facts));
+        concerns
+    }
+
+    /// Returns the warnings of a proof-of-work node about its clock, its branch and the work on that branch.
+    fn mining_concerns(&self, facts: &BTreeMap<String, String>) -> Vec<Concern> {
+        if self.rpc_backend.mining().is_none() {
+            return Vec::new();
+        }
+        let future_limit_seconds = self.chain.reader().genesis().pow.future_limit_seconds;
+        let mut concerns = Vec::from_iter(diagnosis::of_peer_clocks(facts, future_limit_seconds));
+        concerns.extend(diagnosis::of_branch(facts));
+        concerns.extend(diagnosis::of_low_work(self.chain.blocks_lacking_work()));
         concerns
     }
 

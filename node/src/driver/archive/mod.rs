@@ -8,6 +8,7 @@
 mod check;
 mod export;
 mod import;
+mod mining_rules;
 mod proving;
 
 use synod_types::Height;

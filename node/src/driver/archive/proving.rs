@@ -1,17 +1,17 @@
 //! Verifies that a sequence of blocks belongs to the network's chain, using certificates or proof of work. No
 //! transactions are executed.
 
-use std::collections::VecDeque;
 use std::fmt::Display;
 
 use synod_consensus_core::committee::{Certificate, Committee, EpochRecord, Succession};
-use synod_consensus_core::pow::header::{MEDIAN_SPAN, check_work, is_too_early, median_time};
-use synod_consensus_core::pow::{HashedHeader, Rules, Target};
+use synod_consensus_core::pow::header::is_too_early;
+use synod_consensus_core::pow::{Rules, Target};
 use synod_ledger::execution::genesis_block;
 use synod_ledger::log::blocks::Tip;
 use synod_ledger::{BlockHistory, Reader};
 use synod_types::{B256, Block, Genesis, Height};
 
+use super::mining_rules::MinedChain;
 use super::{of_node, refused};
 use crate::driver::clock::Clock;
 use crate::driver::committee::proofs::epoch_ends::next_record;
@@ -44,9 +44,8 @@ enum By {
     /// Blocks are verified by finality certificates. The first field is the current committee, if known. The
     /// second is the latest block, if that block changes the committee and still awaits its certificate.
     Certificates(Option<Committee>, Option<Box<Block>>),
-    /// Verification by proof of work. Holds the mining rules and the timestamps of the latest blocks, newest
-    /// first.
-    Work(Option<Box<Rules>>, VecDeque<u32>),
+    /// Blocks are verified by proof of work, and by the mining rules if those are known.
+    Work(Option<Box<MinedChain>>),
 }
 
 impl Prover {
@@ -64,12 +63,15 @@ impl Prover {
             }
             None => {
                 let first = header(0)?.expect("there is a genesis block");
-                let below = (0..=head.height().0)
-                    .rev()
-                    .take(MEDIAN_SPAN)
-                    .filter_map(|height| header(height).transpose());
-                let times = below.map(|header| Ok(header?.time)).collect::<Result<_, ArchiveError>>()?;
-                By::Work(Some(Box::new(Rules::new(&reader.genesis().pow, &first).map_err(of_node)?)), times)
+                let mut chain =
+                    MinedChain::at_genesis(Rules::new(&reader.genesis().pow, &first).map_err(of_node)?);
+                for height in 1..=head.height().0 {
+                    match header(height)? {
+                        Some(header) => chain.push(header.time),
+                        None => chain.skip(),
+                    }
+                }
+                By::Work(Some(Box::new(chain)))
             }
         };
         Ok(Self {
@@ -99,15 +101,16 @@ impl Prover {
             }
             Some(genesis) => {
                 let first = genesis_block(genesis).header;
-                let mut times = VecDeque::new();
+                let mut chain = MinedChain::at_genesis(Rules::new(&genesis.pow, &first).map_err(of_node)?);
                 if tip.height == Height(0) {
                     tip.hash = first.hash();
-                    times = [first.time].into();
+                } else {
+                    chain.skip();
                 }
-                By::Work(Some(Box::new(Rules::new(&genesis.pow, &first).map_err(of_node)?)), times)
+                By::Work(Some(Box::new(chain)))
             }
             None if block.header.bits == 0 => By::Certificates(None, None),
-            None => By::Work(None, VecDeque::new()),
+            None => By::Work(None),
         };
         Ok(Self {
             tip,
@@ -120,7 +123,7 @@ impl Prover {
     }
 
     pub(super) fn knows_rules(&self) -> bool {
-        matches!(self.by, By::Certificates(Some(_), _) | By::Work(Some(_), _))
+        matches!(self.by, By::Certificates(Some(_), _) | By::Work(Some(_)))
     }
 
     /// Checks the next block and makes it the verifier's tip.
@@ -140,28 +143,21 @@ impl Prover {
             By::Certificates(_, end) => {
                 *end = (block.commitment.next_committee != B256::ZERO).then(|| Box::new(block.clone()));
             }
-            By::Work(None, _) => {
+            By::Work(None) => {
                 if !Target::from_compact(block.header.bits).is_ok_and(|target| target.is_met_by(block.hash()))
                 {
                     return Err(refused(height, "lacks its proof of work"));
                 }
                 self.proven = height;
             }
-            By::Work(Some(rules), times) => {
+            By::Work(Some(chain)) => {
                 let header = &block.header;
-                let below = self.tip.height.0;
                 let broken = |error| refused(height, format!("breaks the rules of mining: {error}"));
-                check_work(&HashedHeader::new(*header), rules.limit()).map_err(broken)?;
-                if let Some(parent_time) = times.front().copied() {
-                    let has_median = times.len() == MEDIAN_SPAN || times.len() as u64 > below;
-                    let median = if has_median { median_time(times.make_contiguous()) } else { 0 };
-                    rules.check_child(header, below, parent_time, median).map_err(broken)?;
-                }
-                if is_too_early(header.time, Clock::start().wall().seconds(), rules.future_limit_seconds) {
+                chain.check(header, self.tip.height.0).map_err(broken)?;
+                if is_too_early(header.time, Clock::start().wall().seconds(), chain.future_limit_seconds()) {
                     return Err(refused(height, "is from the future: check this machine's clock"));
                 }
-                times.push_front(header.time);
-                times.truncate(MEDIAN_SPAN);
+                chain.push(header.time);
                 self.proven = height;
             }
         }

@@ -133,7 +133,7 @@ pub(super) fn read_decided<T>(
         return Err(BalancesError::Damaged);
     };
     let stores = open_stores(&config, &genesis, log, &Stop::new())?;
-    let chain = Arc::new(Chain::new(stores.ledger.reader(), stores.blocks.clone(), &[]));
+    let chain = Arc::new(Chain::new(stores.ledger.reader(), stores.blocks.clone(), &[], folder));
 
     let (certificates, _) = open_certificates(folder, true)?;
     let ends = inherited(&chain, &stores.snapshots, &certificates)?;

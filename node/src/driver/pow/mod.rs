@@ -9,10 +9,11 @@
 //! - `wire` encodes, decodes and checks messages, and `outlet` performs the protocol's effects.
 //! - `execution` appends and reverts blocks, and builds templates.
 //! - `miner` is the built-in miner, and `templates` tracks the work given to external miners.
-//! - `time` handles jumps of the wall clock.
+//! - `time` handles jumps of the wall clock, and `measurements` reads the peers' clocks and watches slow links.
 //! - `rpc_backend` handles RPC requests about mining.
 
 pub(super) mod execution;
+pub(super) mod measurements;
 pub(super) mod miner;
 pub(super) mod outlet;
 pub(super) mod reorganisations;

@@ -2,7 +2,6 @@
 //! miner.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering as Atomic};
 use std::time::Instant;
 
 use crossbeam_channel::{Sender, TrySendError};
@@ -30,8 +29,6 @@ pub(in crate::driver) struct PowOutlet {
     pub(in crate::driver) miner: Option<Arc<OwnMiner>>,
     /// The current difficulty target, shared with the code that validates gossip.
     pub(in crate::driver) tip_bits: TipBits,
-    /// The number of reorganisations that have reverted settled blocks.
-    pub(in crate::driver) reversals: Arc<AtomicU64>,
     /// Set while the node is waiting to recover blocks that it lost from its disk. Mining is paused in the
     /// meantime.
     pub(in crate::driver) lost_work: Option<LostWork>,
@@ -116,8 +113,10 @@ impl PowOutlet {
                                                                      branch with more work");
             }
             Event::SettledReversed { depth } => {
-                self.reversals.fetch_add(1, Atomic::Relaxed);
-                tracing::error!(depth, "SETTLED BLOCKS WERE REVERSED: a branch with more work replaced them");
+                tracing::warn!(
+                    depth,
+                    "the reorganisation exceeds the settled depth, so it undoes mature rewards"
+                );
             }
             Event::Condemned { block_hash, height, reason } => {
                 tracing::error!(block = %block_hash, %height, reason, "a block has valid proof of work, but the ledger rejects it");

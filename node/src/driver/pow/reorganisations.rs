@@ -35,6 +35,9 @@ struct State {
     records: Vec<ReorganisationView>,
     #[serde(skip)]
     is_unsaved: bool,
+    /// The number of reorganisations since startup that reverted settled blocks.
+    #[serde(skip)]
+    settled_reversals: u64,
 }
 
 impl Reorganisations {
@@ -82,6 +85,13 @@ impl Reorganisations {
             transactions: blocks.iter().map(|block| block.transactions.len() as u64).sum(),
             rewards: rewards.into_iter().map(|(account, value)| LostReward { account, value }).collect(),
         };
+        if record.settled_blocks > 0 {
+            state.settled_reversals += 1;
+            tracing::error!(
+                depth = record.blocks,
+                "SETTLED BLOCKS WERE REVERSED: a branch with more work replaced them"
+            );
+        }
         if record.affects_node() || record.transactions > 0 {
             state.insert(record);
         }
@@ -105,6 +115,11 @@ impl Reorganisations {
     /// Returns the reorganisations of the last 24 hours, newest first.
     pub(super) fn recent(&self, now: UnixMillis) -> Vec<ReorganisationView> {
         self.state().records.iter().filter(|record| is_recent(record, now)).cloned().collect()
+    }
+
+    /// Returns the number of reorganisations since startup that reverted settled blocks.
+    pub(super) fn settled_reversals(&self) -> u64 {
+        self.state().settled_reversals
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

@@ -1,6 +1,5 @@
 //! Handles RPC requests about mining.
 
-use std::sync::atomic::{AtomicU64, Ordering as Atomic};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -45,7 +44,6 @@ pub(in crate::driver) struct MiningBackend {
     /// The templates issued to external miners.
     pub(in crate::driver) templates: Arc<Mutex<Templates>>,
     pub(in crate::driver) miner: Option<Arc<OwnMiner>>,
-    pub(in crate::driver) reversals: Arc<AtomicU64>,
     pub(in crate::driver) reorganisations: Arc<Reorganisations>,
 }
 
@@ -153,7 +151,7 @@ impl MiningBackend {
 
     /// Returns the number of reorganisations that have reverted settled blocks.
     pub(in crate::driver) fn reversals(&self) -> u64 {
-        self.reversals.load(Atomic::Relaxed)
+        self.reorganisations.settled_reversals()
     }
 
     /// Returns the recent reorganisations, omitting those whose blocks have since returned to the best chain.

@@ -15,6 +15,8 @@ use crossbeam_channel::Sender;
 use synod_consensus_core::pow::{self, Fault, Message, ProofOfWork, Target};
 use synod_consensus_core::{Input, Peer, Protocol};
 
+use super::measurements::encode_clock;
+use crate::driver::clock::Clock;
 use crate::driver::intake::TransactionHandler;
 use crate::driver::peers::PeerTable;
 use crate::network::{
@@ -62,6 +64,8 @@ pub(in crate::driver) struct Reader<D> {
     /// The tip's difficulty target, which decides whether gossiped blocks are relayed.
     pub(in crate::driver) tip_bits: TipBits,
     pub(in crate::driver) ordering: Sender<Input<ProofOfWork>>,
+    /// The clock that peers may read.
+    pub(in crate::driver) clock: Clock,
     /// The handler for transaction gossip and mempool requests.
     pub(in crate::driver) transactions: D,
 }
@@ -113,8 +117,10 @@ impl<D: TransactionHandler> Reader<D> {
                     }
                 }
             }
-            // Under proof of work, blocks are requested by direct messages. Only the mempool uses the request
-            // protocol.
+            NetworkEvent::Request { subject: Subject::Clock, reply, .. } => {
+                reply.send(encode_clock(self.clock.wall()));
+            }
+            // Under proof of work, blocks are requested by direct messages.
             NetworkEvent::Request { reply, .. } => reply.refuse(),
         }
     }

@@ -138,7 +138,8 @@ impl Node {
 
         let keys = startup.validator_keys(password.as_ref())?;
         let (stores, headers) = startup.open_ledger(&keys).await?;
-        let chain = Arc::new(Chain::new(stores.ledger.reader(), stores.blocks.clone(), &headers));
+        let chain =
+            Arc::new(Chain::new(stores.ledger.reader(), stores.blocks.clone(), &headers, &config.folder));
 
         let mut settings = startup.opening().network()?;
         settings.door = allowlist::at_start(&chain, settings.key.name(), &keys);

@@ -19,6 +19,7 @@ use crate::driver::execution::{COMMAND_QUEUE, ExecutionThread};
 use crate::driver::maintenance::scrubber;
 use crate::driver::ordering::{Inbox, Inputs, OrderingThread};
 use crate::driver::pow::execution::Mining;
+use crate::driver::pow::measurements::Measurements;
 use crate::driver::pow::miner::OwnMiner;
 use crate::driver::pow::outlet::PowOutlet;
 use crate::driver::pow::reorganisations::Reorganisations;
@@ -50,10 +51,16 @@ pub(in crate::driver) fn start(
         commands,
         base: base_watch,
         templates: Arc::default(),
-        reversals: Arc::default(),
         reorganisations: Arc::new(Reorganisations::open(&config.folder)),
     };
     spawn_until_stop(shared.stop.clone(), follow_jumps(shared.clock, inputs.answers.clone()));
+    let measurements = Measurements {
+        network: shared.network.clone(),
+        peers: shared.peers.clone(),
+        clock: shared.clock,
+        ordering: inputs.answers.clone(),
+    };
+    spawn_until_stop(shared.stop.clone(), measurements.run());
     let reward_to = config.mining.reward_to.filter(|_| config.mining.enabled);
     let execution = ExecutionThread {
         context: shared.ledger_context(stores.ledger, inputs.answers),
@@ -74,6 +81,7 @@ pub(in crate::driver) fn start(
         config: rules,
         tip_bits: ordering.outlet.tip_bits.clone(),
         ordering: inputs.network,
+        clock: shared.clock,
         transactions: shared.intake.clone(),
     };
 
@@ -151,7 +159,6 @@ fn ordering_thread(
             prefetcher: shared.chain.reader().prefetcher(),
             miner: rpc_backend.miner.clone(),
             tip_bits: TipBits::default(),
-            reversals: Arc::clone(&rpc_backend.reversals),
             lost_work: LostWork::read(&config.folder).inspect(|_| {
                 tracing::info!(
                     "mining is paused for up to a minute, until the chain regains its previous height"

@@ -9,6 +9,7 @@
 //! - [`floor`] records the pruning heights, and [`headers`] keeps the headers of a miner's pruned blocks.
 //! - [`records`] stores the consensus protocol's journal.
 //! - [`archive_file`] defines the archive format.
+//! - [`watched`] stores the blocks that a miner has settled by time.
 //! - [`jobs`] tracks failing background jobs.
 
 pub(super) mod archive_file;
@@ -25,3 +26,4 @@ pub(super) mod open;
 pub(super) mod records;
 pub(super) mod space;
 pub(super) mod stores;
+pub(super) mod watched;

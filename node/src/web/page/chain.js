@@ -7,6 +7,7 @@ export const KEPT = 200;
 const STATUS_MS = 1000;
 /** Updates that arrive within this interval are rendered together. */
 const TOGETHER_MS = 100;
+const BRANCH_WARNINGS = ["isolated", "private_branch", "peer_ahead"];
 
 export class Chain extends EventTarget {
   #node;
@@ -43,6 +44,11 @@ export class Chain extends EventTarget {
 
   get hasCommittee() {
     return this.status?.ordering !== "pow";
+  }
+
+  /** True if the node warns that the network may not share its newest mined blocks. */
+  get mayBeOnOwnBranch() {
+    return !this.hasCommittee && (this.status.concerns ?? []).some(({ code }) => BRANCH_WARNINGS.includes(code));
   }
 
   isSettled(height) {

@@ -115,9 +115,11 @@ function statementPart(address) {
     answer.replaceChildren();
     try {
       await saveStatement(address, (items) => write(button, `Reading: ${counted(items, "item")}`));
-      const { ready, reason, isolated } = await node.call("synod_status");
-      const warning = `This node may be behind, so payments may be missing: ${reason ?? "the node has no peers"}`;
-      if (!ready || isolated) answer.append(make("p", { class: "notice" }, warning));
+      const { ready, reason, isolated, concerns = [] } = await node.call("synod_status");
+      const ahead = concerns.find(({ code }) => code === "peer_ahead");
+      const cause = reason ?? ahead?.sentence ?? "the node has no peers";
+      const warning = `This node may be behind, so payments may be missing: ${cause}`;
+      if (!ready || isolated || ahead) answer.append(make("p", { class: "notice" }, warning));
     } catch (error) {
       answer.replaceChildren(problem(error));
     }

@@ -120,9 +120,7 @@ async function settle(id, state, signal) {
     "block ",
     block(height),
     `, ${chain.hasCommittee ? "final " : ""}after ${took}`,
-    chain.status?.isolated && !chain.hasCommittee
-      ? "; the node has no peers, so the payment may be reversed"
-      : "",
+    chain.mayBeOnOwnBranch ? "; the network may not share this block, so the payment may be reversed" : "",
   );
 }
 

@@ -182,7 +182,7 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
                 self.answer(from, reply, self.transactions.asked(&data));
             }
             NetworkEvent::Request {
-                subject: Subject::Probe | Subject::Peers | Subject::Genesis,
+                subject: Subject::Probe | Subject::Peers | Subject::Genesis | Subject::Clock,
                 reply,
                 ..
             } => reply.refuse(),

@@ -1,0 +1,280 @@
+//! Decides which blocks a node reports as *safe* and as *settled* (POW-16).
+//!
+//! Depth alone proves little after a pause: the difficulty falls, a hundred blocks take seconds, and two older
+//! blocks outweigh them. A block at the required depth `d` therefore also needs one of these:
+//!
+//! - **Work.** The block and its descendants have the work of `d / 2` blocks at the block's *level*, and the same
+//!   holds for all its ancestors. The level is normally the block's own difficulty. While blocks follow each
+//!   other much faster than intended, their difficulty understates the hash power, so they inherit the level of
+//!   their parent if that is higher. Timestamps can thus raise the requirement, but never lower it below what
+//!   the chain's own difficulties demand.
+//! - **Time.** This node has watched the network mine on top of the block for `d` intervals. That lets a group
+//!   that has really become smaller settle its payments, but it is weaker evidence, so clients warn about it.
+//!
+//! The result is only a report, and never affects the choice of branch (POW-14). The reported heights fall only
+//! in a reorganisation.
+
+use std::collections::VecDeque;
+
+use alloy_primitives::U256;
+use synod_types::genesis::ProofOfWork as Parameters;
+use synod_types::{Header, Height, UnixMillis, mutant};
+
+use super::compact::Work;
+use super::header::work_of;
+use crate::time::Time;
+
+/// The depth of the `safe` block.
+pub const SAFE_DEPTH: u64 = 6;
+
+/// The difficulty may fall by this factor before it delays settling. Ordinary fluctuations stay within it.
+const TOLERATED_FALL: u64 = 2;
+/// A gap between two blocks is short if this many such gaps fit into the block interval. By chance, that holds
+/// for about a fifth of all gaps.
+const SHORT_GAPS_PER_INTERVAL: u64 = 4;
+/// The maximum number of gaps after a block that decide whether the chain was racing at that block.
+const RACING_WINDOW: u64 = 32;
+/// The wait for one block counts as watched mining for at most this many intervals. Otherwise a node that idles
+/// through a pause would count the whole pause.
+const WATCHED_INTERVALS_PER_BLOCK: u64 = 3;
+/// A block that is older than this when it arrives was downloaded from history, and not watched being mined.
+const FRESH_SECONDS: u64 = 3_600;
+/// The number of steps in which the watched time is measured. It bounds the memory for waiting blocks.
+const WATCH_STEPS: u64 = 100;
+
+/// The work of the best chain at each height, and the rule that settles its blocks.
+#[derive(Debug)]
+pub struct Settlement {
+    spacing_seconds: u64,
+    /// False on a test network, where depth alone settles a block.
+    needs_work: bool,
+    /// One entry for each height, starting at the genesis block.
+    totals: Vec<Totals>,
+    settled: Threshold,
+    safe: Threshold,
+    /// The time for which this node has watched the network mine since it started.
+    watched_ms: u64,
+    last_block_at: Option<Time>,
+}
+
+/// The heights that a node reports.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct SettledHeights {
+    /// The last safe block.
+    pub safe: Height,
+    /// The last settled block.
+    pub settled: Height,
+    /// The last block that is settled by work. Settled blocks above it were only watched for long enough.
+    pub settled_by_work: Height,
+}
+
+/// The heights up to which this node has watched the mining for long enough. They cannot be derived from the
+/// chain, so a node must store them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct WatchedHeights {
+    /// The last block that was watched for [`SAFE_DEPTH`] intervals.
+    pub safe: Height,
+    /// The last block that was watched for as many intervals as the settled depth.
+    pub settled: Height,
+}
+
+/// The sums over a block and its ancestors.
+#[derive(Debug, Clone, Copy)]
+struct Totals {
+    work: Work,
+    short_gaps: u32,
+    /// The block's own timestamp.
+    time: u32,
+}
+
+/// Applies the rule for one depth.
+#[derive(Debug)]
+struct Threshold {
+    depth: u64,
+    /// For each block that has enough work on top, from height 1: the height of the block that sets its level.
+    levels: Vec<u32>,
+    watched_height: u64,
+    /// The blocks that are still being watched, oldest first.
+    arrivals: VecDeque<Arrival>,
+}
+
+/// All blocks up to `height` had arrived when the node had watched for `watched_ms`.
+#[derive(Debug, Clone, Copy)]
+struct Arrival {
+    height: u64,
+    watched_ms: u64,
+}
+
+impl Settlement {
+    /// Creates the state at startup. `chain` holds the best chain's headers from height 1.
+    pub fn new(parameters: &Parameters, is_testnet: bool, genesis: &Header, chain: &[Header]) -> Self {
+        let mut settlement = Self {
+            spacing_seconds: parameters.spacing_seconds.into(),
+            needs_work: !is_testnet && !mutant!("pow-16-depth-alone"),
+            totals: vec![Totals { work: Work::default(), short_gaps: 0, time: genesis.time }],
+            settled: Threshold::new(parameters.settled_depth),
+            safe: Threshold::new(SAFE_DEPTH),
+            watched_ms: 0,
+            last_block_at: None,
+        };
+        for header in chain {
+            settlement.add_totals(header);
+        }
+        settlement.advance();
+        settlement
+    }
+
+    /// Restores the heights that [`Settlement::watched`] returned for this chain before a restart.
+    pub fn restore(&mut self, watched: WatchedHeights) {
+        self.safe.watched_height = watched.safe.0.min(self.tip());
+        self.settled.watched_height = watched.settled.0.min(self.tip());
+    }
+
+    /// Adds the next block of the best chain. `now` and `wall` are the node's monotonic and wall clocks.
+    pub fn append(&mut self, header: &Header, now: Time, wall: UnixMillis) {
+        let is_fresh = u64::from(header.time) + FRESH_SECONDS >= wall.seconds();
+        if let Some(previous) = self.last_block_at.replace(now)
+            && is_fresh
+        {
+            let limit_ms = WATCHED_INTERVALS_PER_BLOCK * self.spacing_seconds * 1_000;
+            self.watched_ms += now.ms_since(previous).min(limit_ms);
+        }
+        self.add_totals(header);
+        self.advance();
+    }
+
+    /// Removes all blocks above `height`.
+    pub fn rewind(&mut self, height: Height) {
+        self.totals.truncate(height.0 as usize + 1);
+        self.safe.rewind(height.0);
+        self.settled.rewind(height.0);
+    }
+
+    /// Returns the heights that the node reports.
+    pub fn heights(&self) -> SettledHeights {
+        SettledHeights {
+            safe: self.reported(&self.safe),
+            settled: self.reported(&self.settled),
+            settled_by_work: self.by_work(&self.settled),
+        }
+    }
+
+    /// Returns the watched heights if a reported height depends on them. The node must store them before it
+    /// reports that height, or the height would fall at the next restart.
+    pub fn watched(&self) -> Option<WatchedHeights> {
+        let is_needed = |threshold| self.reported(threshold) > self.by_work(threshold);
+        if !is_needed(&self.safe) && !is_needed(&self.settled) {
+            return None;
+        }
+        Some(WatchedHeights {
+            safe: Height(self.safe.watched_height),
+            settled: Height(self.settled.watched_height),
+        })
+    }
+
+    /// Returns the number of blocks that have the settled depth, but not enough work on top.
+    pub fn blocks_lacking_work(&self) -> u64 {
+        self.settled.by_depth(self.tip()) - self.by_work(&self.settled).0
+    }
+
+    /// Returns the height of the last block.
+    pub fn height(&self) -> Height {
+        Height(self.tip())
+    }
+
+    /// Returns the cumulative work up to `height`, or `None` above the last block.
+    pub fn work_at(&self, height: Height) -> Option<Work> {
+        Some(self.totals.get(usize::try_from(height.0).ok()?)?.work)
+    }
+
+    fn tip(&self) -> u64 {
+        self.totals.len() as u64 - 1
+    }
+
+    fn by_work(&self, threshold: &Threshold) -> Height {
+        Height(if self.needs_work { threshold.levels.len() as u64 } else { threshold.by_depth(self.tip()) })
+    }
+
+    fn reported(&self, threshold: &Threshold) -> Height {
+        let by_time = threshold.watched_height.min(threshold.by_depth(self.tip()));
+        self.by_work(threshold).max(Height(by_time))
+    }
+
+    fn add_totals(&mut self, header: &Header) {
+        let parent = self.totals[self.totals.len() - 1];
+        let gap_seconds = u64::from(header.time.saturating_sub(parent.time));
+        let is_short = gap_seconds * SHORT_GAPS_PER_INTERVAL < self.spacing_seconds;
+        self.totals.push(Totals {
+            work: parent.work.plus(work_of(header)),
+            short_gaps: parent.short_gaps + u32::from(is_short),
+            time: header.time,
+        });
+    }
+
+    fn advance(&mut self) {
+        if !self.needs_work {
+            return;
+        }
+        let arrival = Arrival { height: self.tip(), watched_ms: self.watched_ms };
+        for threshold in [&mut self.safe, &mut self.settled] {
+            threshold.advance_by_work(&self.totals);
+            threshold.advance_by_time(arrival, self.spacing_seconds);
+        }
+    }
+}
+
+impl Threshold {
+    fn new(depth: u64) -> Self {
+        Self { depth: depth.max(1), levels: Vec::new(), watched_height: 0, arrivals: VecDeque::new() }
+    }
+
+    /// Returns the height of the last block that is deep enough. The tip has depth 1.
+    fn by_depth(&self, tip: u64) -> u64 {
+        tip.saturating_sub(self.depth - 1)
+    }
+
+    fn advance_by_work(&mut self, totals: &[Totals]) {
+        let tip = totals.len() - 1;
+        let block_work = |height: usize| totals[height].work.minus(totals[height - 1].work);
+        let window = (self.depth - 1).min(RACING_WINDOW) as usize;
+        for height in self.levels.len() + 1..=self.by_depth(tip as u64) as usize {
+            let short_gaps = totals[height + window].short_gaps - totals[height].short_gaps;
+            let is_racing = 2 * short_gaps as usize > window && !mutant!("pow-16-level-forgotten");
+            let level = match self.levels.last().map(|level| *level as usize) {
+                Some(inherited) if is_racing && block_work(inherited) > block_work(height) => inherited,
+                _ => height,
+            };
+            let required =
+                block_work(level).0.saturating_mul(U256::from(self.depth)) / U256::from(TOLERATED_FALL);
+            if totals[tip].work.minus(totals[height - 1].work).0 < required {
+                return;
+            }
+            self.levels.push(u32::try_from(level).expect("a chain takes centuries to reach 2^32 blocks"));
+        }
+    }
+
+    fn advance_by_time(&mut self, newest: Arrival, spacing_seconds: u64) {
+        let required_ms = self.depth * spacing_seconds * 1_000;
+        let step = |arrival: &Arrival| arrival.watched_ms / (required_ms / WATCH_STEPS).max(1);
+        // Blocks of one step share the latest of their arrival times, so that none settles early.
+        self.arrivals.pop_back_if(|last| step(last) == step(&newest));
+        self.arrivals.push_back(newest);
+        let is_over = |arrival: &mut Arrival| arrival.watched_ms + required_ms <= newest.watched_ms;
+        while let Some(arrival) = self.arrivals.pop_front_if(is_over) {
+            self.watched_height = self.watched_height.max(arrival.height);
+        }
+    }
+
+    fn rewind(&mut self, tip: u64) {
+        self.levels.truncate(self.by_depth(tip) as usize);
+        // The blocks that replace the reverted ones have not been watched.
+        self.watched_height = self.watched_height.min(tip);
+        for arrival in &mut self.arrivals {
+            arrival.height = arrival.height.min(tip);
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "settlement_tests.rs"]
+mod tests;

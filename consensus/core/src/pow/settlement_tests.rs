@@ -1,0 +1,153 @@
+//! Tests the rule that settles blocks, on chains of bare headers with the default interval and depth.
+
+use super::*;
+use crate::pow::Target;
+
+const SPACING: u64 = 30;
+const DEPTH: u64 = 100;
+const NORMAL: u64 = 1 << 20;
+const FLOOR: u64 = NORMAL / 1_024;
+const WEEK: u64 = 7 * 24 * 3_600;
+
+/// A node that sees every block at the moment of its timestamp.
+struct Observer {
+    settlement: Settlement,
+    chain: Vec<Header>,
+    now_ms: u64,
+}
+
+fn parameters() -> Parameters {
+    Parameters { spacing_seconds: SPACING as u32, settled_depth: DEPTH, ..Parameters::testnet(0x207f_ffff) }
+}
+
+fn header(difficulty: u64, time_ms: u64) -> Header {
+    let bits = Target::at_least_one(U256::MAX / U256::from(difficulty)).to_compact();
+    let time = (time_ms / 1_000) as u32;
+    Header { version: 1, parent: Default::default(), commitment: Default::default(), time, bits, nonce: 0 }
+}
+
+impl Observer {
+    /// Returns a node that has seen 200 ordinary blocks.
+    fn new(is_testnet: bool) -> Self {
+        let settlement = Settlement::new(&parameters(), is_testnet, &header(NORMAL, 0), &[]);
+        let mut observer = Self { settlement, chain: Vec::new(), now_ms: 0 };
+        observer.mine(200, NORMAL, SPACING * 1_000);
+        observer
+    }
+
+    fn mine(&mut self, blocks: u64, difficulty: u64, gap_ms: u64) {
+        for _ in 0..blocks {
+            self.now_ms += gap_ms;
+            self.receive(header(difficulty, self.now_ms));
+        }
+    }
+
+    fn receive(&mut self, header: Header) {
+        self.chain.push(header);
+        self.settlement.append(&header, Time(self.now_ms * 1_000), UnixMillis(self.now_ms));
+    }
+
+    fn restart(&mut self) {
+        self.settlement = Settlement::new(&parameters(), false, &header(NORMAL, 0), &self.chain);
+    }
+
+    /// Returns the safe height, the settled height, and the height that is settled by work.
+    fn heights(&self) -> [u64; 3] {
+        let SettledHeights { safe, settled, settled_by_work } = self.settlement.heights();
+        [safe.0, settled.0, settled_by_work.0]
+    }
+}
+
+#[test]
+fn pow_16_depth_suffices_while_the_difficulty_stays_near_its_level() {
+    let mut node = Observer::new(false);
+    assert_eq!(node.heights(), [195, 101, 101]);
+    node.mine(100, NORMAL * 6 / 10, 1_000);
+    assert_eq!(node.heights(), [295, 201, 201]);
+    node.mine(100, NORMAL * 50, 1_000);
+    assert_eq!(node.heights(), [395, 301, 301]);
+    assert_eq!(node.settlement.watched(), None);
+}
+
+#[test]
+fn pow_16_cheap_blocks_after_a_pause_settle_nothing_new() {
+    let mut node = Observer::new(false);
+    node.mine(1, NORMAL, WEEK * 1_000);
+    node.mine(230, FLOOR, 170);
+    let [safe, settled, by_work] = node.heights();
+    assert_eq!([safe, settled, by_work], [199, 152, 152], "3 and 50 ordinary blocks deep");
+}
+
+#[test]
+fn pow_16_a_test_network_settles_by_depth_alone() {
+    let mut node = Observer::new(true);
+    node.mine(230, FLOOR, 170);
+    assert_eq!(node.heights(), [425, 331, 331]);
+}
+
+#[test]
+fn pow_16_timestamps_that_hide_the_pause_do_not_lower_the_requirement() {
+    let mut node = Observer::new(false);
+    let start_ms = node.now_ms;
+    node.now_ms += WEEK * 1_000;
+    for index in 1..=15_000 {
+        node.now_ms += 500;
+        node.receive(header(FLOOR, start_ms + index * SPACING * 1_000));
+    }
+    let [_, settled, _] = node.heights();
+    assert!(settled < 200, "{settled} is settled, although two hours of mining had little work");
+}
+
+#[test]
+fn pow_16_racing_blocks_keep_the_level_after_its_work_was_done_once() {
+    let by_work = || {
+        let mut node = Observer::new(false);
+        node.mine(30_000, FLOOR, 170);
+        node.mine(1, FLOOR, 12 * 3_600_000);
+        node.mine(60_000, FLOOR, 170);
+        node.chain.len() as u64 - node.heights()[2]
+    };
+    assert!((51_000..52_000).contains(&by_work()), "50 ordinary blocks are 51,200 cheap ones");
+    #[cfg(feature = "mutants")]
+    assert_eq!(synod_types::mutant::with("pow-16-level-forgotten", by_work), DEPTH - 1);
+}
+
+#[test]
+fn pow_16_a_smaller_group_settles_by_time_first_and_by_work_later() {
+    let mut node = Observer::new(false);
+    node.mine(110, NORMAL / 100, SPACING * 1_000);
+    assert_eq!(node.heights(), [304, 210, 152]);
+    node.mine(5_000, NORMAL / 100, SPACING * 1_000);
+    assert_eq!(node.heights(), [5_305, 5_211, 5_211]);
+}
+
+#[test]
+fn pow_16_an_idle_night_does_not_count_as_watched_mining() {
+    let mut node = Observer::new(false);
+    node.mine(150, FLOOR, 170);
+    node.mine(1, FLOOR, 12 * 3_600_000);
+    assert!(node.heights()[1] < 200);
+}
+
+#[test]
+fn pow_16_a_restart_keeps_the_heights_only_with_the_watched_ones() {
+    let mut node = Observer::new(false);
+    node.mine(110, NORMAL / 100, SPACING * 1_000);
+    let before = node.heights();
+    let watched = node.settlement.watched().expect("time has settled blocks");
+    node.restart();
+    assert!(node.heights()[1] < before[1]);
+    node.settlement.restore(watched);
+    assert_eq!(node.heights(), before);
+}
+
+#[test]
+fn pow_16_the_blocks_of_a_new_branch_are_watched_anew() {
+    let mut node = Observer::new(false);
+    node.mine(300, NORMAL / 100, SPACING * 1_000);
+    assert_eq!(node.heights()[1], 400);
+    node.settlement.rewind(Height(250));
+    node.mine(600, NORMAL / 100, 100);
+    assert_eq!(node.heights()[1], 250);
+    assert!(node.settlement.settled.arrivals.len() as u64 <= WATCH_STEPS + 1);
+}

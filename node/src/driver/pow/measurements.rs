@@ -1,0 +1,75 @@
+//! Measures what the proof-of-work protocol cannot see in its messages: the peers' clocks (POW-17), and the
+//! progress of long messages (POW-19).
+//!
+//! A measurement is dropped if the consensus thread is busy, because the next one follows soon.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use alloy_primitives::Bytes;
+use crossbeam_channel::Sender;
+use synod_consensus_core::pow::{ClockReading, Outcome, ProofOfWork};
+use synod_consensus_core::{Input, Peer};
+use synod_types::UnixMillis;
+
+use crate::driver::clock::Clock;
+use crate::driver::peers::PeerTable;
+use crate::network::{Network, PeerName, Subject};
+
+/// How often the connections are examined. It must be well below the protocol's request timeout.
+const PAUSE: Duration = Duration::from_millis(500);
+/// How often each peer's clock is read. A request times out within this period, so few are open at once.
+const CLOCK_INTERVAL: Duration = Duration::from_secs(10);
+
+#[derive(Clone)]
+pub(in crate::driver) struct Measurements {
+    pub(in crate::driver) network: Network,
+    pub(in crate::driver) peers: PeerTable,
+    pub(in crate::driver) clock: Clock,
+    pub(in crate::driver) ordering: Sender<Input<ProofOfWork>>,
+}
+
+impl Measurements {
+    /// Reports measurements to the consensus thread until the future is dropped.
+    pub(in crate::driver) async fn run(self) {
+        let mut clock_requests: BTreeMap<Peer, Instant> = BTreeMap::new();
+        loop {
+            tokio::time::sleep(PAUSE).await;
+            clock_requests.retain(|_, sent| sent.elapsed() < CLOCK_INTERVAL);
+            for info in self.network.peers() {
+                let Some(peer) = self.peers.number(info.name) else { continue };
+                if info.receiving_bytes > 0 {
+                    self.report(Outcome::Receiving { peer, bytes: info.receiving_bytes as u64 });
+                }
+                clock_requests.entry(peer).or_insert_with(|| {
+                    crate::tasks::spawn(self.clone().read_clock(info.name, peer));
+                    Instant::now()
+                });
+            }
+        }
+    }
+
+    /// Requests a peer's clock. A peer with an older release does not offer this kind of request.
+    async fn read_clock(self, name: PeerName, peer: Peer) {
+        let requested = self.clock.wall();
+        let Ok(response) = self.network.request_about(name, Subject::Clock, Bytes::new()).await else {
+            return;
+        };
+        let Some(reported) = decode_clock(&response) else { return };
+        let reading = ClockReading { requested, reported, received: self.clock.wall() };
+        self.report(Outcome::ClockRead { peer, reading });
+    }
+
+    fn report(&self, outcome: Outcome) {
+        let _ = self.ordering.try_send(Input::Done(outcome));
+    }
+}
+
+/// Encodes the response to a clock request: the Unix time in milliseconds, as eight big-endian bytes.
+pub(super) fn encode_clock(time: UnixMillis) -> Bytes {
+    time.0.to_be_bytes().into()
+}
+
+fn decode_clock(response: &[u8]) -> Option<UnixMillis> {
+    Some(UnixMillis(u64::from_be_bytes(response.try_into().ok()?)))
+}
