@@ -267,10 +267,9 @@ impl Context {
         let (node, status) = self.first_answer()?;
         let Answering { node, mut status, .. } =
             self.prefer_pinned(Answering { node, status, own_genesis: None })?;
-        if status.may_be_on_own_branch() && (!status.testnet || status.isolation().is_some()) {
-            let warning = "this node has no peer that confirms its newest blocks, so even settled blocks may be dropped";
+        for warning in crate::notices::settlement_warnings(&status) {
             // The client has no observer yet, so it only stores the warning for the JSON result.
-            node.warn(warning.to_owned());
+            node.warn(warning.clone());
             self.output.warning(warning);
         }
         let (node, unpinned) = match self.pinned() {

@@ -1,10 +1,11 @@
-//! The notices that `synod join` and `synod mine` print while they run: isolation from peers, port mapping
-//! results, and losses caused by reorganisations.
+//! The notices that `synod join` and `synod mine` print while they run: isolation from peers, private
+//! branches, wrong clocks, port mapping results, and losses caused by reorganisations.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::Serialize;
+use synod_api::diagnosis::{CLOCK, CLOCK_DISPUTED, LOW_WORK, PEER_AHEAD, PRIVATE_BRANCH};
 use synod_api::types::{NatView, ReorganisationView, StatusView};
 use synod_types::{BlockHash, UnixMillis};
 
@@ -24,6 +25,10 @@ const REPORTED_FILE_BYTES: usize = 64 * 1024;
 /// The maximum number of chain reorganisations to read from a node's status response. An honest node never
 /// lists more than this.
 const STATUS_LIMIT: usize = 16;
+/// The node's warnings that concern everyone who mines through it.
+pub(crate) const MINING_WARNINGS: [&str; 5] = [CLOCK, CLOCK_DISPUTED, PRIVATE_BRANCH, PEER_AHEAD, LOW_WORK];
+/// A warning is repeated only after it was absent for this long, so that one that comes and goes is printed once.
+const REPEAT_AFTER_MS: u64 = 60_000;
 
 /// An event to report to the user, as text or as one JSON object.
 #[derive(Debug, Serialize)]
@@ -47,12 +52,19 @@ pub(crate) enum Notice {
         dropped: ReorganisationView,
         payments: Vec<DroppedPayment>,
     },
+    Warning {
+        code: &'static str,
+        message: String,
+        hint: String,
+    },
 }
 
 /// A tracker that compares a node's successive statuses, so that each event is reported only once.
 #[derive(Default)]
 pub(crate) struct Notices {
     was_isolated: bool,
+    /// The node's clock at the last status that had a warning, by the warning's code.
+    warned_at: BTreeMap<&'static str, UnixMillis>,
     nat: Option<NatView>,
     /// The reorganisations that were listed in the node's previous status.
     known: BTreeSet<(UnixMillis, BlockHash)>,
@@ -70,6 +82,25 @@ impl Notices {
             Some(concern) => Notice::Isolated { message: concern.sentence, hint: concern.hint },
             None => Notice::Reconnected { peers: status.peers },
         })
+    }
+
+    /// Returns a notice for each new warning of the node that has one of the given `codes`.
+    pub(crate) fn of_warnings(&mut self, status: &StatusView, codes: &[&'static str]) -> Vec<Notice> {
+        let mut notices = Vec::new();
+        for code in codes {
+            let Some(concern) = status.concerns.iter().find(|concern| concern.code == *code) else {
+                continue;
+            };
+            let previous = self.warned_at.insert(code, status.clock);
+            if previous.is_none_or(|previous| previous.0.abs_diff(status.clock.0) >= REPEAT_AFTER_MS) {
+                notices.push(Notice::Warning {
+                    code,
+                    message: concern.sentence.clone(),
+                    hint: concern.hint.clone(),
+                });
+            }
+        }
+        notices
     }
 
     /// Returns a notice if the state of the port mapping has changed.
@@ -104,6 +135,26 @@ impl Notices {
     }
 }
 
+/// Returns the reasons why the blocks of a proof-of-work node are less certain than their depth suggests. A test
+/// network's nodes get a warning only while they are isolated.
+pub(crate) fn settlement_warnings(status: &StatusView) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if status.testnet && status.isolation().is_none() {
+        return warnings;
+    }
+    if status.may_be_on_own_branch() {
+        let warning =
+            "this node has no peer that confirms its newest blocks, so even settled blocks may be dropped";
+        warnings.push(warning.to_owned());
+    } else if let Some(concern) = status.branch_warning() {
+        warnings.push(format!("the node reports: {}", shown(&concern.sentence)));
+    }
+    if let Some(concern) = status.concerns.iter().find(|concern| concern.code == LOW_WORK) {
+        warnings.push(format!("the node reports: {}", shown(&concern.sentence)));
+    }
+    warnings
+}
+
 /// Warns about chain reorganisations that affected this wallet's payments or the queried node, unless an
 /// earlier wallet command has already reported them.
 pub(crate) fn warn_of_new_losses(node: &Node, status: &StatusView, home: &Home) {
@@ -135,6 +186,9 @@ impl fmt::Display for Notice {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Isolated { message, hint } => write!(formatter, "! {message}\n  {hint}"),
+            Self::Warning { message, hint, .. } => {
+                write!(formatter, "! {}\n  {}", shown(message), shown(hint))
+            }
             Self::PortMapping { message, .. } => formatter.write_str(message),
             Self::Reconnected { peers } => {
                 write!(formatter, "the node is no longer isolated, and has {}", count(*peers, "peer"))

@@ -37,6 +37,7 @@ mod operator;
 mod owed_payments;
 mod page;
 mod passwords;
+mod pauses;
 mod paxos;
 mod payments;
 mod peers;

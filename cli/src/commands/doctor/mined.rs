@@ -1,7 +1,7 @@
 //! Implements the checks of `synod doctor` for a proof-of-work network: whether new blocks arrive and, if
 //! not, why.
 
-use synod_api::diagnosis::duration;
+use synod_api::diagnosis::{CLOCK, duration};
 use synod_api::types::{BlockReference, MiningView, StatusView};
 use synod_types::{Height, U256};
 
@@ -9,6 +9,7 @@ use super::{Healthy, behind_or_not_ready, ill};
 use crate::context::Answering;
 use crate::dropped_payments;
 use crate::failure::{Failure, Outcome};
+use crate::notices::MINING_WARNINGS;
 use crate::output::count;
 use crate::reach::{ASK_FOR_BLOCKS, left_behind};
 
@@ -19,6 +20,12 @@ const STALL_SPACINGS: u64 = 10;
 const SLOW: u64 = 3;
 /// The number of recent blocks used to estimate the network's hash power.
 const RECENT: u64 = 8;
+
+/// Returns the node's warnings about its clock, its branch and the work on that branch, with their hints.
+pub(super) fn warnings(status: &StatusView) -> impl Iterator<Item = String> {
+    let concerns = status.concerns.iter().filter(|concern| MINING_WARNINGS.contains(&concern.code.as_str()));
+    concerns.map(|concern| format!("{}; {}", concern.sentence, concern.hint))
+}
 
 /// Returns a warning about the deepest recent reorganisation that affected the node, if any.
 pub(super) fn reorganisation(status: &StatusView) -> Option<String> {
@@ -66,6 +73,8 @@ fn next_block(status: &StatusView, recent_gap: Option<u64>) -> Option<u64> {
 /// Fails if a node that reports itself ready is far behind its peers. Any block that such a node mines will
 /// be orphaned.
 pub(super) fn gets_blocks(status: &StatusView, lowest_peer: Option<Height>) -> Outcome<()> {
+    // Without headers that prove the peers' heights, one false claim would fail the check.
+    let lowest_peer = lowest_peer.map(|claimed| claimed.min(status.proven_height().unwrap_or(claimed)));
     match left_behind(status, lowest_peer).filter(|_| status.ready) {
         Some(behind) => Err(ill("left_behind", format!("this node is {behind}")).hint(ASK_FOR_BLOCKS)),
         None => Ok(()),
@@ -111,6 +120,10 @@ pub(super) fn examine(
             format!("; the hash power is too low for that, so the next takes about {}", duration(seconds))
         });
         return Ok(Healthy::new(sentence + &slow.unwrap_or_default()));
+    }
+    // The check fails in any case, and a wrong clock is a likelier cause than a lack of miners.
+    if let Some(clock) = status.concerns.iter().find(|concern| concern.code == CLOCK) {
+        return Err(super::ill_of(clock));
     }
     let stuck =
         format!("no new block: block {height} is {age} s old, although one is expected every {spacing} s");

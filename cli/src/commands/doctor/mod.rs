@@ -117,6 +117,7 @@ impl Doctor {
                 committee::examine(context, &answering, &witnesses, &found, &mut warnings)
             }
             None => {
+                warnings.extend(mined::warnings(status));
                 warnings.extend(mined::reorganisation(status));
                 warnings.extend(mined::undone_payments(&answering));
                 let spacing = u64::from(answering.genesis()?.pow.spacing_seconds);
@@ -201,7 +202,9 @@ fn illness(witnesses: &[Witness], status: &StatusView, now: u64) -> Option<Conce
         _ => None,
     });
     let latest = answers.find(|answer| answer.peer_id == status.peer_id).unwrap_or(status);
-    let reported = |code| latest.concerns.iter().find(|concern| concern.code == code).cloned();
+    // Since release 0.6.0, the clocks of a node's peers cause only a warning.
+    let reported =
+        |code| latest.concerns.iter().find(|concern| concern.code == code && concern.stops).cloned();
     reported("disk_full").or_else(|| reported("clock")).or_else(|| of_wall_clock(latest, now))
 }
 

@@ -6,6 +6,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
+use synod_api::diagnosis::{CLOCK, CLOCK_DISPUTED, LOW_WORK, PRIVATE_BRANCH};
 use synod_api::types::{Concern, StatusView};
 use synod_node::config::Config;
 use synod_node::network::PeerName;
@@ -143,7 +144,7 @@ impl State {
         } else if let Some(Concern { sentence, hint, .. }) = status.isolation() {
             let tried: String = joined.peers.iter().map(|peer| format!("\n  tried {peer}")).collect();
             ("alone", format!("{sentence}\n  {hint}{tried}"))
-        } else if let Some(clock) = status.concerns.iter().find(|one| one.stops && one.code == "clock") {
+        } else if let Some(clock) = status.concerns.iter().find(|one| one.code == CLOCK) {
             ("behind", format!("{}\n  {}", clock.sentence, clock.hint))
         } else if let Some(sync) = &status.syncing {
             ("syncing", bar(height.0, sync.target_height.max(joined.height.unwrap_or_default()).0, "block"))
@@ -235,7 +236,9 @@ pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Recei
             progress.aside(|| drop(output.result_and_stay(&state)));
         }
         let losses = notices.of_losses(node, &status, status.started_at);
-        for notice in notices.of_port_mapping(&status).into_iter().chain(losses) {
+        // The state above already covers a wrong clock and peers that are ahead.
+        let warnings = notices.of_warnings(&status, &[CLOCK_DISPUTED, PRIVATE_BRANCH, LOW_WORK]);
+        for notice in notices.of_port_mapping(&status).into_iter().chain(warnings).chain(losses) {
             progress.aside(|| drop(output.result_and_stay(&notice)));
         }
         if matches!(told, "ready" | "alone")

@@ -20,7 +20,7 @@ use super::report::{self, Found, Mined, MiningProgress, NodeChanged, Stale};
 use crate::client::{CallError, Node, interrupt, is_passing};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::notices::Notices;
+use crate::notices::{MINING_WARNINGS, Notices};
 use crate::progress::Progress;
 use crate::wallet::draft::Wei;
 
@@ -223,12 +223,14 @@ impl<'a> MiningLoop<'a> {
         }
     }
 
-    /// Warns the miner if the node has lost all its peers, or if a chain reorganisation has dropped blocks,
-    /// rewards or payments since mining started.
+    /// Warns the miner if the network may not share the node's blocks, or if a chain reorganisation has
+    /// dropped blocks, rewards or payments since mining started.
     pub(super) fn note_status(&mut self, node: &Node, status: &StatusView) {
         let since = *self.since.get_or_insert(status.clock);
-        let isolation = self.notices.of_isolation(status);
-        for notice in isolation.into_iter().chain(self.notices.of_losses(node, status, since)) {
+        let mut notices = Vec::from_iter(self.notices.of_isolation(status));
+        notices.extend(self.notices.of_warnings(status, &MINING_WARNINGS));
+        notices.extend(self.notices.of_losses(node, status, since));
+        for notice in notices {
             report::tell(self.context, Some(&self.progress), &notice);
         }
     }

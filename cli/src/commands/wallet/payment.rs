@@ -243,8 +243,9 @@ impl<'a> Payment<'a> {
         if view.status != TransactionStatus::Pending {
             self.context.checking.admit(&check)?;
         }
-        self.session.warn_if_isolated();
-        if !view.settled && view.receipt.as_ref().is_some_and(|receipt| !receipt.succeeded) {
+        self.session.warn_if_unconfirmed(view.height);
+        let frees_nonce = sent.payer.journal().status(sent.key).inclusion().is_some_and(|own| own.settled);
+        if !frees_nonce && view.receipt.as_ref().is_some_and(|receipt| !receipt.succeeded) {
             self.warn(
                 "a reorganisation could still make this transaction succeed, so repeating the command retries it only \
                  once its block is settled; --again or a new --reference retries sooner, at the risk that both succeed".to_owned(),

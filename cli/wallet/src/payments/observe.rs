@@ -11,10 +11,11 @@ use synod_api::types::{
 use synod_client::check::Place;
 use synod_client::node::{CallError, Node};
 use synod_client::{Check, Checked};
-use synod_types::{Address, Bytes, TransactionId};
+use synod_types::{Address, Bytes, Height, TransactionId};
 
 use super::engine::{Held, Observation, Query, SettledAccount};
 use super::record::{Call, Inclusion};
+use crate::session::confirmation::branch_warning;
 use crate::session::has_committee;
 use crate::session::pages::{PAGE, Pages};
 use crate::tokens::effect;
@@ -45,6 +46,8 @@ pub(super) struct Report {
     /// True if a proof-of-work node has no peers or has only just reconnected. It may be on a private fork,
     /// so none of its blocks is treated as irreversible.
     pub(super) is_isolated: bool,
+    /// The node's warning that its peers may be on another branch, if any.
+    pub(super) branch_warning: Option<String>,
 }
 
 struct Observer<'a> {
@@ -76,7 +79,9 @@ pub(super) fn observe(node: &Node, sender: Address, query: &Query) -> Result<Rep
         };
         observer.report.observation.mempool = mempool;
         let awaits_outcome = query.nonces.values().any(|wanted| wanted.receipt.is_none());
-        observer.report.is_isolated = awaits_outcome && !observer.can_settle()?;
+        if awaits_outcome {
+            observer.read_branch_status()?;
+        }
         observer.find_inclusions()?;
         observer.read_settled_account()?;
         observer.read_nonces()?;
@@ -119,6 +124,26 @@ fn held_transactions(node: &Node, sender: Address, query: &Query) -> Result<Opti
 }
 
 impl Observer<'_> {
+    /// Notes how far the blocks of a proof-of-work node can be relied on.
+    fn read_branch_status(&mut self) -> Result<(), CallError> {
+        if self.node.checks_answers() {
+            return Ok(());
+        }
+        let can_settle = self.can_settle()?;
+        let status = self.status()?;
+        let settled_height = status.settled_height;
+        let has_peers = status.peers > 0;
+        let warning = branch_warning(status);
+        self.report.is_isolated = !can_settle;
+        if can_settle {
+            self.report.observation.provisional_height = settled_height;
+        }
+        if has_peers {
+            self.report.branch_warning = warning;
+        }
+        Ok(())
+    }
+
     fn find_inclusions(&mut self) -> Result<(), CallError> {
         let query = self.query;
         for (nonce, wanted) in query.nonces.range(..self.account.nonce) {
@@ -186,7 +211,7 @@ impl Observer<'_> {
         }
         // The height is read first, so that it holds for the blocks of the pages.
         let settled_height = self.status()?.settled_height;
-        let can_settle = self.can_settle()?;
+        let trusted_limit = self.trusted_limit()?;
         // More blocks may come meanwhile. Older transactions are cheaper to find by their ids.
         let mut budget = nonces.len() as u64 + u64::from(PAGE);
         let mut pages = Pages::new(self.node, self.sender, HistoryKinds::Transactions, None);
@@ -197,7 +222,7 @@ impl Observer<'_> {
             budget = budget.saturating_sub(limit.into());
             for HistoryItem { id, height, index, to, value, fee, succeeded, .. } in page.items {
                 let Some((id, nonce)) = id.and_then(|id| nonces.remove_entry(&id)) else { continue };
-                let settled = can_settle && height <= settled_height;
+                let settled = height <= settled_height.min(trusted_limit);
                 if self.node.checks_answers() && settled {
                     places.push(Place { id, height, index });
                     continue;
@@ -237,8 +262,8 @@ impl Observer<'_> {
     /// Adds each executed transaction in `views` to the report, if its nonce is still being searched for.
     /// Transactions that could not be verified are left out.
     fn record(&mut self, mut views: Vec<Checked<TransactionStatusView>>) -> Result<(), CallError> {
-        if views.iter().any(|view| view.value.settled) && !self.can_settle()? {
-            views.iter_mut().for_each(|view| view.value.settled = false);
+        for view in views.iter_mut().filter(|view| view.value.settled) {
+            view.value.settled = view.value.height <= Some(self.trusted_limit()?);
         }
         let mut token_nonces = Vec::new();
         let mut token_transfers = Vec::new();
@@ -314,7 +339,7 @@ impl Observer<'_> {
         let account = if self.node.checks_answers() {
             self.proven_account()?
         } else if self.can_settle()? {
-            let height = self.status()?.settled_height;
+            let height = self.status()?.settled_height.min(self.trusted_limit()?);
             match self.node.account_at(self.sender, BlockReference::Height(height)) {
                 Err(CallError::Refused(_)) => None,
                 account => Some(AccountView { height, ..account? }),
@@ -407,6 +432,21 @@ impl Observer<'_> {
         }
         let status = self.status()?;
         Ok(status.testnet || !status.may_be_on_own_branch())
+    }
+
+    /// Returns the highest block that may free a nonce if the node reports it as settled.
+    ///
+    /// If a block with little work on top, or one that no peer has, could free a nonce, the wallet would retry a
+    /// payment that failed there. After a reorganisation, both attempts could succeed.
+    fn trusted_limit(&mut self) -> Result<Height, CallError> {
+        if !self.can_settle()? {
+            return Ok(Height(0));
+        }
+        if self.node.checks_answers() {
+            return Ok(Height(u64::MAX));
+        }
+        let status = self.status()?;
+        Ok(if status.testnet || has_committee(status) { Height(u64::MAX) } else { status.reliable_height() })
     }
 
     fn status(&mut self) -> Result<&StatusView, CallError> {

@@ -1,6 +1,7 @@
 //! Defines the session, which connects the wallet to a node of its pinned network and detects when that node
 //! lags.
 
+pub(crate) mod confirmation;
 pub mod maturity;
 pub mod pages;
 pub mod query_budget;
@@ -51,15 +52,6 @@ impl Session {
         has_committee(&self.status)
     }
 
-    /// Warns if a proof-of-work node currently has no peers, because a reorganisation may undo its receipts.
-    pub fn warn_if_isolated(&self) {
-        if !self.network_has_committee()
-            && self.node.status().is_ok_and(|status| status.isolation().is_some())
-        {
-            self.node.warn("this node has no peer: the network has not confirmed its newest blocks, and may drop them and their payments".to_owned());
-        }
-    }
-
     /// Returns a warning if the node is lagging or isolated, so that its responses may omit recent payments.
     pub fn lag(&self) -> Option<String> {
         let status = &self.status;
@@ -67,7 +59,10 @@ impl Session {
         let why = match ahead {
             Some(height) => format!("other nodes have block {height}"),
             None if status.isolation().is_some() => "it reaches no other node".to_owned(),
-            None => format!("the node reports: {}", shown(status.reason.as_ref()?)),
+            None => {
+                let reason = status.reason.clone().or_else(|| Some(status.branch_warning()?.sentence))?;
+                format!("the node reports: {}", shown(&reason))
+            }
         };
         Some(format!(
             "this node may be behind, so payments after its block {} may be missing: {why}",

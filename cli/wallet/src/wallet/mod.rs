@@ -429,7 +429,7 @@ impl Wallet {
             signing_key = Some(&key.0);
         };
         payer.mark_reported([payment])?;
-        session.warn_if_isolated();
+        session.warn_if_unconfirmed(payer.journal().status(payment).inclusion().map(|own| own.height));
         receipt(payer.journal().status(payment), payer.journal().id(payment), &transfer)
     }
 }

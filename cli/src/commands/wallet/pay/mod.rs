@@ -262,7 +262,8 @@ impl Paying<'_> {
     }
 
     fn report(&self, list: &mut List<'_>, summary: &Summary<'_>) -> Outcome<()> {
-        self.payment.session.warn_if_isolated();
+        let inclusions = list.entries.iter().filter_map(|entry| list.status(entry).inclusion());
+        self.payment.session.warn_if_unconfirmed(inclusions.map(|inclusion| inclusion.height).max());
         self.warn_of_left_out_rows(list);
         let results = Results::new(self, list, summary);
         if self.command.options.waiting.wait != Wait::Submitted && results::verdict(list).is_ok() {

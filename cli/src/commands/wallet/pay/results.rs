@@ -271,7 +271,8 @@ fn headline(paying: &Paying<'_>, list: &List<'_>, sent: &[&Entry]) -> String {
     };
     let session = paying.payment.session;
     let depth = session.node.transaction(last.id).ok().and_then(|view| view.depth).unwrap_or(1);
-    let finality = finality_words(depth, last.settled, session.network_has_committee());
+    let finality =
+        finality_words(depth, list.payer.engine().counts_as_settled(*last), session.network_has_committee());
     format!("✓ {amount} in {}, in {blocks}, {finality}", count(sent.len() as u64, "row"))
 }
 

@@ -208,6 +208,9 @@ pub struct Observation {
     /// The account's nonce at an irreversible block. Fetched only when needed to prove that a transaction
     /// expired without being executed, or that a receipt was rolled back.
     pub settled: Option<SettledAccount>,
+    /// The height up to which a proof-of-work node reports blocks as settled, including blocks that have little
+    /// work on top or that no peer has. Such a block ends the wait for a payment, but frees no nonce.
+    pub provisional_height: Height,
 }
 
 /// A transaction that a node claims to hold in its mempool.

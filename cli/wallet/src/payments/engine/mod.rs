@@ -41,7 +41,7 @@ use synod_types::{Height, TransactionId};
 pub use self::messages::*;
 use super::journal::Journal;
 use super::mutants::{Mutant, is_broken};
-use super::record::{Obligation, PaymentKey, PaymentRef, Status};
+use super::record::{Inclusion, Obligation, PaymentKey, PaymentRef, Status};
 
 /// The maximum number of payments from a list that may be pending at once. It is just below the mempool's
 /// default limit of 1,024 transactions per sender.
@@ -112,6 +112,8 @@ struct View {
     /// The nonces of pending transactions with valid signatures.
     pending: BTreeSet<u64>,
     can_choose_nonce: bool,
+    /// The highest [`Observation::provisional_height`].
+    provisional_height: Height,
     /// The transactions in the mempools, by nonce. Empty unless the query has asked for them.
     held: BTreeMap<u64, Vec<Held>>,
 }
@@ -204,6 +206,12 @@ impl Engine {
         let height = if waits_for_depth && can_settle { self.view.height.0 } else { 0 };
         let last_nonce = self.active.keys().next_back().map_or(0, |key| key.nonce);
         [self.finished_count(journal) as u64, self.view.nonce.min(last_nonce), height]
+    }
+
+    /// Returns true if a receipt is reported as settled. Unlike [`Inclusion::settled`], that includes receipts that
+    /// are settled only provisionally, and for which the user gets a warning.
+    pub fn counts_as_settled(&self, inclusion: Inclusion) -> bool {
+        inclusion.settled || !self.settings.has_committee && inclusion.height <= self.view.provisional_height
     }
 
     /// Returns true if a payment's nonce is so far above the account's next nonce that the payment can be
@@ -352,7 +360,7 @@ impl Engine {
             Wait::Included => self.settings.has_committee,
             Wait::Final => true,
         };
-        !needs_settling || status.inclusion().is_none_or(|inclusion| inclusion.settled)
+        !needs_settling || status.inclusion().is_none_or(|inclusion| self.counts_as_settled(inclusion))
     }
 
     /// Assigns the journal's payment `key` to the request at `index`. The caller must remove the request from

@@ -259,6 +259,7 @@ impl View {
         let mut view = Self { missing_from: u64::MAX, ..Self::default() };
         for observation in observations {
             view.height = view.height.max(observation.height);
+            view.provisional_height = view.provisional_height.max(observation.provisional_height);
             view.nonce = view.nonce.max(observation.nonce);
             view.held_below = view.held_below.max(observation.pending_nonce);
             view.missing_from = view.missing_from.min(observation.pending_nonce);

@@ -108,6 +108,13 @@ impl Payer<'_> {
             return bar(self.engine.finished_count(self.journal()) as u64, self.request_count as u64, "row");
         }
         match self.engine.payment(0).and_then(|key| self.journal().status(key).inclusion()) {
+            Some(own) if !self.session.network_has_committee() && self.depth(own) > self.wanted_depth => {
+                format!(
+                    "in block {}, {} deep, but not settled yet; `synod doctor` says why",
+                    own.height,
+                    self.depth(own)
+                )
+            }
             Some(own) => {
                 format!("in block {}, {} of {} confirmations", own.height, self.depth(own), self.wanted_depth)
             }

@@ -439,7 +439,7 @@ impl<'a> Payer<'a> {
         self.latest.problem = None;
         self.latest.receipts.clear();
         for reply in replies {
-            let Report { observation, receipts, unproven, is_isolated } = match reply.result {
+            let Report { observation, receipts, unproven, is_isolated, branch_warning } = match reply.result {
                 Ok(report) => report,
                 Err(error) => {
                     errors.push(error);
@@ -448,6 +448,10 @@ impl<'a> Payer<'a> {
             };
             if observations.is_empty() || observation.height > self.latest.height {
                 self.latest.is_isolated = is_isolated;
+                // The wait for a settled payment is long, so the warning must not wait for the receipt.
+                if let Some(warning) = branch_warning {
+                    self.session.node.warn(warning);
+                }
                 self.latest.best_node = reply.node;
                 self.latest.height = observation.height;
                 self.latest.problem = unproven.as_deref().map(not_checked);

@@ -44,7 +44,8 @@ impl Payer<'_> {
         };
         match views.find(fits) {
             Some(Checked { value, check }) => {
-                Checked { value: TransactionStatusView { settled: inclusion.settled, ..value }, check }
+                let settled = self.engine.counts_as_settled(inclusion);
+                Checked { value: TransactionStatusView { settled, ..value }, check }
             }
             None => self.recorded_receipt(key, inclusion, pending),
         }
@@ -77,7 +78,7 @@ impl Payer<'_> {
             block_hash: inclusion.block_hash,
             height: Some(inclusion.height),
             depth: Some(self.depth(inclusion)),
-            settled: inclusion.settled,
+            settled: self.engine.counts_as_settled(inclusion),
             ..pending
         };
         let node = &self.session.node;
