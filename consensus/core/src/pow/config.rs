@@ -184,6 +184,7 @@ pub struct Limits {
     /// The time in milliseconds after which a request without a response may also be sent to another peer.
     pub request_timeout_ms: u64,
     /// The time in milliseconds after which a peer's requests are given up if nothing of a response arrives.
+    /// It is multiplied by the number of peers that are sending long messages.
     pub stall_timeout_ms: u64,
     /// The interval in milliseconds at which peers are polled for their tips, to recover from lost
     /// announcements (GEN-8).

@@ -41,7 +41,9 @@ impl ProofOfWork {
     pub(super) fn check_deadlines(&mut self, cx: &mut Cx<'_>) {
         self.is_deadline_check_scheduled = false;
         let timeout_ms = self.config.limits.request_timeout_ms;
-        let stall_ms = self.config.limits.stall_timeout_ms;
+        // Peers that send at the same time share this node's link, so each of them makes progress less often.
+        let sending = self.peers.values().filter(|state| state.is_sending_long_message()).count();
+        let stall_ms = self.config.limits.stall_timeout_ms * sending.max(1) as u64;
         let mut stalled = Vec::new();
         for (peer, state) in self.peers.iter_mut().filter(|(_, state)| state.is_busy()) {
             let needs_probe = state.transfer.quiet_ms(cx.now()) >= timeout_ms

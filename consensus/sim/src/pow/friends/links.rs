@@ -88,6 +88,15 @@ impl Links {
         self.queues.contains_key(&Route { from, to, lane: Lane::Direct })
     }
 
+    /// Returns the time for which a new request of the friend can wait behind the friend's own uploads.
+    pub(super) fn upload_backlog_seconds(&self, friend: usize) -> u64 {
+        let seconds = |(route, queue): (&Route, &Queue)| {
+            let download = self.machines[route.to].download_bytes_per_second;
+            queue.bytes / download.min(self.machines[friend].upload_bytes_per_second)
+        };
+        self.queues.iter().filter(|(route, _)| route.from == friend).map(seconds).max().unwrap_or(0)
+    }
+
     pub(super) fn send(&mut self, route: Route, message: Message, scheduler: &mut Scheduler<Event>) {
         let latency_ms = self.machines[route.from].latency_ms + self.machines[route.to].latency_ms;
         let Some(queue) = self.queues.get_mut(&route) else { return };

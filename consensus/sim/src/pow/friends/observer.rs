@@ -1,7 +1,7 @@
 //! Checks the invariants of the friends' simulation:
 //!
 //! - A6: once mining stops, connected nodes agree on the heaviest chain. The missing blocks must arrive at half
-//!   the speed of the best link to a friend who has them.
+//!   the speed of the best link to a friend who has them, once the requests have left.
 //! - A9: no friend is blamed for anything, not even for slowness.
 //! - POW-15: on a new network, nobody collects the rewards of a pause.
 //! - POW-16: a block that was called settled without a warning is not undone by a branch that took only a few
@@ -172,7 +172,7 @@ impl World {
         let upload = uploads.max().expect("somebody has the most work");
         let transfer_seconds = |friend: &usize| {
             let bandwidth = upload.min(self.friends[*friend].machine.download_bytes_per_second);
-            2 * self.missing_bytes(*friend, best) / bandwidth
+            self.links.upload_backlog_seconds(*friend) + 2 * self.missing_bytes(*friend, best) / bandwidth
         };
         let clocks =
             present.iter().map(|friend| self.friends[*friend].machine.clock_ahead_seconds.unsigned_abs());
