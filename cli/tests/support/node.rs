@@ -57,6 +57,9 @@ struct State {
     held: usize,
     submissions: usize,
     solved: usize,
+    /// The error codes with which the next solutions, and the next template requests, are refused.
+    solution_refusals: Vec<&'static str>,
+    template_refusals: Vec<&'static str>,
     is_isolated: bool,
     /// True if the node has one peer, whose heavier branch it has not fetched yet.
     is_reconnecting: bool,
@@ -208,6 +211,11 @@ impl FakeNode {
 
     pub fn solved(&self) -> usize {
         self.with(|state| state.solved)
+    }
+
+    /// Refuses the next solutions with these error codes, and one template request after each of them.
+    pub fn refuse_mining(&self, codes: &[&'static str]) {
+        self.with(|state| state.solution_refusals = codes.to_vec());
     }
 
     pub fn wait_for_solution(&self) {
@@ -372,6 +380,9 @@ fn submit(raw: &str, shared: &Shared) -> Answer {
 
 /// The template of the current height. If the request names a template, the answer waits until that one is old.
 fn template(reward_to: &str, old: Option<&str>, shared: &Shared) -> Answer {
+    if let Some(code) = shared.0.lock().unwrap().template_refusals.pop() {
+        return Answer::Error(code);
+    }
     let state = shared.0.lock().unwrap();
     let limit = Duration::from_millis(500);
     let waiting = |state: &mut State| old == Some(state.height.to_string().as_str());
@@ -399,6 +410,10 @@ fn template(reward_to: &str, old: Option<&str>, shared: &Shared) -> Answer {
 
 fn solve(params: &Value, shared: &Shared) -> Answer {
     let mut state = shared.0.lock().unwrap();
+    if let Some(code) = state.solution_refusals.pop() {
+        state.template_refusals.push(code);
+        return Answer::Error(code);
+    }
     let number = |index: usize| params[index].as_u64().unwrap() as u32;
     let extra_nonce = params[1].as_str().unwrap().parse().unwrap();
     let header = header(state.height + 1, extra_nonce, number(2), number(3));

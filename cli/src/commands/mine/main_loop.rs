@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use synod_api::types::{SolveOutcome, StatusView, TemplateView};
+use synod_api::types::{ErrorCode, SolveOutcome, StatusView, TemplateView};
 use synod_consensus::pow::Target;
 use synod_node::miner::{HashRate, Job, JobId, Miner, NONCES, Report, Snapshot, Solution};
 use synod_types::address::format_address;
@@ -129,7 +129,7 @@ impl<'a> MiningLoop<'a> {
     /// Handles a failed template request. Mining continues if the current template came from a different
     /// node.
     fn lose(&mut self, node: usize, error: CallError) -> Outcome<()> {
-        if self.nodes.len() == 1 && is_lasting(&error) {
+        if self.is_fatal(&error) {
             return Err(error.into());
         }
         if self.template.as_ref().is_some_and(|(of, _)| *of != node) {
@@ -175,13 +175,10 @@ impl<'a> MiningLoop<'a> {
                 ));
             }
             Ok(view) => self.miss(view.reason.unwrap_or_else(|| "another miner was faster".to_owned())),
-            // The outage may be brief, so count the solution as stale and keep going.
-            Err(error @ (CallError::Silent(_) | CallError::Unreachable(_))) => {
-                self.miss(Failure::from(error).to_string());
-            }
             Err(CallError::Interrupted) => self.miss("interrupted".to_owned()),
-            Err(CallError::Refused(refusal)) if is_passing(refusal.code) => self.miss(refusal.message),
-            Err(refused) => return Err(refused.into()),
+            Err(error) if self.is_fatal(&error) => return Err(error.into()),
+            // The outage may be brief, so count the solution as stale and keep going.
+            Err(error) => self.miss(Failure::from(error).to_string()),
         }
         self.renew()
     }
@@ -192,9 +189,26 @@ impl<'a> MiningLoop<'a> {
         let Some(node) = self.node else { return Ok(()) };
         match self.nodes[node].template(self.reward_to, None) {
             Ok(template) => self.search(node, Box::new(template)),
-            Err(error) if self.nodes.len() == 1 && is_lasting(&error) => Err(error.into()),
+            Err(error) if self.is_fatal(&error) => Err(error.into()),
             // The polling thread will deliver the next template.
             Err(_) => Ok(()),
+        }
+    }
+
+    /// Returns true if a failed request must end the miner.
+    ///
+    /// Before the first template, any lasting refusal is a mistake in the setup. Afterwards the miner may be
+    /// unattended, and a node that stops, starts or is upgraded can respond with any error. Only a rejected access
+    /// token or certificate is then fatal. With several nodes, the miner fails over instead.
+    fn is_fatal(&self, error: &CallError) -> bool {
+        if self.nodes.len() > 1 {
+            return false;
+        }
+        match error {
+            CallError::Denied(_) => true,
+            CallError::Refused(refusal) if self.jobs == 0 => !is_passing(refusal.code),
+            CallError::Refused(refusal) => refusal.code == ErrorCode::Unauthorized,
+            _ => false,
         }
     }
 
@@ -298,12 +312,6 @@ impl<'a> MiningLoop<'a> {
             earnings: self.earnings,
         }
     }
-}
-
-/// Returns true if the node rejected the request permanently, so that retrying is pointless.
-fn is_lasting(error: &CallError) -> bool {
-    matches!(error, CallError::Denied(_))
-        || matches!(error, CallError::Refused(refusal) if !is_passing(refusal.code))
 }
 
 /// Builds a mining job from a node's block template.
