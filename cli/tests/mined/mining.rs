@@ -34,6 +34,32 @@ fn blocks_are_found_and_told_as_a_stream() {
 }
 
 #[test]
+fn once_it_mines_only_a_rejected_token_ends_the_miner() {
+    let node = FakeNode::start();
+    let home = Home::beside(&node);
+    let mine = || home.run(&["mine", "--json", "--to", "dev3", "--blocks", "1"]);
+    node.refuse_mining(&["unavailable", "method_not_found"]);
+    let mined = mine();
+    assert_eq!((mined.code, node.solved()), (0, 1), "{mined:?}");
+    node.refuse_mining(&["unauthorized"]);
+    assert_ne!(mine().code, 0);
+}
+
+#[test]
+fn the_status_shows_whether_an_external_miner_is_running() {
+    let (net, _) =
+        Net::up(&["--ordering", "pow", "--nodes", "1", "--mine", "0", "--spacing", "1", "--no-sync"]);
+    let has_miner = || net.json(&["chain", "status"])["facts"]["external_miner"] == "true";
+    assert!(!has_miner());
+    let mut command = net.command(&["mine", "--to", "dev5", "--share", "1"]);
+    let mut miner = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    net.until("the miner", has_miner);
+    miner.kill().unwrap();
+    miner.wait().unwrap();
+    net.until("the end of the miner", || !has_miner());
+}
+
+#[test]
 fn ctrl_c_ends_the_miner_with_its_sum() {
     let node = FakeNode::start();
     let home = Home::beside(&node);

@@ -115,6 +115,10 @@ pub(super) fn examine(
     let stuck =
         format!("no new block: block {height} is {age} s old, although one is expected every {spacing} s");
     Err(match &status.mining {
+        _ if status.has_external_miner() => {
+            ill("too_difficult", format!("{stuck}: a miner is working for this node, but has found no block yet"))
+                .hint("only a new block lowers the difficulty, so keep mining; the miner shows the expected time")
+        }
         Some(mining) if mining.enabled => slow_miner(mining, &stuck),
         _ if status.peers == 0 => {
             ill("nobody_mines", format!("{stuck}: this node does not mine and has no peers"))
@@ -230,6 +234,16 @@ mod tests {
         assert!(sentence(&node(1, 1, Some(ReachedFrom::Loopback))).unwrap().contains("30307 must be open"));
         assert!(sentence(&node(1, 1, Some(ReachedFrom::Public))).unwrap().ends_with("from the internet"));
         assert!(sentence(&node(0, 1, Some(ReachedFrom::Public))).unwrap().ends_with("earlier"));
+    }
+
+    #[test]
+    fn a_running_miner_is_not_told_to_start_mining() {
+        for mining in [None, mining(10)] {
+            let facts = [(StatusView::EXTERNAL_MINER.to_owned(), "true".to_owned())].into();
+            let failure = examine(&StatusView { facts, mining, ..status(21) }, 1000, 2, None).unwrap_err();
+            assert_eq!(failure.code(), "too_difficult");
+            assert!(!format!("{failure:?}").contains("synod mine"), "{failure:?}");
+        }
     }
 
     #[test]

@@ -115,7 +115,9 @@ fn included(session: &Session, record: &Signed) -> Outcome<u64> {
 fn wait(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
     let begin = session.status.head.height.0;
     let nodes = context.own_nodes(&session.status)?;
-    let mines = |status: &StatusView| status.mining.as_ref().is_some_and(|one| one.enabled);
+    let mines = |status: &StatusView| {
+        status.has_external_miner() || status.mining.as_ref().is_some_and(|one| one.enabled)
+    };
     if !nodes.is_empty() && !nodes.iter().any(mines) {
         context.output.warning("no node of this network mines; start a miner with `synod mine`");
     }

@@ -138,6 +138,15 @@ impl StatusView {
     #[doc(hidden)]
     pub const SOLO: &str = "solo";
 
+    /// The key in `facts` that is present while an external miner requests templates from the node.
+    #[doc(hidden)]
+    pub const EXTERNAL_MINER: &str = "external_miner";
+
+    /// Returns true if an external miner, such as `synod mine`, is working for the node.
+    pub fn has_external_miner(&self) -> bool {
+        self.facts.contains_key(Self::EXTERNAL_MINER)
+    }
+
     /// Returns a warning if the node is isolated from its peers. Releases up to 0.4.0 do not report
     /// isolation, so it is also derived from the peer counts.
     pub fn isolation(&self) -> Option<Concern> {

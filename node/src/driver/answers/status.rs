@@ -40,6 +40,9 @@ impl NodeBackend {
             let facts = facts.chain(pow.map(|(name, value)| (name.to_owned(), value.to_string())));
             let facts =
                 facts.chain(self.config.p2p.solo.then(|| (StatusView::SOLO.to_owned(), true.to_string())));
+            let external = self.rpc_backend.mining().filter(|mining| mining.has_external_miner());
+            let facts =
+                facts.chain(external.map(|_| (StatusView::EXTERNAL_MINER.to_owned(), true.to_string())));
             (ordering.protocol, facts.collect(), ordering.waits_for.clone())
         };
         let pool = self.intake.pool.lock();

@@ -13,6 +13,7 @@
 //! - `rpc_backend` handles RPC requests about mining.
 
 pub(super) mod execution;
+mod external_miners;
 pub(super) mod miner;
 pub(super) mod outlet;
 pub(super) mod reorganisations;

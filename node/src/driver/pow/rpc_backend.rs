@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering as Atomic};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crossbeam_channel::Sender;
 use synod_consensus_core::Input;
@@ -11,6 +11,7 @@ use synod_types::{Address, Height, U256, UnixMillis};
 use tokio::sync::{oneshot, watch};
 
 use super::execution::Task;
+use super::external_miners::ExternalMiners;
 use super::miner::{OwnMiner, difficulty};
 use super::reorganisations::Reorganisations;
 use super::templates::{Templates, refusal};
@@ -44,6 +45,7 @@ pub(in crate::driver) struct MiningBackend {
     pub(in crate::driver) base: watch::Receiver<Option<TemplateBase>>,
     /// The templates issued to external miners.
     pub(in crate::driver) templates: Arc<Mutex<Templates>>,
+    pub(in crate::driver) external_miners: Arc<ExternalMiners>,
     pub(in crate::driver) miner: Option<Arc<OwnMiner>>,
     pub(in crate::driver) reversals: Arc<AtomicU64>,
     pub(in crate::driver) reorganisations: Arc<Reorganisations>,
@@ -59,6 +61,8 @@ impl MiningBackend {
         reward_to: Address,
         wait_for_change_of: Option<String>,
     ) -> Result<TemplateView, Refusal> {
+        let _long_poll = wait_for_change_of.as_ref().map(|_| self.external_miners.begin_long_poll());
+        self.external_miners.note_request(Instant::now());
         if let Some(id) = wait_for_change_of {
             let mut base = self.base.clone();
             let parent = base.borrow_and_update().as_ref().map(|base| base.parent);
@@ -144,6 +148,11 @@ impl MiningBackend {
             reward_to,
             blocks_found: figures.found,
         })
+    }
+
+    /// Returns true if an external miner is requesting templates.
+    pub(in crate::driver) fn has_external_miner(&self) -> bool {
+        self.external_miners.is_any_active(Instant::now())
     }
 
     /// Subscribes to changes of the block on which mining templates are built.

@@ -45,6 +45,7 @@ pub(in crate::driver) fn start(
     let (commands, command_queue) = bounded(COMMAND_QUEUE);
     let (base, base_watch) = watch::channel(None);
     let rpc_backend = MiningBackend {
+        external_miners: Arc::default(),
         miner: own_miner(config, &inputs.answers)?,
         answers: inputs.answers.clone(),
         commands,
