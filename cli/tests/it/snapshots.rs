@@ -140,3 +140,52 @@ fn members_that_only_crash_begin_at_a_snapshot_too() {
         assert_eq!(base(&net, 0), Some(0), "{ordering}: nobody else began anew");
     }
 }
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn a_reorganisation_to_a_shorter_chain_is_no_damage_and_removes_the_reverted_snapshots() {
+    let (net, _) = Net::up(&[
+        "--ordering",
+        "pow",
+        "--nodes",
+        "2",
+        "--mine",
+        "0",
+        "--spacing",
+        "1",
+        "--faults",
+        "--no-sync",
+    ]);
+    let folder = net.folder(0);
+    net.json(&["testnet", "stop", "0"]);
+    set_small(&net, 0);
+    net.json(&["testnet", "start", "0"]);
+    let mine = |node, blocks| {
+        assert!(
+            net.synod(&["mine", "--to", "dev1", "--blocks", blocks, "--rpc", &net.rpc(node)])
+                .status
+                .success()
+        );
+    };
+    net.json(&["testnet", "fault", "partition", "0", "1"]);
+    mine(1, "3");
+    // After a day without blocks, the difficulty is at its floor.
+    net.json(&["testnet", "fault", "clock", "+24h", "0"]);
+    let clock = |node| net.json(&["chain", "status", "--rpc", &net.rpc(node)])["clock"].as_u64().unwrap();
+    net.until("the wrong clock", || clock(0) > clock(1) + 3_600_000);
+    mine(0, "104");
+    let manifest = folder.join("snapshots/4.manifest");
+    net.until("the snapshot", || manifest.exists());
+    let saved = std::fs::read_dir(folder.join("snapshots")).unwrap().map(|file| file.unwrap().path());
+    let saved: Vec<_> = saved.map(|path| (std::fs::read(&path).unwrap(), path)).collect();
+
+    net.json(&["testnet", "fault", "heal"]);
+    net.until("the reorganisation", || net.head(0) == net.head(1) && net.head(0).0 == 3);
+    net.until("the removal of the snapshot", || !manifest.exists());
+    // Earlier releases kept the snapshot.
+    net.json(&["testnet", "stop", "0"]);
+    for (bytes, path) in saved {
+        std::fs::write(path, bytes).unwrap();
+    }
+    net.json(&["chain", "check", folder.to_str().unwrap()]);
+}

@@ -151,6 +151,7 @@ pub struct ReadOnlyBlocks<D: Disk> {
     frames: ReadOnlyLog<D>,
     view: View,
     older: Older<D>,
+    highest_reverted: Option<Height>,
 }
 
 impl<D: Disk> ReadOnlyBlocks<D> {
@@ -160,12 +161,25 @@ impl<D: Disk> ReadOnlyBlocks<D> {
         let older = Older::new(sealed);
         let mut view = View::above(older.tip);
         let mut next = older.boundary.frame;
+        let mut tip = older.tip;
+        let mut highest_reverted = None;
+        let mut note_rewind = |record: &Record<'_>| {
+            let previous = tip.replace(record.tip());
+            if matches!(record, Record::Rewound(_)) {
+                highest_reverted = highest_reverted.max(previous.map(|previous| previous.height));
+            }
+        };
         let frames = ReadOnlyLog::open_from(disk, options, Some(older.boundary), &mut |frame, payload| {
-            if frame == next && view.replay(frame, payload).is_ok() {
+            if frame == next && view.replay_and_show(frame, payload, &mut note_rewind).is_ok() {
                 next = next.next();
             }
         })?;
-        Ok(Self { frames, view, older })
+        Ok(Self { frames, view, older, highest_reverted })
+    }
+
+    /// Returns the height of the highest block that a rewind in the unsealed segments has taken off the chain.
+    pub fn highest_reverted(&self) -> Option<Height> {
+        self.highest_reverted
     }
 
     /// Returns the number of damaged frames in the unsealed segments.

@@ -35,13 +35,8 @@ impl View {
         self.restarted
     }
 
-    /// Applies a frame's records to the view. Both startup and commit use this function, so they always
-    /// produce the same state.
-    pub(super) fn replay(&mut self, frame: FrameNumber, payload: &[u8]) -> Result<(), BlockLogError> {
-        self.replay_and_show(frame, payload, &mut |_| {})
-    }
-
-    /// Applies a frame like [`View::replay`], and calls `visit` after each record is applied.
+    /// Applies a frame's records to the view, and calls `visit` after each record is applied. Both startup and
+    /// commit use this function, so they always produce the same state.
     pub(super) fn replay_and_show(
         &mut self,
         frame: FrameNumber,

@@ -23,7 +23,7 @@ use super::proving::Prover;
 use super::{Reached, of_node, refused};
 use crate::driver::committee::proofs::epoch_ends::{next_record, stored_ends};
 use crate::driver::committee::proofs::sealed_certificates::all_in;
-use crate::driver::inspect::logs::{known_height, read_blocks, read_certificates};
+use crate::driver::inspect::logs::{has_lost_blocks, known_height, read_blocks, read_certificates};
 use crate::driver::storage::archive_file::{
     Archive, ArchiveError, BLOCK, CERTIFICATE, beginning, entry, failed,
 };
@@ -183,8 +183,7 @@ impl Source {
         let mut blocks = read_blocks(folder)?.0;
         for _ in 0..CERTIFICATE_TRIES {
             // A running node may be writing, and a follower stores a certificate before its block.
-            if is_locked(folder) && (blocks.damaged() > 0 || blocks.heights().end.0.saturating_sub(1) < known)
-            {
+            if is_locked(folder) && (blocks.damaged() > 0 || has_lost_blocks(&blocks, Height(known))) {
                 std::thread::sleep(CERTIFICATE_PAUSE);
                 blocks = read_blocks(folder)?.0;
             }
@@ -197,7 +196,7 @@ impl Source {
             }
         }
         let unsettled = if certificates.is_some() { 0 } else { genesis.pow.settled_depth.saturating_sub(1) };
-        let is_cut = blocks.damaged() > 0 || blocks.ends_early() || known > tip;
+        let is_cut = blocks.damaged() > 0 || blocks.ends_early() || has_lost_blocks(&blocks, Height(known));
         let ends = stored_ends(folder, genesis);
         let settled = Height(tip.saturating_sub(unsettled));
         Ok(Self { blocks, certificates, ends, settled, is_cut })

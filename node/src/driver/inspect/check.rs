@@ -12,7 +12,7 @@ use synod_ledger::log::sealed::SealedSegments;
 use synod_ledger::snapshot::Snapshots;
 use synod_types::{Block, Genesis, Height};
 
-use super::logs::{Damage, disk, known_height, read_blocks, read_certificates};
+use super::logs::{Damage, disk, has_lost_blocks, known_height, read_blocks, read_certificates};
 use super::others;
 use crate::driver::committee::proofs::epoch_ends::stored_ends;
 use crate::driver::committee::proofs::sealed_certificates;
@@ -54,7 +54,7 @@ pub fn check_folder(folder: &Path, reached: &dyn Fn(&str, usize, usize)) -> Resu
     let first = blocks.heights().start.max(Height(1));
     let last = Height(blocks.heights().end.0.saturating_sub(1));
     let mut damaged = check_log(folder, BLOCKS, &sealed, blocks.damaged(), reached);
-    if blocks.damaged() == 0 && (blocks.ends_early() || known > last) {
+    if blocks.damaged() == 0 && (blocks.ends_early() || has_lost_blocks(&blocks, known)) {
         damaged.push(Damage::of("blocks/", format!("the log ends at block {last}, and was longer")));
     }
     match genesis.ordering.has_committee().then(|| read_certificates(folder)) {

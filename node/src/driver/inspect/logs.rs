@@ -43,6 +43,13 @@ pub(in crate::driver) fn known_height(folder: &Path) -> Height {
     snapshots.chain(indexed_height(&folder.join(INDEX))).max().unwrap_or_default()
 }
 
+/// Returns true if the log ends below the height `known`, which the chain had reached, and no reorganisation to a
+/// shorter branch explains that.
+pub(in crate::driver) fn has_lost_blocks(blocks: &ReadOnlyBlocks<RealDisk>, known: Height) -> bool {
+    let last = Height(blocks.heights().end.0.saturating_sub(1));
+    known > last.max(blocks.highest_reverted().unwrap_or_default())
+}
+
 /// Opens the log of finality certificates read-only. Returns its older, indexed (sealed) segments, the
 /// certificates in the newer segments, and the number of damaged records in those newer segments.
 pub(in crate::driver) fn read_certificates(
@@ -80,5 +87,31 @@ pub struct Damage {
 impl Damage {
     pub(in crate::driver) fn of(file: &str, problem: impl std::fmt::Display) -> Self {
         Self { file: file.to_owned(), problem: problem.to_string(), block: None }
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use synod_ledger::log::blocks::{BlockLog, Tip};
+    use synod_types::{B256, BlockHash};
+
+    use super::*;
+    use crate::driver::storage::disk::open_disk;
+
+    #[test]
+    fn reverted_blocks_are_not_lost_blocks() {
+        let folder = tempfile::tempdir().unwrap();
+        let disk = open_disk(&folder.path().join(BLOCKS), false).unwrap();
+        let mut log = BlockLog::create(disk, LogOptions::blocks(SALT)).unwrap();
+        let tip =
+            |height: u8| Tip { height: Height(height.into()), hash: BlockHash(B256::repeat_byte(height)) };
+        for height in 1..=9 {
+            log.append(tip(height), tip(height - 1).hash, &[height; 200]).unwrap();
+        }
+        log.rewind(tip(2)).unwrap();
+        log.commit().unwrap();
+        let (blocks, _) = read_blocks(folder.path()).unwrap();
+        assert_eq!([2, 9, 10].map(|known| has_lost_blocks(&blocks, Height(known))), [false, false, true]);
     }
 }

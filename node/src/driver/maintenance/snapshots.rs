@@ -83,7 +83,7 @@ impl SnapshotMaker {
                 round = Instant::now();
                 self.verified = BTreeSet::new();
             }
-            chain.jobs.run(Job::SNAPSHOTS, || self.make_due().and(self.scrub()));
+            chain.jobs.run(Job::SNAPSHOTS, || self.remove_reverted().and(self.make_due()).and(self.scrub()));
             // A damaged snapshot may need free space, so pruning does not wait for its repair.
             let is_tried = |height| self.verified.contains(&height) || self.unmended.contains(&height);
             let is_checked = self.snapshots.manifests().iter().all(|one| is_tried(one.height()));
@@ -91,6 +91,31 @@ impl SnapshotMaker {
                 chain.jobs.run(Job::PRUNING, || self.prune());
             }
         }
+    }
+
+    /// Removes the snapshots of blocks that a reorganisation has reverted. Such a snapshot is useless, and would
+    /// delay the next one until the new branch has passed it.
+    fn remove_reverted(&mut self) -> Result<(), Failed> {
+        if self.committee.is_some() {
+            return Ok(());
+        }
+        for manifest in self.snapshots.manifests() {
+            let height = manifest.height();
+            let is_reverted = match self.chain.hash_at(height) {
+                Some(hash) => hash != manifest.hash(),
+                // The log still holds a reverted block, whereas a lost block may come back from a peer.
+                None => {
+                    height > self.chain.reader().head().height()
+                        && self.chain.block(manifest.hash()).is_ok_and(|block| block.is_some())
+                }
+            };
+            if is_reverted {
+                tracing::info!(%height, "removing the snapshot of a block that a reorganisation has reverted");
+                self.snapshots.remove(height)?;
+                self.verified.remove(&height);
+            }
+        }
+        Ok(())
     }
 
     fn make_due(&self) -> Result<(), Failed> {
