@@ -12,7 +12,7 @@ use crate::client::Node;
 use crate::dropped_payments::{self, DroppedPayment};
 use crate::home::Home;
 use crate::output::{count, shown};
-use crate::reach::nat_advice;
+use crate::reach::{lost_port_warning, nat_advice};
 
 /// The name of the file in which the wallet lists the chain reorganisations that it has already checked for
 /// lost payments, so that it warns about each only once.
@@ -78,7 +78,8 @@ impl Notices {
         if self.nat.replace(nat.clone()).as_ref() == Some(nat) || *nat == NatView::BehindRouter {
             return None;
         }
-        Some(Notice::PortMapping { message: nat_advice(nat)?, nat: nat.clone() })
+        let lost_port = status.reach.as_ref().and_then(lost_port_warning);
+        Some(Notice::PortMapping { message: lost_port.or_else(|| nat_advice(nat))?, nat: nat.clone() })
     }
 
     /// Returns a notice for each unreported reorganisation from `since` onwards that affected the node or the

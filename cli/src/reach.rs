@@ -3,6 +3,7 @@
 //! a test network, which runs on one machine.
 
 use synod_api::types::{NatView, ReachView, ReachedFrom, StatusView};
+use synod_node::port_mapping::PUBLISHED_PORT_FILE;
 use synod_types::Height;
 
 use crate::client::Node;
@@ -73,6 +74,16 @@ pub(crate) fn nat_advice(nat: &NatView) -> Option<String> {
         ),
         _ => return None,
     })
+}
+
+/// Returns a warning while the router forwards a different public port from the one that earlier invitations name.
+pub(crate) fn lost_port_warning(reach: &ReachView) -> Option<String> {
+    let port = reach.lost_port?;
+    Some(format!(
+        "the router has not granted public port {port}, so earlier invitations do not reach this node; the node \
+         keeps requesting that port. To give it up, delete {PUBLISHED_PORT_FILE} in the node's data directory and \
+         send new invitations"
+    ))
 }
 
 fn reached(reach: &ReachView, peers: u32) -> String {

@@ -7,7 +7,7 @@ use tokio::sync::watch;
 
 use crate::config::{Config, P2pConfig};
 use crate::files;
-use crate::network::{AddressBook, Network, Scope};
+use crate::network::{AddressBook, Invitation, Network, Scope};
 use crate::port_mapping::NatStatus;
 use crate::rpc::types::{ReachView, ReachedFrom};
 
@@ -23,6 +23,20 @@ pub fn read_book(folder: &Path, genesis: B256) -> AddressBook {
         tracing::warn!("{BOOK_FILE} is damaged: the node learns the addresses again from its peers");
     }
     book.unwrap_or_default()
+}
+
+/// Adds the host names of an invitation's third parties to the address book of a node that is not running.
+///
+/// # Errors
+/// Fails if the address book cannot be written.
+#[doc(hidden)]
+pub fn save_host_names(folder: &Path, invitation: &Invitation) -> std::io::Result<()> {
+    if invitation.third_party_names().next().is_none() {
+        return Ok(());
+    }
+    let mut book = read_book(folder, invitation.genesis);
+    book.add_invitation(invitation);
+    synod_files::write::replace(&folder.join(BOOK_FILE), &book.to_bytes(invitation.genesis))
 }
 
 /// Returns the task that runs peer exchange and saves the address book, or `None` if the configuration
@@ -69,6 +83,7 @@ pub(crate) fn reach(config: &P2pConfig, network: &Network, nat: &NatStatus) -> R
             .chain(config.announce.clone())
             .collect(),
         nat: nat.view(),
+        lost_port: nat.lost_port(),
         reached_from: network.reached_from().map(|scope| match scope {
             Scope::Loopback => ReachedFrom::Loopback,
             Scope::Private => ReachedFrom::Private,

@@ -7,6 +7,7 @@
 //! validator.key  the key that signs a member's votes
 //! members.json   other members' addresses
 //! peers.dat      the address book
+//! mapped.port    the public port that the router granted first
 //! pool.log       submitted transactions
 //! node.pid       the process id
 //! lock           locked while a node runs

@@ -4,38 +4,27 @@
 //! PCP is tried last, against the advice of its RFC. A PCP mapping is tied to a nonce, so a node that has
 //! crashed cannot reclaim its port until the old lease has expired.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::num::NonZeroU16;
 use std::time::Duration;
 
 use crab_nat::{
     InternetProtocol, PortMapping, PortMappingOptions, PortMappingType, TimeoutConfig, natpmp, pcp,
 };
-use igd_next::aio::Gateway;
-use igd_next::aio::tokio::{Tokio, search_gateway};
-use igd_next::{AddPortError, GetExternalIpError, PortMappingProtocol, RequestError, SearchOptions};
 
+use super::error::{MappingError, require_public};
 use super::route::Route;
-use crate::network::Scope;
+use super::upnp;
 use crate::rpc::types::NatView;
 
 /// The lifetime requested for a port mapping on the router, in seconds. If the node crashes, its mapping
 /// expires within this time.
 const LEASE_SECONDS: u32 = 600;
-/// The lease duration that UPnP treats as unlimited.
-const PERMANENT: u32 = 0;
-const SSDP_PORT: u16 = 1900;
-const SEARCH_TIMEOUT: Duration = Duration::from_secs(4);
 /// The time allowed for one attempt to map the port with one protocol (NAT-PMP, UPnP or PCP), including all
 /// of its requests.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(8);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRANSMISSION: TimeoutConfig =
     TimeoutConfig { initial_timeout: Duration::from_millis(250), max_retries: 2, max_retry_timeout: None };
-/// The label under which the router lists this node's port mapping.
-const DESCRIPTION: &str = "synod";
-/// The maximum length of a stored port mapping error, in characters. The limit is needed because the error
-/// may quote the router's response.
-const REASON_LIMIT: usize = 120;
 
 /// The local port to map, and the gateway that maps it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,7 +43,7 @@ pub(super) struct Lease {
 /// The protocol-specific state needed to renew or remove a port mapping.
 enum Handle {
     NatPmp(PortMapping),
-    Upnp(Box<Gateway<Tokio>>),
+    Upnp(Box<upnp::Mapping>),
     Pcp(PortMapping),
 }
 
@@ -65,28 +54,12 @@ enum Protocol {
     Pcp,
 }
 
-pub(super) enum MappingError {
-    /// The gateway's external address is not public, or the gateway reports no external address.
-    NoPublicAddress(Option<IpAddr>),
-    Other(String),
-}
-
 impl Lease {
-    /// Requests a port mapping with each protocol in turn. The public port equals the local port, unless that
-    /// port is taken.
-    pub(super) async fn acquire(target: Target) -> Result<Self, MappingError> {
+    /// Requests a port mapping with each protocol in turn. The public port is `wanted`, unless that port is taken.
+    pub(super) async fn acquire(target: Target, wanted: NonZeroU16) -> Result<Self, MappingError> {
         let mut reasons = Vec::new();
         for protocol in [Protocol::NatPmp, Protocol::Upnp, Protocol::Pcp] {
-            let attempt = async {
-                match protocol {
-                    Protocol::NatPmp => by_nat_pmp(target, target.port).await,
-                    Protocol::Upnp => {
-                        by_upnp(target, find_upnp(target.route).await?, target.port.get()).await
-                    }
-                    Protocol::Pcp => by_pcp(target).await,
-                }
-            };
-            match in_time(attempt).await {
+            match in_time(Self::request(protocol, target, wanted)).await {
                 Err(MappingError::Other(reason)) => reasons.push(format!("{}: {reason}", protocol.name())),
                 outcome => return outcome,
             }
@@ -94,12 +67,32 @@ impl Lease {
         Err(MappingError::Other(reasons.join("; ")))
     }
 
-    /// Renews the port mapping and refreshes the public address.
-    pub(super) async fn renew(&mut self) -> Result<(), MappingError> {
+    async fn request(protocol: Protocol, target: Target, port: NonZeroU16) -> Result<Self, MappingError> {
+        match protocol {
+            Protocol::NatPmp => by_nat_pmp(target, port).await,
+            Protocol::Upnp => {
+                let local = SocketAddr::from((target.route.local, target.port.get()));
+                let mapping = upnp::Mapping::acquire(target.route, local, port.get(), LEASE_SECONDS).await?;
+                Ok(Self::of_upnp(target, mapping))
+            }
+            Protocol::Pcp => by_pcp(target, port).await,
+        }
+    }
+
+    fn of_upnp(target: Target, mapping: upnp::Mapping) -> Self {
+        Self { target, public: mapping.public(), handle: Handle::Upnp(Box::new(mapping)) }
+    }
+
+    /// Renews the port mapping and refreshes the public address. If the public port is not `wanted`, moves the
+    /// mapping to that port as soon as it is free.
+    pub(super) async fn renew(&mut self, wanted: NonZeroU16) -> Result<(), MappingError> {
         let attempt = async {
             match &self.handle {
-                Handle::NatPmp(mapping) => by_nat_pmp(self.target, mapping.external_port()).await,
-                Handle::Upnp(gateway) => by_upnp(self.target, gateway.clone(), self.public.port()).await,
+                Handle::Upnp(mapping) => Ok(Self::of_upnp(self.target, mapping.renew(wanted.get()).await?)),
+                Handle::NatPmp(mapping) | Handle::Pcp(mapping) if mapping.external_port() != wanted => {
+                    self.move_to(wanted, mapping.external_port()).await
+                }
+                Handle::NatPmp(_) => by_nat_pmp(self.target, wanted).await,
                 Handle::Pcp(mapping) => {
                     let mut mapping = mapping.clone();
                     mapping.renew().await?;
@@ -111,26 +104,50 @@ impl Lease {
         Ok(())
     }
 
+    /// Requests the public port `wanted` over NAT-PMP or PCP, and otherwise keeps the port `current`.
+    ///
+    /// Both protocols ignore the requested port while the local port has a mapping, so the mapping is removed
+    /// first. Established connections survive that.
+    async fn move_to(&self, wanted: NonZeroU16, current: NonZeroU16) -> Result<Self, MappingError> {
+        self.remove().await;
+        let granted = Self::request(self.protocol(), self.target, wanted).await?;
+        if [wanted.get(), current.get()].contains(&granted.public.port()) {
+            return Ok(granted);
+        }
+        // Peers know the current port, so it must not change at every attempt.
+        granted.remove().await;
+        Self::request(self.protocol(), self.target, current).await
+    }
+
     /// Removes the mapping from the gateway.
     pub(super) async fn release(self) {
-        let is_removed = match self.handle {
-            Handle::NatPmp(mapping) | Handle::Pcp(mapping) => mapping.try_drop().await.is_ok(),
-            Handle::Upnp(gateway) => {
-                gateway.remove_port(PortMappingProtocol::TCP, self.public.port()).await.is_ok()
-            }
-        };
-        if !is_removed {
+        if !self.remove().await {
             tracing::warn!(address = %self.public, "the router did not confirm the removal of the port mapping");
         }
     }
 
-    pub(super) fn view(&self) -> NatView {
-        let protocol = match self.handle {
+    /// Returns true if the gateway has confirmed the removal.
+    async fn remove(&self) -> bool {
+        match &self.handle {
+            Handle::NatPmp(mapping) | Handle::Pcp(mapping) => mapping.clone().try_drop().await.is_ok(),
+            Handle::Upnp(mapping) => mapping.remove().await,
+        }
+    }
+
+    pub(super) fn public_port(&self) -> u16 {
+        self.public.port()
+    }
+
+    fn protocol(&self) -> Protocol {
+        match self.handle {
             Handle::NatPmp(_) => Protocol::NatPmp,
             Handle::Upnp(_) => Protocol::Upnp,
             Handle::Pcp(_) => Protocol::Pcp,
-        };
-        NatView::Mapped { address: self.public, protocol: protocol.name().to_owned() }
+        }
+    }
+
+    pub(super) fn view(&self) -> NatView {
+        NatView::Mapped { address: self.public, protocol: self.protocol().name().to_owned() }
     }
 }
 
@@ -144,21 +161,8 @@ impl Protocol {
     }
 }
 
-impl<E: std::error::Error> From<E> for MappingError {
-    fn from(error: E) -> Self {
-        Self::Other(error.to_string().chars().take(REASON_LIMIT).collect())
-    }
-}
-
 async fn in_time(attempt: impl Future<Output = Result<Lease, MappingError>>) -> Result<Lease, MappingError> {
     tokio::time::timeout(ATTEMPT_TIMEOUT, attempt).await?
-}
-
-fn require_public(outer: IpAddr) -> Result<IpAddr, MappingError> {
-    if Scope::of(outer) == Some(Scope::Public) {
-        return Ok(outer.to_canonical());
-    }
-    Err(MappingError::NoPublicAddress(Some(outer).filter(|outer| !outer.is_unspecified())))
 }
 
 fn options(public_port: NonZeroU16) -> PortMappingOptions {
@@ -184,10 +188,10 @@ async fn by_nat_pmp(target: Target, public_port: NonZeroU16) -> Result<Lease, Ma
     })
 }
 
-async fn by_pcp(target: Target) -> Result<Lease, MappingError> {
+async fn by_pcp(target: Target, public_port: NonZeroU16) -> Result<Lease, MappingError> {
     let Route { gateway, local } = target.route;
     let request = pcp::BaseMapRequest::new(gateway.into(), local.into(), InternetProtocol::Tcp, target.port);
-    accept_pcp(target, pcp::port_mapping(request, None, None, options(target.port)).await?).await
+    accept_pcp(target, pcp::port_mapping(request, None, None, options(public_port)).await?).await
 }
 
 /// Turns a PCP mapping into a lease, or removes the mapping if its external address is not public. PCP
@@ -203,50 +207,4 @@ async fn accept_pcp(target: Target, mapping: PortMapping) -> Result<Lease, Mappi
         return Err(error);
     }
     Ok(lease)
-}
-
-/// Finds the gateway's UPnP service by unicast, because any device on the network could respond to the usual
-/// multicast search.
-async fn find_upnp(route: Route) -> Result<Box<Gateway<Tokio>>, MappingError> {
-    let mut search = SearchOptions::default();
-    search.bind_addr = (route.local, 0).into();
-    search.broadcast_address = (route.gateway, SSDP_PORT).into();
-    search.timeout = Some(SEARCH_TIMEOUT);
-    let gateway = search_gateway(search).await?;
-    if gateway.addr.ip() != route.gateway {
-        return Err(MappingError::Other("a device other than the default gateway responded".to_owned()));
-    }
-    Ok(Box::new(gateway))
-}
-
-async fn by_upnp(
-    target: Target,
-    gateway: Box<Gateway<Tokio>>,
-    public_port: u16,
-) -> Result<Lease, MappingError> {
-    let ip = match gateway.get_external_ip().await {
-        // miniupnpd sends an empty address instead of a private one.
-        Err(GetExternalIpError::RequestError(RequestError::InvalidResponse(body)))
-            if body.contains("NewExternalIPAddress") =>
-        {
-            return Err(MappingError::NoPublicAddress(None));
-        }
-        outer => require_public(outer?)?,
-    };
-    let local = SocketAddr::from((target.route.local, target.port.get()));
-    let add = |seconds| gateway.add_port(PortMappingProtocol::TCP, public_port, local, seconds, DESCRIPTION);
-    let mut seconds = LEASE_SECONDS;
-    let mut added = add(seconds).await;
-    if matches!(added, Err(AddPortError::OnlyPermanentLeasesSupported)) {
-        seconds = PERMANENT;
-        added = add(seconds).await;
-    }
-    let port = match added {
-        Ok(()) => public_port,
-        Err(AddPortError::PortInUse) => {
-            gateway.add_any_port(PortMappingProtocol::TCP, local, seconds, DESCRIPTION).await?
-        }
-        Err(error) => return Err(error.into()),
-    };
-    Ok(Lease { target, public: SocketAddr::new(ip, port), handle: Handle::Upnp(gateway) })
 }

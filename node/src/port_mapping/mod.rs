@@ -1,22 +1,32 @@
 //! Opens the peer port on a home router (`p2p.map_port`).
 //!
-//! Only the peer port is mapped, and requests go only to the default gateway. If the setting is off, nothing
-//! is sent: the node only reads its routing table, so that `invite` and `doctor` can suggest the setting.
+//! Only the peer port is mapped, and only by the default gateway. If the setting is off, nothing is
+//! sent: the node only reads its routing table, so that `invite` and `doctor` can suggest the setting.
 //!
 //! `route` finds the default gateway, and `lease` manages one mapping over NAT-PMP, UPnP or PCP.
+//! `published` remembers the public port that invitations name.
 
+mod error;
 mod lease;
+mod published;
 mod route;
+#[cfg(all(test, target_os = "linux"))]
+mod router_tests;
+mod upnp;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::num::NonZeroU16;
+use std::path::Path;
 use std::time::Duration;
 
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, timeout};
 
-use self::lease::{Lease, MappingError, Target};
+use self::error::MappingError;
+use self::lease::{Lease, Target};
+pub use self::published::PUBLISHED_PORT_FILE;
+use self::published::PublishedPort;
 use self::route::Route;
 use crate::network::{Network, Scope};
 use crate::rpc::types::NatView;
@@ -38,23 +48,34 @@ pub fn observe(listening: &[SocketAddr]) -> Option<NatView> {
 
 /// The latest NAT and port mapping status. Clones share the same value.
 #[derive(Clone, Default)]
-pub(crate) struct NatStatus(watch::Sender<Option<NatView>>);
+pub(crate) struct NatStatus(watch::Sender<Status>);
+
+#[derive(Clone, Default, PartialEq, Eq)]
+struct Status {
+    view: Option<NatView>,
+    lost_port: Option<u16>,
+}
 
 impl NatStatus {
     pub(crate) fn new(maps_port: bool) -> Self {
-        Self(watch::Sender::new(maps_port.then_some(NatView::Pending)))
+        Self(watch::Sender::new(Status { view: maps_port.then_some(NatView::Pending), lost_port: None }))
     }
 
     pub(crate) fn view(&self) -> Option<NatView> {
-        self.0.borrow().clone()
+        self.0.borrow().view.clone()
     }
 
     /// Returns the public address that the router forwards to this node, if a port is mapped.
     pub(crate) fn mapped_address(&self) -> Option<SocketAddr> {
-        match *self.0.borrow() {
+        match self.0.borrow().view {
             Some(NatView::Mapped { address, .. }) => Some(address),
             _ => None,
         }
+    }
+
+    /// Returns the public port that earlier invitations name, if the router has granted a different one.
+    pub(crate) fn lost_port(&self) -> Option<u16> {
+        self.0.borrow().lost_port
     }
 }
 
@@ -65,9 +86,9 @@ pub(crate) struct PortMapper {
 }
 
 impl PortMapper {
-    pub(crate) fn start(maps_port: bool, network: Network, status: NatStatus) -> Self {
+    pub(crate) fn start(maps_port: bool, folder: &Path, network: Network, status: NatStatus) -> Self {
         let (stop, stopped) = oneshot::channel();
-        let mapper = Mapper { maps_port, network, status, lease: None };
+        let mapper = Mapper { maps_port, network, status, forwarding: Forwarding::new(folder) };
         Self { stop, task: crate::tasks::spawn(mapper.run(stopped)) }
     }
 
@@ -85,7 +106,13 @@ struct Mapper {
     maps_port: bool,
     network: Network,
     status: NatStatus,
+    forwarding: Forwarding,
+}
+
+/// The current mapping, and the public port that it should have.
+struct Forwarding {
     lease: Option<Lease>,
+    published: PublishedPort,
 }
 
 impl Mapper {
@@ -102,8 +129,8 @@ impl Mapper {
             let view = if self.maps_port { self.recheck().await } else { observe(self.network.listening()) };
             self.publish(view);
         }
-        let route = self.lease.as_ref().and_then(|_| Route::find());
-        if let Some(lease) = self.lease.filter(|lease| Some(lease.target.route) == route) {
+        let route = self.forwarding.lease.as_ref().and_then(|_| Route::find());
+        if let Some(lease) = self.forwarding.lease.filter(|lease| Some(lease.target.route) == route) {
             lease.release().await;
         }
     }
@@ -116,7 +143,7 @@ impl Mapper {
         let Some(port) = peer_port(self.network.listening(), route.local) else {
             return failed("p2p.listen has no address in the router's network");
         };
-        Some(match Box::pin(self.map(Target { route, port })).await {
+        Some(match Box::pin(self.forwarding.map(Target { route, port })).await {
             Ok(mapped) => mapped,
             Err(MappingError::NoPublicAddress(outer)) => NatView::NoPublicAddress { outer },
             Err(MappingError::Other(reason)) if unmapped == NatView::BehindRouter => {
@@ -126,23 +153,19 @@ impl Mapper {
         })
     }
 
-    /// Renews the router's port mapping, or requests a new mapping if renewal fails. If both fail, the old
-    /// mapping is remembered, so that the next attempt asks for the same public port.
-    async fn map(&mut self, target: Target) -> Result<NatView, MappingError> {
-        self.lease.take_if(|lease| lease.target != target);
-        if let Some(lease) = &mut self.lease
-            && lease.renew().await.is_ok()
-        {
-            return Ok(lease.view());
-        }
-        Ok(self.lease.insert(Lease::acquire(target).await?).view())
-    }
-
     fn publish(&self, view: Option<NatView>) {
-        if self.status.0.send_replace(view.clone()) == view {
+        let lost_port = self.forwarding.lost_port().filter(|_| matches!(view, Some(NatView::Mapped { .. })));
+        let status = Status { view: view.clone(), lost_port };
+        if self.status.0.send_replace(status.clone()) == status {
             return;
         }
         self.network.set_mapped_address(self.status.mapped_address());
+        if let Some(port) = lost_port {
+            tracing::warn!(
+                "the router has not granted public port {port}, which earlier invitations name; the node keeps \
+                 requesting it"
+            );
+        }
         match view {
             Some(NatView::Mapped { address, protocol }) => {
                 tracing::info!(%address, protocol, "the router forwards the peer port");
@@ -156,6 +179,40 @@ impl Mapper {
             }
             _ => {}
         }
+    }
+}
+
+impl Forwarding {
+    fn new(folder: &Path) -> Self {
+        Self { lease: None, published: PublishedPort::in_folder(folder) }
+    }
+
+    /// Renews the router's port mapping, or requests a new mapping if renewal fails. If both fail, the old
+    /// mapping is remembered, so that the next attempt asks for the same public port.
+    async fn map(&mut self, target: Target) -> Result<NatView, MappingError> {
+        self.lease.take_if(|lease| lease.target != target);
+        let published = self.published.read();
+        let current = self.lease.as_ref().and_then(|lease| NonZeroU16::new(lease.public_port()));
+        let wanted = published.or(current).unwrap_or(target.port);
+        let lease = match &mut self.lease {
+            Some(lease) => {
+                if lease.renew(wanted).await.is_err() {
+                    *lease = Lease::acquire(target, wanted).await?;
+                }
+                lease
+            }
+            none => none.insert(Lease::acquire(target, wanted).await?),
+        };
+        if published.is_none() {
+            self.published.save(lease.public_port());
+        }
+        Ok(lease.view())
+    }
+
+    /// Returns the published port if the mapping has a different one.
+    fn lost_port(&self) -> Option<u16> {
+        let current = self.lease.as_ref()?.public_port();
+        Some(self.published.read()?.get()).filter(|published| *published != current)
     }
 }
 

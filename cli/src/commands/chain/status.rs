@@ -121,6 +121,9 @@ impl fmt::Display for Shown {
                 count(status.settled_reversals, "time")
             )?;
         }
+        if let Some(warning) = status.reach.as_ref().and_then(reach::lost_port_warning) {
+            row!(formatter, "  WARNING  {warning}")?;
+        }
         if let Some(warning) = reach::warning(status) {
             row!(formatter, "  WARNING  {warning}")?;
         }

@@ -79,6 +79,7 @@ impl Doctor {
         let mut warnings: Vec<String> = other_network(context, &answering).into_iter().collect();
         warnings.extend(exposures(context)?);
         warnings.extend(reach::warning(status).map(str::to_owned));
+        warnings.extend(status.reach.as_ref().and_then(reach::lost_port_warning));
         let reach = reach::sentence(status);
         let names = members(&answering);
         let witnesses = survey::query_all(context, &answering, &names, &mut warnings)?;

@@ -76,6 +76,9 @@ pub struct ReachView {
     pub public_inbound_peers: Option<usize>,
     /// The state of the NAT between the node and the internet, or `null` if no NAT was detected.
     pub nat: Option<NatView>,
+    /// The public port that earlier invitations name, present only while the router has granted a different one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lost_port: Option<u16>,
 }
 
 /// What a node knows about the NAT in front of it, and about the mapping of its peer port.

@@ -330,7 +330,8 @@ impl<'a> Startup<'a> {
         };
         lean_genesis::release();
         tracing::info!(name = %self.config.name, rpc = %servers.rpc.address(), peer = %network.name(), "the node is up");
-        let port_mapper = PortMapper::start(self.config.p2p.map_port, network.clone(), nat);
+        let port_mapper =
+            PortMapper::start(self.config.p2p.map_port, &self.config.folder, network.clone(), nat);
         Ok(Node { port_mapper, stop: self.stop, home: self.home, network, servers, web: self.web, guard })
     }
 }

@@ -1,0 +1,39 @@
+//! Reads and writes `mapped.port`, which holds the first public port that the router granted.
+//!
+//! Invitations name that port, so the node requests it again after every restart and renewal. The file is read at
+//! each renewal, so an operator can delete it to accept the current port instead.
+
+use std::num::NonZeroU16;
+use std::path::{Path, PathBuf};
+
+use crate::files;
+
+/// The name of the file in the data directory.
+pub const PUBLISHED_PORT_FILE: &str = "mapped.port";
+const FILE_LIMIT: usize = 64;
+
+/// The saved public port.
+pub(super) struct PublishedPort {
+    path: PathBuf,
+    /// The port that could not be written to the file, which still applies until the node stops.
+    unsaved: Option<NonZeroU16>,
+}
+
+impl PublishedPort {
+    pub(super) fn in_folder(folder: &Path) -> Self {
+        Self { path: folder.join(PUBLISHED_PORT_FILE), unsaved: None }
+    }
+
+    /// Returns the port, or `None` if none has been saved or the file is damaged.
+    pub(super) fn read(&self) -> Option<NonZeroU16> {
+        let bytes = files::read_bytes(&self.path, FILE_LIMIT).ok();
+        bytes.and_then(|bytes| str::from_utf8(&bytes).ok()?.trim().parse().ok()).or(self.unsaved)
+    }
+
+    pub(super) fn save(&mut self, port: u16) {
+        if let Err(error) = synod_files::write::replace(&self.path, format!("{port}\n").as_bytes()) {
+            tracing::warn!(%error, "{PUBLISHED_PORT_FILE} was not written: the public port may change at a restart");
+            self.unsaved = NonZeroU16::new(port);
+        }
+    }
+}
