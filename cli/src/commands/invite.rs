@@ -19,7 +19,7 @@ use super::node;
 use crate::client::Node;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::reach::nat_advice;
+use crate::reach::{lost_port_warning, nat_advice};
 use crate::wallet::password::PasswordSource;
 
 /// The maximum number of the node's own addresses in an invitation code, not counting one extra IPv6 address.
@@ -70,7 +70,7 @@ impl Invite {
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         let (mut config, genesis) = node::read(&self.config)?;
         super::init::invited::refuse_testnet(&genesis)?;
-        let mut others = discovery::read_book(&config.folder, genesis.hash()).reachable();
+        let mut others = discovery::read_book(&config.folder, genesis.hash()).reachable_by_name();
         // The invited node keeps these as configured peers. Shuffle them so that a chosen key cannot secure a
         // place, and take only two so that untrusted peers fill at most a quarter of the outbound
         // connections.
@@ -78,6 +78,7 @@ impl Invite {
         others.sort_by_cached_key(|peer| random.hash_one(peer.name));
         let mut member_addresses = Vec::new();
         let (name, running) = self.find_node(context, &config, &genesis)?;
+        let mut lost_port = None;
         let mut nat = port_mapping::observe(&config.p2p.listen);
         if let Some(Running { node, status }) = running {
             member_addresses = members(&node);
@@ -89,6 +90,8 @@ impl Invite {
             }
             // Use the running node's addresses, because flags may have overridden the configuration file.
             if let Some(reach) = reach_once_mapped(&node, status) {
+                lost_port_warning(&reach).iter().for_each(|warning| context.output.warning(warning));
+                lost_port = reach.lost_port;
                 nat = reach.nat;
                 config.p2p.listen = reach.listen;
                 config.p2p.announce = reach.announce;
@@ -104,7 +107,11 @@ impl Invite {
                 .warning("the node does not answer; it must be running when the invitation is used");
         }
         let mut own = self.own_addresses(&config)?;
-        if self.address.is_empty() && matches!(nat, Some(NatView::Mapped { .. })) {
+        if self.address.is_empty()
+            && let Some(NatView::Mapped { address, .. }) = &nat
+        {
+            // The invitation must stay valid when the node gets its former port back.
+            own.extend(lost_port.map(|port| Endpoint::from(SocketAddr::new(address.ip(), port))));
             // The mapped address serves neither IPv6-only guests nor, with many routers, those in the same home.
             own.extend(machine_addresses(&config));
             own.truncate(OWN_ADDRESSES + 1);

@@ -150,6 +150,23 @@ fn a_newer_invitation_is_saved() {
 }
 
 #[test]
+fn an_invitation_passes_on_a_peers_host_name_which_outlasts_the_inviter() {
+    let [founder, friend, guest] = [(); 3].map(|()| Person::new());
+    let (node, invitation) = founder.found();
+    let (_, port) = words(&friend.listen)[3].rsplit_once(':').unwrap();
+    let _friend = friend.join(&format!("{invitation} --p2p-announce localhost:{port}"), "ready");
+    let invitation = until(&founder.home, &words("invite --config ours/node.toml --json"), |invited| {
+        invited["peers"].to_string().contains(&format!("/dns/localhost/tcp/{port}"))
+    });
+    drop(node);
+
+    let _guest = guest.join(&format!("{} new", invitation["invitation"].as_str().unwrap()), "ready");
+    // A configured name would be dialled wherever its owner points it.
+    let settings = std::fs::read_to_string(guest.home.folder().join("new/node.toml")).unwrap();
+    assert!(!settings.contains("/dns/localhost"), "{settings}");
+}
+
+#[test]
 fn invite_warns_of_an_address_whose_family_has_no_listener() {
     let founder = Person::new();
     founder.run(&format!("init ours --difficulty 2 {}", founder.listen)).json();

@@ -1,7 +1,7 @@
 //! The part of the network driver that manages connections, sessions, peer scores and bans.
 
 use super::config::LearntPeer;
-use super::driver::{Driver, Ended, Lease, ROUND};
+use super::driver::{Driver, Ended, Lease, OtherPeer, ROUND};
 use super::error::{dial_problem, root_cause};
 use super::frame::{FrameError, Hello, HelloError};
 use super::health::{is_damage, is_silence};
@@ -94,6 +94,18 @@ impl Driver {
             tracing::info!(%peer, "a connection ended: {reason}");
         } else {
             tracing::debug!(%peer, "a connection ended: {reason}");
+        }
+    }
+
+    /// Tells peer discovery if a dial has failed because another peer responded.
+    pub(super) fn report_other_peer(&self, expected: &PeerId, error: &DialError) {
+        if let DialError::WrongPeerId { obtained, address } = error
+            && let Some(expected) = PeerName::of(expected)
+            && let Some(found) = PeerName::of(obtained)
+            && let Some(socket) = name::socket(address)
+        {
+            // The send fails if the node does not run peer discovery.
+            let _ = self.other_peers.send(OtherPeer { expected, socket, found });
         }
     }
 

@@ -88,8 +88,8 @@ pub struct NetworkLimits {
     pub request_burst: u32,
     /// The sustained number of requests per second that a peer may send.
     pub requests_per_second: u32,
-    /// How long a request may make no progress. It also limits the whole duration of a request, except for
-    /// downloads while request slots are free.
+    /// How long a request may take. While request slots are free, a download has no such limit, and fails only
+    /// if it makes no progress for six times as long.
     pub request_timeout: Duration,
     /// Untrusted peers are rejected when the process uses more than this share of the memory of its machine or
     /// container.

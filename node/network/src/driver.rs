@@ -30,7 +30,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
-use tokio::sync::{Semaphore, mpsc, oneshot, watch};
+use tokio::sync::{Semaphore, broadcast, mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep_until, timeout};
 
@@ -50,6 +50,14 @@ pub(super) enum Command {
     Open(PeerName, Opening),
     Learn(Vec<LearntPeer>),
     DialLearnt { name: PeerName, socket: SocketAddr, lease: Lease },
+}
+
+/// A report that the peer `found` has authenticated at an address where the peer `expected` was dialled.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct OtherPeer {
+    pub(super) expected: PeerName,
+    pub(super) socket: SocketAddr,
+    pub(super) found: PeerName,
 }
 
 /// A oneshot channel that lets peer discovery track and cancel an outbound connection. The network task drops
@@ -78,6 +86,7 @@ pub(super) struct Driver {
     /// The dials and connections to peers from the address book.
     pub(super) leases: HashMap<ConnectionId, (PeerName, Lease)>,
     pub(super) may_discover: Arc<AtomicBool>,
+    pub(super) other_peers: broadcast::Sender<OtherPeer>,
     /// Whether a peer at a private or loopback address has been dialled or connected.
     pub(super) has_private_peer: bool,
     pub(super) reached_from: watch::Sender<Option<Scope>>,
@@ -242,6 +251,7 @@ impl Driver {
                 }
             }
             SwarmEvent::OutgoingConnectionError { peer_id: Some(peer_id), connection_id, error } => {
+                self.report_other_peer(&peer_id, &error);
                 match self.leases.remove(&connection_id) {
                     // A learnt address has its own backoff, and says nothing about the peer's configured ones.
                     Some((peer, _)) => tracing::debug!(%peer, cause = dial_problem(&error), "dial failed"),
@@ -336,7 +346,9 @@ impl Driver {
             let to_node = self.to_node.clone();
             let metrics = self.metrics.clone();
             let services = Arc::clone(&self.services);
-            let serving = Serving { subject, link, to_node, services, metrics, time_limit, places };
+            let is_downloading = subject == Subject::Probe && self.links.has_long_download();
+            let serving =
+                Serving { subject, link, to_node, services, metrics, time_limit, is_downloading, places };
             self.serving.spawn(async move {
                 let served = serving.run(stream).await;
                 (name, served.is_err_and(|error| error.is_misbehaviour()))

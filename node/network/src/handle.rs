@@ -2,27 +2,29 @@
 //! `shutdown` wait.
 
 use super::config::{LearntPeer, MESSAGE_LIMIT, REQUEST_LIMIT};
-use super::driver::Command;
+use super::download::Speeds;
+use super::driver::{Command, OtherPeer};
 use super::error::{GossipError, RequestError};
 use super::health::SHORT;
 use super::key_proof::KeyProof;
 use super::kind::{Class, Demerit, GossipId, Subject, Topic, Verdict};
 use super::link::{LinkInfo, Links, PeerInfo};
+use super::lookup::Lookup;
 use super::metrics::{Carrier, Metrics};
 use super::name::{PeerAddress, PeerName};
 use super::policy::{AdmissionPolicy, Allowlist};
 use super::request::{self, Services};
 use super::scope::Scope;
 use super::streams::Opening;
-use super::transfer::unless_contended;
+use super::transfer::{Progress, is_download, stall_limit, unless_contended};
 use alloy_primitives::{B256, Bytes};
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use synod_types::{Epoch, SecretKey};
 use tokio::sync::mpsc::error::TrySendError;
-use tokio::sync::{Semaphore, mpsc, oneshot, watch};
+use tokio::sync::{Semaphore, broadcast, mpsc, oneshot, watch};
 use tokio::time::timeout;
 
 /// The maximum number of concurrent outgoing requests. The limit is low because each response may be 8 MiB.
@@ -43,9 +45,14 @@ pub(super) struct Shared {
     pub(super) policy: watch::Sender<AdmissionPolicy>,
     pub(super) services: Arc<Services>,
     pub(super) may_discover: Arc<AtomicBool>,
+    pub(super) other_peers: broadcast::Sender<OtherPeer>,
+    pub(super) lookup: Lookup,
     pub(super) reachable_peers: watch::Sender<Option<usize>>,
     pub(super) reached_from: watch::Receiver<Option<Scope>>,
     pub(super) asking: Semaphore,
+    /// Mempool requests have slots of their own, so that they cannot displace a long download of blocks.
+    pub(super) asking_for_transactions: Semaphore,
+    pub(super) speeds: Mutex<Speeds>,
     pub(super) time_limit: Duration,
     pub(super) metrics: Metrics,
     pub(super) shutdown: watch::Sender<bool>,
@@ -153,6 +160,16 @@ impl Network {
         subject: Subject,
         query: Bytes,
     ) -> Result<Bytes, RequestError> {
+        self.request_with_progress(peer, subject, query, &Progress::default()).await
+    }
+
+    pub(super) async fn request_with_progress(
+        &self,
+        peer: PeerName,
+        subject: Subject,
+        query: Bytes,
+        progress: &Progress,
+    ) -> Result<Bytes, RequestError> {
         let bytes = query.len();
         let limit = REQUEST_LIMIT;
         if bytes > limit {
@@ -160,16 +177,16 @@ impl Network {
         }
         // Start the timeout only after acquiring a slot, because the peer is not to blame for this node's
         // other requests. Requests about members are small, and must not wait behind block downloads.
+        let places = if subject == Subject::Pool { &self.0.asking_for_transactions } else { &self.0.asking };
         let _place = match subject {
             Subject::Members | Subject::Readiness | Subject::Membership | Subject::Seats => None,
-            _ => Some(self.0.asking.acquire().await.map_err(|_| RequestError::Stopped)?),
+            _ => Some(places.acquire().await.map_err(|_| RequestError::Stopped)?),
         };
-        let asking = Box::pin(self.ask(peer, subject, &query));
-        let answer = match subject {
-            Subject::Sync | Subject::Pool | Subject::Genesis => {
-                unless_contended(&self.0.asking, self.0.time_limit, asking).await
-            }
-            _ => timeout(self.0.time_limit, asking).await.ok(),
+        let asking = Box::pin(self.ask_with_progress(peer, subject, &query, progress));
+        let answer = if is_download(subject) {
+            unless_contended(places, self.0.time_limit, asking).await
+        } else {
+            timeout(self.0.time_limit, asking).await.ok()
         };
         let answer = answer.unwrap_or(Err(RequestError::TimedOut));
         match &answer {
@@ -186,17 +203,32 @@ impl Network {
         subject: Subject,
         query: &[u8],
     ) -> Result<Bytes, RequestError> {
+        self.ask_with_progress(peer, subject, query, &Progress::default()).await
+    }
+
+    pub(super) async fn ask_with_progress(
+        &self,
+        peer: PeerName,
+        subject: Subject,
+        query: &[u8],
+        progress: &Progress,
+    ) -> Result<Bytes, RequestError> {
+        let time_limit = stall_limit(subject, self.0.time_limit);
         let (waiter, stream) = oneshot::channel();
         self.0
             .commands
             .send(Command::Open(peer, Opening { subject, waiter }))
             .await
             .map_err(|_| RequestError::Stopped)?;
-        let opened = timeout(self.0.time_limit, stream).await.map_err(|_| RequestError::TimedOut)?;
+        let opened = timeout(time_limit, stream).await.map_err(|_| RequestError::TimedOut)?;
         let stream = opened.map_err(|_| RequestError::NotConnected)?.ok_or(RequestError::Unsupported)?;
         self.0.metrics.sent(Carrier::Request, query.len());
         let begun = Instant::now();
-        let answer = request::ask(stream, query, self.0.time_limit).await?;
+        let asking = Box::pin(request::ask(stream, query, time_limit, progress));
+        let answer = match self.0.links.find(&peer).filter(|_| is_download(subject)) {
+            Some(link) => link.long_downloads.track(asking).await?,
+            None => asking.await?,
+        };
         let is_short = query.len() + answer.len() <= SHORT;
         if let Some(link) = self.0.links.find(&peer) {
             let now = Instant::now();

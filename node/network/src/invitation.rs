@@ -44,6 +44,25 @@ impl Invitation {
     /// The maximum number of peers in an invitation.
     pub const PEERS: usize = 4;
 
+    /// Returns the addresses that an invited node adds to its configured peers: all except the
+    /// [host names of third parties](Self::third_party_names).
+    pub fn configured_peers(&self) -> impl Iterator<Item = &PeerAddress> {
+        self.peers.iter().filter(|peer| !self.is_third_party_name(peer))
+    }
+
+    /// Returns the host names of peers other than the inviter.
+    ///
+    /// The inviter cannot vouch for the future addresses of these names. They belong in the address book, which
+    /// checks their scope at each dial, so that their owners cannot direct a node into its private network.
+    pub fn third_party_names(&self) -> impl Iterator<Item = &PeerAddress> {
+        self.peers.iter().filter(|peer| self.is_third_party_name(peer))
+    }
+
+    fn is_third_party_name(&self, peer: &PeerAddress) -> bool {
+        peer.endpoint.host_name().is_some()
+            && self.peers.first().is_some_and(|inviter| inviter.name != peer.name)
+    }
+
     fn decode(text: &str) -> Option<Self> {
         let bytes = (text.len() <= LENGTH_LIMIT).then(|| bs58::decode(text).into_vec())?.ok()?;
         let (body, checksum) = bytes.split_last_chunk::<CHECKSUM>()?;

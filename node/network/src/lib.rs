@@ -9,7 +9,7 @@
 //!   response. They carry votes, headers, locators and bodies. The queue to each peer is bounded, and drops
 //!   transactions first and votes last.
 //! - **Requests** ([`Network::request`]) query one peer and return its response. Each request has its own
-//!   stream. They are used for synchronisation.
+//!   stream. They are used for synchronisation. [`Network::download`] picks a fast peer among several.
 //!
 //! | name on the wire | content |
 //! |---|---|
@@ -43,12 +43,14 @@ mod admission;
 #[cfg(test)]
 #[allow(clippy::unwrap_used, clippy::print_stdout)]
 mod attacks;
+mod backpressure;
 #[doc(hidden)]
 pub mod bucket;
 mod config;
 mod discovery;
 #[doc(hidden)]
 pub mod disorder;
+mod download;
 mod driver;
 mod endpoint;
 mod error;
@@ -80,6 +82,7 @@ pub mod ports;
 mod probe;
 mod repeats;
 mod request;
+mod sample;
 mod scope;
 mod session;
 mod session_end;
@@ -94,6 +97,7 @@ mod transfer;
 
 pub use config::{LearntPeer, MESSAGE_LIMIT, NetworkConfig, NetworkLimits, REQUEST_LIMIT, RESPONSE_LIMIT};
 pub use discovery::AddressBook;
+pub use download::Download;
 pub use endpoint::Endpoint;
 pub use error::{AddressError, GossipError, NetworkError, RequestError};
 pub use event::{NetworkEvent, NetworkEvents, Reply};

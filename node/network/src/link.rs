@@ -9,6 +9,7 @@ use super::kind::Topic;
 use super::name::PeerName;
 use super::outbox::{Outbox, SharedQuota};
 use super::policy::{AdmissionPolicy, Outcome, SYNC_ONLY_TIMEOUT};
+use super::transfer::LongDownloads;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -71,6 +72,7 @@ pub(super) struct Link {
     /// Limits the number of the peer's requests that are served concurrently.
     pub(super) serving: Arc<Semaphore>,
     pub(super) health: Health,
+    pub(super) long_downloads: LongDownloads,
     /// A human-readable reason why the last dial did not lead to a session.
     pub(super) dial_problem: watch::Sender<String>,
     bucket: Mutex<Bucket>,
@@ -115,6 +117,7 @@ impl Link {
             waiting: Waiting::default(),
             serving: Arc::new(Semaphore::new(limits.serving.0)),
             health: Health::default(),
+            long_downloads: LongDownloads::default(),
             dial_problem: watch::Sender::new("no answer".to_owned()),
             bucket: Mutex::new(Bucket::new(limits.request_burst, limits.requests_per_second, Instant::now())),
             live: Mutex::default(),
@@ -275,6 +278,11 @@ impl Links {
 
     pub(super) fn remove(&self, name: &PeerName) {
         lock(&self.0).remove(name);
+    }
+
+    /// Returns true if a long download from any peer is running.
+    pub(super) fn has_long_download(&self) -> bool {
+        lock(&self.0).values().any(|link| link.long_downloads.is_any_running())
     }
 
     pub(super) fn infos(&self) -> Vec<PeerInfo> {

@@ -14,6 +14,7 @@ use std::{io, iter, pin::Pin};
 use tokio::time::{Sleep, sleep};
 use yamux::{Connection, ConnectionError, DEFAULT_CREDIT, Mode, Stream};
 
+use super::backpressure::Backpressure;
 use super::config::{KIB, MIB};
 
 /// How many streams a peer may hold open on one connection. Honest peers need one for direct messages, one
@@ -79,7 +80,7 @@ impl<C: AsyncRead + AsyncWrite + Unpin> OutboundConnectionUpgrade<C> for Multipl
 
 /// A multiplexed yamux connection.
 pub(super) struct Muxer<C> {
-    connection: Connection<C>,
+    connection: Connection<Backpressure<C>>,
     /// Inbound streams that have not been accepted yet, at most [`STREAMS`]. They must be buffered, because
     /// polling the connection for data also yields new streams.
     opened: VecDeque<Stream>,
@@ -91,7 +92,7 @@ pub(super) struct Muxer<C> {
 impl<C: AsyncRead + AsyncWrite + Unpin> Muxer<C> {
     fn new(socket: C, config: yamux::Config, mode: Mode) -> Self {
         Self {
-            connection: Connection::new(socket, config, mode),
+            connection: Connection::new(Backpressure::new(socket), config, mode),
             opened: VecDeque::new(),
             waiting: None,
             close_deadline: None,

@@ -2,7 +2,8 @@
 //!
 //! A probe compares the round-trip time of a padded request with that of an empty request; the difference
 //! gives the bandwidth. Each node probes one peer at a time, so the cost is about 2 kB per second regardless
-//! of the number of peers.
+//! of the number of peers. A node with a long download neither sends nor accepts probes, because those of four
+//! peers would take up almost half of a link of 128 kbit/s.
 
 use std::time::{Duration, Instant};
 
@@ -30,6 +31,9 @@ impl Network {
     pub async fn probe_links(self) {
         for turn in (0..usize::MAX).cycle() {
             sleep(BETWEEN_PEERS).await;
+            if self.0.links.has_long_download() {
+                continue;
+            }
             let peers = self.peers();
             let Some(peer) = peers.get(turn % peers.len().max(1)).map(|peer| peer.name) else { continue };
             let speed = self.narrow_speed(peer).await;

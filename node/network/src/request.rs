@@ -5,7 +5,7 @@
 //! immediately gets a "busy" response. A request may be up to 64 KiB (P2P-5). The response's size is charged
 //! to the rate limiter afterwards, so a peer gets large responses less often.
 
-use super::config::{REQUEST_LIMIT, RESPONSE_LIMIT};
+use super::config::{KIB, REQUEST_LIMIT, RESPONSE_LIMIT};
 use super::error::RequestError;
 use super::event::{EventSender, NetworkEvent, Reply};
 use super::frame::{self, FrameError, Status};
@@ -13,7 +13,8 @@ use super::kind::Subject;
 use super::link::{BYTES_PER_TOKEN, Link, lock};
 use super::metrics::{Carrier, Metrics};
 use super::name::PeerName;
-use super::transfer::unless_contended;
+use super::sample;
+use super::transfer::{Progress, stall_limit, unless_contended};
 use alloy_primitives::Bytes;
 use libp2p::futures::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use std::collections::BTreeMap;
@@ -22,17 +23,23 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
 
+/// The size of the pieces in which a response is written. The receiver sees only whole pieces, so on a slow link
+/// they must be small for it to measure the sender's speed.
+const RESPONSE_PIECE: usize = 8 * KIB;
+
 /// Sends a request over a new stream and reads the response. The timeout measures lack of progress.
 pub(super) async fn ask(
     mut stream: impl AsyncRead + AsyncWrite + Unpin,
     query: &[u8],
     time_limit: Duration,
+    progress: &Progress,
 ) -> Result<Bytes, RequestError> {
     let mut buffer = Vec::with_capacity(4 + query.len());
     frame::append(&mut buffer, query);
     frame::write(&mut stream, &buffer, time_limit).await?;
     let length = frame::read_length(&mut stream, 1 + RESPONSE_LIMIT, time_limit).await?;
-    let answer = Bytes::from(frame::read_body(&mut stream, length, time_limit).await?);
+    let answer =
+        Bytes::from(frame::read_body(&mut progress.count(stream, length), length, time_limit).await?);
     let status = answer.first().copied();
     if status == Some(Status::Here as u8) {
         Ok(answer.slice(1..))
@@ -83,6 +90,8 @@ pub(super) struct Serving {
     pub(super) services: Arc<Services>,
     pub(super) metrics: Metrics,
     pub(super) time_limit: Duration,
+    /// True if this node had a long download running when the request arrived.
+    pub(super) is_downloading: bool,
     /// The request's permits from the per-peer and the global concurrency limit.
     pub(super) places: (OwnedSemaphorePermit, OwnedSemaphorePermit),
 }
@@ -107,14 +116,18 @@ impl Serving {
         self.metrics.sent(Carrier::Response, body.len());
         let cost = body.len() / BYTES_PER_TOKEN;
         self.link.charge(u32::try_from(cost).unwrap_or(u32::MAX));
-        reply(&mut stream, &body, self.time_limit).await
+        reply(&mut stream, &body, stall_limit(self.subject, self.time_limit)).await
     }
 
     /// Passes a request to its handler and returns the response. Returns `None` if the handler rejects the
     /// request or returns too much data.
     async fn consult(&self, data: Bytes) -> Option<Bytes> {
         if self.subject == Subject::Probe {
-            return Some(Bytes::new());
+            // A bandwidth measurement begins with an empty probe, and its padding would slow down the download.
+            if data.is_empty() && self.is_downloading {
+                return None;
+            }
+            return Some(sample::response(&data));
         }
         let (reply, answer) = Reply::new();
         if matches!(self.subject, Subject::Peers | Subject::Genesis) {
@@ -152,7 +165,9 @@ async fn reply(
 ) -> Result<(), FrameError> {
     let mut buffer = Vec::with_capacity(4 + body.len());
     frame::append(&mut buffer, body);
-    frame::write(stream, &buffer, time_limit).await?;
+    for piece in buffer.chunks(RESPONSE_PIECE) {
+        frame::write(stream, piece, time_limit).await?;
+    }
     // The stream ends here either way.
     let _ = timeout(time_limit, stream.close()).await;
     Ok(())

@@ -168,7 +168,9 @@ impl Session {
         disorder: &mut Disorder,
     ) -> Result<bool, FrameError> {
         self.pace().await;
-        let length = frame::read_length(stream, MESSAGE_LIMIT, self.clocks.stalled).await?;
+        let length = frame::read_length(stream, MESSAGE_LIMIT, Duration::MAX);
+        let length = self.link.long_downloads.wait_behind(self.clocks.stalled, length).await;
+        let length = length.ok_or(FrameError::Stalled(self.clocks.stalled))??;
         if length == 0 {
             let Some(late) = disorder.rest() else { return Ok(true) };
             return Ok(self.deliver(late).await);

@@ -21,15 +21,18 @@ use libp2p::swarm::SwarmEvent;
 use prometheus_client::registry::Registry;
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::sync::{Semaphore, broadcast, mpsc, watch};
 use tokio::task::JoinSet;
 
 /// The capacity of the driver's command queue.
 const COMMANDS: usize = 4096;
 /// The capacity of the queue through which sessions report admitted peers to the driver.
 const ADMITTED: usize = 64;
+/// The capacity of the queue of peers that responded at another peer's address. A lost report is repeated at the
+/// next dial.
+const OTHER_PEERS: usize = 64;
 
 /// Starts the network: listens on every configured address, spawns the task that owns the swarm, and begins
 /// to dial.
@@ -79,6 +82,7 @@ pub(super) async fn start_with(
     let services = Arc::default();
     let reached_from = watch::Sender::new(None);
     let may_discover = Arc::default();
+    let other_peers = broadcast::Sender::new(OTHER_PEERS);
     let budget = || Budget::new(limits.waiting_bytes);
     let driver = Driver {
         swarm,
@@ -94,6 +98,7 @@ pub(super) async fn start_with(
         services: Arc::clone(&services),
         leases: HashMap::new(),
         may_discover: Arc::clone(&may_discover),
+        other_peers: other_peers.clone(),
         has_private_peer: false,
         reached_from: reached_from.clone(),
         admitted: mpsc::channel(ADMITTED),
@@ -102,7 +107,7 @@ pub(super) async fn start_with(
         serving: JoinSet::new(),
         turned_away: JoinSet::new(),
         looking_up: JoinSet::new(),
-        lookup,
+        lookup: lookup.clone(),
         places: Arc::new(Semaphore::new(limits.serving.1)),
         budgets: (budget(), budget()),
         logged: RecentMessages::default(),
@@ -122,9 +127,13 @@ pub(super) async fn start_with(
         policy: set_policy,
         services,
         may_discover,
+        other_peers,
+        lookup,
         reachable_peers: watch::Sender::new(None),
         reached_from: reached_from.subscribe(),
         asking: Semaphore::new(ASKING),
+        asking_for_transactions: Semaphore::new(ASKING),
+        speeds: Mutex::default(),
         time_limit: limits.request_timeout,
         metrics,
         shutdown: leave,

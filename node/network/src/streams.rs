@@ -14,6 +14,7 @@
 //! connection.
 
 use super::kind::{Subject, versioned_name, wire_name};
+use super::transfer::stall_limit;
 use alloy_primitives::B256;
 use libp2p::core::transport::PortUse;
 use libp2p::core::upgrade::{InboundUpgrade, OutboundUpgrade, UpgradeInfo};
@@ -32,10 +33,13 @@ use std::convert::Infallible;
 use std::future::{Ready, ready};
 
 use std::task::{Context, Poll};
+use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// How many request streams may wait to be opened on one connection.
 const OPENING_LIMIT: usize = 16;
+/// How long a peer may take to agree on the protocol of a new stream.
+const NEGOTIATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The libp2p protocol names of one network.
 #[derive(Clone, Debug)]
@@ -196,7 +200,11 @@ impl Handler {
             Purpose::Direct => self.names.directs().to_vec(),
             Purpose::Request(opening) => vec![self.names.request(opening.subject)],
         };
-        let protocol = SubstreamProtocol::new(Offer(names), purpose);
+        let time_limit = match &purpose {
+            Purpose::Direct => NEGOTIATION_TIMEOUT,
+            Purpose::Request(opening) => stall_limit(opening.subject, NEGOTIATION_TIMEOUT),
+        };
+        let protocol = SubstreamProtocol::new(Offer(names), purpose).with_timeout(time_limit);
         self.opening += 1;
         self.queue.push_back(ConnectionHandlerEvent::OutboundSubstreamRequest { protocol });
     }

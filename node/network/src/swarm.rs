@@ -6,6 +6,7 @@
 //! - Ping is omitted, because the direct stream sends its own keep-alives, which test the path that consensus
 //!   uses.
 
+use super::backpressure::limit_unsent_data;
 use super::config::{NetworkConfig, TCP_CONNECT, Timeouts};
 use super::gate::Gate;
 use super::gossip;
@@ -43,7 +44,7 @@ pub(super) fn build(
     let stack = stack(config, registry)?;
     let encryption = noise::Config::new(&config.key.keypair()).map_err(|error| error.to_string())?;
     let transport = TransportTimeout::with_outgoing_timeout(tcp::tokio::Transport::default(), TCP_CONNECT)
-        .map(move |socket, _| WatchedSocket::new(socket, clocks.dead))
+        .map(move |socket, _| WatchedSocket::new(limit_unsent_data(socket), clocks.dead))
         .upgrade(Version::V1Lazy)
         .authenticate(encryption)
         .multiplex(Multiplexer::new())

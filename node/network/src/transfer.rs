@@ -1,15 +1,129 @@
-//! Keeps slow transfers from starving other peers.
+//! Lets slow transfers continue, and keeps them from starving other peers.
 //!
 //! The deadline of a transfer measures lack of progress (`frame`), so a large transfer on a slow link can take
 //! minutes. Meanwhile it holds a part of a capacity that all peers share, such as memory or request slots. A
 //! few peers could trickle data to hold all of it. A slow transfer therefore continues only while some of that
 //! capacity is free.
 
+use super::kind::Subject;
+use libp2p::futures::AsyncRead;
+use std::io;
+use std::pin::{Pin, pin};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::sync::Semaphore;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The time after which a download counts as long.
+const LONG_DOWNLOAD: Duration = Duration::from_secs(1);
+
+/// How many request timeouts a download may go without progress.
+///
+/// On a slow link, a healthy stream stands still for a long time. The sender may continue only after the receiver
+/// has read 128 KiB, and the data can wait behind 256 KiB of another stream. At 128 kbit/s, that is 24 seconds
+/// even if no other connection shares the link.
+const DOWNLOAD_STALL_FACTOR: u32 = 6;
+
+/// Returns true if responses of this kind can be large, so that only a lack of progress ends their transfer.
+pub(super) fn is_download(subject: Subject) -> bool {
+    matches!(subject, Subject::Sync | Subject::Pool | Subject::Genesis)
+}
+
+/// Returns how long a request of this kind may make no progress.
+pub(super) fn stall_limit(subject: Subject, request_timeout: Duration) -> Duration {
+    if is_download(subject) { request_timeout.saturating_mul(DOWNLOAD_STALL_FACTOR) } else { request_timeout }
+}
+
+/// The downloads from one peer that have been running for a while, and therefore probably fill the link.
+#[derive(Default)]
+pub(super) struct LongDownloads(AtomicUsize);
+
+/// One of the [`LongDownloads`], until it is dropped.
+struct LongDownload<'a>(&'a LongDownloads);
+
+impl LongDownloads {
+    pub(super) fn is_any_running(&self) -> bool {
+        self.0.load(Ordering::Relaxed) > 0
+    }
+
+    /// Runs `download`, and counts it once it has taken [`LONG_DOWNLOAD`].
+    pub(super) async fn track<T>(&self, download: impl Future<Output = T>) -> T {
+        let mut download = pin!(download);
+        if let Ok(done) = timeout(LONG_DOWNLOAD, &mut download).await {
+            return done;
+        }
+        self.0.fetch_add(1, Ordering::Relaxed);
+        let _counted = LongDownload(self);
+        download.await
+    }
+
+    /// Waits for `message` from the same peer. Returns `None` after `time_limit`, unless a long download is running,
+    /// behind whose data the message may be queued.
+    pub(super) async fn wait_behind<T>(
+        &self,
+        time_limit: Duration,
+        message: impl Future<Output = T>,
+    ) -> Option<T> {
+        let mut message = pin!(message);
+        loop {
+            match timeout(time_limit, &mut message).await {
+                Ok(done) => return Some(done),
+                Err(_) if self.is_any_running() => {}
+                Err(_) => return None,
+            }
+        }
+    }
+}
+
+impl Drop for LongDownload<'_> {
+    fn drop(&mut self) {
+        self.0.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// How much of a response has arrived, for another task to read.
+#[derive(Default)]
+pub(super) struct Progress {
+    length: AtomicUsize,
+    received: AtomicUsize,
+}
+
+/// A stream that adds the bytes read to a [`Progress`].
+pub(super) struct Counted<'a, S> {
+    stream: S,
+    progress: &'a Progress,
+}
+
+impl Progress {
+    /// Returns the length of the response, or 0 until the peer has announced it.
+    pub(super) fn length(&self) -> usize {
+        self.length.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn received(&self) -> usize {
+        self.received.load(Ordering::Relaxed)
+    }
+
+    /// Starts counting a response of `length` bytes, which is read from the returned stream.
+    pub(super) fn count<S>(&self, stream: S, length: usize) -> Counted<'_, S> {
+        self.length.store(length, Ordering::Relaxed);
+        Counted { stream, progress: self }
+    }
+}
+
+impl<S: AsyncRead + Unpin> AsyncRead for Counted<'_, S> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut [u8],
+    ) -> Poll<io::Result<usize>> {
+        let bytes = ready!(Pin::new(&mut self.stream).poll_read(context, buffer))?;
+        self.progress.received.fetch_add(bytes, Ordering::Relaxed);
+        Poll::Ready(Ok(bytes))
+    }
+}
 
 /// Runs `transfer`. Abandons it and returns `None` if `capacity` is exhausted after the `guaranteed` time.
 pub(super) async fn unless_contended<T>(
@@ -37,7 +151,20 @@ mod tests {
     use super::*;
     use crate::tests::DEADLINE;
     use std::future::pending;
-    use tokio::time::timeout;
+
+    #[tokio::test]
+    async fn a_message_may_be_late_only_while_a_long_download_runs() {
+        let downloads = LongDownloads::default();
+        let limit = Duration::from_millis(5);
+        let late_message = async {
+            while !downloads.is_any_running() {
+                sleep(limit).await;
+            }
+            downloads.wait_behind(limit, sleep(4 * limit)).await
+        };
+        assert_eq!(downloads.track(late_message).await, Some(()));
+        assert_eq!(downloads.wait_behind(limit, pending::<()>()).await, None);
+    }
 
     #[tokio::test]
     async fn a_slow_transfer_continues_until_another_one_waits_for_its_capacity() {

@@ -49,6 +49,14 @@ pub(crate) fn genesis(
     }
 }
 
+/// Saves the host names of the invitation's third parties in the address book of the node in `folder`. A failure is
+/// only a warning, because the node still has the inviter's address.
+pub(crate) fn save_host_names(context: &Context, invitation: &Invitation, folder: &Path) {
+    if let Err(error) = synod_node::discovery::save_host_names(folder, invitation) {
+        context.output.warning(format_args!("the host names in the invitation were not saved: {error}"));
+    }
+}
+
 /// Checks that the network can be joined by invitation.
 ///
 /// # Errors

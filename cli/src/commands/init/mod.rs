@@ -166,7 +166,7 @@ impl Init {
         let is_own_money = created && state.is_none();
         let joined = match &self.invitation {
             Some(invitation) => {
-                self.settings.peers.extend(invitation.peers.clone());
+                self.settings.peers.extend(invitation.configured_peers().cloned());
                 Some(invited::genesis(context, invitation, self.genesis.as_deref())?.0)
             }
             None => self.genesis.as_deref().map(joined_genesis).transpose()?,
@@ -215,6 +215,11 @@ impl Init {
         let progress = context.output.progress("encrypting keys");
         let (made, of_nodes) = nodes.write(&genesis, password.as_ref())?;
         drop(progress);
+        if let Some(invitation) = &self.invitation {
+            for node in &made {
+                invited::save_host_names(context, invitation, node.folder.as_ref());
+            }
+        }
         warnings.splice(0..0, of_nodes);
         warnings.extend(self.machine.warning());
         if created {

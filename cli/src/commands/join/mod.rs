@@ -98,7 +98,7 @@ impl Join {
         config.apply(settings);
         // A newer invitation may list this node among its peers, and the node must not dial itself.
         let name = node::peer_name(&config, &password)?;
-        let others = self.invitation.peers.iter().filter(|peer| peer.name != name);
+        let others = self.invitation.configured_peers().filter(|peer| peer.name != name);
         let invited_peers: Vec<_> = others.map(ToString::to_string).collect();
         // The invitation's addresses are dialled first, even if an older invitation has already named them.
         config.p2p.peers.retain(|peer| !invited_peers.contains(peer));
@@ -108,6 +108,7 @@ impl Join {
                 .output
                 .warning(format_args!("the invitation was not saved, and applies only to this run: {error}"));
         }
+        invited::save_host_names(context, &self.invitation, &folder);
         config
             .check()
             .and_then(|()| config.check_with(&genesis))
@@ -160,7 +161,7 @@ impl Join {
                 .name
                 .get_or_insert(format!("node-{}", alloy_primitives::hex::encode(&random_secret()?[..3])));
         }
-        options.peers.extend(self.invitation.peers.clone());
+        options.peers.extend(self.invitation.configured_peers().cloned());
         if options.p2p_listen.is_empty() && self.address.is_none() {
             options.p2p_listen = all_interfaces(free_from((Ipv4Addr::UNSPECIFIED, PEER_PORT).into()).port());
         }

@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use alloy_primitives::B256;
@@ -18,8 +18,10 @@ use serde::{Deserialize, Serialize};
 use synod_types::codec;
 use synod_types::hash::sha256;
 
+use super::address::{Address, EXPIRY, Group, Origin};
+use super::host_names::{HostName, HostNames, Resolved};
 use super::is_mutant;
-use crate::{PeerAddress, PeerName, Scope};
+use crate::{Endpoint, Invitation, PeerAddress, PeerName, Scope};
 
 /// The number of outbound peers that are remembered and dialled first after a restart. These peers are called
 /// anchors.
@@ -31,43 +33,11 @@ pub(super) const BUCKETS: usize = 64;
 pub(super) const BUCKET: usize = 32;
 /// When a bucket is full, addresses with this many failures in a row are evicted first.
 const FAILING: u32 = 3;
-/// An address is forgotten when it has failed for this long while the node was online.
-pub(super) const EXPIRY: Duration = Duration::from_secs(7 * 24 * 3600);
 /// The amount by which each failed dial increases the back-off of an address.
 const BACKOFF: Duration = Duration::from_secs(2);
 const LONGEST_BACKOFF: Duration = Duration::from_secs(20);
 /// The maximum back-off for a peer that accepts connections but rejects peer exchange.
 const LONGEST_REFUSAL_BACKOFF: Duration = Duration::from_secs(600);
-
-/// A peer id with a socket address. Host names are resolved before they enter the address book.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
-pub(super) struct Address {
-    pub(super) name: PeerName,
-    pub(super) socket: SocketAddr,
-}
-
-/// A range of addresses that one party could easily control: a public IPv4 /16 or IPv6 /32. In a private
-/// network, each peer is its own group.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
-pub(super) enum Group {
-    V4(u32),
-    V6(u128),
-    Local(PeerName),
-}
-
-impl Address {
-    pub(super) fn scope(&self) -> Scope {
-        Scope::of_peer(self.socket.ip())
-    }
-
-    pub(super) fn group(&self) -> Group {
-        match self.socket.ip().to_canonical() {
-            _ if self.scope() != Scope::Public => Group::Local(self.name),
-            IpAddr::V4(ip) => Group::V4(ip.to_bits() >> 16),
-            IpAddr::V6(ip) => Group::V6(ip.to_bits() >> 96),
-        }
-    }
-}
 
 /// An address that may be dialled now.
 #[derive(Clone, Copy, Debug)]
@@ -122,6 +92,9 @@ impl Entry {
 pub struct AddressBook {
     buckets: BTreeMap<Group, Vec<Entry>>,
     anchors: Vec<Address>,
+    /// Stored after the other fields, and only if there are any, as earlier releases did not have them.
+    #[serde(skip)]
+    pub(super) host_names: HostNames,
     #[serde(skip)]
     pub(super) seed: u64,
 }
@@ -133,18 +106,115 @@ impl AddressBook {
     /// Decodes a stored address book. Returns `None` if the data is corrupt or belongs to another network.
     pub fn from_bytes(bytes: &[u8], genesis: B256) -> Option<Self> {
         let (checksum, body) = bytes.split_first_chunk::<32>()?;
-        let book = codec::decode::<Self, { AddressBook::LIMIT }>(body).ok();
-        book.filter(|_| sha256(&[genesis.as_slice(), body]).0 == *checksum)
+        if sha256(&[genesis.as_slice(), body]).0 != *checksum {
+            return None;
+        }
+        match codec::decode::<(Self, HostNames), { AddressBook::LIMIT }>(body) {
+            Ok((book, host_names)) => Some(Self { host_names, ..book }),
+            Err(_) => codec::decode::<Self, { AddressBook::LIMIT }>(body).ok(),
+        }
     }
 
-    pub(super) fn to_bytes(&self, genesis: B256) -> Vec<u8> {
-        let body = codec::encode(self);
+    /// Encodes the address book for storage.
+    pub fn to_bytes(&self, genesis: B256) -> Vec<u8> {
+        let mut body = codec::encode(self);
+        if self.host_names.iter().next().is_some() {
+            body.extend(codec::encode(&self.host_names));
+        }
         [sha256(&[genesis.as_slice(), &body]).as_slice(), &body].concat()
     }
 
     /// Returns the peers that were reachable at the last attempt.
     pub fn reachable(&self) -> Vec<PeerAddress> {
         self.verified().iter().map(|address| PeerAddress::new(address.name, address.socket)).collect()
+    }
+
+    /// Returns the peers like [`AddressBook::reachable`], but an address is replaced by the peer's host name if
+    /// that name leads to the address. A peer's host names come before its other addresses.
+    pub fn reachable_by_name(&self) -> Vec<PeerAddress> {
+        let mut peers = Vec::new();
+        for address in self.verified() {
+            // An invited node would refuse a public name that resolves to a private address.
+            let host_name = self.host_names.iter().find(|known| {
+                known.peer == address.name
+                    && known.sockets.contains(&address.socket)
+                    && known.endpoint.scope() <= Some(address.scope())
+            });
+            let endpoint = host_name.map_or(address.socket.into(), |known| known.endpoint.clone());
+            peers.push(PeerAddress { name: address.name, endpoint });
+        }
+        peers.sort_by_cached_key(|peer| (peer.name, peer.endpoint.socket(), peer.endpoint.clone()));
+        peers.dedup();
+        peers
+    }
+
+    /// Stores the host names that an invitation passes on from [third parties](Invitation::third_party_names).
+    pub fn add_invitation(&mut self, invitation: &Invitation) {
+        let Some(inviter) = invitation.peers.first() else { return };
+        for peer in invitation.third_party_names() {
+            let scope = peer.endpoint.scope().unwrap_or(Scope::Public);
+            let origin = Origin { source: Group::Local(inviter.name), scope };
+            self.add_host_name(HostName::new(peer.name, peer.endpoint.clone(), origin, Vec::new()));
+        }
+    }
+
+    /// Replaces the host names of the peer `teller` with those that it has just announced.
+    pub(super) fn set_host_names(&mut self, teller: Address, announced: Vec<(Endpoint, Vec<SocketAddr>)>) {
+        let is_announced = |endpoint: &Endpoint| announced.iter().any(|(name, _)| name == endpoint);
+        self.host_names.retain_announced(teller.name, is_announced);
+        for (endpoint, sockets) in announced {
+            self.add_host_name(HostName::new(teller.name, endpoint, teller.as_origin(), sockets));
+        }
+    }
+
+    fn add_host_name(&mut self, host_name: HostName) {
+        // A lost address counts too, because a name is needed most while its peer is away.
+        let entries = self.buckets.values().flatten().filter(|entry| entry.state != State::Unverified);
+        let once_reached: BTreeSet<Address> = entries.map(|entry| entry.address).collect();
+        self.host_names.add(host_name, |known| {
+            known.sockets.iter().any(|&socket| once_reached.contains(&Address { name: known.peer, socket }))
+        });
+    }
+
+    /// Adds the addresses to which a stored host name has resolved.
+    pub(super) fn add_resolved(&mut self, resolved: &Resolved, now: Duration, is_online: bool) {
+        let Some(origin) = self.host_names.resolved(resolved, now, is_online) else { return };
+        for &socket in &resolved.sockets {
+            self.add_from(Address { name: resolved.peer, socket }, origin);
+        }
+    }
+
+    /// Adds the peer `found`, which responded at the address `dialled` in place of the expected peer.
+    ///
+    /// The new address is filed under `source`, the source of `dialled`. If it were its own source, one
+    /// informant could escape its quota by advertising addresses with wrong keys.
+    pub(super) fn add_other_peer(&mut self, dialled: Address, found: PeerName, source: Group, now: Duration) {
+        let address = Address { name: found, ..dialled };
+        if let Some(bucket) = self.buckets.get_mut(&source) {
+            if bucket.iter().any(|entry| entry.address == address) {
+                return;
+            }
+            // A host that shows a new key at each dial must not fill the bucket.
+            bucket.retain(|entry| entry.address.socket != dialled.socket || entry.address == dialled);
+        }
+        self.add_from(address, Origin { source, scope: dialled.scope() });
+        // Nor must such a host be dialled in a tight loop.
+        if let Some(entry) = self.buckets.get_mut(&source).and_then(|bucket| bucket.last_mut())
+            && entry.address == address
+        {
+            entry.retry_at = now + BACKOFF;
+        }
+    }
+
+    /// Returns the addresses of a peer that have not been reached and whose back-off has ended, with the
+    /// longest-waiting first.
+    pub(super) fn unreached_addresses(&self, name: PeerName, now: Duration) -> Vec<Address> {
+        let mut entries: Vec<_> = self.buckets.values().flatten().collect();
+        entries.retain(|entry| {
+            entry.address.name == name && entry.state != State::Reached && entry.retry_at <= now
+        });
+        entries.sort_by_key(|entry| entry.retry_at);
+        entries.into_iter().map(|entry| entry.address).collect()
     }
 
     pub(super) fn verified(&self) -> BTreeSet<Address> {
@@ -172,10 +242,13 @@ impl AddressBook {
     /// Returns false if `teller` may not advertise such an address, as when a public peer advertises a
     /// private one. Also returns false if the bucket for `teller`'s IP range is full of reachable addresses.
     pub(super) fn add(&mut self, address: Address, teller: Address) -> bool {
-        if !teller.scope().may_share(address.socket) {
+        self.add_from(address, teller.as_origin())
+    }
+
+    fn add_from(&mut self, address: Address, Origin { source, scope }: Origin) -> bool {
+        if !scope.may_share(address.socket) {
             return false;
         }
-        let source = teller.group();
         if self.buckets.len() >= BUCKETS && !self.buckets.contains_key(&source) {
             self.evict_bucket();
         }

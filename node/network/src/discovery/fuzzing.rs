@@ -4,7 +4,8 @@ use std::net::SocketAddr;
 
 use synod_types::codec;
 
-use super::book::{Address, AddressBook};
+use super::address::Address;
+use super::book::AddressBook;
 use super::{ANSWER_LIMIT, Answer};
 use crate::{Endpoint, PeerName};
 

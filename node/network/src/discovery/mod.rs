@@ -9,9 +9,11 @@
 //! A peer that rejects the request is not advertised, and loses its outbound slot. This keeps committee
 //! members, nodes behind a test network's proxies, and older releases out of the exchange.
 
+mod address;
 mod book;
 mod feeler;
 pub(crate) mod fuzzing;
+mod host_names;
 #[cfg(test)]
 mod model;
 mod selector;
@@ -21,6 +23,7 @@ mod simulation;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, RandomState};
 use std::net::{Ipv4Addr, SocketAddr};
+use std::slice;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
@@ -30,13 +33,15 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{MissedTickBehavior, timeout};
 
+use self::address::Address;
 pub use self::book::AddressBook;
-use self::book::{Address, BUCKET};
+use self::book::BUCKET;
+use self::host_names::Resolved;
 use self::selector::{Action, Addresses, Connection, Event, OWN_ADDRESSES, Selector, TICK};
-use crate::driver::Command;
+use crate::driver::{Command, OtherPeer};
 use crate::lookup::{Lookup, Source};
 use crate::request::Query;
-use crate::{Endpoint, Network, PeerInfo, RequestError, Scope, Subject, interface_addresses};
+use crate::{Endpoint, Network, PeerAddress, PeerInfo, RequestError, Scope, Subject, interface_addresses};
 
 const ANSWER_LIMIT: usize = 8 * 1024;
 
@@ -55,6 +60,7 @@ struct Discovery {
     network: Network,
     selector: Selector,
     announced: Vec<Endpoint>,
+    lookup: Lookup,
     begun: Instant,
     /// The task that tracks each dial and its connection. Aborting the task closes the connection.
     dials: BTreeMap<Address, AbortHandle>,
@@ -73,12 +79,15 @@ impl Network {
     ) {
         book.seed = RandomState::new().hash_one(self.name());
         let mut queries = self.0.services.register(Subject::Peers);
+        let mut other_peers = self.0.other_peers.subscribe();
+        let lookup = self.0.lookup.clone();
         let genesis = self.0.genesis;
         let mut last = book.to_bytes(genesis);
         let mut discovery = Discovery {
             selector: Selector::new(self.name(), &self.0.configured, book),
             network: self,
             announced,
+            lookup,
             begun: Instant::now(),
             dials: BTreeMap::new(),
             jobs: JoinSet::new(),
@@ -90,6 +99,7 @@ impl Network {
             tokio::select! {
                 _ = ticks.tick() => discovery.tick(),
                 Some(query) = queries.recv() => discovery.answer(query),
+                Ok(other) = other_peers.recv() => discovery.note_other_peer(other),
                 Some(done) = discovery.jobs.join_next() => if let Ok(event) = done {
                     discovery.handle(event);
                 },
@@ -143,6 +153,12 @@ impl Discovery {
         self.handle(Event::Tick { connections, reserved: self.network.0.links.trusted() });
     }
 
+    fn note_other_peer(&mut self, OtherPeer { expected, socket, found }: OtherPeer) {
+        if self.is_on() {
+            self.handle(Event::OtherPeer { dialled: Address { name: expected, socket }, found });
+        }
+    }
+
     fn handle(&mut self, event: Event) {
         if let Event::Closed(address) = &event {
             self.dials.remove(address);
@@ -171,9 +187,19 @@ impl Discovery {
                 }
             }
             Action::Probe(address) => {
-                let reaching = timeout(self.network.0.time_limit, feeler::reaches(address));
-                self.jobs
-                    .spawn(async move { Event::Probed { address, is_reached: reaching.await == Ok(true) } });
+                let network = self.network.clone();
+                self.jobs.spawn(async move {
+                    Event::Probed { address, is_reached: probe(&network, address).await }
+                });
+            }
+            Action::Resolve(PeerAddress { name, endpoint }, scope) => {
+                let lookup = self.lookup.clone();
+                let time_limit = self.network.0.time_limit;
+                self.jobs.spawn(async move {
+                    let sockets =
+                        lookup.sockets(slice::from_ref(&endpoint), Source::Peer(scope), time_limit).await;
+                    Event::Resolved(Resolved { peer: name, endpoint, sockets })
+                });
             }
             Action::RequestAddresses(connection) => {
                 let network = self.network.clone();
@@ -249,25 +275,46 @@ fn own_addresses(announced: &[Endpoint], listening: &[SocketAddr], scope: Scope)
     all
 }
 
+/// Returns true if the expected peer authenticates at `address`. Reports any other peer that does.
+async fn probe(network: &Network, address: Address) -> bool {
+    let Ok(Some(found)) = timeout(network.0.time_limit, feeler::identify(address.socket)).await else {
+        return false;
+    };
+    if found != address.name {
+        // The send fails only if discovery has ended.
+        let _ =
+            network.0.other_peers.send(OtherPeer { expected: address.name, socket: address.socket, found });
+    }
+    found == address.name
+}
+
 async fn request_addresses(network: &Network, peer: Address) -> Result<Addresses, RequestError> {
     let time_limit = network.0.time_limit;
     let answer = timeout(time_limit, network.ask(peer.name, Subject::Peers, &[])).await;
     let answer = codec::decode::<Answer, ANSWER_LIMIT>(&answer.unwrap_or(Err(RequestError::TimedOut))?);
     let Answer { own, mut others } = answer.map_err(|error| RequestError::Broken(error.to_string()))?;
     others.truncate(BUCKET);
-    Ok(Addresses { own: resolve(&own, peer.socket, &Lookup::system(), time_limit).await, others })
+    Ok(Addresses { others, ..resolve(&own, peer.socket, &network.0.lookup, time_limit).await })
 }
 
 /// Resolves the listen addresses that the peer connected from `from` advertises for itself. Drops addresses
 /// that the peer may not advertise, such as a private address from a public peer.
-async fn resolve(own: &[String], from: SocketAddr, lookup: &Lookup, time_limit: Duration) -> Vec<SocketAddr> {
+async fn resolve(own: &[String], from: SocketAddr, lookup: &Lookup, time_limit: Duration) -> Addresses {
     let complete = |endpoint: Endpoint| match endpoint.socket() {
         Some(socket) if socket.ip().is_unspecified() => SocketAddr::new(from.ip(), socket.port()).into(),
         _ => endpoint,
     };
-    let own: Vec<_> =
-        own.iter().take(OWN_ADDRESSES).filter_map(|text| text.parse().ok()).map(complete).collect();
-    lookup.sockets(&own, Source::Peer(Scope::of_peer(from.ip())), time_limit).await
+    let source = Source::Peer(Scope::of_peer(from.ip()));
+    let mut addresses = Addresses { own: Vec::new(), host_names: Vec::new(), others: Vec::new() };
+    for endpoint in own.iter().take(OWN_ADDRESSES).filter_map(|text| text.parse().ok()).map(complete) {
+        let mut sockets = lookup.sockets(slice::from_ref(&endpoint), source, time_limit).await;
+        sockets.truncate(OWN_ADDRESSES);
+        addresses.own.extend(&sockets);
+        if endpoint.host_name().is_some() {
+            addresses.host_names.push((endpoint, sockets));
+        }
+    }
+    addresses
 }
 
 #[cfg(test)]
@@ -283,6 +330,6 @@ mod tests {
         let found = ["10.0.0.5:1", "127.0.0.1:1", "169.254.1.1:1", "192.0.2.1:1"].map(socket);
         let lookup = Lookup::with(move |_, _| async move { Ok(found.to_vec()) });
         let taken = resolve(&own, socket("203.0.113.5:9"), &lookup, crate::tests::DEADLINE).await;
-        assert_eq!(taken, ["192.0.2.1:1", "203.0.113.5:3"].map(socket));
+        assert_eq!(taken.own, ["192.0.2.1:1", "203.0.113.5:3"].map(socket));
     }
 }

@@ -1,13 +1,17 @@
 //! Seeded tests of the address book and the peer selector against attackers. They use no sockets.
 
+#![allow(clippy::unwrap_used)]
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use alloy_primitives::B256;
 
-use super::book::{Address, AddressBook, BUCKET, BUCKETS, EXPIRY};
+use super::address::{Address, EXPIRY};
+use super::book::{AddressBook, BUCKET, BUCKETS};
+use super::host_names::{self, Resolved};
 use super::selector::{Action, Connection, Event, OUTBOUND, Selector, TICK};
-use crate::{PeerName, Scope};
+use crate::{Endpoint, Invitation, PeerAddress, PeerName, Scope};
 
 /// The index of the first IP range (/16) that the simulated attacker controls. The ranges with lower indexes
 /// hold honest peers.
@@ -50,7 +54,7 @@ fn fill(selector: &mut Selector, outbound: &mut Vec<Address>, start: Duration) {
             match action {
                 Action::Dial(address) => outbound.push(address),
                 Action::Evict(evicted) => outbound.retain(|address| *address != evicted),
-                Action::Probe(_) | Action::RequestAddresses(_) => {}
+                Action::Probe(_) | Action::RequestAddresses(_) | Action::Resolve(..) => {}
             }
         }
     }
@@ -157,4 +161,86 @@ fn a_member_is_never_dialled_at_a_learnt_address() {
     let reserved = (1..HOSTILE).map(|group| peer(group, 0).name).collect();
     let actions = selector.handle(Event::Tick { connections: Vec::new(), reserved }, Duration::ZERO);
     assert_eq!(actions, [Action::Dial(peer(0, 0))]);
+}
+
+fn endpoint(text: &str) -> Endpoint {
+    text.parse().unwrap()
+}
+
+#[test]
+fn p2p_11_a_source_gains_no_slots_by_advertising_wrong_keys() {
+    let mut selector = selector(honest_book());
+    for number in 0..16 {
+        let dialled = peer(HOSTILE + number, 0);
+        selector.book.add(dialled, peer(HOSTILE, 1));
+        // The host shows a new key at each dial.
+        for key in 1..100 {
+            let found = peer(HOSTILE + number, key).name;
+            selector.handle(Event::OtherPeer { dialled, found }, Duration::ZERO);
+        }
+    }
+    assert_eq!(selector.book.len(), honest_book().len() + 2 * 16);
+    assert_eq!(most_captured(&selector.book), OUTBOUND / 4);
+}
+
+#[test]
+fn a_public_peers_host_name_never_leads_to_a_private_address() {
+    let owner = peer(1, 0);
+    let mut announced = AddressBook::default();
+    announced.set_host_names(
+        owner,
+        vec![(endpoint("ben.example:1"), Vec::new()), (endpoint("nas.lan:1"), Vec::new())],
+    );
+    let mut invited = AddressBook::default();
+    let peers = vec![
+        PeerAddress::new(peer(0, 0).name, endpoint("ann.example:1")),
+        PeerAddress::new(owner.name, endpoint("ben.example:1")),
+    ];
+    invited.add_invitation(&Invitation { genesis: B256::ZERO, peers });
+
+    for book in [announced, invited] {
+        let mut selector = selector(AddressBook::from_bytes(&book.to_bytes(B256::ZERO), B256::ZERO).unwrap());
+        let tick = || Event::Tick { connections: Vec::new(), reserved: BTreeSet::new() };
+        let name = PeerAddress::new(owner.name, endpoint("ben.example:1"));
+        assert_eq!(selector.handle(tick(), Duration::ZERO), [Action::Resolve(name.clone(), Scope::Public)]);
+        let sockets = vec![([127, 0, 0, 1], 1).into(), ([10, 0, 0, 5], 1).into(), owner.socket];
+        selector
+            .handle(Event::Resolved(Resolved { peer: owner.name, endpoint: name.endpoint, sockets }), TICK);
+        assert_eq!(selector.book.len(), 1);
+        assert_eq!(selector.handle(tick(), TICK), [Action::Dial(owner)]);
+    }
+}
+
+#[test]
+fn a_flood_of_host_names_is_bounded_and_keeps_a_name_that_has_worked() {
+    let mut book = AddressBook::default();
+    let friend = peer(HOSTILE, 0);
+    book.add(friend, friend);
+    book.reached(friend);
+    book.set_host_names(friend, vec![(endpoint("ben.example:1"), vec![friend.socket])]);
+    let long_name = endpoint(&format!("{}example:1", format!("{}.", "a".repeat(60)).repeat(4)));
+    for number in 1..100 {
+        book.set_host_names(peer(HOSTILE, number), vec![(long_name.clone(), Vec::new())]);
+    }
+    assert_eq!(book.host_names.iter().count(), host_names::PER_SOURCE);
+    for number in 1..1_000 {
+        book.set_host_names(peer(HOSTILE + number, 0), vec![(long_name.clone(), vec![friend.socket; 8])]);
+    }
+    assert_eq!(book.host_names.iter().count(), host_names::CAPACITY);
+    let book = AddressBook::from_bytes(&book.to_bytes(B256::ZERO), B256::ZERO).unwrap();
+    assert_eq!(book.reachable_by_name(), [PeerAddress::new(friend.name, endpoint("ben.example:1"))]);
+}
+
+#[test]
+fn a_host_name_is_passed_on_only_while_it_is_announced_and_leads_to_its_peer() {
+    let mut book = AddressBook::default();
+    let friend = peer(1, 0);
+    book.add(friend, friend);
+    book.reached(friend);
+    for (sockets, is_passed_on) in [(vec![peer(2, 0).socket], false), (vec![friend.socket], true)] {
+        book.set_host_names(friend, vec![(endpoint("ben.example:1"), sockets)]);
+        assert_eq!(book.reachable_by_name() != book.reachable(), is_passed_on);
+    }
+    book.set_host_names(friend, Vec::new());
+    assert_eq!(book.reachable_by_name(), book.reachable());
 }

@@ -11,15 +11,20 @@
 //!   and then the least valuable slot is closed.
 //! - **A configured peer is also dialled at learnt addresses**, under the same quotas and back-off as any
 //!   other address. The driver keeps dialling the peer's configured addresses.
+//! - **An address can change hands.** If another peer responds at an address, that peer becomes an ordinary
+//!   candidate, under the quotas of the address's source.
+//! - **A peer's host names outlast its connection.** They are resolved again while the peer is disconnected.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::book::{Address, AddressBook, Candidate, Group};
+use super::address::{Address, Group};
+use super::book::{AddressBook, Candidate};
+use super::host_names::Resolved;
 use super::is_mutant;
-use crate::{PeerAddress, PeerName, Scope};
+use crate::{Endpoint, PeerAddress, PeerName, Scope};
 
 /// The time between two [`Event::Tick`]s.
 pub(super) const TICK: Duration = Duration::from_millis(500);
@@ -37,6 +42,8 @@ const PROTECTED_SLOTS: usize = OUTBOUND / 2;
 const MAX_DIALS: usize = 24;
 /// The maximum number of concurrent feeler connections, which verify advertised addresses.
 const MAX_PROBES: usize = 16;
+/// The maximum number of concurrent lookups of host names.
+const MAX_LOOKUPS: usize = 8;
 /// The time after which a pending dial no longer counts towards the target number of outbound peers, because
 /// it will probably time out.
 const SLOW_DIAL: Duration = Duration::from_secs(2);
@@ -61,6 +68,8 @@ pub(super) struct Connection {
 pub(super) struct Addresses {
     /// The addresses on which the responding peer listens.
     pub(super) own: Vec<SocketAddr>,
+    /// The responding peer's host names, each with those addresses in `own` to which it resolved.
+    pub(super) host_names: Vec<(Endpoint, Vec<SocketAddr>)>,
     /// The addresses at which the responding peer has reached its own peers.
     pub(super) others: Vec<Address>,
 }
@@ -81,10 +90,15 @@ pub(super) enum Event {
     Closed(Address),
     /// The connection attempt that [`Action::Probe`] started to verify an address has ended.
     Probed { address: Address, is_reached: bool },
+    /// The peer `found` has responded to a dial or a probe that was meant for another peer. The failure of that
+    /// attempt is a separate event.
+    OtherPeer { dialled: Address, found: PeerName },
+    /// An [`Action::Resolve`] has ended.
+    Resolved(Resolved),
 }
 
 /// An output of the [`Selector`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Action {
     Dial(Address),
     /// Close the connection of an earlier dial. No [`Event::Closed`] follows.
@@ -92,6 +106,8 @@ pub(super) enum Action {
     /// Check that the peer authenticates at this address, and then close the connection.
     Probe(Address),
     RequestAddresses(Connection),
+    /// Look up a host name that the peer announced in this scope.
+    Resolve(PeerAddress, Scope),
 }
 
 /// The state of peer selection.
@@ -106,6 +122,7 @@ pub(super) struct Selector {
     /// The outbound connections to learnt addresses, the oldest first.
     slots: Vec<Slot>,
     probes: BTreeSet<Address>,
+    lookups_in_flight: usize,
     next_arbitrary_visit: Duration,
     ticks: u64,
 }
@@ -158,6 +175,7 @@ impl Selector {
             dials: Vec::new(),
             slots: Vec::new(),
             probes: BTreeSet::new(),
+            lookups_in_flight: 0,
             next_arbitrary_visit: VISIT_PAUSE,
             ticks: 0,
         }
@@ -172,6 +190,7 @@ impl Selector {
                 self.reserved = reserved;
                 self.update_connections(&connections, now);
                 self.request_addresses(now, &mut actions);
+                self.resolve_host_names(now, &mut actions);
                 let quotas = self.classify_slots();
                 self.update_anchors();
                 self.dial(quotas, now, &mut actions);
@@ -179,11 +198,12 @@ impl Selector {
             }
             Event::Responded(from, addresses) => {
                 self.schedule_request(from.address.name, now);
-                self.learn(from, addresses, &mut actions);
+                self.learn(from, addresses, now, &mut actions);
             }
             Event::Rejected(name) => {
                 self.schedule_request(name, now);
                 self.book.withdraw(name, now);
+                self.book.host_names.retain_announced(name, |_| false);
                 let evicted = self.slots.extract_if(.., |slot| slot.address.name == name);
                 actions.extend(evicted.map(|slot| Action::Evict(slot.address)));
             }
@@ -201,6 +221,12 @@ impl Selector {
                     self.record_failure(address, now);
                 }
             }
+            Event::OtherPeer { dialled, found } => self.learn_other_peer(dialled, found, now),
+            Event::Resolved(resolved) => {
+                self.lookups_in_flight = self.lookups_in_flight.saturating_sub(1);
+                let is_online = self.is_online_in(resolved.endpoint.scope().unwrap_or(Scope::Public));
+                self.book.add_resolved(&resolved, now, is_online);
+            }
         }
         actions
     }
@@ -217,6 +243,7 @@ impl Selector {
         self.dials.clear();
         self.slots.clear();
         self.probes.clear();
+        self.lookups_in_flight = 0;
     }
 
     fn update_connections(&mut self, connections: &[Connection], now: Duration) {
@@ -246,6 +273,15 @@ impl Selector {
         }
     }
 
+    fn resolve_host_names(&mut self, now: Duration, actions: &mut Vec<Action>) {
+        while self.lookups_in_flight < MAX_LOOKUPS && !is_mutant("peers-forget-host-names") {
+            let is_missing = |name: &PeerName| *name != self.local && !self.peers.contains_key(name);
+            let Some(due) = self.book.host_names.take_due(now, is_missing) else { return };
+            actions.push(Action::Resolve(PeerAddress::new(due.peer, due.endpoint.clone()), due.origin.scope));
+            self.lookups_in_flight += 1;
+        }
+    }
+
     fn schedule_request(&mut self, name: PeerName, now: Duration) {
         if let Some(peer) = self.peers.get_mut(&name) {
             peer.request_pause = (2 * peer.request_pause).clamp(2 * TICK, LONGEST_REQUEST_PAUSE);
@@ -253,7 +289,7 @@ impl Selector {
         }
     }
 
-    fn learn(&mut self, from: Connection, addresses: Addresses, actions: &mut Vec<Action>) {
+    fn learn(&mut self, from: Connection, addresses: Addresses, now: Duration, actions: &mut Vec<Action>) {
         let teller = from.address;
         let mut neighbours = Vec::new();
         for address in addresses.others {
@@ -275,10 +311,16 @@ impl Selector {
         if from.is_outbound {
             self.book.reached(teller);
         }
+        self.book.set_host_names(teller, addresses.host_names);
         // New addresses are checked before they are passed on, and so are those that the peer no longer claims.
         let mut verified = self.book.verified();
         verified.retain(|address| address.name == teller.name);
-        for &address in claimed.symmetric_difference(&verified) {
+        let mut to_probe: Vec<Address> = claimed.symmetric_difference(&verified).copied().collect();
+        // A connected peer is not dialled, but one of its former addresses may now belong to an unknown peer.
+        if !is_mutant("peers-skip-former-addresses") {
+            to_probe.extend(self.book.unreached_addresses(teller.name, now));
+        }
+        for address in to_probe {
             let of_peer = self.probes.iter().filter(|probe| probe.name == teller.name).count();
             if self.probes.len() < MAX_PROBES && of_peer < OWN_ADDRESSES && self.probes.insert(address) {
                 actions.push(Action::Probe(address));
@@ -286,10 +328,26 @@ impl Selector {
         }
     }
 
+    fn learn_other_peer(&mut self, dialled: Address, found: PeerName, now: Duration) {
+        if found == self.local || is_mutant("peers-ignore-other-peer") {
+            return;
+        }
+        let source = match self.book.sources_of(dialled).next() {
+            Some(source) => source,
+            None if self.configured.contains_key(&dialled.name) => dialled.group(),
+            None => return,
+        };
+        self.book.add_other_peer(dialled, found, source, now);
+    }
+
     fn record_failure(&mut self, address: Address, now: Duration) {
-        // A peer on the local network does not prove that the internet is reachable.
-        let is_online = self.peers.values().any(|peer| peer.connection.address.scope() >= address.scope());
-        self.book.failed(address, now, is_online);
+        self.book.failed(address, now, self.is_online_in(address.scope()));
+    }
+
+    /// Returns true if a connection proves that addresses in `scope` are reachable. A peer on the local network
+    /// proves nothing about the internet.
+    fn is_online_in(&self, scope: Scope) -> bool {
+        self.peers.values().any(|peer| peer.connection.address.scope() >= scope)
     }
 
     /// Returns the outbound connections to committee members and configured peers, which are opened

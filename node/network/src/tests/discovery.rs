@@ -125,3 +125,26 @@ async fn a_long_genesis_arrives_whole_and_a_wrong_or_endless_one_is_refused() {
         assert_eq!(problems[&network.network.name()], PeerProblem::OtherGenesis);
     }
 }
+
+#[tokio::test]
+async fn the_node_that_took_over_a_configured_address_becomes_an_untrusted_peer() {
+    let (successor, _) = node(1, Vec::new(), true).await;
+    let gone = configuration(2, Vec::new()).key.name();
+    let (mut laptop, _) = node(3, vec![PeerAddress::new(gone, successor.network.listening()[0])], true).await;
+    laptop.connected_to(1).await;
+    let peers = laptop.network.peers();
+    assert_eq!((peers[0].name, peers[0].trusted), (successor.network.name(), false));
+}
+
+#[tokio::test]
+async fn the_genesis_comes_from_the_node_that_took_over_the_inviters_address() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, b"genesis").unwrap();
+    let successor = launch(configuration(1, Vec::new())).await;
+    tokio::spawn(successor.network.clone().serve_genesis(file.path().to_owned(), || Height(7)));
+    let gone = configuration(2, Vec::new()).key.name();
+    let peers = vec![PeerAddress::new(gone, successor.network.listening()[0])];
+    let invitation = Invitation { genesis: GENESIS, peers };
+    let fetched = invitation.fetch_genesis(NetworkKey::from_bytes([3; 32]), 100, |file| Some(file.to_vec()));
+    assert_eq!(fetched.await.unwrap().0, b"genesis");
+}

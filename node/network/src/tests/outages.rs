@@ -122,3 +122,33 @@ async fn a_download_that_makes_progress_outlasts_the_request_timeout() {
     assert_eq!(download.await.unwrap().unwrap().len(), 4 * MIB);
     assert!(begun.elapsed() > NetworkLimits::default().request_timeout);
 }
+
+#[tokio::test]
+async fn a_download_passes_over_a_slow_peer_and_keeps_it_in_reserve() {
+    let mut slow = launch(configuration(1, Vec::new())).await;
+    let mut fast = launch(configuration(2, Vec::new())).await;
+    let names = vec![slow.network.name(), fast.network.name()];
+    let mut addresses = fast.network.addresses();
+    addresses.push(PeerAddress::new(names[0], slow_proxy(slow.network.listening()[0]).await));
+    let mut client = launch(configuration(3, addresses)).await;
+    client.connected_to(2).await;
+    for server in [&mut slow, &mut fast] {
+        server.connected_to(1).await;
+    }
+    let mut download = client.network.download(names.clone(), Subject::Sync, |_| Bytes::new());
+    let serve = async {
+        for server in [&mut slow, &mut fast] {
+            let NetworkEvent::Request { reply, .. } = server.event().await else {
+                panic!("expected the request")
+            };
+            reply.send(vec![7; 7 * MIB].into());
+        }
+    };
+    let (first, ()) = tokio::join!(download.next(), serve);
+    let (peer, response) = first.unwrap();
+    assert_eq!((peer, response.unwrap().len()), (names[1], 7 * MIB));
+
+    slow.network.shutdown().await;
+    assert!(matches!(download.next().await, Some((peer, Err(_))) if peer == names[0]));
+    assert!(download.next().await.is_none());
+}

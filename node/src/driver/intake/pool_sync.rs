@@ -7,7 +7,8 @@
 //! again in the next pass over that peer's mempool.
 //!
 //! On a slow link, gossip may be seconds behind. A node therefore starts fetching only if none of the missing
-//! transactions arrives by gossip within a short time.
+//! transactions arrives by gossip within a short time. Nothing else may cross such a link twice either: a page of
+//! IDs is kept until it is used up, and a transaction is requested from a second peer only if the first is slow.
 //!
 //! Peers that run the first release do not support these requests. Locally submitted transactions are pushed
 //! to them instead, in pieces of the same size, and are resent after a while.
@@ -16,12 +17,11 @@
 //! a peer can accept more (`node/pool/src/window.rs`). These transactions are pushed without a request,
 //! because the leader timeout is shorter than the polling interval.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use alloy_primitives::Bytes;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_types::{TransactionId, UnixMillis, codec};
 use tokio::task::{AbortHandle, JoinSet};
@@ -47,14 +47,19 @@ pub(super) const ANSWER_LIMIT: usize = 2 * PIECE_BYTES;
 const GRACE_MS: u64 = 1_000;
 /// How long a node waits for missing transactions to arrive by gossip before it fetches them.
 const WATCH: Duration = Duration::from_millis(400);
-/// The maximum number of peers that are queried concurrently.
+/// The number of peers that are queried concurrently, not counting slow steps.
 const TURNS: usize = 3;
+/// A step that takes longer than this lets another peer's step begin, so that slow peers do not hold up others.
+const SLOW_TURN: Duration = Duration::from_secs(2);
+/// The maximum number of concurrent steps, including slow ones. It is below the network's limit on requests.
+const ALL_TURNS: usize = 6;
 /// How often the list of connected peers is read.
 const TICK: Duration = Duration::from_millis(250);
 /// The delay before polling a peer again after it had no new transactions that could be admitted.
 const PAUSE: Duration = Duration::from_secs(1);
-/// How long a transaction requested from one peer is not requested from other peers.
-const CLAIM: Duration = Duration::from_secs(2);
+/// After a poll that found nothing, the pause is at least this multiple of the poll's duration, up to [`REST`].
+/// Polls are slow when the link is full, and would then take bandwidth from a download.
+const PAUSE_PER_POLL: u32 = 4;
 /// The delay before requesting the next page of a peer's pending transaction IDs, if the previous page held
 /// only known transactions.
 const STEP: Duration = Duration::from_millis(100);
@@ -159,10 +164,9 @@ fn batches(pool: &Pool, after: u64, now: UnixMillis, batch_bytes: usize) -> Vec<
 /// A function that pushes a batch of transactions to a peer, and returns whether the batch was queued.
 pub(super) type SendBatch = Box<dyn Fn(PeerName, Vec<Bytes>) -> bool + Send + Sync>;
 
-/// The transactions that are being requested from peers, each with the time of the request. No second peer is
-/// asked for a listed transaction until [`CLAIM`] has passed.
+/// The transactions that are being downloaded, which no other step requests meanwhile.
 #[derive(Debug, Clone, Default)]
-struct UnderWay(Arc<Mutex<BTreeMap<TransactionId, Instant>>>);
+struct UnderWay(Arc<Mutex<BTreeSet<TransactionId>>>);
 
 /// A reservation of the transactions being requested from one peer. Dropping it lets them be requested from
 /// other peers.
@@ -174,16 +178,16 @@ struct Claim {
 impl UnderWay {
     /// Reserves missing transactions in order, stopping at the first that is already being requested from
     /// another peer.
-    fn claim(&self, lacking: &[(u64, TransactionId)], now: Instant) -> Claim {
+    fn claim(&self, lacking: &[(u64, TransactionId)]) -> Claim {
         let mut claimed = self.lock();
-        let is_free = |id: &TransactionId| claimed.get(id).is_none_or(|since| *since + CLAIM <= now);
+        let is_free = |id: &TransactionId| !claimed.contains(id);
         let free = lacking.iter().map(|(_, id)| *id).take_while(is_free);
         let ids: Vec<TransactionId> = free.take(ASKED).collect();
-        claimed.extend(ids.iter().map(|id| (*id, now)));
+        claimed.extend(&ids);
         Claim { under_way: self.clone(), ids }
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<TransactionId, Instant>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeSet<TransactionId>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -205,8 +209,10 @@ struct PeerSync {
     connected_for: Duration,
     /// True if the peer runs the first release, which does not support mempool requests.
     is_of_first_release: bool,
-    /// True while a request to the peer is in flight.
-    is_asked: bool,
+    /// The start of the step in flight, if there is one.
+    asked_at: Option<Instant>,
+    /// The part of the last page of IDs that has not been dealt with yet.
+    unread: Option<Listing>,
     /// The sync cursor: the arrival sequence number up to which the peer's mempool has been read. A peer that
     /// runs Synod's first release has transactions pushed to it instead, and the cursor then refers to this
     /// node's mempool.
@@ -229,6 +235,14 @@ struct Turn {
     fetched: usize,
     taken: usize,
     is_through: bool,
+}
+
+impl Listing {
+    /// Returns the entries that `turn` has left for the next step, if there are any.
+    fn remainder(mut self, turn: &Turn) -> Option<Self> {
+        self.entries.retain(|(place, _)| *place > turn.place);
+        (!turn.is_through && !self.entries.is_empty()).then_some(self)
+    }
 }
 
 impl Turn {
@@ -260,7 +274,8 @@ impl PeerSync {
         Self {
             connected_for,
             is_of_first_release: false,
-            is_asked: false,
+            asked_at: None,
+            unread: None,
             place: 0,
             next: now,
             round_ends: now + ROUND,
@@ -271,7 +286,7 @@ impl PeerSync {
     }
 
     fn is_due(&self, now: Instant) -> bool {
-        !self.is_asked && self.next <= now
+        self.asked_at.is_none() && self.next <= now
     }
 
     /// Records how far the peer's mempool was read, and schedules the next request. That request is immediate
@@ -313,7 +328,7 @@ impl PoolSync {
 
     async fn run(self) {
         let mut syncs = BTreeMap::<PeerName, PeerSync>::new();
-        let mut turns = JoinSet::<(PeerName, Result<Turn, RequestError>)>::new();
+        let mut turns = JoinSet::<(PeerName, Result<(Turn, Listing), RequestError>)>::new();
         let under_way = UnderWay::default();
         let mut ticks = tokio::time::interval(TICK);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -340,9 +355,11 @@ impl PoolSync {
         syncs: &mut BTreeMap<PeerName, PeerSync>,
         peers: &[PeerInfo],
         under_way: &UnderWay,
-        turns: &mut JoinSet<(PeerName, Result<Turn, RequestError>)>,
+        turns: &mut JoinSet<(PeerName, Result<(Turn, Listing), RequestError>)>,
     ) {
         let now = Instant::now();
+        let is_quick = |sync: &&PeerSync| sync.asked_at.is_some_and(|asked_at| now < asked_at + SLOW_TURN);
+        let mut quick_turns = syncs.values().filter(is_quick).count();
         let mut due: Vec<_> = syncs.iter_mut().filter(|(_, sync)| sync.is_due(now)).collect();
         due.sort_by_key(|(_, sync)| sync.next);
         let has_room = self.intake.pool.has_room(PIECE_BYTES);
@@ -353,17 +370,19 @@ impl PoolSync {
                     sync.note(&self.send_piece(*peer, sync.place), now);
                     sync.next = sync.next.min(now + TICK);
                 }
-            } else if has_room && turns.len() < TURNS {
-                sync.is_asked = true;
-                let intake = self.intake.clone();
-                let network = self.network.clone();
-                let peer = *peer;
-                let place = sync.place;
-                let under_way = under_way.clone();
-                let is_eager = sync.is_fruitful;
-                turns.spawn(async move {
-                    (peer, turn(&intake, &network, &under_way, peer, place, is_eager).await)
-                });
+            } else if has_room && quick_turns < TURNS && turns.len() < ALL_TURNS {
+                quick_turns += 1;
+                sync.asked_at = Some(now);
+                let step = Step {
+                    intake: self.intake.clone(),
+                    network: self.network.clone(),
+                    under_way: under_way.clone(),
+                    peer: *peer,
+                    after: sync.place,
+                    is_eager: sync.is_fruitful,
+                };
+                let unread = sync.unread.take();
+                turns.spawn(async move { (step.peer, step.run(unread).await) });
             }
         }
     }
@@ -418,17 +437,23 @@ fn follow(syncs: &mut BTreeMap<PeerName, PeerSync>, peers: &[PeerInfo]) {
     for info in peers {
         let sync = syncs.entry(info.name).or_insert_with(|| PeerSync::new(info.connected_for, now));
         if info.connected_for < sync.connected_for {
-            *sync = PeerSync { is_asked: sync.is_asked, ..PeerSync::new(info.connected_for, now) };
+            *sync = PeerSync { asked_at: sync.asked_at, ..PeerSync::new(info.connected_for, now) };
         }
         sync.connected_for = info.connected_for;
     }
 }
 
-fn note(sync: &mut PeerSync, turn: Result<Turn, RequestError>) {
+fn note(sync: &mut PeerSync, turn: Result<(Turn, Listing), RequestError>) {
     let now = Instant::now();
-    sync.is_asked = false;
+    let duration = sync.asked_at.take().map_or(Duration::ZERO, |asked_at| now - asked_at);
     match turn {
-        Ok(turn) => sync.note(&turn, now),
+        Ok((turn, listing)) => {
+            sync.note(&turn, now);
+            if listing.entries.is_empty() {
+                sync.next = sync.next.max(now + (PAUSE_PER_POLL * duration).min(REST));
+            }
+            sync.unread = listing.remainder(&turn);
+        }
         Err(RequestError::Unsupported) => {
             *sync = PeerSync { is_of_first_release: true, ..PeerSync::new(sync.connected_for, now) };
         }
@@ -436,49 +461,91 @@ fn note(sync: &mut PeerSync, turn: Result<Turn, RequestError>) {
     }
 }
 
-/// Lists a peer's transactions with arrival numbers above `after`, and fetches the next batch of those that
-/// are missing locally. Unless `is_eager` is set, first waits briefly for gossip to deliver them.
-async fn turn(
-    intake: &Intake,
-    network: &Network,
-    under_way: &UnderWay,
+/// One step of mempool sync with a peer.
+struct Step {
+    intake: Intake,
+    network: Network,
+    under_way: UnderWay,
     peer: PeerName,
+    /// The arrival sequence number after which the step begins.
     after: u64,
+    /// True if the step does not wait for gossip to deliver the missing transactions.
     is_eager: bool,
-) -> Result<Turn, RequestError> {
-    let listing: Listing = ask(network, peer, &Query::List { after }).await?;
-    let lacking = intake.pool.lacking(&listing.entries);
-    if lacking.is_empty() {
-        return Ok(Turn::of_known(&listing, after));
-    }
-    if !is_eager {
-        tokio::time::sleep(WATCH).await;
-        if intake.pool.lacking(&lacking).len() < lacking.len() {
-            return Ok(Turn { place: after, fetched: 0, taken: 0, is_through: false });
-        }
-    }
-    let claim = under_way.claim(&lacking, Instant::now());
-    if claim.ids.is_empty() {
-        // The first missing transaction is already being fetched from another peer.
-        return Ok(Turn { place: after, fetched: 0, taken: 0, is_through: false });
-    }
-    let piece: Piece = ask(network, peer, &Query::Give(claim.ids.clone())).await?;
-    let Some(turn) = Turn::of_piece(&listing, &lacking, claim.ids.len(), &piece) else {
-        return Err(broken(network, peer));
-    };
-    let signatures = Arc::clone(&intake.signatures);
-    let taken = tokio::task::spawn_blocking(move || signatures.take_fetched(&piece.transactions)).await;
-    let Ok(Some(taken)) = taken else { return Err(broken(network, peer)) };
-    Ok(Turn { taken, ..turn })
 }
 
-async fn ask<T: Serialize + DeserializeOwned>(
-    network: &Network,
-    peer: PeerName,
-    query: &Query,
-) -> Result<T, RequestError> {
-    let answer = network.request_about(peer, Subject::Pool, codec::encode(query).into()).await?;
-    codec::decode::<T, ANSWER_LIMIT>(&answer).map_err(|_| broken(network, peer))
+impl Step {
+    /// Lists the peer's transactions unless IDs are still `unread`, and fetches the next batch of those that are
+    /// missing locally. Also returns the listing.
+    async fn run(&self, unread: Option<Listing>) -> Result<(Turn, Listing), RequestError> {
+        let listing = match unread {
+            Some(listing) => listing,
+            None => self.list().await?,
+        };
+        Ok((self.fetch_missing(&listing).await?, listing))
+    }
+
+    async fn list(&self) -> Result<Listing, RequestError> {
+        let query = codec::encode(&Query::List { after: self.after });
+        let response = self.network.request_about(self.peer, Subject::Pool, query.into()).await?;
+        let listing = codec::decode::<Listing, ANSWER_LIMIT>(&response).ok();
+        listing
+            .filter(|listing| listing.entries.len() <= LISTED)
+            .ok_or_else(|| broken(&self.network, self.peer))
+    }
+
+    async fn fetch_missing(&self, listing: &Listing) -> Result<Turn, RequestError> {
+        let postponed = Turn { place: self.after, fetched: 0, taken: 0, is_through: false };
+        let lacking = self.intake.pool.lacking(&listing.entries);
+        if lacking.is_empty() {
+            return Ok(Turn::of_known(listing, self.after));
+        }
+        if !self.is_eager {
+            tokio::time::sleep(WATCH).await;
+            if self.intake.pool.lacking(&lacking).len() < lacking.len() {
+                return Ok(postponed);
+            }
+        }
+        let claim = self.under_way.claim(&lacking);
+        if claim.ids.is_empty() {
+            // The first missing transaction is already being fetched from another peer.
+            return Ok(postponed);
+        }
+        let (sender, piece) = self.download(claim.ids.clone()).await?;
+        let Some(turn) = Turn::of_piece(listing, &lacking, claim.ids.len(), &piece) else {
+            return Err(broken(&self.network, sender));
+        };
+        let signatures = Arc::clone(&self.intake.signatures);
+        let taken = tokio::task::spawn_blocking(move || signatures.take_fetched(&piece.transactions)).await;
+        let Ok(Some(taken)) = taken else { return Err(broken(&self.network, sender)) };
+        Ok(Turn { taken, ..turn })
+    }
+
+    /// Downloads transactions from the peer that listed them, or from a faster peer that has them too. Returns the
+    /// sender and its response.
+    async fn download(&self, ids: Vec<TransactionId>) -> Result<(PeerName, Piece), RequestError> {
+        let mut peers: Vec<PeerName> = self.network.peers().into_iter().map(|peer| peer.name).collect();
+        peers.retain(|peer| *peer != self.peer);
+        self.network.sort_by_speed(&mut peers);
+        peers.insert(0, self.peer);
+        let query = Bytes::from(codec::encode(&Query::Give(ids)));
+        let mut download = self.network.download(peers, Subject::Pool, move |_| query.clone());
+        while let Some((sender, response)) = download.next().await {
+            let piece = response.and_then(|bytes| {
+                codec::decode::<Piece, ANSWER_LIMIT>(&bytes).map_err(|_| broken(&self.network, sender))
+            });
+            if sender == self.peer {
+                return Ok((sender, piece?));
+            }
+            // Only the peer that listed a transaction may report that the transaction is gone.
+            if let Ok(piece) = piece
+                && piece.done > 0
+                && piece.transactions.len() == piece.done as usize
+            {
+                return Ok((sender, piece));
+            }
+        }
+        Err(RequestError::NotConnected)
+    }
 }
 
 /// Penalises a peer that violated the protocol or sent invalid signatures, and returns the corresponding
@@ -506,6 +573,7 @@ mod tests {
     use super::*;
     use crate::mempool::PoolLimits;
     use crate::mempool::fixture::{Accounts, CHAIN, NOW, Terms, pool, verified};
+    use serde::de::DeserializeOwned;
     use synod_types::{Gas, Transaction};
 
     const LATER: UnixMillis = UnixMillis(NOW.0 + GRACE_MS);
@@ -525,7 +593,7 @@ mod tests {
         codec::decode::<T, ANSWER_LIMIT>(&answer).unwrap()
     }
 
-    /// Runs one list-and-fetch exchange like [`turn`], but without a network.
+    /// Runs one list-and-fetch exchange like [`Step::run`], but without a network.
     fn fetch(here: &mut Pool, there: &Pool, after: u64) -> Turn {
         let listing: Listing = asked(there, &Query::List { after });
         let lacking: Vec<_> =
@@ -570,20 +638,33 @@ mod tests {
     }
 
     #[test]
-    fn what_one_peer_was_asked_for_is_asked_of_no_other_for_a_while() {
+    fn what_one_peer_was_asked_for_is_asked_of_no_other_meanwhile() {
         let there = full(5, 0);
         let under_way = UnderWay::default();
-        let now = Instant::now();
         let lacking = list(&there, 0, LATER).entries;
-        let first = under_way.claim(&lacking[2..4], now);
+        let first = under_way.claim(&lacking[2..4]);
         assert_eq!(first.ids.len(), 2);
-        let second = under_way.claim(&lacking, now);
+        let second = under_way.claim(&lacking);
         assert_eq!(second.ids.len(), 2, "the two before them");
-        assert!(under_way.claim(&lacking, now).ids.is_empty());
-        assert_eq!(under_way.claim(&lacking, now + CLAIM).ids.len(), 5, "the peers did not answer");
+        assert!(under_way.claim(&lacking).ids.is_empty());
         drop((first, second));
-        assert_eq!(under_way.claim(&lacking, now).ids.len(), 5);
+        assert_eq!(under_way.claim(&lacking).ids.len(), 5);
         assert!(under_way.lock().is_empty());
+    }
+
+    #[test]
+    fn a_page_of_ids_is_kept_until_it_is_used_up() {
+        let there = full(5, 0);
+        let places: Vec<u64> = list(&there, 0, LATER).entries.iter().map(|(place, _)| *place).collect();
+        let unread_after = |place, is_through| {
+            let mut sync = PeerSync::new(Duration::ZERO, Instant::now());
+            note(&mut sync, Ok((Turn { place, fetched: 0, taken: 0, is_through }, list(&there, 0, LATER))));
+            sync.unread.map(|listing| listing.entries.len())
+        };
+        assert_eq!(unread_after(0, false), Some(5));
+        assert_eq!(unread_after(places[1], false), Some(3));
+        assert_eq!(unread_after(places[4], false), None);
+        assert_eq!(unread_after(places[1], true), None);
     }
 
     #[test]

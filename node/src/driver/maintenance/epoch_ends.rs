@@ -33,13 +33,16 @@ impl FinalityProofs {
         if !is_whole() {
             self.epochs.inherit(stored_ends(&self.folder, genesis));
         }
-        for peer in peers.each().take_while(|_| !is_whole()) {
-            let offer = peers.request(peer, Query::Snapshot);
-            let offer = offer.and_then(|bytes| codec::decode::<Offer, ANSWER_LIMIT>(&bytes).ok());
+        let mut offers = peers.responses(Query::Snapshot);
+        while !is_whole()
+            && let Some(bytes) = offers.next()
+        {
+            let offer = codec::decode::<Offer, ANSWER_LIMIT>(&bytes).ok();
             if let Some(proof) = offer.and_then(|offer| Proof::from_bytes(&offer.proof)) {
                 self.epochs.inherit(proven(genesis, proof.ends));
             }
         }
+        drop(offers);
         let records: Vec<_> = self.epochs.records().filter(|record| record.epoch <= epoch).collect();
         for pair in
             records.windows(2).rev().filter(|pair| Some(pair[0].base) > self.chain.blocks().base_height())

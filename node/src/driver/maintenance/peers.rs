@@ -13,8 +13,8 @@ use synod_ledger::log::sealed::Summary;
 use synod_types::{Block, BlockHash, Genesis, Header, Height, codec};
 use tokio::runtime::Handle;
 
-use crate::driver::committee::catch_up::queries::{ANSWER_LIMIT, Answer, Query};
-use crate::driver::committee::catch_up::slow_peers::SlowPeers;
+use crate::driver::committee::catch_up::fetch::read_headers;
+use crate::driver::committee::catch_up::queries::{ANSWER_LIMIT, Answer, Query, responses};
 use crate::driver::peers::PeerTable;
 use crate::driver::stop::Stop;
 use crate::driver::storage::headers;
@@ -29,7 +29,6 @@ const HEADERS_AT_ONCE: u64 = 2_000;
 pub(in crate::driver) struct Peers {
     network: Network,
     table: PeerTable,
-    slow: SlowPeers,
     runtime: Handle,
     pub(in crate::driver) stop: Stop,
 }
@@ -39,7 +38,6 @@ impl Peers {
         Self {
             network: network.clone(),
             table: table.clone(),
-            slow: SlowPeers::default(),
             runtime: Handle::current(),
             stop: stop.clone(),
         }
@@ -48,16 +46,18 @@ impl Peers {
     /// Iterates over the connected peers' IDs, slow peers last, ending early if the node is stopping.
     pub(in crate::driver) fn each(&self) -> impl Iterator<Item = PeerName> {
         let mut peers: Vec<_> = self.network.peers().into_iter().map(|peer| peer.name).collect();
-        peers.sort_by_cached_key(|peer| self.slow.contains(*peer));
+        self.network.sort_by_speed(&mut peers);
         peers.into_iter().take_while(|_| !self.stop.is_stopping())
     }
 
-    /// Requests chain data from a peer, on a network with a committee.
-    pub(in crate::driver) fn request(&self, peer: PeerName, query: Query) -> Option<Bytes> {
-        match self.runtime.block_on(self.slow.request(&self.network, peer, query))? {
-            Answer::Here(answer) => Some(answer),
+    /// Requests chain data from one peer after another, on a network with a committee. Yields the data that they
+    /// send.
+    pub(in crate::driver) fn responses(&self, query: Query) -> impl Iterator<Item = Bytes> {
+        let answers = responses(&self.network, &self.runtime, &self.stop, self.each().collect(), query);
+        answers.filter_map(|(_, answer)| match answer? {
+            Answer::Here(bytes) => Some(bytes),
             Answer::Pruned(_) | Answer::None => None,
-        }
+        })
     }
 
     /// Sends a direct message, and waits for a message from that peer that `read` accepts as the response.
@@ -90,30 +90,35 @@ impl Peers {
         })
     }
 
-    /// Fetches all headers from height 1 up to `base`, under proof of work.
-    pub(in crate::driver) fn headers(&self, genesis: BlockHash, base: Tip) -> Option<Vec<Header>> {
-        self.chain(genesis, base, |peer, parent, _| self.headers_after(peer, parent))
-    }
-
-    /// Fetches a chain of headers from peers, starting after block `below` and ending at `top`. `top.height`
-    /// is the number of headers wanted. `ask` sends one request, given the peer, the last fetched hash and
-    /// the number of headers fetched so far.
-    fn chain(
-        &self,
-        below: BlockHash,
-        top: Tip,
-        ask: impl Fn(PeerName, BlockHash, u64) -> Option<Vec<Header>>,
-    ) -> Option<Vec<Header>> {
+    /// Fetches the headers after block `below` up to `top`, under proof of work. `top.height` is the number of
+    /// headers wanted.
+    pub(in crate::driver) fn headers(&self, below: BlockHash, top: Tip) -> Option<Vec<Header>> {
         self.each().find_map(|peer| {
             let mut found: Vec<Header> = Vec::new();
             while (found.len() as u64) < top.height.0 {
                 let last = found.last().map_or(below, Header::hash);
-                let more = ask(peer, last, found.len() as u64)?;
+                let more = self.headers_after(peer, last)?;
                 more.first().filter(|first| first.parent == last)?;
                 headers::extend(&mut found, top, more.into_iter());
             }
             headers::reach(&found, top).then_some(found)
         })
+    }
+
+    /// Fetches the headers from height `low` up to `top`, on a network with a committee. They are requested
+    /// backwards, so that each response can be verified on its own and may come from any peer.
+    fn headers_down_from(&self, top: Tip, low: u64) -> Option<Vec<Header>> {
+        let mut descending: Vec<Header> = Vec::new();
+        let wanted = (top.height.0 + 1).saturating_sub(low);
+        while (descending.len() as u64) < wanted {
+            let known = descending.len() as u64;
+            let count = (wanted - known).min(HEADERS_AT_ONCE) as u32;
+            let expected = descending.last().map_or(top.hash, |header| header.parent);
+            let query = Query::Headers { end: Height(top.height.0 - known), count };
+            descending.extend(self.responses(query).find_map(|bytes| read_headers(&bytes, count, expected))?);
+        }
+        descending.reverse();
+        Some(descending)
     }
 }
 
@@ -121,7 +126,7 @@ impl Peers {
 pub(super) struct Refetch<'a> {
     peers: &'a Peers,
     is_mined: bool,
-    /// The peers that have not failed a request yet.
+    /// Under proof of work, the peers that have not failed a request yet.
     left: Vec<PeerName>,
     /// The blocks from a peer's last response that the repair has not needed yet, by height.
     received: BTreeMap<Height, Bytes>,
@@ -137,47 +142,51 @@ impl<'a> Refetch<'a> {
     /// table, which holds a copy of them, is lost too. The headers must lead to the last block hash recorded
     /// in `summary`.
     pub(super) fn headers_in(&self, summary: &Summary) -> Option<BTreeMap<Height, Header>> {
-        let top = Tip { height: Height(summary.next - summary.low), hash: BlockHash(summary.top) };
-        let found = self.peers.chain(BlockHash(summary.below), top, |peer, parent, known| {
-            if self.is_mined {
-                return self.peers.headers_after(peer, parent);
-            }
-            let count = (top.height.0 - known).min(HEADERS_AT_ONCE);
-            let end = Height(summary.low + known + count - 1);
-            let bytes = self.peers.request(peer, Query::Headers { end, count: count as u32 })?;
-            Some(bytes.as_chunks().0.iter().map(Header::from_bytes).collect())
-        })?;
+        let hash = BlockHash(summary.top);
+        let found = if self.is_mined {
+            self.peers
+                .headers(BlockHash(summary.below), Tip { height: Height(summary.next - summary.low), hash })?
+        } else {
+            self.peers
+                .headers_down_from(Tip { height: Height(summary.next.checked_sub(1)?), hash }, summary.low)?
+        };
         Some((summary.low..).map(Height).zip(found).collect())
     }
 
     /// Fetches the block with this header, or returns `None` if no peer supplies it.
     pub(in crate::driver) fn block(&mut self, height: Height, header: &Header) -> Option<Block> {
-        let mut has_asked = false;
-        loop {
-            let block = self.received.remove(&height).and_then(|bytes| Block::from_bytes(&bytes).ok());
-            if let Some(block) = block.filter(|block| block.header == *header && block.check_body().is_ok()) {
-                return Some(block);
-            }
-            if std::mem::replace(&mut has_asked, true) {
+        let read = |bytes: &Bytes| {
+            Block::from_bytes(bytes)
+                .ok()
+                .filter(|block| block.header == *header && block.check_body().is_ok())
+        };
+        if let Some(block) = self.received.remove(&height).as_ref().and_then(read) {
+            return Some(block);
+        }
+        if self.is_mined {
+            loop {
+                let peer = *self.left.last().filter(|_| !self.peers.stop.is_stopping())?;
+                if let Some(block) = self.body(peer, header.hash()).as_ref().and_then(read) {
+                    return Some(block);
+                }
                 self.left.pop();
             }
-            let peer = *self.left.last().filter(|_| !self.peers.stop.is_stopping())?;
-            let blocks = self.ask(peer, height, header.hash()).unwrap_or_default();
-            self.received = (height.0..).map(Height).zip(blocks).collect();
         }
+        self.peers.responses(Query::Blocks { first: height }).find_map(|response| {
+            let blocks: Vec<Bytes> = codec::decode::<_, ANSWER_LIMIT>(&response).ok()?;
+            let block = read(blocks.first()?)?;
+            self.received = (height.0..).map(Height).zip(blocks).skip(1).collect();
+            Some(block)
+        })
     }
 
-    /// Requests the block at height `first` from a peer. The response may also contain later blocks.
-    fn ask(&self, peer: PeerName, first: Height, hash: BlockHash) -> Option<Vec<Bytes>> {
-        if !self.is_mined {
-            return codec::decode::<_, ANSWER_LIMIT>(&self.peers.request(peer, Query::Blocks { first })?)
-                .ok();
-        }
+    /// Requests one block from a peer, under proof of work.
+    fn body(&self, peer: PeerName, hash: BlockHash) -> Option<Bytes> {
         let query = Message::AskBody { block_hash: hash }.to_bytes();
         self.peers.exchange(peer, query, move |data| match Message::from_bytes(data) {
-            Ok(Message::Body(body)) if body.hash() == hash => Some(vec![body.bytes().clone()]),
-            Ok(Message::NoBody { block_hash }) if block_hash == hash => Some(Vec::new()),
+            Ok(Message::Body(body)) if body.hash() == hash => Some(Some(body.bytes().clone())),
+            Ok(Message::NoBody { block_hash }) if block_hash == hash => Some(None),
             _ => None,
-        })
+        })?
     }
 }

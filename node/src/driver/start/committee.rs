@@ -22,7 +22,6 @@ use crate::driver::committee::begin::{Begun, EpochStarter};
 use crate::driver::committee::catch_up::fetch::Fetching;
 use crate::driver::committee::catch_up::queries::Query;
 use crate::driver::committee::catch_up::serving::{QUERIES, Serving};
-use crate::driver::committee::catch_up::slow_peers::SlowPeers;
 use crate::driver::committee::changes::outlook::Outlook;
 use crate::driver::committee::changes::readiness::Readiness;
 use crate::driver::committee::contacts::{ContactExchange, Contacts, Own};
@@ -374,7 +373,6 @@ impl<'a> Wiring<'a> {
         rpc_backend: &CommitteeBackend,
     ) -> Fetching {
         Fetching {
-            slow_peers: SlowPeers::default(),
             began_empty: self.began_empty,
             certificates: self.certificates.clone(),
             folder: self.config.folder.clone(),

@@ -3,7 +3,7 @@
 //!
 //! `SYNOD_PEER_SEEDS` sets the number of random networks, and `SYNOD_PEER_SEED` replays a single seed.
 
-#![allow(clippy::unwrap_used)]
+#![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod world;
 
@@ -117,6 +117,54 @@ fn p2p_11_an_attacker_who_fills_the_slots_during_an_outage_loses_them_afterwards
     });
 }
 
+#[test]
+fn p2p_11_hosts_that_get_each_others_addresses_reconnect() {
+    holds_except_under(&["peers-ignore-other-peer"], || {
+        let mut world = network_of([Uplink::open(0); 3]);
+        world.swap_addresses(0, 1);
+        world.swap_addresses(1, 2);
+        (0..3).for_each(|index| world.restart(index));
+        world.reconnects().is_ok()
+    });
+}
+
+#[test]
+fn p2p_11_a_host_is_found_at_the_former_address_of_a_connected_peer() {
+    holds_except_under(&["peers-skip-former-addresses"], || {
+        let mut world = network_of([Uplink::open(0), Uplink::open(1)]);
+        let newcomer = world.join(Uplink::open(2), None);
+        world.swap_addresses(1, newcomer);
+        world.restart(1);
+        world.hosts[newcomer].is_asleep = true;
+        world.run(30);
+        world.hosts[newcomer].is_asleep = false;
+        world.reconnects().is_ok()
+    });
+}
+
+#[test]
+fn p2p_11_a_peer_is_followed_through_its_host_name_after_a_restart() {
+    holds_except_under(&["peers-forget-host-names"], || {
+        let mut world = network_of([Uplink::open(0), Uplink::open(1), Uplink::behind_nat(2)]);
+        world.hosts[1].has_host_name = true;
+        world.run(20);
+        world.hosts[FOUNDER].is_asleep = true;
+        world.hosts[1].uplink.lease += 1;
+        world.restart(2);
+        world.reconnects().is_ok()
+    });
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn random_networks_expose_forgotten_host_names_and_ignored_peers() {
+    for id in ["peers-forget-host-names", "peers-ignore-other-peer"] {
+        let seed = (0..500).find(|seed| mutant::with(id, || random_network(*seed).is_err()));
+        println!("{id}: seed {seed:?}");
+        assert!(seed.is_some(), "the mutant {id} survives");
+    }
+}
+
 fn holds_except_under(mutants: &[&str], scenario: impl Fn() -> bool) {
     assert!(scenario());
     for id in mutants {
@@ -150,18 +198,22 @@ fn random_network(seed: u64) -> Result<(), String> {
         let inviter = Some(below(index)).filter(|inviter| !world.hosts[*inviter].uplink.is_behind_nat);
         let uplink = Uplink { has_ipv4, has_ipv6, is_behind_nat, ..Uplink::open(below(groups) as u8) };
         world.join(uplink, inviter.or(Some(FOUNDER)));
+        world.hosts[index].has_host_name = below(4) == 0;
     }
     world.run(15);
 
     for _ in 0..2 {
         for _ in 0..6 {
             let index = below(size);
-            match below(7) {
+            match below(9) {
                 0 | 1 => world.hosts[index].uplink.lease += 1,
                 2 => world.hosts[index].is_asleep = true,
                 3 => world.hosts[index].uplink.is_online = false,
                 4 => world.restart(index),
                 5 => world.hosts[FOUNDER].is_asleep = true,
+                6 => world.swap_addresses(index, below(size)),
+                // A whole class comes back, and the addresses are dealt anew.
+                7 => (0..size).for_each(|host| world.swap_addresses(host, below(size))),
                 _ => world.hosts.iter_mut().for_each(|host| host.uplink.side = below(2) as u8),
             }
             world.run(below(20) as u64);

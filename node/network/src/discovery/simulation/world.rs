@@ -10,9 +10,11 @@ use std::time::Duration;
 use alloy_primitives::B256;
 
 use crate::config::Timeouts;
-use crate::discovery::book::{Address, AddressBook};
+use crate::discovery::address::Address;
+use crate::discovery::book::AddressBook;
+use crate::discovery::host_names::Resolved;
 use crate::discovery::selector::{Action, Addresses, Connection, Event, Selector, TICK};
-use crate::{PeerAddress, PeerName, Scope};
+use crate::{Endpoint, PeerAddress, PeerName, Scope};
 
 const CLOCKS: Timeouts = Timeouts::of(false);
 
@@ -38,12 +40,18 @@ pub(super) struct Host {
     /// True if the simulated host is an attacker. An attacker dials only its configured peer, advertises only
     /// other attackers, and stays reachable from both sides of a network partition.
     pub(super) is_attacker: bool,
+    /// True if the host announces a dynamic DNS name, which always resolves to its current addresses.
+    pub(super) has_host_name: bool,
     pub(super) selector: Selector,
+    /// The part of the host's IP addresses that no other host has at the same time.
+    host_number: u8,
     clock: Duration,
     inviter: Vec<Address>,
     redial_at: Duration,
     /// Every address that the host has received, recorded independently of its address book.
     heard: BTreeSet<Address>,
+    /// The hosts whose names this host has received.
+    heard_names: BTreeSet<usize>,
     /// The scheduled events, each with its due time on the host's clock.
     pending: Vec<(Duration, Event)>,
 }
@@ -97,6 +105,9 @@ impl World {
             uplink,
             is_asleep: false,
             is_attacker: false,
+            has_host_name: false,
+            host_number: index as u8,
+            heard_names: BTreeSet::new(),
             selector: self.selector(index, &inviter, AddressBook::default()),
             clock: Duration::ZERO,
             heard: inviter.iter().copied().collect(),
@@ -120,6 +131,14 @@ impl World {
         host.pending.clear();
     }
 
+    /// Gives each of two hosts the IP addresses of the other.
+    pub(super) fn swap_addresses(&mut self, one: usize, other: usize) {
+        let Ok([one, other]) = self.hosts.get_disjoint_mut([one, other]) else { return };
+        std::mem::swap(&mut one.host_number, &mut other.host_number);
+        std::mem::swap(&mut one.uplink.group, &mut other.uplink.group);
+        std::mem::swap(&mut one.uplink.lease, &mut other.uplink.lease);
+    }
+
     pub(super) fn run(&mut self, seconds: u64) {
         for _ in 0..Duration::from_secs(seconds).as_millis() / TICK.as_millis() {
             for (ends, link) in self.links.clone() {
@@ -135,14 +154,16 @@ impl World {
         }
     }
 
-    /// Runs the simulation for a minute, and checks that the network has reconnected. If a host knew a
-    /// working address of another host at the start, the two must end up connected, directly or through other
+    /// Runs the simulation for a minute, and checks that the network has reconnected. If a host knew an
+    /// address or a name that led to another host at the start, the two must end up connected, directly or through other
     /// hosts.
     pub(super) fn reconnects(&mut self) -> Result<(), String> {
         let mut possible = Vec::new();
         for (index, host) in self.hosts.iter().enumerate().filter(|(_, host)| !host.is_attacker) {
-            let usable = host.heard.iter().filter(|address| self.route(index, **address).is_some());
-            possible.extend(usable.map(|address| (index, index_of(*address))));
+            let named = host.heard_names.iter().flat_map(|named| self.addresses(*named));
+            let known = host.heard.iter().copied().chain(named);
+            let found = known.filter_map(|address| self.peer_at(index, address.socket));
+            possible.extend(found.map(|address| (index, index_of(address))));
         }
         possible.retain(|(_, to)| !self.hosts[*to].is_attacker);
         self.run(60);
@@ -186,10 +207,11 @@ impl World {
 
     fn address(&self, index: usize, is_ipv4: bool) -> Option<Address> {
         let Uplink { group, lease, has_ipv4, has_ipv6, .. } = self.hosts[index].uplink;
+        let number = self.hosts[index].host_number;
         let socket: SocketAddr = match is_ipv4 {
-            true if has_ipv4 => ([20, group, index as u8, lease], 30300).into(),
+            true if has_ipv4 => ([20, group, number, lease], 30300).into(),
             false if has_ipv6 => {
-                ([0x3fff, group.into(), index as u16, 0, 0, 0, 0, lease.into()], 30300).into()
+                ([0x3fff, group.into(), number.into(), 0, 0, 0, 0, lease.into()], 30300).into()
             }
             _ => return None,
         };
@@ -215,6 +237,21 @@ impl World {
         self.address(from, to.socket.is_ipv4())
     }
 
+    /// Returns the host that responds when host `from` dials `socket`, whichever key the dialler expects.
+    fn peer_at(&self, from: usize, socket: SocketAddr) -> Option<Address> {
+        let mut addresses = (0..self.hosts.len()).filter_map(|index| self.address(index, socket.is_ipv4()));
+        addresses
+            .find(|address| address.socket == socket)
+            .filter(|address| self.route(from, *address).is_some())
+    }
+
+    /// Tells host `index` if its dial to `dialled` reaches another host.
+    fn report_other_peer(&mut self, index: usize, dialled: Address) {
+        if let Some(found) = self.peer_at(index, dialled.socket).filter(|found| found.name != dialled.name) {
+            self.hosts[index].pending.push((Duration::ZERO, Event::OtherPeer { dialled, found: found.name }));
+        }
+    }
+
     fn carries(&self, link: &Link) -> bool {
         self.route(index_of(link.from), link.to) == Some(link.from)
     }
@@ -224,10 +261,11 @@ impl World {
     }
 
     fn connect(&mut self, index: usize, to: Address, is_learnt: bool) -> bool {
-        let Some(from) = self.route(index, to) else { return false };
         if self.link_between(index, index_of(to)).is_some() {
             return false;
         }
+        self.report_other_peer(index, to);
+        let Some(from) = self.route(index, to) else { return false };
         self.links.insert((index, index_of(to)), Link { from, to, is_learnt, silent_for: Duration::ZERO });
         true
     }
@@ -270,7 +308,11 @@ impl World {
         for event in events {
             if let Event::Responded(from, addresses) = &event {
                 let own = addresses.own.iter().map(|&socket| Address { socket, ..from.address });
-                self.hosts[index].heard.extend(own.chain(addresses.others.iter().copied()));
+                let others = addresses.others.iter().copied().filter(|other| other.name != name_of(index));
+                self.hosts[index].heard.extend(own.chain(others));
+                if !addresses.host_names.is_empty() {
+                    self.hosts[index].heard_names.insert(index_of(from.address));
+                }
             }
             for action in self.hosts[index].selector.handle(event, now) {
                 if let Some((delay, event)) = self.carry_out(index, action) {
@@ -291,8 +333,17 @@ impl World {
                 None
             }
             Action::Probe(address) => {
+                self.report_other_peer(index, address);
                 let is_reached = self.route(index, address).is_some();
                 Some((if is_reached { TICK } else { CLOCKS.connect }, Event::Probed { address, is_reached }))
+            }
+            Action::Resolve(PeerAddress { name, endpoint }, _) => {
+                if !self.hosts[index].uplink.is_online {
+                    let failed = Resolved { peer: name, endpoint, sockets: Vec::new() };
+                    return Some((CLOCKS.connect, Event::Resolved(failed)));
+                }
+                let sockets = self.sockets(name.as_bytes()[0].into());
+                Some((TICK, Event::Resolved(Resolved { peer: name, endpoint, sockets })))
             }
             Action::RequestAddresses(connection) => {
                 let peer = index_of(connection.address);
@@ -311,7 +362,16 @@ impl World {
         } else {
             self.hosts[index].selector.addresses_for(Scope::Public)
         };
-        Addresses { own: self.addresses(index).iter().map(|address| address.socket).collect(), others }
+        let mut host_names = Vec::new();
+        if self.hosts[index].has_host_name {
+            let endpoint: Endpoint = format!("host{index}.example:30300").parse().unwrap();
+            host_names.push((endpoint, self.sockets(index)));
+        }
+        Addresses { own: self.sockets(index), host_names, others }
+    }
+
+    fn sockets(&self, index: usize) -> Vec<SocketAddr> {
+        self.addresses(index).iter().map(|address| address.socket).collect()
     }
 }
 

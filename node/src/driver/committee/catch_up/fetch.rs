@@ -10,6 +10,7 @@
 //! it. A node that already has blocks does so only if no peer has the missing blocks, and moves its own
 //! blocks to `history/`.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -25,8 +26,7 @@ use synod_types::codec::{self, BLOCK_LIMIT};
 use synod_types::{Block, BlockHash, Header, Height};
 use tokio::runtime::Handle;
 
-use super::queries::{ANSWER_LIMIT, Answer, HEADERS, Query};
-use super::slow_peers::SlowPeers;
+use super::queries::{ANSWER_LIMIT, Answer, HEADERS, Query, responses};
 use super::snapshot_sync::{Servers, fetch_snapshot};
 use crate::config::SyncConfig;
 use crate::driver::chain::Chain;
@@ -53,7 +53,6 @@ pub(in crate::driver) struct Fetching {
     pub(in crate::driver) network: Network,
     /// The chain heights that peers have announced.
     pub(in crate::driver) heights: PeerTable,
-    pub(in crate::driver) slow_peers: SlowPeers,
     /// Sends commands to the ledger's thread.
     pub(in crate::driver) commands: Sender<Command<Task>>,
     /// The store for downloaded state snapshots.
@@ -92,9 +91,11 @@ enum Ended {
     Stopping,
 }
 
-/// The peers that have not yet failed a request during the current block fetch.
-struct Askable {
-    peers: Vec<PeerName>,
+/// What the current block fetch has learnt about its peers.
+struct Sources {
+    goal: Height,
+    /// The peers that have failed a request, which are not queried again.
+    failed: BTreeSet<PeerName>,
     /// The lowest height still stored by any peer that has pruned the requested blocks.
     pruned: Option<Height>,
 }
@@ -202,11 +203,11 @@ impl Fetching {
     fn fetch(&self, goal: &Certificate) -> Result<(), Ended> {
         let goal = goal.statement;
         let head = self.chain.reader().head();
-        let mut askable = self.askable(goal.height);
+        let mut sources = Sources { goal: goal.height, failed: BTreeSet::new(), pruned: None };
         if goal.height <= head.height() {
             return Ok(());
         }
-        let (hashes, base) = self.hashes(goal.height, goal.block_hash, head.height(), &mut askable)?;
+        let (hashes, base) = self.hashes(goal.height, goal.block_hash, head.height(), &mut sources)?;
         // The headers are linked to the certificate, so a mismatch means that this node's own tip is on a
         // fork.
         if base != head.hash {
@@ -228,7 +229,7 @@ impl Fetching {
             if expected.is_empty() {
                 return Ok(Vec::new());
             }
-            self.ask(Query::Blocks { first }, &mut askable, |answer| read_blocks(answer, expected))
+            self.ask(Query::Blocks { first }, &mut sources, |answer| read_blocks(answer, expected))
         };
         let mut blocks = fetch_after(0)?;
         let mut done = 0;
@@ -247,14 +248,14 @@ impl Fetching {
         end: Height,
         hash: BlockHash,
         floor: Height,
-        askable: &mut Askable,
+        sources: &mut Sources,
     ) -> Result<(Vec<BlockHash>, BlockHash), Ended> {
         let mut descending = Vec::new();
         let mut expected = hash;
         let mut at = end;
         while at > floor {
             let count = (at.0 - floor.0).min(u64::from(HEADERS)) as u32;
-            let headers = self.ask(Query::Headers { end: at, count }, askable, |answer| {
+            let headers = self.ask(Query::Headers { end: at, count }, sources, |answer| {
                 read_headers(answer, count, expected)
             })?;
             for header in headers {
@@ -267,39 +268,35 @@ impl Fetching {
         Ok((descending, expected))
     }
 
-    /// Sends a request to one peer after another, until a peer returns a valid response.
+    /// Sends a request to one peer after another, until a peer returns a valid response. Fast peers that have
+    /// reached the goal come first.
     fn ask<T>(
         &self,
         query: Query,
-        askable: &mut Askable,
+        sources: &mut Sources,
         read: impl Fn(&[u8]) -> Option<T>,
     ) -> Result<T, Ended> {
-        while let Some(peer) = askable.peers.last().copied() {
-            if self.stop.is_stopping() {
-                return Err(Ended::Stopping);
-            }
-            match Servers::ask(self, peer, query) {
+        let mut peers = self.peers();
+        peers.retain(|peer| !sources.failed.contains(peer));
+        self.network.sort_by_speed(&mut peers);
+        peers.sort_by_cached_key(|peer| self.heights.height(*peer) < Some(sources.goal));
+        for (peer, answer) in responses(&self.network, &self.runtime, &self.stop, peers, query) {
+            match answer {
                 Some(Answer::Here(answer)) => match read(&answer) {
                     Some(read) => return Ok(read),
                     None => self.network.demote(peer, Demerit::Useless),
                 },
                 Some(Answer::Pruned(kept)) => {
-                    askable.pruned = Some(askable.pruned.map_or(kept, |lowest| lowest.min(kept)));
+                    sources.pruned = Some(sources.pruned.map_or(kept, |lowest| lowest.min(kept)));
                 }
                 Some(Answer::None) | None => {}
             }
-            askable.peers.pop();
+            sources.failed.insert(peer);
         }
-        Err(askable.pruned.map_or(Ended::NobodyLeft, Ended::Pruned))
-    }
-
-    /// Returns the peers to query. Fast peers that have reached `goal` are at the end of the list, which is
-    /// queried first.
-    fn askable(&self, goal: Height) -> Askable {
-        let mut peers: Vec<PeerName> = self.network.peers().into_iter().map(|peer| peer.name).collect();
-        let has_goal = |peer| self.heights.height(peer).is_some_and(|height| height >= goal);
-        peers.sort_by_cached_key(|peer| (has_goal(*peer), !self.is_slow(*peer)));
-        Askable { peers, pruned: None }
+        if self.stop.is_stopping() {
+            return Err(Ended::Stopping);
+        }
+        Err(sources.pruned.map_or(Ended::NobodyLeft, Ended::Pruned))
     }
 }
 
@@ -310,12 +307,16 @@ impl Servers for Fetching {
         peers
     }
 
-    fn ask(&self, peer: PeerName, query: Query) -> Option<Answer> {
-        self.runtime.block_on(self.slow_peers.request(&self.network, peer, query))
-    }
-
-    fn is_slow(&self, peer: PeerName) -> bool {
-        self.slow_peers.contains(peer)
+    fn responses(
+        &self,
+        mut peers: Vec<PeerName>,
+        query: Query,
+    ) -> impl Iterator<Item = (PeerName, Option<Answer>)> {
+        // Offers are requested in the given order, because the peers' snapshots may differ in age.
+        if query != Query::Snapshot {
+            self.network.sort_by_speed(&mut peers);
+        }
+        responses(&self.network, &self.runtime, &self.stop, peers, query)
     }
 
     fn blame(&self, peer: PeerName) {
@@ -356,11 +357,7 @@ fn install<T>(
 
 /// Decodes the headers in a response, highest first. Returns `None` unless exactly `count` headers form a
 /// hash chain that ends at `expected`.
-pub(in crate::driver::committee) fn read_headers(
-    answer: &[u8],
-    count: u32,
-    expected: BlockHash,
-) -> Option<Vec<Header>> {
+pub(in crate::driver) fn read_headers(answer: &[u8], count: u32, expected: BlockHash) -> Option<Vec<Header>> {
     let (chunks, rest) = answer.as_chunks::<HEADER_LENGTH>();
     if !rest.is_empty() || chunks.len() != count as usize {
         return None;

@@ -7,5 +7,4 @@
 pub(in crate::driver) mod fetch;
 pub(in crate::driver) mod queries;
 pub(in crate::driver) mod serving;
-pub(in crate::driver) mod slow_peers;
 mod snapshot_sync;

@@ -3,8 +3,10 @@
 use alloy_primitives::Bytes;
 use serde::{Deserialize, Serialize};
 use synod_types::{Height, codec};
+use tokio::runtime::Handle;
 
-use crate::network::{Demerit, Network, PeerName};
+use crate::driver::stop::Stop;
+use crate::network::{Demerit, Network, PeerName, Subject};
 
 /// The maximum number of headers in one response.
 pub(super) const HEADERS: u32 = 20_000;
@@ -67,22 +69,39 @@ impl Answer {
     }
 }
 
-/// Sends a request to a peer and waits for its response. Returns `None` if the request fails or the
-/// response is malformed.
-pub(super) async fn request(network: &Network, peer: PeerName, query: Query) -> Option<Answer> {
-    match network.request(peer, Bytes::from(codec::encode(&query))).await {
-        Ok(answer) => {
-            let answer = Answer::from_bytes(&answer);
-            if answer.is_none() {
-                network.demote(peer, Demerit::Useless);
+/// Sends a request to one peer after another, and passes over slow peers. The iterator blocks until the next peer
+/// responds, and yields `None` for a peer whose request failed or whose response is malformed. It ends early if
+/// the node is stopping. Dropping it cancels the requests in flight.
+pub(in crate::driver) fn responses<'a>(
+    network: &'a Network,
+    runtime: &'a Handle,
+    stop: &'a Stop,
+    peers: Vec<PeerName>,
+    query: Query,
+) -> impl Iterator<Item = (PeerName, Option<Answer>)> + use<'a> {
+    let query = Bytes::from(codec::encode(&query));
+    let mut download = network.download(peers, Subject::Sync, move |_| query.clone());
+    std::iter::from_fn(move || {
+        let (peer, response) = runtime.block_on(async {
+            tokio::select! {
+                biased;
+                _ = stop.stopped() => None,
+                next = download.next() => next,
             }
-            answer
+        })?;
+        let bytes = match response {
+            Ok(bytes) => bytes,
+            Err(error) => {
+                tracing::debug!(%peer, %error, "a peer did not respond");
+                return Some((peer, None));
+            }
+        };
+        let answer = Answer::from_bytes(&bytes);
+        if answer.is_none() {
+            network.demote(peer, Demerit::Useless);
         }
-        Err(error) => {
-            tracing::debug!(%peer, %error, "a peer did not respond");
-            None
-        }
-    }
+        Some((peer, answer))
+    })
 }
 
 /// A snapshot that a peer offers for download: its manifest and its finality proof.

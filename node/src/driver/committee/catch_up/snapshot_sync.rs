@@ -2,7 +2,7 @@
 //!
 //! The node requests a snapshot from one peer after another. An offer is valid if its proof links the genesis
 //! to the snapshot's block. The chunks are then fetched in order from any peer that has this snapshot,
-//! starting with the peer that offered it.
+//! starting with the fastest peer, or else with the peer that offered it.
 //!
 //! A chunk can be invalid in two ways. If it does not match the manifest, the peer that sent the chunk is
 //! faulty. If it matches the manifest but not the certified state, the peer that sent the manifest is faulty,
@@ -31,12 +31,13 @@ const LOG_PACE: u32 = 64;
 pub(super) trait Servers {
     /// Returns the peers to query, most promising first.
     fn peers(&self) -> Vec<PeerName>;
-    /// Sends a request to a peer, and returns its response if there is one.
-    fn ask(&self, peer: PeerName, query: Query) -> Option<Answer>;
-    /// Returns true if the peer should be queried only after the others have failed.
-    fn is_slow(&self, _peer: PeerName) -> bool {
-        false
-    }
+    /// Sends a request to one of `peers` after another, and yields each peer with its response, if there is one.
+    /// A fast peer may overtake a slow one.
+    fn responses(
+        &self,
+        peers: Vec<PeerName>,
+        query: Query,
+    ) -> impl Iterator<Item = (PeerName, Option<Answer>)>;
     /// Penalises a peer for sending invalid data.
     fn blame(&self, peer: PeerName);
     /// Sleeps briefly before the next round of requests. Returns `false` if the node is stopping.
@@ -66,15 +67,20 @@ pub(super) fn fetch_snapshot<S: Servers, D: Disk>(
 ) -> Result<Option<Manifest>, SnapshotError> {
     let peers = servers.peers();
     let mut liars = BTreeSet::new();
-    for peer in &peers {
-        if liars.contains(peer) {
-            continue;
-        }
-        let Some(Answer::Here(bytes)) = servers.ask(*peer, Query::Snapshot) else { continue };
+    let mut remaining = peers.clone();
+    loop {
+        remaining.retain(|peer| !liars.contains(peer));
+        let mut offers = servers.responses(remaining.clone(), Query::Snapshot);
+        let offer = offers.find_map(|(peer, answer)| {
+            remaining.retain(|other| *other != peer);
+            if let Some(Answer::Here(bytes)) = answer { Some((peer, bytes)) } else { None }
+        });
+        drop(offers);
+        let Some((peer, bytes)) = offer else { return Ok(None) };
         let Some((manifest, proof)) = read_offer(&bytes, genesis) else {
             tracing::warn!(%peer, "a peer offered a snapshot without a valid proof");
-            servers.blame(*peer);
-            liars.insert(*peer);
+            servers.blame(peer);
+            liars.insert(peer);
             continue;
         };
         // An honest peer never offers an epoch's last block. A node that began there would not know the
@@ -87,7 +93,7 @@ pub(super) fn fetch_snapshot<S: Servers, D: Disk>(
             %peer, %height, chunks = manifest.chunks().len(), bytes = manifest.bytes(), "fetching a snapshot"
         );
         let sources: Vec<PeerName> =
-            [*peer].into_iter().chain(peers.iter().copied().filter(|other| other != peer)).collect();
+            [peer].into_iter().chain(peers.iter().copied().filter(|other| *other != peer)).collect();
         match chunks(servers, snapshots, &manifest, &proof, &sources, &mut liars)? {
             Ended::Whole => return Ok(Some(manifest)),
             Ended::Stopping => return Ok(None),
@@ -95,13 +101,12 @@ pub(super) fn fetch_snapshot<S: Servers, D: Disk>(
             Ended::Lie(error) => {
                 tracing::warn!(%peer, %height, %error, "a peer offered a snapshot that differs from the \
                                                         certified state");
-                servers.blame(*peer);
-                liars.insert(*peer);
+                servers.blame(peer);
+                liars.insert(peer);
             }
         }
         snapshots.remove(height)?;
     }
-    Ok(None)
 }
 
 fn read_offer(bytes: &[u8], genesis: &Genesis) -> Option<(Manifest, Bytes)> {
@@ -122,22 +127,19 @@ fn chunks<S: Servers, D: Disk>(
     let mut draft = snapshots.begin(manifest.height())?;
     let mut intake = Intake::new(manifest.clone());
     let mut without = BTreeSet::new();
-    let mut sources = sources.to_vec();
     'chunks: while let Some((index, _)) = intake.next() {
         let query = Query::Chunk { height: manifest.height(), index };
         for round in 0..ROUNDS {
             if round > 0 && !servers.pause() {
                 return Ok(Ended::Stopping);
             }
-            sources.sort_by_key(|peer| servers.is_slow(*peer));
-            for peer in &sources {
-                if liars.contains(peer) || without.contains(peer) {
-                    continue;
-                }
-                let bytes = match servers.ask(*peer, query) {
+            let mut peers = sources.to_vec();
+            peers.retain(|peer| !liars.contains(peer) && !without.contains(peer));
+            for (peer, answer) in servers.responses(peers, query) {
+                let bytes = match answer {
                     Some(Answer::Here(bytes)) => bytes,
                     Some(_) => {
-                        without.insert(*peer);
+                        without.insert(peer);
                         continue;
                     }
                     None => continue,
@@ -156,8 +158,8 @@ fn chunks<S: Servers, D: Disk>(
                     }
                     Err(ChunkError::Hash) => {
                         tracing::warn!(%peer, index, "a peer sent a chunk that does not match the manifest");
-                        servers.blame(*peer);
-                        liars.insert(*peer);
+                        servers.blame(peer);
+                        liars.insert(peer);
                     }
                     Err(error) => return Ok(Ended::Lie(error)),
                 }
@@ -359,9 +361,15 @@ mod tests {
             self.peers.keys().copied().collect()
         }
 
-        fn ask(&self, peer: PeerName, query: Query) -> Option<Answer> {
-            self.asked.borrow_mut().push((peer.as_bytes()[0], query));
-            self.peers[&peer](query)
+        fn responses(
+            &self,
+            peers: Vec<PeerName>,
+            query: Query,
+        ) -> impl Iterator<Item = (PeerName, Option<Answer>)> {
+            peers.into_iter().map(move |peer| {
+                self.asked.borrow_mut().push((peer.as_bytes()[0], query));
+                (peer, self.peers[&peer](query))
+            })
         }
 
         fn blame(&self, peer: PeerName) {
