@@ -514,10 +514,14 @@ impl Step {
         let Some(turn) = Turn::of_piece(listing, &lacking, claim.ids.len(), &piece) else {
             return Err(broken(&self.network, sender));
         };
+        Ok(Turn { taken: self.admit(sender, piece).await?, ..turn })
+    }
+
+    /// Verifies the transactions from `sender`, and returns the number that the mempool has admitted.
+    async fn admit(&self, sender: PeerName, piece: Piece) -> Result<usize, RequestError> {
         let signatures = Arc::clone(&self.intake.signatures);
         let taken = tokio::task::spawn_blocking(move || signatures.take_fetched(&piece.transactions)).await;
-        let Ok(Some(taken)) = taken else { return Err(broken(&self.network, sender)) };
-        Ok(Turn { taken, ..turn })
+        taken.ok().flatten().ok_or_else(|| broken(&self.network, sender))
     }
 
     /// Downloads transactions from the peer that listed them, or from a faster peer that has them too. Returns the
@@ -536,13 +540,17 @@ impl Step {
             if sender == self.peer {
                 return Ok((sender, piece?));
             }
-            // Only the peer that listed a transaction may report that the transaction is gone.
-            if let Ok(piece) = piece
-                && piece.done > 0
-                && piece.transactions.len() == piece.done as usize
-            {
+            let Some(piece) = piece.ok().filter(|piece| (1..=ASKED).contains(&piece.transactions.len()))
+            else {
+                continue;
+            };
+            if piece.transactions.len() == piece.done as usize {
                 return Ok((sender, piece));
             }
+            // Only the peer that listed a transaction may report that it is gone, so the download continues. The
+            // other transactions are admitted now, or a Byzantine peer could hold them up by listing a false ID.
+            // An invalid piece concerns only its sender, whom `admit` penalises.
+            let _ = self.admit(sender, piece).await;
         }
         Err(RequestError::NotConnected)
     }
