@@ -101,6 +101,8 @@ impl<'a> MiningLoop<'a> {
                 Ok(Event::NetworkRate(rate)) => self.network_rate = Some(rate),
                 Ok(Event::Search(Report::Solved(solution))) => self.solve(&solution)?,
                 Ok(Event::Search(Report::Exhausted(_))) => self.renew()?,
+                // The last renewal has failed, and the long poll may not return for a long time.
+                Err(RecvTimeoutError::Timeout) if self.template.is_none() => self.renew()?,
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return Ok(()),
             }
@@ -190,7 +192,7 @@ impl<'a> MiningLoop<'a> {
         match self.nodes[node].template(self.reward_to, None) {
             Ok(template) => self.search(node, Box::new(template)),
             Err(error) if self.is_fatal(&error) => Err(error.into()),
-            // The polling thread will deliver the next template.
+            // The main loop tries again, unless the polling thread delivers a template first.
             Err(_) => Ok(()),
         }
     }
