@@ -2,7 +2,6 @@
 //! `shutdown` wait.
 
 use super::config::{LearntPeer, MESSAGE_LIMIT, REQUEST_LIMIT};
-use super::download::Speeds;
 use super::driver::{Command, OtherPeer};
 use super::error::{GossipError, RequestError};
 use super::health::SHORT;
@@ -15,6 +14,7 @@ use super::name::{PeerAddress, PeerName};
 use super::policy::{AdmissionPolicy, Allowlist};
 use super::request::{self, Services};
 use super::scope::Scope;
+use super::speeds::Speeds;
 use super::streams::Opening;
 use super::transfer::{Progress, is_download, stall_limit, unless_contended};
 use alloy_primitives::{B256, Bytes};

@@ -87,6 +87,7 @@ mod scope;
 mod session;
 mod session_end;
 mod socket;
+mod speeds;
 mod start;
 mod streams;
 mod swarm;

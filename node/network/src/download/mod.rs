@@ -1,11 +1,10 @@
 //! Downloads a response that several peers can supply, from whichever of them is fast (P2P-9).
 //!
-//! [`race`] makes the decisions, [`speeds`] remembers their results, and this module sends the requests.
+//! [`race`] makes the decisions, [`crate::speeds`] remembers their results, and this module sends the requests.
 
 mod race;
 #[cfg(test)]
 mod simulation;
-mod speeds;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +15,6 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::timeout;
 
 use self::race::{Action, Observer, Race, SAMPLE_TIME, Sample, Transferred};
-pub(crate) use self::speeds::Speeds;
 use crate::link::lock;
 use crate::transfer::Progress;
 use crate::{Network, PeerName, RequestError, Subject, sample};

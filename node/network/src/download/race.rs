@@ -14,8 +14,8 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use super::speeds::Speeds;
 use crate::PeerName;
+use crate::speeds::Speeds;
 
 /// How long a new leader runs before it can be challenged.
 const HEAD_START: Duration = Duration::from_secs(2);

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use super::TICK;
 use super::race::{Action, Observer, Race, SAMPLE_TIME, Sample, Transferred};
-use super::speeds::Speeds;
 use crate::PeerName;
+use crate::speeds::Speeds;
 
 /// 128 kbit/s and 100 Mbit/s, in bytes per second.
 const SLOW: usize = 16_000;

@@ -18,7 +18,7 @@ const SHORTEST_BYTES: usize = 256 * 1024;
 
 /// The recent speeds of peers.
 #[derive(Default)]
-pub(crate) struct Speeds {
+pub(super) struct Speeds {
     by_peer: BTreeMap<PeerName, Measurement>,
     /// The end of the pause after the last expensive race, and the total rate during that race. The pause
     /// outlasts a download, because the next download shares the same link.
