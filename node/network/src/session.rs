@@ -34,6 +34,9 @@ use tokio::time::{sleep, timeout};
 
 /// The approximate number of bytes up to which small queued messages are combined into one write.
 const GATHER: usize = 64 * KIB;
+/// How many times longer than a read a write may stand still. The peer reads a message in pieces of 60 KiB, but
+/// lets the writer continue only after it has read 128 KiB or more.
+const WRITE_STALL_FACTOR: u32 = 4;
 /// How long a session may take at shutdown to send what is queued.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -168,7 +171,9 @@ impl Session {
         disorder: &mut Disorder,
     ) -> Result<bool, FrameError> {
         self.pace().await;
-        let length = frame::read_length(stream, MESSAGE_LIMIT, self.clocks.stalled).await?;
+        let length = frame::read_length(stream, MESSAGE_LIMIT, Duration::MAX);
+        let length = self.link.long_downloads.wait_behind(self.clocks.stalled, length).await;
+        let length = length.ok_or(FrameError::Stalled(self.clocks.stalled))??;
         if length == 0 {
             let Some(late) = disorder.rest() else { return Ok(true) };
             return Ok(self.deliver(late).await);
@@ -215,7 +220,7 @@ impl Session {
             let (leaving, gathered) = self.gather(&mut buffer, &mut shutdown).await;
             let long = gathered.last().filter(|last| is_long(last)).map(|last| &last.data[..]);
             for bytes in [&buffer[..]].into_iter().chain(long) {
-                if let Err(error) = frame::write(&mut stream, bytes, self.clocks.stalled).await {
+                if let Err(error) = frame::write(&mut stream, bytes, WRITE_STALL_FACTOR * self.clocks.stalled).await {
                     return error.into();
                 }
             }

@@ -14,6 +14,7 @@
 
 pub(super) mod execution;
 pub(super) mod measurements;
+mod external_miners;
 pub(super) mod miner;
 pub(super) mod outlet;
 pub(super) mod reorganisations;
