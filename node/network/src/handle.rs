@@ -179,7 +179,9 @@ impl Network {
         // other requests. Requests about members and clocks are small, and must not wait behind block downloads.
         let places = if subject == Subject::Pool { &self.0.asking_for_transactions } else { &self.0.asking };
         let _place = match subject {
-            Subject::Members | Subject::Readiness | Subject::Membership | Subject::Seats | Subject::Clock => None,
+            Subject::Members | Subject::Readiness | Subject::Membership | Subject::Seats | Subject::Clock => {
+                None
+            }
             _ => Some(places.acquire().await.map_err(|_| RequestError::Stopped)?),
         };
         let asking = Box::pin(self.ask_with_progress(peer, subject, &query, progress));

@@ -293,7 +293,9 @@ impl Links {
 
     /// Returns true if a long download or a long direct message from any peer is arriving.
     pub(super) fn has_long_download(&self) -> bool {
-        lock(&self.0).values().any(|link| link.long_downloads.is_any_running() || link.receiving_bytes.load(Ordering::Relaxed) > 0)
+        lock(&self.0).values().any(|link| {
+            link.long_downloads.is_any_running() || link.receiving_bytes.load(Ordering::Relaxed) > 0
+        })
     }
 
     pub(super) fn infos(&self) -> Vec<PeerInfo> {

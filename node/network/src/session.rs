@@ -220,7 +220,9 @@ impl Session {
             let (leaving, gathered) = self.gather(&mut buffer, &mut shutdown).await;
             let long = gathered.last().filter(|last| is_long(last)).map(|last| &last.data[..]);
             for bytes in [&buffer[..]].into_iter().chain(long) {
-                if let Err(error) = frame::write(&mut stream, bytes, WRITE_STALL_FACTOR * self.clocks.stalled).await {
+                if let Err(error) =
+                    frame::write(&mut stream, bytes, WRITE_STALL_FACTOR * self.clocks.stalled).await
+                {
                     return error.into();
                 }
             }

@@ -112,6 +112,8 @@ impl Diagnosis {
             Self::new("undecided", reason, Remedy::CheckNetwork)
         } else if is_passed_over {
             Self::new("passed_over", "blocks were mined without it", Remedy::Bump)
+        } else if status.has_external_miner() {
+            Self::new("no_block", "the node's miner has found no block", Remedy::CheckNetwork)
         } else {
             Self::new("no_block", "no block was mined", Remedy::Mine)
         }

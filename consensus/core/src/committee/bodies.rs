@@ -210,6 +210,9 @@ impl Common {
         let me = self.config.me();
         let now = cx.now();
         let transit_ms = self.transit_ms(cx.now());
+        if self.awaits_block_fetch(digest) {
+            return;
+        }
         let Some(wanted) = self.bodies.wanted.get_mut(&digest) else { return };
         if now < wanted.since.get_or_insert(now).plus_ms(transit_ms) {
             return;
@@ -223,6 +226,18 @@ impl Common {
             cx.send(holder.peer(), P::Message::ask_body(digest));
         }
         wanted.asked += 1;
+    }
+
+    /// True if the request for a payload must not be repeated, because this member is catching up by fetching
+    /// certified blocks.
+    ///
+    /// Every repetition brings another copy of the payload. On a slow link, the copies would crowd out the block
+    /// fetch, which unlike these requests waits for as long as data arrives.
+    fn awaits_block_fetch(&self, digest: B256) -> bool {
+        let Some(wanted) = self.bodies.wanted.get(&digest) else { return false };
+        let is_certified = wanted.slots.last().is_some_and(|slot| *slot <= self.certified());
+        let is_fetched = self.fetching.is_some() || is_certified && !self.repeats.has_fetch_failed();
+        wanted.asked > 0 && is_fetched
     }
 
     /// Sends a transaction batch to the member that requested it, subject to a rate limit (PBFT-17).

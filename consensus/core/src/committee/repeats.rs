@@ -81,6 +81,11 @@ impl Repeats {
         self.failed_fetches = if has_block { 0 } else { self.failed_fetches.saturating_add(1) };
     }
 
+    /// True if the last block fetch returned no block.
+    pub(crate) fn has_fetch_failed(&self) -> bool {
+        self.failed_fetches > 0
+    }
+
     /// Returns the minimum delay before the next block fetch, which doubles with each failed fetch.
     pub(crate) fn fetch_back_off_ms(&self, limits: &Limits) -> u64 {
         ((limits.pulse_ms() / 8) << self.failed_fetches.min(7)).min(limits.timeout_cap_ms / 4)

@@ -13,8 +13,8 @@
 //! - `rpc_backend` handles RPC requests about mining.
 
 pub(super) mod execution;
-pub(super) mod measurements;
 mod external_miners;
+pub(super) mod measurements;
 pub(super) mod miner;
 pub(super) mod outlet;
 pub(super) mod reorganisations;
