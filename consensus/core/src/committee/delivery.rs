@@ -114,6 +114,7 @@ impl Common {
         cx: &mut Context<'_, P>,
     ) {
         self.fetching = None;
+        self.repeats.end_fetch(&self.config.limits, cx.now());
         let slot = position.slot;
         let has_block = position.epoch == self.config.committee.epoch() && slot > self.executed;
         self.repeats.note_fetch(has_block || mutant!("gen-8-no-fetch-back-off"));
@@ -168,6 +169,7 @@ impl Common {
 
     pub(crate) fn fetch<P: CommitteeProtocol>(&mut self, certificate: Certificate, cx: &mut Context<'_, P>) {
         self.fetching = Some(certificate.slot());
+        self.repeats.begin_fetch(cx.now());
         cx.effect(Effect::Start(Job::Fetch { certificate }));
     }
 }

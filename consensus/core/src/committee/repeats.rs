@@ -2,6 +2,9 @@
 //!
 //! Pending messages are retransmitted after a short interval, which doubles up to half of the shortest
 //! timeout. If nothing is pending, a member periodically sends a progress report.
+//!
+//! Both become rarer while a block fetch takes long. The other members respond to every report with decisions and
+//! a certificate, which on a slow link would leave no bandwidth for the fetch.
 
 use super::{Config, Limits};
 use crate::effects::Context;
@@ -21,11 +24,13 @@ pub(crate) struct Repeats {
     fetch_at: Option<Time>,
     /// The number of consecutive fetches that returned no block.
     failed_fetches: u32,
+    /// The start of the running block fetch.
+    fetching_since: Option<Time>,
 }
 
 impl Repeats {
     pub(crate) fn new(now: Time) -> Self {
-        Self { tick_at: now, pause_ms: 0, fetch_at: None, failed_fetches: 0 }
+        Self { tick_at: now, pause_ms: 0, fetch_at: None, failed_fetches: 0, fetching_since: None }
     }
 
     /// Returns the earlier of the retransmission deadline and the fetch deadline.
@@ -72,7 +77,27 @@ impl Repeats {
         let cap_ms = (limits.pulse_ms() / 2).max(1);
         self.pause_ms = if is_pending { self.pause_ms.saturating_mul(2).clamp(1, cap_ms) } else { 0 };
         let wait_ms = if is_pending { self.pause_ms } else { limits.heartbeat_ms };
+        let wait_ms = wait_ms.max(self.pause_for_fetch_ms(limits, cx.now()));
         self.tick_at = cx.now().plus_ms(jittered(wait_ms, cx.random()));
+    }
+
+    /// Returns the minimum interval between retransmissions, which is half the age of the running fetch.
+    fn pause_for_fetch_ms(&self, limits: &Limits, now: Time) -> u64 {
+        self.fetching_since.map_or(0, |since| (now.ms_since(since) / 2).min(limits.timeout_cap_ms / 4))
+    }
+
+    /// Notes that a block fetch has begun.
+    pub(crate) fn begin_fetch(&mut self, now: Time) {
+        self.fetching_since = Some(now);
+    }
+
+    /// Notes that the block fetch has ended, and returns to the usual intervals.
+    pub(crate) fn end_fetch(&mut self, limits: &Limits, now: Time) {
+        let usual_ms = limits.pulse_ms() / 2;
+        if self.pause_for_fetch_ms(limits, now) > usual_ms {
+            self.come_by(now.plus_ms(usual_ms));
+        }
+        self.fetching_since = None;
     }
 
     /// Resets the fetch back-off if a block has arrived, from a fetch or through consensus. Otherwise counts
@@ -125,5 +150,16 @@ mod tests {
     fn larger_committees_repeat_later_but_within_half_a_timeout() {
         let pauses = [1, 4, 7, 8, 16, 64].map(|members| first_pause_ms(&Limits::default(), members));
         assert_eq!(pauses, [50, 50, 50, 100, 200, 200]);
+    }
+
+    #[test]
+    fn a_long_fetch_makes_retransmissions_rare_until_it_ends() {
+        let limits = Limits::default();
+        let mut repeats = Repeats::new(Time(0).plus_ms(100_000));
+        repeats.begin_fetch(Time(0));
+        let pauses = [100, 4_000, 60_000].map(|ms| repeats.pause_for_fetch_ms(&limits, Time(0).plus_ms(ms)));
+        assert_eq!(pauses, [50, 2_000, 6_400]);
+        repeats.end_fetch(&limits, Time(0).plus_ms(60_000));
+        assert_eq!(repeats.next(), Time(0).plus_ms(60_200));
     }
 }
