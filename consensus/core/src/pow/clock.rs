@@ -29,7 +29,8 @@ impl ClockReading {
     pub fn ahead_seconds(&self) -> i64 {
         let ahead_ms = self.requested.min(self.received).0.saturating_sub(self.reported.0);
         let behind_ms = self.reported.0.saturating_sub(self.requested.max(self.received).0);
-        (ahead_ms / 1_000).cast_signed() - (behind_ms / 1_000).cast_signed()
+        let rounded_seconds = |ms: u64| (ms.saturating_add(500) / 1_000).cast_signed();
+        rounded_seconds(ahead_ms) - rounded_seconds(behind_ms)
     }
 }
 

@@ -4,10 +4,10 @@
 //! blocks outweigh them. A block at the required depth `d` therefore also needs one of these:
 //!
 //! - **Work.** The block and its descendants have the work of `d / 2` blocks at the block's *level*, and the same
-//!   holds for all its ancestors. The level is normally the block's own difficulty. While blocks follow each
-//!   other much faster than intended, their difficulty understates the hash power, so they inherit the level of
-//!   their parent if that is higher. Timestamps can thus raise the requirement, but never lower it below what
-//!   the chain's own difficulties demand.
+//!   holds for all its ancestors. The level is the highest recent difficulty up to the block. A difficulty stays
+//!   recent until the chain has added a hundred times as much work, so neither cheap blocks nor false timestamps
+//!   can make the node forget it. It stays in force even longer while blocks follow each other much faster than
+//!   intended, because their difficulty then understates the hash power.
 //! - **Time.** This node has watched the network mine on top of the block for `d` intervals. That lets a group
 //!   that has really become smaller settle its payments, but it is weaker evidence, so clients warn about it.
 //!
@@ -29,6 +29,8 @@ pub const SAFE_DEPTH: u64 = 6;
 
 /// The difficulty may fall by this factor before it delays settling. Ordinary fluctuations stay within it.
 const TOLERATED_FALL: u64 = 2;
+/// A block's difficulty is recent until the chain has added this many times its work.
+const RECENT_WORK_BLOCKS: u64 = 100;
 /// A gap between two blocks is short if this many such gaps fit into the block interval. By chance, that holds
 /// for about a fifth of all gaps.
 const SHORT_GAPS_PER_INTERVAL: u64 = 4;
@@ -236,17 +238,26 @@ impl Threshold {
     fn advance_by_work(&mut self, totals: &[Totals]) {
         let tip = totals.len() - 1;
         let block_work = |height: usize| totals[height].work.minus(totals[height - 1].work);
+        let work_from = |height: usize| totals[tip].work.minus(totals[height - 1].work).0;
+        let is_recent = |height: &usize| {
+            work_from(*height) < block_work(*height).0.saturating_mul(U256::from(RECENT_WORK_BLOCKS))
+        };
         let window = (self.depth - 1).min(RACING_WINDOW) as usize;
         for height in self.levels.len() + 1..=self.by_depth(tip as u64) as usize {
             let short_gaps = totals[height + window].short_gaps - totals[height].short_gaps;
             let is_racing = 2 * short_gaps as usize > window && !mutant!("pow-16-level-forgotten");
-            let level = match self.levels.last().map(|level| *level as usize) {
-                Some(inherited) if is_racing && block_work(inherited) > block_work(height) => inherited,
-                _ => height,
+            let inherited = self.levels.last().map_or(height, |level| *level as usize);
+            let level = if block_work(height) >= block_work(inherited) {
+                height
+            } else if is_racing || is_recent(&inherited) {
+                inherited
+            } else {
+                let recent = (inherited + 1..height).filter(is_recent).chain([height]);
+                recent.max_by_key(|height| block_work(*height)).unwrap_or(height)
             };
             let required =
                 block_work(level).0.saturating_mul(U256::from(self.depth)) / U256::from(TOLERATED_FALL);
-            if totals[tip].work.minus(totals[height - 1].work).0 < required {
+            if work_from(height) < required {
                 return;
             }
             self.levels.push(u32::try_from(level).expect("a chain takes centuries to reach 2^32 blocks"));

@@ -99,12 +99,31 @@ fn pow_16_timestamps_that_hide_the_pause_do_not_lower_the_requirement() {
 }
 
 #[test]
-fn pow_16_racing_blocks_keep_the_level_after_its_work_was_done_once() {
+fn pow_16_a_slow_descent_with_false_timestamps_does_not_lower_the_level() {
+    let mut node = Observer::new(false);
+    let mut time_ms = node.now_ms;
+    node.now_ms += WEEK * 1_000;
+    let mut difficulty = NORMAL;
+    while difficulty > FLOOR {
+        difficulty -= difficulty / 60;
+        time_ms += 120_000;
+        node.receive(header(difficulty, time_ms));
+    }
+    let descended = node.chain.len() as u64;
+    node.mine(300, FLOOR, 170);
+    assert!(
+        node.heights()[1] < descended - 300,
+        "the descent has the work of 59 blocks, and its end has little"
+    );
+}
+
+#[test]
+fn pow_16_racing_blocks_keep_the_level_after_it_has_ceased_to_be_recent() {
     let by_work = || {
         let mut node = Observer::new(false);
         node.mine(30_000, FLOOR, 170);
         node.mine(1, FLOOR, 12 * 3_600_000);
-        node.mine(60_000, FLOOR, 170);
+        node.mine(140_000, FLOOR, 170);
         node.chain.len() as u64 - node.heights()[2]
     };
     assert!((51_000..52_000).contains(&by_work()), "50 ordinary blocks are 51,200 cheap ones");
@@ -118,7 +137,9 @@ fn pow_16_a_smaller_group_settles_by_time_first_and_by_work_later() {
     node.mine(110, NORMAL / 100, SPACING * 1_000);
     assert_eq!(node.heights(), [304, 210, 152]);
     node.mine(5_000, NORMAL / 100, SPACING * 1_000);
-    assert_eq!(node.heights(), [5_305, 5_211, 5_211]);
+    assert!((305..315).contains(&node.heights()[2]), "each block needs the work of 50 earlier ones");
+    node.mine(5_000, NORMAL / 100, SPACING * 1_000);
+    assert_eq!(node.heights(), [10_305, 10_211, 10_211]);
 }
 
 #[test]

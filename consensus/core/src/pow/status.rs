@@ -97,6 +97,8 @@ impl ProofOfWork {
                 ("shared_height", self.sharing.height().to_string()),
                 ("private_branch", self.sharing.is_private().to_string()),
                 ("proven_height", self.proven_height().to_string()),
+                ("outweighed", self.is_outweighed().to_string()),
+                ("fetching_headers", self.is_fetching_headers().to_string()),
                 ("peer_lead_blocks", self.reported_lead_blocks().to_string()),
             ],
         }
@@ -106,7 +108,7 @@ impl ProofOfWork {
     /// that have had time to prove more work and have not done so.
     fn caught_up_with_peers(&self) -> usize {
         let work = self.tree.tip().work;
-        let has_proof = self.tree.heaviest_wanted().is_some_and(|rank| rank.0 > work) || self.chain.is_busy();
+        let has_proof = self.is_outweighed() || self.chain.is_busy();
         let is_caught_up = |peer: &&PeerState| {
             peer.claim.is_some_and(|claim| claim.work <= work) || !has_proof && !peer.is_new()
         };
@@ -116,9 +118,19 @@ impl ProofOfWork {
     /// Returns the greatest height of a heavier chain whose headers a peer has sent, even if its bodies are
     /// unavailable. Returns the tip's height if there is no such chain.
     fn proven_height(&self) -> u64 {
-        let tip = self.tree.tip();
+        self.heavier_heights().max().unwrap_or(self.tree.tip().height)
+    }
+
+    /// True if this node has the headers of a chain with more work than its own.
+    fn is_outweighed(&self) -> bool {
+        self.tree.heaviest_wanted().is_some_and(|rank| rank.0 > self.tree.tip().work)
+            || self.heavier_heights().next().is_some()
+    }
+
+    /// Returns the height of each peer's last header that has more work than the tip.
+    fn heavier_heights(&self) -> impl Iterator<Item = u64> {
         let sent = self.peers.values().filter_map(|peer| self.tree.node(peer.last_header?));
-        sent.filter(|node| node.work > tip.work).map(|node| node.height).max().unwrap_or(tip.height)
+        sent.filter(|node| node.work > self.tree.tip().work).map(|node| node.height)
     }
 
     fn best_header_height(&self) -> u64 {

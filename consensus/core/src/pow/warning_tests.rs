@@ -110,3 +110,18 @@ fn pow_18_an_unproven_claim_causes_a_warning_but_stops_neither_mining_nor_settli
     story.pass_ms(30_000);
     assert_eq!(story.fact("peer_lead_blocks"), "1000", "the warning outlasts the failed session");
 }
+
+#[test]
+fn pow_18_a_proven_chain_counts_even_if_its_peer_has_pruned_the_bodies() {
+    let config = config(Limits::default());
+    let chain = easy(&config, &[], 9, 1);
+    let mut story = with_peers(config, 1);
+    story.hear(1, tip_message(&chain));
+    assert_eq!([story.fact("fetching_headers"), story.fact("outweighed")], ["true", "false"]);
+    story.hear(1, Message::Headers { headers: headers(&chain) });
+    for _ in 0..2 {
+        story.pass_ms(13_000);
+        chain.iter().for_each(|body| story.hear(1, Message::NoBody { block_hash: body.hash() }));
+    }
+    assert_eq!([story.fact("caught_up_with_peers"), story.fact("outweighed")], ["0", "true"]);
+}

@@ -38,7 +38,7 @@ pub fn of_peer_clocks(facts: &BTreeMap<String, String>, future_limit_seconds: u3
                  after that delay, and it mines a branch of its own"
             ),
             false => format!(
-                "this node's clock is {amount} behind those of other nodes, so it cannot take their blocks \
+                "this node's clock is {amount} behind those of other nodes, so it cannot accept their blocks \
                  until its clock reaches their time"
             ),
         };
@@ -60,7 +60,7 @@ pub fn of_branch(facts: &BTreeMap<String, String>) -> Option<Concern> {
         let sentence = "a peer reports a chain with more work, which may replace this node's newest blocks and \
                         their payments";
         let hint = "wait until the node has fetched that chain; `synod chain peers` shows each peer's height. If \
-                    the chain never arrives, that peer's clock or its claim is wrong";
+                    the chain never arrives, a clock or the claim is wrong, or the peer has pruned the blocks";
         return Some(Concern::new(PEER_AHEAD, false, sentence.to_owned(), hint));
     }
     if !fact::<bool>(facts, "private_branch")? || facts.contains_key(StatusView::SOLO) {

@@ -199,8 +199,11 @@ impl StatusView {
     }
 
     /// Returns the height of the last settled block that needs no warning. Under proof of work, that block has
-    /// enough work on top, and a peer has it too.
+    /// enough work on top, and a peer has it too. No block is reliable while the node knows a heavier chain.
     pub fn reliable_height(&self) -> Height {
+        if self.is_fact_true("outweighed") {
+            return Height(0);
+        }
         let limits = [self.settled_by_work_height(), self.shared_height()];
         limits.into_iter().flatten().fold(self.settled_height, Height::min)
     }
@@ -209,6 +212,15 @@ impl StatusView {
     /// heights that peers report, it is proven. Returns `None` for older releases.
     pub fn proven_height(&self) -> Option<Height> {
         self.height_fact("proven_height")
+    }
+
+    /// Returns true while a proof-of-work node waits for the headers of a longer chain that a peer reports.
+    pub fn is_fetching_headers(&self) -> bool {
+        self.is_fact_true("fetching_headers")
+    }
+
+    fn is_fact_true(&self, name: &str) -> bool {
+        self.facts.get(name).is_some_and(|value| value == "true")
     }
 
     fn height_fact(&self, name: &str) -> Option<Height> {
