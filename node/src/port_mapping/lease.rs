@@ -38,6 +38,9 @@ pub(super) struct Lease {
     pub(super) target: Target,
     public: SocketAddr,
     handle: Handle,
+    /// True once the gateway has shown that it chooses ports itself. Each further attempt to move the mapping would
+    /// only change the public port again.
+    is_pinned: bool,
 }
 
 /// The protocol-specific state needed to renew or remove a port mapping.
@@ -80,7 +83,7 @@ impl Lease {
     }
 
     fn of_upnp(target: Target, mapping: upnp::Mapping) -> Self {
-        Self { target, public: mapping.public(), handle: Handle::Upnp(Box::new(mapping)) }
+        Self { target, public: mapping.public(), handle: Handle::Upnp(Box::new(mapping)), is_pinned: false }
     }
 
     /// Renews the port mapping and refreshes the public address. If the public port is not `wanted`, moves the
@@ -89,10 +92,12 @@ impl Lease {
         let attempt = async {
             match &self.handle {
                 Handle::Upnp(mapping) => Ok(Self::of_upnp(self.target, mapping.renew(wanted.get()).await?)),
-                Handle::NatPmp(mapping) | Handle::Pcp(mapping) if mapping.external_port() != wanted => {
+                Handle::NatPmp(mapping) | Handle::Pcp(mapping)
+                    if mapping.external_port() != wanted && !self.is_pinned =>
+                {
                     self.move_to(wanted, mapping.external_port()).await
                 }
-                Handle::NatPmp(_) => by_nat_pmp(self.target, wanted).await,
+                Handle::NatPmp(mapping) => by_nat_pmp(self.target, mapping.external_port()).await,
                 Handle::Pcp(mapping) => {
                     let mut mapping = mapping.clone();
                     mapping.renew().await?;
@@ -100,7 +105,8 @@ impl Lease {
                 }
             }
         };
-        *self = in_time(attempt).await?;
+        let renewed = in_time(attempt).await?;
+        *self = Self { is_pinned: renewed.is_pinned || self.is_pinned, ..renewed };
         Ok(())
     }
 
@@ -116,7 +122,8 @@ impl Lease {
         }
         // Peers know the current port, so it must not change at every attempt.
         granted.remove().await;
-        Self::request(self.protocol(), self.target, current).await
+        let restored = Self::request(self.protocol(), self.target, current).await?;
+        Ok(Self { is_pinned: restored.public.port() != current.get(), ..restored })
     }
 
     /// Removes the mapping from the gateway.
@@ -185,6 +192,7 @@ async fn by_nat_pmp(target: Target, public_port: NonZeroU16) -> Result<Lease, Ma
         target,
         public: SocketAddr::new(ip, mapping.external_port().get()),
         handle: Handle::NatPmp(mapping),
+        is_pinned: false,
     })
 }
 
@@ -201,7 +209,7 @@ async fn accept_pcp(target: Target, mapping: PortMapping) -> Result<Lease, Mappi
         return Err(MappingError::NoPublicAddress(None));
     };
     let public = SocketAddr::new(external_ip.to_canonical(), mapping.external_port().get());
-    let lease = Lease { target, public, handle: Handle::Pcp(mapping) };
+    let lease = Lease { target, public, handle: Handle::Pcp(mapping), is_pinned: false };
     if let Err(error) = require_public(public.ip()) {
         lease.release().await;
         return Err(error);
