@@ -246,6 +246,9 @@ impl Context {
         }
         if !has_committee(&status) {
             crate::notices::warn_of_new_losses(&node, &status, &home);
+            if let Some(warning) = crate::notices::low_work_warning(&status) {
+                node.warn(warning);
+            }
         }
         let find_alerts =
             if has_committee(&status) { alerts::executed_rejections } else { alerts::dropped_payments };

@@ -150,10 +150,14 @@ pub(crate) fn settlement_warnings(status: &StatusView) -> Vec<String> {
     } else if let Some(concern) = status.branch_warning() {
         warnings.push(format!("the node reports: {}", shown(&concern.sentence)));
     }
-    if let Some(concern) = status.concerns.iter().find(|concern| concern.code == LOW_WORK) {
-        warnings.push(format!("the node reports: {}", shown(&concern.sentence)));
-    }
+    warnings.extend(low_work_warning(status));
     warnings
+}
+
+/// Returns the node's warning that its deep blocks have little work on top, if there is one.
+pub(crate) fn low_work_warning(status: &StatusView) -> Option<String> {
+    let concern = status.concerns.iter().find(|concern| concern.code == LOW_WORK)?;
+    Some(format!("the node reports: {}", shown(&concern.sentence)))
 }
 
 /// Warns about chain reorganisations that affected this wallet's payments or the queried node, unless an

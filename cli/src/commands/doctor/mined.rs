@@ -1,8 +1,8 @@
 //! Implements the checks of `synod doctor` for a proof-of-work network: whether new blocks arrive and, if
 //! not, why.
 
-use synod_api::diagnosis::{CLOCK, duration};
-use synod_api::types::{BlockReference, MiningView, StatusView};
+use synod_api::diagnosis::{CLOCK, CLOCK_DISPUTED, duration};
+use synod_api::types::{BlockReference, Concern, MiningView, StatusView};
 use synod_types::{Height, U256};
 
 use super::{Healthy, behind_or_not_ready, ill};
@@ -121,8 +121,15 @@ pub(super) fn examine(
         });
         return Ok(Healthy::new(sentence + &slow.unwrap_or_default()));
     }
+    // On a slow link, the first headers take a while. Mining now would only build on an outdated block.
+    if status.is_fetching_headers() {
+        return Ok(Healthy::new(
+            "the node is fetching the headers of a longer chain that a peer reports".to_owned(),
+        ));
+    }
     // The check fails in any case, and a wrong clock is a likelier cause than a lack of miners.
-    if let Some(clock) = status.concerns.iter().find(|concern| concern.code == CLOCK) {
+    let is_about_clocks = |concern: &&Concern| [CLOCK, CLOCK_DISPUTED].contains(&concern.code.as_str());
+    if let Some(clock) = status.concerns.iter().find(is_about_clocks) {
         return Err(super::ill_of(clock));
     }
     let stuck =
@@ -247,6 +254,15 @@ mod tests {
         assert!(sentence(&node(1, 1, Some(ReachedFrom::Loopback))).unwrap().contains("30307 must be open"));
         assert!(sentence(&node(1, 1, Some(ReachedFrom::Public))).unwrap().ends_with("from the internet"));
         assert!(sentence(&node(0, 1, Some(ReachedFrom::Public))).unwrap().ends_with("earlier"));
+    }
+
+    #[test]
+    fn a_node_that_fetches_headers_or_disputes_the_time_is_not_told_to_mine() {
+        let facts = [("fetching_headers".to_owned(), "true".to_owned())].into();
+        assert!(examine(&StatusView { facts, ..status(21) }, 1000, 2, None).unwrap().healthy);
+        let concerns = vec![Concern::new(CLOCK_DISPUTED, false, String::new(), "")];
+        let failure = examine(&StatusView { concerns, ..status(21) }, 1000, 2, None).unwrap_err();
+        assert_eq!(failure.code(), CLOCK_DISPUTED);
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
-use synod_api::diagnosis::{CLOCK, CLOCK_DISPUTED, LOW_WORK, PRIVATE_BRANCH};
+use synod_api::diagnosis::{CLOCK, CLOCK_DISPUTED, LOW_WORK, PEER_AHEAD, PRIVATE_BRANCH};
 use synod_api::types::{Concern, StatusView};
 use synod_node::config::Config;
 use synod_node::network::PeerName;
@@ -148,6 +148,8 @@ impl State {
             ("behind", format!("{}\n  {}", clock.sentence, clock.hint))
         } else if let Some(sync) = &status.syncing {
             ("syncing", bar(height.0, sync.target_height.max(joined.height.unwrap_or_default()).0, "block"))
+        } else if status.is_fetching_headers() {
+            ("syncing", format!("at block {height}; fetching the headers of a longer chain"))
         } else if let Some(behind) = left_behind(status, lowest) {
             ("behind", format!("{behind}\n  {ASK_FOR_BLOCKS}"))
         } else {
@@ -236,8 +238,11 @@ pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Recei
             progress.aside(|| drop(output.result_and_stay(&state)));
         }
         let losses = notices.of_losses(node, &status, status.started_at);
-        // The state above already covers a wrong clock and peers that are ahead.
-        let warnings = notices.of_warnings(&status, &[CLOCK_DISPUTED, PRIVATE_BRANCH, LOW_WORK]);
+        // The state above already covers a wrong clock. A peer that is ahead matters once this node has mined.
+        let mut warnings = notices.of_warnings(&status, &[CLOCK_DISPUTED, PRIVATE_BRANCH, LOW_WORK]);
+        if status.mining.as_ref().is_some_and(|mining| mining.blocks_found > 0) {
+            warnings.extend(notices.of_warnings(&status, &[PEER_AHEAD]));
+        }
         for notice in notices.of_port_mapping(&status).into_iter().chain(warnings).chain(losses) {
             progress.aside(|| drop(output.result_and_stay(&notice)));
         }

@@ -14,8 +14,8 @@ const SHARING_POLL: Duration = Duration::from_millis(50);
 
 const ISOLATED: &str = "this node has no peer: the network has not confirmed its newest blocks, and may drop them and their payments";
 const NOT_SHARED: &str = "no peer has confirmed the payment's block yet, so the network may drop it";
-const LOW_WORK: &str = "the payment is settled only by time: the difficulty is far below its recent level, so a \
-                        few blocks mined elsewhere could still undo it. The wallet keeps watching the payment, \
+const LOW_WORK: &str = "the transaction is settled only by time: the difficulty is far below its recent level, so a \
+                        few blocks mined elsewhere could still undo it. The wallet keeps watching it, \
                         and does not reuse its nonce";
 
 impl Session {

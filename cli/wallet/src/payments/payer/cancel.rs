@@ -66,10 +66,18 @@ impl Payer<'_> {
 
         let journal = self.journal();
         let mut result = Cancellation::default();
+        let mut newest_block = None;
         for (payment, description) in payments.iter().zip(descriptions) {
-            let is_used =
-                matches!(payment, PaymentRef::Signed(key) if journal.slot_of(*key).inclusion.is_some());
-            let has_arrived = wait == Wait::Submitted || wait == Wait::Included && is_used;
+            let inclusion = match payment {
+                PaymentRef::Signed(key) => journal.slot_of(*key).inclusion,
+                _ => None,
+            };
+            let has_arrived = match wait {
+                Wait::Submitted => true,
+                Wait::Included => inclusion.is_some(),
+                Wait::Final => inclusion.is_some_and(|inclusion| self.engine.counts_as_settled(inclusion)),
+            };
+            newest_block = newest_block.max(inclusion.map(|inclusion| inclusion.height));
             match journal.status_of(*payment) {
                 _ if may_be_paid.contains(payment) => result.undecided.push(description),
                 status if status.allows_retry() => result.cancelled.push(description),
@@ -79,6 +87,9 @@ impl Payer<'_> {
                 }
                 _ => result.executed.push(describe(journal, *payment)),
             }
+        }
+        if newest_block.is_some() {
+            self.session.warn_if_unconfirmed(newest_block);
         }
         Ok(result)
     }

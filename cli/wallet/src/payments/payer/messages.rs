@@ -310,6 +310,14 @@ impl Payer<'_> {
                 other.id, other.height
             );
             let genesis = self.session.genesis().ok().filter(|_| !self.session.network_has_committee());
+            if genesis.as_ref().is_some_and(|genesis| self.depth(other) >= genesis.pow.settled_depth) {
+                let reason = format!(
+                    "the transaction {} has used its nonce in block {}, which is deep enough, but lacks the work on top \
+                     or a peer's confirmation",
+                    other.id, other.height
+                );
+                return Diagnosis::new("displaced", reason, Remedy::CheckNetwork);
+            }
             let remedy = genesis.map_or(Remedy::Wait, |genesis| {
                 let blocks = genesis.pow.settled_depth.saturating_sub(self.depth(other)).max(1);
                 let seconds = blocks.saturating_mul(genesis.pow.spacing_seconds.into());
