@@ -70,6 +70,9 @@ const REST: Duration = Duration::from_secs(5);
 const ROUND: Duration = Duration::from_secs(15);
 const LONGEST_ROUND: Duration = Duration::from_secs(480);
 
+/// A peer, and the result of one step of mempool sync with that peer.
+type FinishedTurn = (PeerName, Result<(Turn, Listing), RequestError>);
+
 /// A mempool synchronisation request to a peer.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Query {
@@ -355,7 +358,7 @@ impl PoolSync {
         syncs: &mut BTreeMap<PeerName, PeerSync>,
         peers: &[PeerInfo],
         under_way: &UnderWay,
-        turns: &mut JoinSet<(PeerName, Result<(Turn, Listing), RequestError>)>,
+        turns: &mut JoinSet<FinishedTurn>,
     ) {
         let now = Instant::now();
         let is_quick = |sync: &&PeerSync| sync.asked_at.is_some_and(|asked_at| now < asked_at + SLOW_TURN);

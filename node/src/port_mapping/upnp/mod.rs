@@ -178,7 +178,7 @@ impl Connection {
                 Ok(()) => return Ok(Some(seconds)),
                 Err(AddPortError::PortInUse) => return Ok(None),
                 Err(AddPortError::OnlyPermanentLeasesSupported) if seconds != PERMANENT => {
-                    seconds = PERMANENT
+                    seconds = PERMANENT;
                 }
                 Err(error) => return Err(error.into()),
             }
