@@ -182,9 +182,7 @@ pub(crate) fn warn_of_new_losses(node: &Node, status: &StatusView, home: &Home) 
     // Entries that this node does not list are kept, because the wallet may use several nodes in turn.
     reported.extend(notices.known);
     let newest: Vec<_> = reported.iter().rev().take(REPORTED_LIMIT).collect();
-    if let Ok(bytes) = serde_json::to_vec(&newest) {
-        let _ = synod_files::write::replace(&path, &bytes);
-    }
+    let _ = synod_files::write::replace_shared_with(&path, |file| Ok(serde_json::to_writer(file, &newest)?));
 }
 
 impl fmt::Display for Notice {

@@ -40,7 +40,8 @@ pub(super) fn connect(config: &Config, genesis: &Genesis) -> Outcome<Option<Stri
     let path = usual_folder(hash)?.with_extension("json");
     let write = || {
         let node = JoinedNode { folder: std::path::absolute(&config.folder)?, rpc: rpc.clone() };
-        synod_files::write::replace(&path, &serde_json::to_vec(&node)?)
+        // Several nodes of one home directory may join at the same time.
+        synod_files::write::replace_shared_with(&path, |file| Ok(serde_json::to_writer(file, &node)?))
     };
     write().map_err(|error| Failure::file(&path, &error))?;
     let network = Network { chain_id: genesis.chain_id, genesis_hash: hash, testnet: false };
