@@ -9,24 +9,31 @@ use libp2p::futures::{AsyncRead, AsyncWrite};
 use libp2p::tcp::tokio::TcpStream;
 use socket2::SockRef;
 use std::io;
-use std::mem::MaybeUninit;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::time::{Instant, Sleep, sleep};
+
+/// How often the unread data is examined within the silence limit.
+const CHECKS: u32 = 4;
+/// The amount of unread data up to which new arrivals are noticed.
+const PEEK_BYTES: usize = 256 * 1024;
 
 /// A TCP socket whose reads and writes fail with `TimedOut` once the peer has been silent for too long.
 pub(super) struct WatchedSocket {
     socket: TcpStream,
     silence_limit: Duration,
     received_at: Instant,
+    /// The amount of unread data at the last check, or 0 after a read.
+    unread_bytes: usize,
     /// Wakes the connection's task. It is rearmed only when it expires, which keeps reads cheap.
     timer: Pin<Box<Sleep>>,
 }
 
 impl WatchedSocket {
     pub(super) fn new(socket: TcpStream, silence_limit: Duration) -> Self {
-        Self { socket, silence_limit, received_at: Instant::now(), timer: Box::pin(sleep(silence_limit)) }
+        let timer = Box::pin(sleep(silence_limit / CHECKS));
+        Self { socket, silence_limit, received_at: Instant::now(), unread_bytes: 0, timer }
     }
 
     fn poll_silence(&mut self, context: &mut Context<'_>) -> Poll<io::Error> {
@@ -34,13 +41,16 @@ impl WatchedSocket {
             ready!(self.timer.as_mut().poll(context));
             let now = Instant::now();
             let socket = SockRef::from(&self.socket.0);
-            // Unread data means that this process has stalled, and not the peer.
-            if matches!(socket.peek(&mut [MaybeUninit::uninit()]), Ok(1)) {
+            // New unread data means that this process has not read, and not that the peer is silent. Old unread
+            // data proves nothing: yamux stops reading while a write is blocked, so it would hide a dead link.
+            let unread_bytes = socket.peek(Vec::with_capacity(PEEK_BYTES).spare_capacity_mut()).unwrap_or(0);
+            if unread_bytes > self.unread_bytes {
+                self.unread_bytes = unread_bytes;
                 self.received_at = now;
             }
             let deadline = self.received_at + self.silence_limit;
             if deadline > now {
-                self.timer.as_mut().reset(deadline);
+                self.timer.as_mut().reset(deadline.min(now + self.silence_limit / CHECKS));
                 continue;
             }
             // Discard the unsent data when the socket is dropped. If that fails, the kernel discards it later.
@@ -62,6 +72,7 @@ impl AsyncRead for WatchedSocket {
             return self.poll_silence(context).map(Err);
         }
         self.received_at = Instant::now();
+        self.unread_bytes = 0;
         read
     }
 }
@@ -112,11 +123,23 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_peer_whose_data_is_still_unread_is_not_silent() {
+    async fn a_peer_whose_data_has_arrived_during_a_pause_of_this_process_is_not_silent() {
         let (near, mut far) = socket_pair().await;
         far.write_all(b"alive").await.unwrap();
         near.readable().await.unwrap();
+        let mut socket = WatchedSocket::new(TcpStream(near), DEADLINE);
+        socket.received_at -= DEADLINE;
+        socket.timer.as_mut().reset(Instant::now());
+        assert!(timeout(LIMIT, poll_fn(|context| socket.poll_silence(context))).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn p2p_13_old_unread_data_does_not_keep_a_blocked_socket_alive() {
+        let (near, mut far) = socket_pair().await;
+        far.write_all(b"the last words").await.unwrap();
+        near.readable().await.unwrap();
         let mut socket = WatchedSocket::new(TcpStream(near), LIMIT);
-        assert!(timeout(4 * LIMIT, poll_fn(|context| socket.poll_silence(context))).await.is_err());
+        let written = timeout(DEADLINE, socket.write_all(&vec![0; 64 << 20])).await.unwrap();
+        assert_eq!(written.unwrap_err().kind(), io::ErrorKind::TimedOut);
     }
 }
