@@ -11,6 +11,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -48,7 +49,7 @@ class Machine(Namespace):
     def call(self, method: str, *parameters: object) -> Any:
         request = json.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": parameters})
         curl = ["curl", "-s", "--noproxy", "*", "--json", request, "http://127.0.0.1:8545"]
-        done = subprocess.run([*self.prefix, *curl], capture_output=True, text=True)
+        done = subprocess.run([*self.prefix, *curl], capture_output=True, text=True, check=False)
         return json.loads(done.stdout or "{}").get("result") or {}
 
     def height(self) -> int:
@@ -77,6 +78,10 @@ class Machine(Namespace):
 
     def limit_download(self, kbit: int) -> None:
         subprocess.check_call(f"tc qdisc replace dev {self.port} root {token_bucket(kbit)}".split())
+
+
+def succeeds(command: list[str]) -> bool:
+    return subprocess.run(command, capture_output=True, check=False).returncode == 0
 
 
 def token_bucket(kbit: int) -> str:
@@ -127,7 +132,7 @@ class Network:
             line = f"{MEMBER_SYNOD} wallet pay payments.csv --from {payer} --yes --wait submitted --rpc 8545 --json"
             command = [*self.first.prefix, *line.split()]
             # On a busy machine the node may respond too late, and repeating the command resumes the run.
-            until(f"{payer} has submitted", lambda: subprocess.run(command, capture_output=True).returncode == 0, 120)
+            until(f"{payer} has submitted", partial(succeeds, command), 120)
         until("the payments are pending", lambda: self.members[1].pending()["transactions"] == PAYMENTS)
 
     def make_large_blocks(self, running: int = 4) -> int:
@@ -247,9 +252,9 @@ def trickling_peers() -> Network:
 
 
 def main() -> None:
-    links = json.loads(subprocess.check_output("ip -json link show up".split()))
+    links = json.loads(subprocess.check_output(["ip", "-json", "link", "show", "up"]))
     assert not any(links), "this must run in an empty network namespace: use slow_links.sh"
-    subprocess.check_call("ip link add internet up type bridge".split())
+    subprocess.check_call(["ip", "link", "add", "internet", "up", "type", "bridge"])
     for name in [name for name in os.environ if name.startswith("SYNOD_")]:
         del os.environ[name]
     root = Path.cwd()
