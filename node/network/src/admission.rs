@@ -351,7 +351,9 @@ impl Driver {
             gossip.set_application_score(&id, peer.standing);
             let score = gossip.peer_score(&id).unwrap_or(peer.standing);
             peer.link.set_scores(peer.standing, score);
-            if score <= OUT && peer.connection.is_some() {
+            // Gossipsub penalises a peer whose advertised messages arrive late, which happens on any slow link. A
+            // ban would also cut off a member's votes, so gossipsub only ignores such a member's gossip.
+            if score <= OUT && peer.connection.is_some() && !peer.link.is_trusted() {
                 out.push((*name, score));
             }
             if peer.link.is_up() {
