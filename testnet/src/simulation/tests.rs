@@ -44,7 +44,7 @@ fn a1_to_a15_whole_nodes_keep_every_rule_over_some_seeds() {
 #[test]
 fn a1_to_a15_whole_members_keep_every_rule_over_some_seeds() {
     // With these sixteen seeds, all events below happen.
-    let first = first_seed(20);
+    let first = first_seed(32);
     let mut range = RangeReport::starting_at(first);
     let template = Options { real: true, ..Options::pbft(first) };
     run_range(&mut range, &template, &run, first + seeds(16), 1, |_| true);
