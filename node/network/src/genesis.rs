@@ -154,7 +154,7 @@ struct Fetch {
     other_peers: broadcast::Receiver<OtherPeer>,
     /// The connections to nodes that responded in place of the invitation's peers.
     leases: BTreeMap<PeerName, oneshot::Receiver<()>>,
-    /// What each peer has sent so far. Files with the same genesis hash can differ in their formatting, so the
+    /// The bytes received from each peer. Files with the same genesis hash can differ in their formatting, so the
     /// chunks of different peers cannot be combined.
     files: BTreeMap<PeerName, Vec<u8>>,
     problems: BTreeMap<PeerName, PeerProblem>,

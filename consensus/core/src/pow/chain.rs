@@ -30,7 +30,7 @@ pub(super) struct Chain {
     route: VecDeque<BlockHash>,
     target: BlockHash,
     /// The highest height that has reached the settled depth. A reorganisation below that height lowers it.
-    /// What a node reports as settled also depends on work ([`super::settlement`]).
+    /// The reported settled height also depends on work ([`super::settlement`]).
     settled: u64,
     /// True while a branch that is too large for memory is executed as it is downloaded.
     committed: bool,

@@ -34,7 +34,7 @@ impl ClockReading {
     }
 }
 
-/// What is known about one peer's clock.
+/// The latest comparison with one peer's clock.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct PeerClock {
     /// The number of seconds by which the local clock is ahead.

@@ -40,7 +40,7 @@ pub struct Rules {
     pub counted_gap_seconds: Option<u32>,
 }
 
-/// What the rules need to know about a block in order to check or build its child.
+/// The facts about a block that the rules need in order to check or build its child.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Parent {
     /// The block's height.
@@ -184,7 +184,7 @@ pub struct Limits {
     /// The time in milliseconds after which a request without a response may also be sent to another peer.
     pub request_timeout_ms: u64,
     /// The time in milliseconds after which a peer's requests are given up if nothing of a response arrives.
-    /// It is multiplied by the number of peers that are sending long messages.
+    /// The timeout is multiplied by the number of peers that are sending long messages.
     pub stall_timeout_ms: u64,
     /// The interval in milliseconds at which peers are polled for their tips, to recover from lost
     /// announcements (GEN-8).

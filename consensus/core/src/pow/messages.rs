@@ -123,7 +123,7 @@ pub enum Outcome {
     Assembled(Body),
     /// A block solved by the built-in miner or an external miner.
     Solved(Body),
-    /// A long message from a peer is still arriving. The driver reports this whenever more of it has arrived.
+    /// A long message from a peer is still arriving. The driver reports its progress periodically.
     Receiving {
         /// The sender of the message.
         peer: Peer,

@@ -50,7 +50,7 @@ pub(super) struct Transferred {
     pub(super) length: usize,
 }
 
-/// What the [`Race`] needs to know about the network.
+/// The facts about the network that the [`Race`] needs.
 pub(super) trait Observer {
     fn is_connected(&self, peer: PeerName) -> bool;
     /// Returns the progress of the request to `peer`.

@@ -9,7 +9,7 @@ use synod_consensus_core::pow::header::{MEDIAN_SPAN, check_work, median_time};
 use synod_consensus_core::pow::{HashedHeader, HeaderError, Parent, Rules, Target};
 use synod_types::Header;
 
-/// What the rules need to know about the blocks up to the last one that was added.
+/// The mining rules, and the timestamps that they need from the blocks added so far.
 pub(super) struct MinedChain {
     rules: Rules,
     /// The timestamps of the latest blocks, newest first. Empty if the last block is unknown.

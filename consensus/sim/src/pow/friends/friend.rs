@@ -27,7 +27,7 @@ pub(super) struct Friend {
     settlement: Settlement,
 }
 
-/// What a node tells its user.
+/// The settled height and the clock warning that a node shows its user.
 pub(super) struct Report {
     /// The highest block that the wallet calls settled without a warning, if any.
     pub(super) settled_without_warning: Option<u64>,

@@ -36,7 +36,7 @@ pub(super) struct Route {
     pub(super) lane: Lane,
 }
 
-/// What a friend has received from a route.
+/// The state of a message after one more piece has arrived.
 pub(super) struct Arrival {
     /// The message, if this was its last piece.
     pub(super) message: Option<Message>,

@@ -41,7 +41,7 @@ pub(super) struct Observer {
     records: Vec<Record>,
 }
 
-/// What the observer remembers about one friend.
+/// The observer's history of one friend.
 #[derive(Default, Clone)]
 struct Record {
     /// The heights that the friend has called settled without a warning, each with the group's hash power at

@@ -91,7 +91,7 @@ enum Ended {
     Stopping,
 }
 
-/// What the current block fetch has learnt about its peers.
+/// The current block fetch's findings about its peers.
 struct Sources {
     goal: Height,
     /// The peers that have failed a request, which are not queried again.
