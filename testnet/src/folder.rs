@@ -212,9 +212,12 @@ impl Folder {
     /// Fails with [`TestnetError::File`] if a file cannot be written.
     pub fn write(&self, plan: &Plan, options: &Options) -> Result<Endpoints, TestnetError> {
         write_text(&self.root.join(home::GENESIS_FILE), &plan.genesis.to_json())?;
-        for node in &plan.nodes {
-            self.write_node(&plan.genesis, node)?;
-        }
+        // Writing a node is mostly waiting for syncs, which the file system can combine if they are concurrent.
+        std::thread::scope(|scope| {
+            let writers: Vec<_> =
+                plan.nodes.iter().map(|node| scope.spawn(|| self.write_node(&plan.genesis, node))).collect();
+            writers.into_iter().try_for_each(|writer| writer.join().expect("writing does not panic"))
+        })?;
         let endpoints = endpoints(&self.root, plan);
         write_json(&self.root.join("endpoints.json"), &endpoints)?;
         // Written last: a network exists once this file does.

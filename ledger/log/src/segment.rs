@@ -86,13 +86,21 @@ impl<F: DiskFile> Preparation<F> {
 
     /// Writes and syncs the next `step_bytes` of zeros. Returns true once the segment has its full size.
     pub(super) fn step(&mut self, step_bytes: u32) -> Result<bool, DiskError> {
-        let length = step_bytes.max(SECTOR as u32).min(self.header.bytes - self.written);
+        let length = self.write_zeros(step_bytes)?;
         if length > 0 {
-            self.file.grow_by_zeros(u64::from(self.written), length as usize)?;
             self.file.sync_data()?;
             self.written += length;
         }
         Ok(self.written == self.header.bytes)
+    }
+
+    /// Writes up to `step_bytes` of zeros after the preallocated part, without a sync. Returns their number.
+    fn write_zeros(&self, step_bytes: u32) -> Result<u32, DiskError> {
+        let length = step_bytes.max(SECTOR as u32).min(self.header.bytes - self.written);
+        if length > 0 {
+            self.file.grow_by_zeros(u64::from(self.written), length as usize)?;
+        }
+        Ok(length)
     }
 
     /// Writes the segment headers, and durably renames the file to its final name. The call can be retried if
@@ -125,7 +133,10 @@ pub(super) fn make_segment<D: Disk>(
     options: &LogOptions,
 ) -> Result<Segment<D::File>, DiskError> {
     let mut preparation = Preparation::begin(disk, number, options)?;
-    while !preparation.step(options.step_bytes)? {}
+    // The file is not part of the log until `finish` renames it, so the sync in `finish` suffices for all steps.
+    while preparation.written < preparation.header.bytes {
+        preparation.written += preparation.write_zeros(options.step_bytes)?;
+    }
     preparation.finish(disk)?;
     Ok(preparation.into_segment())
 }

@@ -151,7 +151,10 @@ pub(in crate::driver) fn rename_durably(
     to: &Path,
 ) -> Result<(), crate::driver::error::NodeError> {
     let sync = |path: &Path| sync_folder(path.parent().unwrap_or(Path::new(".")));
-    let renamed = std::fs::rename(from, to).and_then(|()| sync(to)).and_then(|()| sync(from));
+    let mut renamed = std::fs::rename(from, to).and_then(|()| sync(to));
+    if from.parent() != to.parent() {
+        renamed = renamed.and_then(|()| sync(from));
+    }
     renamed.map_err(|error| crate::driver::error::NodeError::Folder {
         path: from.to_owned(),
         problem: error.to_string(),
