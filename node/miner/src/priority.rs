@@ -4,9 +4,12 @@
 //! takes the core at once. So the node answers quickly while it mines. With a nice value alone, the other
 //! thread would wait for the end of the miner's time slice.
 //!
+//! On macOS, the thread gets the quality-of-service class "utility", which ranks below ordinary threads. The
+//! lower class "background" would confine the thread to the efficiency cores, even on an idle machine.
+//!
 //! # Safety
 //!
-//! There is one system call. Its only pointer is to a value on this function's stack, which the kernel reads.
+//! Each system needs one call. The only pointer is to a value on this function's stack, which the kernel reads.
 #![allow(unsafe_code)]
 
 use std::io;
@@ -15,7 +18,7 @@ use std::io;
 ///
 /// # Errors
 ///
-/// Fails if the system call fails, or with `Unsupported` on systems other than Linux.
+/// Fails if the system call fails, or with `Unsupported` on systems other than Linux and macOS.
 pub(super) fn give_way() -> io::Result<()> {
     #[cfg(target_os = "linux")]
     {
@@ -26,6 +29,14 @@ pub(super) fn give_way() -> io::Result<()> {
             _ => Err(io::Error::last_os_error()),
         }
     }
-    #[cfg(not(target_os = "linux"))]
+    #[cfg(target_os = "macos")]
+    {
+        // SAFETY: the function takes two plain values, and changes only the calling thread.
+        match unsafe { libc::pthread_set_qos_class_self_np(libc::qos_class_t::QOS_CLASS_UTILITY, 0) } {
+            0 => Ok(()),
+            code => Err(io::Error::from_raw_os_error(code)),
+        }
+    }
+    #[cfg(not(any(target_os = "linux", target_os = "macos")))]
     Err(io::ErrorKind::Unsupported.into())
 }
