@@ -8,6 +8,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
 
 use serde::Serialize;
+use synod_node::network::listen;
 
 use crate::error::TestnetError;
 use crate::folder::{Endpoint, Endpoints, Network, file_error, write_text};
@@ -49,7 +50,7 @@ impl Ports {
 
     /// Reserves exactly this address. Returns `None` if it is in use.
     pub(crate) fn hold(&mut self, address: SocketAddr) -> Option<SocketAddr> {
-        let listener = TcpListener::bind(address).ok()?;
+        let listener = listen::bind(address).ok()?;
         let address = listener.local_addr().ok()?;
         self.held.push(listener);
         Some(address)
@@ -58,7 +59,7 @@ impl Ports {
 
 /// Returns true if another program is using any address of this stopped node.
 pub(crate) fn is_taken(node: &Endpoint, has_miners: bool) -> bool {
-    addresses(node, has_miners).any(|address| TcpListener::bind(address).is_err())
+    addresses(node, has_miners).any(|address| listen::bind(address).is_err())
 }
 
 /// Returns a node's listen addresses. The getwork address is included only if `has_miners` is set.

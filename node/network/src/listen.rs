@@ -2,14 +2,20 @@
 //!
 //! As in most programs, `[::]` also accepts IPv4. If the IPv4 port is already taken, the listener accepts
 //! only IPv6. `0.0.0.0` and `[::]` can therefore share a port, whichever is opened first.
+//!
+//! A listener never takes a port on which another program already accepts this machine's connections. Linux
+//! enforces that by itself. On macOS, `SO_REUSEADDR` lets `127.0.0.1` bind beside another program's `0.0.0.0`.
 
 use std::io::{self, ErrorKind};
-use std::net::{SocketAddr, TcpListener};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream};
+use std::time::Duration;
 
 use socket2::{Domain, Protocol, Socket, Type};
 
 /// The listen backlog: the number of connections that the kernel queues until the node accepts them.
 const BACKLOG: i32 = 1024;
+/// The timeout of the local connection that checks for another program's listener.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Opens a TCP listener. For `[::]`, the listener also accepts IPv4 if that port is free.
 ///
@@ -64,22 +70,63 @@ pub fn family_name(address: SocketAddr) -> &'static str {
 }
 
 fn socket(address: SocketAddr, only_v6: bool) -> io::Result<TcpListener> {
-    let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
-    if address.is_ipv6() {
-        socket.set_only_v6(only_v6)?;
-    }
-    // A restarted node gets its port even if old connections are still closing.
-    socket.set_reuse_address(true)?;
-    socket.bind(&address.into())?;
+    open_listener(address, only_v6, |socket| socket.set_reuse_address(true))
+}
+
+/// Opens a listener. `allow_reuse` sets the socket option with which a restarted node gets its port while old
+/// connections are still closing.
+fn open_listener(
+    address: SocketAddr,
+    only_v6: bool,
+    allow_reuse: fn(&Socket) -> io::Result<()>,
+) -> io::Result<TcpListener> {
+    let bind = |reuse: bool| -> io::Result<Socket> {
+        let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
+        if address.is_ipv6() {
+            socket.set_only_v6(only_v6)?;
+        }
+        if reuse {
+            allow_reuse(&socket)?;
+        }
+        socket.bind(&address.into())?;
+        Ok(socket)
+    };
+    let socket = match bind(false) {
+        Err(in_use) if in_use.kind() == ErrorKind::AddrInUse => {
+            // Connect to the other program only if the system cannot tell its listener from closing connections.
+            drop(bind(true)?);
+            if accepts_connections(address, only_v6) {
+                return Err(in_use);
+            }
+            bind(true)?
+        }
+        bound => bound?,
+    };
+    // Linux allows the next start to reuse the port only if this socket has the option too.
+    allow_reuse(&socket)?;
     socket.listen(BACKLOG)?;
     Ok(socket.into())
+}
+
+/// Returns true if a program accepts the local connections that a listener on `address` would expect.
+fn accepts_connections(address: SocketAddr, only_v6: bool) -> bool {
+    let accepts = |ip: IpAddr| {
+        let mut target = address;
+        target.set_ip(ip);
+        TcpStream::connect_timeout(&target, PROBE_TIMEOUT).is_ok()
+    };
+    match address.ip() {
+        IpAddr::V4(Ipv4Addr::UNSPECIFIED) => accepts(Ipv4Addr::LOCALHOST.into()),
+        IpAddr::V6(Ipv6Addr::UNSPECIFIED) => {
+            accepts(Ipv6Addr::LOCALHOST.into()) || (!only_v6 && accepts(Ipv4Addr::LOCALHOST.into()))
+        }
+        ip => accepts(ip),
+    }
 }
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpStream};
-
     use super::*;
 
     fn answers(ip: impl Into<IpAddr>, port: u16) -> bool {
@@ -112,5 +159,33 @@ mod tests {
         drop((v4, second));
         let _v6 = bind_alone(v6).unwrap();
         let _v4 = bind_alone(SocketAddr::from((Ipv4Addr::UNSPECIFIED, port))).unwrap();
+    }
+
+    #[test]
+    fn a_port_is_not_shared_with_a_wildcard_listener_even_if_the_system_allows_it() {
+        // With this option, Linux allows the overlap that macOS allows with `SO_REUSEADDR`.
+        let lenient = |socket: &Socket| socket.set_reuse_port(true);
+        for (first, second) in
+            [(Ipv4Addr::UNSPECIFIED, Ipv4Addr::LOCALHOST), (Ipv4Addr::LOCALHOST, Ipv4Addr::UNSPECIFIED)]
+        {
+            let other = open_listener((first, 0).into(), true, lenient).unwrap();
+            let address = (second, other.local_addr().unwrap().port()).into();
+            assert_eq!(open_listener(address, true, lenient).unwrap_err().kind(), ErrorKind::AddrInUse);
+        }
+    }
+
+    #[tokio::test]
+    async fn closing_connections_do_not_keep_a_port_taken() {
+        let address = crate::ports::unused().unwrap();
+        // A process that another test is starting holds copies of closed listeners for a moment.
+        let mut listener = None;
+        crate::tests::until("a free port", || {
+            listener = bind(address).ok();
+            listener.is_some()
+        })
+        .await;
+        let _client = TcpStream::connect(address).unwrap();
+        let _accepted = listener.take().unwrap().accept().unwrap();
+        crate::tests::until("the port to be reusable", || bind(address).is_ok()).await;
     }
 }

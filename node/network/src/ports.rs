@@ -6,8 +6,10 @@
 //! reserves them for one process until it exits.
 
 use std::io::{Error, ErrorKind};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
+
+use crate::listen::bind;
 
 /// The number of ports in a reserved range, including the last port, which is held open as a lock.
 const BLOCK: u16 = 64;
@@ -26,8 +28,8 @@ pub fn block() -> std::io::Result<u16> {
     for next in 0..BLOCKS {
         let first = FIRST + (wanted + next) % BLOCKS * BLOCK;
         // The guard comes first, because the owner of a block may be about to listen on one of its ports.
-        let Ok(guard) = TcpListener::bind((Ipv4Addr::LOCALHOST, first + BLOCK - 1)) else { continue };
-        let is_free = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
+        let Ok(guard) = bind((Ipv4Addr::LOCALHOST, first + BLOCK - 1).into()) else { continue };
+        let is_free = |port| bind((Ipv4Addr::LOCALHOST, port).into()).is_ok();
         if (first..first + BLOCK - 1).all(is_free) {
             std::mem::forget(guard);
             return Ok(first);
@@ -53,6 +55,8 @@ pub fn unused() -> std::io::Result<SocketAddr> {
 
 #[cfg(test)]
 mod tests {
+    use std::net::TcpListener;
+
     use super::*;
 
     #[test]

@@ -92,7 +92,7 @@ async fn launch_with_keep_alive_timeout(seed: u8, peers: Vec<PeerAddress>) -> No
 }
 
 /// Waits until a condition that no event announces holds.
-async fn until(what: &str, mut holds: impl FnMut() -> bool) {
+pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let begun = Instant::now();
     while !holds() {
         assert!(begun.elapsed() < DEADLINE, "timed out waiting for {what}");
@@ -588,8 +588,7 @@ async fn a_learnt_member_is_dialled_and_dialled_again() {
     near.connected_to(1).await;
 }
 
-/// Only Linux has more than one loopback address.
-#[cfg(target_os = "linux")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn p2p_3_configured_peers_on_one_address_lose_no_points() {
     let mut crowd = Vec::new();
