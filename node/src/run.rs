@@ -291,7 +291,11 @@ impl Signals {
 /// Returns whether this process ignores SIGHUP, as it does under `nohup`, or `None` if the system does not say.
 #[doc(hidden)]
 pub fn is_hangup_ignored() -> Option<bool> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let Ok(status) = std::fs::read_to_string("/proc/self/status") else {
+        // A child process inherits an ignored signal, and then survives it.
+        let shell = std::process::Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).output().ok()?;
+        return Some(shell.status.success());
+    };
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"))?;
     // SIGHUP is signal 1, which has the lowest bit.
     Some(u64::from_str_radix(mask.trim(), 16).ok()? & 1 == 1)

@@ -12,16 +12,26 @@ use rustix::io::Errno;
 use rustix::process::{Pid, test_kill_process};
 use synod_node::home::{LOCK_FILE, PID_FILE, is_locked};
 
+use crate::process_table::find_by_command_line;
+
 /// Returns the process id of the node that uses this data directory, even if the node is still starting or
 /// has lost its pid file.
 pub(crate) fn find(folder: &Path) -> Option<i32> {
     listening(folder).or_else(|| {
         let lock = identity(&folder.join(LOCK_FILE))?;
-        let processes = fs::read_dir("/proc").ok()?.flatten();
-        let mut pids = processes.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+        let Ok(processes) = fs::read_dir("/proc") else { return find_by_arguments(folder) };
+        let mut pids = processes.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok());
         // An import or a backup may have the lock open, too.
         pids.find(|pid| is_node(*pid) == Some(true) && has_open(*pid, lock) == Some(true))
     })
+}
+
+/// Finds a node by the arguments with which a test network starts it, for systems without `/proc`.
+fn find_by_arguments(folder: &Path) -> Option<i32> {
+    if !is_locked(folder) {
+        return None;
+    }
+    find_by_command_line(&format!(" node --config {} --log-file ", folder.join("node.toml").display()))
 }
 
 /// Returns the node's process id only if the node has written its pid file, which it does once it is
@@ -64,6 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
     fn only_a_node_with_the_open_lock_is_found_whatever_the_pid_file_says() {
         let folder = tempfile::tempdir().unwrap();
         let folder = folder.path();

@@ -4,7 +4,7 @@
 //! - [`plan`] plans a network before anything is written.
 //! - [`ports`] finds free ports, and replaces ports that other programs have taken.
 //! - [`folder`] reads and writes the network's files, such as `endpoints.json`.
-//! - [`process`] controls one node's process, which `holder` locates.
+//! - [`process`] controls one node's process, which `holder` locates and `process_table` inspects.
 //! - [`network`] and `time` implement the commands of `synod testnet`.
 //! - [`listen`] lets the nodes serve clients on all interfaces.
 //! - [`proxy`] is the process that injects faults into links and nodes.
@@ -26,6 +26,7 @@ pub mod network;
 pub mod plan;
 pub mod ports;
 pub mod process;
+mod process_table;
 pub mod proxy;
 pub mod simulation;
 pub mod snapshots;

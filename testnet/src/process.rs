@@ -1,6 +1,5 @@
 //! Runs one node as a process: starts it detached, checks whether it is ready, and sends it signals.
 
-use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
@@ -20,6 +19,8 @@ use crate::error::TestnetError;
 use crate::folder::{Endpoint, file_error, read_endpoints};
 use crate::holder;
 use crate::listen::Listen;
+use crate::process_table::is_zombie;
+pub use crate::process_table::{ThreadTime, cpu_time, is_paused, peak_memory, resident_memory, thread_times};
 
 /// The timeout for a node to become ready or to stop.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
@@ -246,7 +247,7 @@ pub fn signal(pid: i32, signal: Signal) {
 pub fn wait_gone(endpoint: &Endpoint, pid: i32) -> Result<(), TestnetError> {
     let begun = Instant::now();
     // Reap the process if it is our child. A soak test kills hundreds of nodes, and each would otherwise
-    // remain a zombie. Without `/proc`, a zombie would also seem to run forever.
+    // remain a zombie.
     let reap = || {
         let _ = Pid::from_raw(pid).map(|pid| waitpid(Some(pid), WaitOptions::NOHANG));
     };
@@ -263,66 +264,6 @@ pub fn wait_gone(endpoint: &Endpoint, pid: i32) -> Result<(), TestnetError> {
 
 fn exists(pid: i32) -> bool {
     holder::probe(pid).is_ok()
-}
-
-/// Returns true if a process has exited, but its parent (in tests, this process) has not reaped it yet.
-fn is_zombie(pid: i32) -> bool {
-    is_in_state(pid, 'Z')
-}
-
-/// Returns true if the process is suspended by a signal.
-pub fn is_paused(pid: i32) -> bool {
-    is_in_state(pid, 'T')
-}
-
-fn is_in_state(pid: i32, letter: char) -> bool {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    stat.rsplit(')').next().is_some_and(|rest| rest.trim_start().starts_with(letter))
-}
-
-/// Returns a process's user plus system CPU time, or `None` if there is no such process.
-pub fn cpu_time(pid: i32) -> Option<Duration> {
-    parse_cpu_time(&std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
-}
-
-/// The CPU time that one thread has used.
-#[derive(Debug, Clone)]
-pub struct ThreadTime {
-    /// The thread's name, which Linux truncates to 15 bytes.
-    pub name: String,
-    /// The thread's user plus system CPU time.
-    pub time: Duration,
-}
-
-/// Returns the CPU times of a process's threads by thread id, or `None` if `/proc` has no such process.
-pub fn thread_times(pid: i32) -> Option<BTreeMap<i32, ThreadTime>> {
-    let tasks = std::fs::read_dir(format!("/proc/{pid}/task")).ok()?;
-    // A thread that exits during the listing is skipped.
-    let threads = tasks.flatten().filter_map(|task| {
-        let stat = std::fs::read_to_string(task.path().join("stat")).ok()?;
-        let (id, rest) = stat.split_once(" (")?;
-        let (name, _) = rest.rsplit_once(')')?;
-        let thread = ThreadTime { name: name.to_owned(), time: parse_cpu_time(&stat)? };
-        Some((id.parse::<i32>().ok()?, thread))
-    });
-    Some(threads.collect())
-}
-
-/// Extracts the user plus system CPU time from the `stat` file of a process or thread.
-fn parse_cpu_time(stat: &str) -> Option<Duration> {
-    // Linux reports these times in hundredths of a second, whatever its internal clock rate is.
-    const TICK_MS: u64 = 10;
-    // The process name, in brackets, may contain any characters, so the fields begin after the last bracket.
-    let fields: Vec<&str> = stat.rsplit(')').next()?.split_whitespace().collect();
-    let ticks = |at: usize| fields.get(at)?.parse::<u64>().ok();
-    Some(Duration::from_millis((ticks(11)? + ticks(12)?) * TICK_MS))
-}
-
-/// Returns a process's peak resident memory in bytes, or `None` if there is no such process.
-pub fn peak_memory(pid: i32) -> Option<u64> {
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
-    Some(line.split_whitespace().next()?.parse::<u64>().ok()? * 1024)
 }
 
 /// Returns true if `/ready` responds with status 200, which means that the node accepts transactions and they

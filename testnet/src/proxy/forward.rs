@@ -39,22 +39,27 @@ const LEAST: usize = 256;
 const WINDOW: usize = 64 * 1024;
 
 /// Sets a loopback socket's segment size and receive buffer to values typical of Ethernet.
-fn as_on_ethernet(socket: &SockRef<'_>) -> io::Result<()> {
+///
+/// The settings only make a bandwidth limit take effect sooner, so failures are ignored. For example, macOS
+/// accepts this segment size only on a connected socket.
+fn as_on_ethernet(socket: &SockRef<'_>) {
     // The kernel sizes the node's send buffer in segments, so smaller segments keep that buffer small too.
-    socket.set_tcp_mss(PACKET as u32)?;
-    socket.set_recv_buffer_size(WINDOW)
+    let _ = socket.set_tcp_mss(PACKET as u32);
+    let _ = socket.set_recv_buffer_size(WINDOW);
 }
 
 /// Listens for the connections of one link.
 pub(super) async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
-    let listener = TcpListener::bind(address).await?;
-    as_on_ethernet(&SockRef::from(&listener))?;
+    let listener = TcpListener::bind(address)
+        .await
+        .map_err(|error| io::Error::new(error.kind(), format!("cannot listen on {address}: {error}")))?;
+    as_on_ethernet(&SockRef::from(&listener));
     Ok(listener)
 }
 
 async fn connect(target: SocketAddr) -> io::Result<TcpStream> {
     let socket = if target.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-    as_on_ethernet(&SockRef::from(&socket))?;
+    as_on_ethernet(&SockRef::from(&socket));
     socket.connect(target).await
 }
 

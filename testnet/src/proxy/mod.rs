@@ -139,14 +139,25 @@ pub fn start(synod: &Path, root: &Path) -> Result<SocketAddr, TestnetError> {
         .arg(root)
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
-        .stderr(Stdio::null())
+        .stderr(Stdio::piped())
         .process_group(0)
         .spawn()
         .map_err(failed)?;
     let stdout = child.stdout.take().expect("stdout is piped");
     let mut line = String::new();
     BufReader::new(stdout).read_line(&mut line).map_err(failed)?;
-    line.trim().parse().map_err(|_| TestnetError::Proxy("it ended before it was ready".to_owned()))
+    if let Ok(control) = line.trim().parse() {
+        return Ok(control);
+    }
+    // The process has normally exited already. If it has printed something else, the wait must still end.
+    let _ = child.kill();
+    let output = child.wait_with_output().map_err(failed)?;
+    let errors = String::from_utf8_lossy(&output.stderr);
+    let cause = match errors.trim().trim_start_matches("error: ") {
+        "" => output.status.to_string(),
+        message => message.to_owned(),
+    };
+    Err(TestnetError::Proxy(format!("it could not start: {cause}")))
 }
 
 /// Returns true if a fault proxy responds at `control`.

@@ -76,7 +76,7 @@ struct Run {
     longest_ms: u128,
     lost: usize,
     leader_changes: u64,
-    /// The highest memory use of an honest member.
+    /// The highest memory use of an honest member. Without `/proc`, only the use at the end counts.
     memory_bytes: u64,
 }
 
@@ -149,7 +149,10 @@ impl Attacks {
         let wait = |one: &Timed| Some(one.settled?.saturating_duration_since(one.submitted));
         let later = timed.iter().filter(|one| one.submitted >= begun + FIRST_CHANGE.min(length / 2));
         let in_time = timed.iter().filter(|one| one.settled.is_some_and(|at| at <= begun + length));
-        let memory = nodes.iter().filter_map(process::running_pid).filter_map(process::peak_memory);
+        let memory = nodes
+            .iter()
+            .filter_map(process::running_pid)
+            .filter_map(|pid| process::peak_memory(pid).or_else(|| process::resident_memory(pid)));
         Ok(Run {
             kind: attack.map_or("none", Attack::name),
             per_second: in_time.count() as f64 / length.as_secs_f64(),
