@@ -20,6 +20,7 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
+use synod_files::listing;
 use synod_ledger::disk::RealDisk;
 use synod_ledger::log::blocks::{BlockLog, OpenedBlocks};
 use synod_ledger::log::{LogOptions, Salt};
@@ -270,7 +271,7 @@ impl Testnet {
         let folder = self.root().join(SNAPSHOTS);
         let failed = |source| file_error(&folder, source);
         let mut names = Vec::new();
-        match std::fs::read_dir(&folder) {
+        match listing::read_dir(&folder) {
             Err(source) if source.kind() == std::io::ErrorKind::NotFound => {}
             Err(source) => return Err(failed(source)),
             Ok(entries) => {

@@ -325,7 +325,7 @@ impl Apply {
         let figures =
             bench::apply(&scratch.path, load).map_err(|error| Failure::failed("bench", error.to_string()))?;
         let text = format!(
-            "{:.1} blocks a second of {} transfers over {} accounts, {}\n  append {:.2} ms, commit {:.2} ms (medians), slowest block {:.1} ms\n  restart {:.0} ms from height {}, peak memory {} MB",
+            "{:.1} blocks a second of {} transfers over {} accounts, {}\n  append {:.2} ms, commit {:.2} ms (medians), slowest block {:.1} ms\n  restart {:.0} ms from height {}, peak memory {}",
             figures.blocks_per_second,
             figures.transfers,
             figures.accounts,
@@ -335,10 +335,15 @@ impl Apply {
             figures.slowest_ms,
             figures.restart_ms,
             figures.restart_from,
-            figures.peak_memory_bytes / 1_000_000
+            describe_peak_memory(figures.peak_memory_bytes)
         );
         Ok(Figures::new(&figures, text))
     }
+}
+
+/// Formats a process's peak memory, which is 0 on systems that do not report it.
+fn describe_peak_memory(bytes: u64) -> String {
+    if bytes == 0 { "not measured on this system".to_owned() } else { format!("{} MB", bytes / 1_000_000) }
 }
 
 #[derive(Serialize)]

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
+use synod_files::listing;
 use synod_files::write::{Existing, sync_folder, write_private};
 use synod_node::identity::{self, KeyPaths, Password};
 use synod_node::keyfile::{KeyFile, KeyFileError};
@@ -103,7 +104,7 @@ impl ChangePassword {
                  there, and then replace the originals",
             ));
         }
-        for entry in std::fs::read_dir(&self.folder).map_err(failed)? {
+        for entry in listing::read_dir(&self.folder).map_err(failed)? {
             let path = entry.map_err(failed)?.path();
             if path.extension().is_some_and(|extension| extension == "key") {
                 paths.push(path);

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use clap::Subcommand;
 use serde::Serialize;
+use synod_files::listing;
 use synod_types::ForkName;
 use synod_vm::Vm;
 use synod_vm::state_test::{Summary, run_fork};
@@ -82,7 +83,7 @@ fn collect(path: &Path, files: &mut Vec<PathBuf>) -> std::io::Result<()> {
         files.push(path.to_owned());
         return Ok(());
     }
-    for entry in std::fs::read_dir(path)? {
+    for entry in listing::read_dir(path)? {
         let path = entry?.path();
         if path.is_dir() {
             collect(&path, files)?;

@@ -4,6 +4,7 @@
 //! - `write` writes files atomically.
 //! - [`keyfile`] stores keys encrypted with a password.
 //! - [`password`] normalises passwords.
+//! - `listing` lists directories without the metadata files of macOS.
 //! - `escape` makes untrusted text safe to display.
 //! - `full_disk` simulates a full disk on test networks.
 
@@ -12,6 +13,8 @@ pub mod escape;
 #[doc(hidden)]
 pub mod full_disk;
 pub mod keyfile;
+#[doc(hidden)]
+pub mod listing;
 pub mod password;
 pub mod read;
 #[doc(hidden)]

@@ -171,7 +171,7 @@ mod tests {
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
     }
 
-    #[cfg(target_os = "linux")]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
     #[test]
     fn a_file_system_without_directory_sync_is_not_a_failure() {
         assert!(File::open("/proc").unwrap().sync_all().is_err());

@@ -12,9 +12,11 @@ use clap::{Args, ValueEnum};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_api::client::Url;
+use synod_files::listing;
 use synod_node::config::{Config, Size};
 use synod_node::driver::growth::{self, CatchUp, Loaded, Written};
 use synod_node::ports::unused;
+use synod_testnet::process::{peak_memory, resident_memory};
 
 use super::{Figures, Scratch};
 use crate::client::Node;
@@ -91,7 +93,7 @@ impl Growth {
         let scratch = Scratch::new(self.folder.clone())?;
         let folder = scratch.path.as_path();
         let rpc = unused().map_err(failed)?;
-        if folder.read_dir().is_ok_and(|mut files| files.next().is_some()) {
+        if listing::read_dir(&folder).is_ok_and(|mut files| files.next().is_some()) {
             return Err(Failure::usage("not_empty", format!("{} is not empty", folder.display()))
                 .hint("specify a new directory"));
         }
@@ -156,7 +158,7 @@ impl Growth {
                 let loaded = growth::load(&config, self.accounts).map_err(failed)?;
                 serde_json::json!(UnderLoad {
                     loaded,
-                    peak_memory_bytes: memory(std::process::id(), "VmHWM:")
+                    peak_memory_bytes: peak_memory(std::process::id().cast_signed()).unwrap_or(0)
                 })
             }
         };
@@ -188,16 +190,7 @@ fn start_node(folder: &Path, url: &str) -> Outcome<(Duration, u64)> {
         }
         client.pause(Duration::from_millis(5))?;
     }
-    Ok((begun.elapsed(), memory(node.0.id(), "VmRSS:")))
-}
-
-/// Returns the memory field `name` of `/proc/PID/status` in bytes, or 0 if it is unavailable.
-fn memory(process: u32, name: &str) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
-    let kilobytes = status
-        .lines()
-        .find_map(|line| line.strip_prefix(name)?.split_whitespace().next()?.parse::<u64>().ok());
-    kilobytes.unwrap_or(0) * 1024
+    Ok((begun.elapsed(), resident_memory(node.0.id().cast_signed()).unwrap_or(0)))
 }
 
 impl GrowthResult {
@@ -207,7 +200,7 @@ impl GrowthResult {
         format!(
             "{} blocks, {} accounts\n\
              start     {} ms after kill -9 under load, for a member whose votes/ is full\n\
-             memory    {} MB after the start; at most {} MB for the ledger under load\n\
+             memory    {} MB after the start; the ledger's peak under load is {}\n\
              disk      {} MB, of which {} MB are accounts; {} bytes for a transfer in a full block, {} for a lone one\n\
              transfer  {:.1} µs among a thousand accounts, {:.1} µs between any two (processor time, without signatures)\n\
              execution {:.1} µs and {:.1} µs of that on the execution thread; {:.1} µs and {:.1} µs with its waits for other threads\n\
@@ -218,7 +211,7 @@ impl GrowthResult {
             self.accounts,
             self.start_ms,
             megabytes(self.memory_bytes),
-            megabytes(self.load.peak_memory_bytes),
+            super::describe_peak_memory(self.load.peak_memory_bytes),
             megabytes(self.disk_bytes),
             megabytes(self.accounts_disk_bytes),
             self.transfer_disk_bytes.in_full_block,

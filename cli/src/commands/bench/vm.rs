@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
+use synod_files::listing;
 use synod_vm::bench::{
     Program, cold_code, contract_programs, geometric_mean, measure, measure_interpreted, official,
     precompiles, programs,
@@ -164,7 +165,7 @@ fn line(program: &Program, round: Duration, is_interpreted: bool) -> Line {
 
 fn read(folder: &Path) -> Outcome<Vec<Program>> {
     let failed = |error: std::io::Error| Failure::file(folder, &error);
-    let entries = std::fs::read_dir(folder).map_err(failed)?;
+    let entries = listing::read_dir(folder).map_err(failed)?;
     let mut paths: Vec<PathBuf> =
         entries.map(|entry| entry.map(|entry| entry.path())).collect::<Result<_, _>>().map_err(failed)?;
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "json"));

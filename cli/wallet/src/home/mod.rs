@@ -6,6 +6,7 @@ pub mod network;
 use std::path::{Path, PathBuf};
 
 use synod_client::failure::{Failure, Outcome};
+use synod_files::listing;
 
 use crate::text::shell_word;
 
@@ -105,7 +106,7 @@ pub fn private_folder(path: &Path) -> Outcome<()> {
 
 /// Returns the paths of a directory's entries, or an empty list if the directory does not exist.
 pub(crate) fn directory_entries(directory: &Path) -> Outcome<Vec<PathBuf>> {
-    let paths = match std::fs::read_dir(directory) {
+    let paths = match listing::read_dir(directory) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
         entries => entries.and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect()),
     };

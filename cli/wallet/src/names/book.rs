@@ -14,6 +14,7 @@ use alloy_json_abi::JsonAbi;
 use alloy_primitives::Address;
 use serde::{Deserialize, Serialize};
 use synod_client::failure::{Failure, Outcome};
+use synod_files::listing;
 use synod_files::write::{Existing, write_private};
 use synod_types::address::{format_address, parse_address};
 
@@ -69,7 +70,7 @@ impl Book {
         let folder = Self::folder(home, network);
         let failed = |error: &std::io::Error| Failure::file(&folder, error);
         let mut entries = Vec::new();
-        match std::fs::read_dir(&folder) {
+        match listing::read_dir(&folder) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
             Err(error) => return Err(failed(&error)),
             Ok(files) => {

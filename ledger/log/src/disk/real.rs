@@ -76,7 +76,8 @@ impl Disk for RealDisk {
                 names.push(name);
             }
         }
-        names.retain(|name| name != LOCK_NAME);
+        // Hidden files belong to other programs. For example, macOS puts `._NAME` beside each copied file.
+        names.retain(|name| name != LOCK_NAME && !name.starts_with('.'));
         Ok(names)
     }
 
@@ -238,6 +239,7 @@ mod tests {
         assert!(matches!(file.read_at(1, &mut bytes), Err(DiskError::ShortRead { end: 7, .. })));
         disk.rename("one", "two").unwrap();
         disk.sync_folder().unwrap();
+        fs::write(home.path().join("._two"), "metadata").unwrap();
         assert_eq!(disk.list().unwrap(), ["two"]);
         assert!(matches!(disk.open("one"), Err(DiskError::NotFound { .. })));
         disk.remove("two").unwrap();

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use synod_files::listing;
 use synod_ledger::disk::{Folders, RealDisk, RealFolders};
 use synod_ledger::indexed_height;
 use synod_ledger::log::blocks::{
@@ -40,18 +41,25 @@ pub(in crate::driver) fn open_own_log(
         None => Ok(()),
     };
     // Check this before opening, which recreates a missing log and would hide the loss.
-    if std::fs::read_dir(config.folder.join(BLOCKS)).map_or(true, |mut files| files.next().is_none()) {
+    if listing::read_dir(config.folder.join(BLOCKS)).map_or(true, |mut files| files.next().is_none()) {
         note_loss(None)?;
     }
     loop {
         match open_log(config, genesis, BLOCKS, sealing)? {
             OpenedBlocks::Whole(log, report) => {
-                tracing::info!(?report, "the block log is intact");
+                tracing::info!(frames = report.frames, "the block log is intact");
                 if report.torn.is_some()
                     || report.rolled_back_from.is_some()
                     || report.marker_rebuilt
                     || !report.mended.is_empty()
                 {
+                    tracing::info!(
+                        torn_write = report.torn.is_some(),
+                        rolled_back = report.rolled_back_from.is_some(),
+                        marker_rebuilt = report.marker_rebuilt,
+                        repaired_segments = report.mended.len(),
+                        "the block log needed a repair"
+                    );
                     note_loss(None)?;
                 }
                 return Ok(log);

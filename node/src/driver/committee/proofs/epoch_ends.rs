@@ -6,6 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use synod_consensus_core::committee::{Certificate, Committee, EpochRecord, RecordError, Succession};
+use synod_files::listing;
 use synod_ledger::execution::committee::record_in_body;
 use synod_ledger::snapshot::{Manifest, Snapshots};
 use synod_types::{Block, Genesis, Height, Transaction};
@@ -32,7 +33,7 @@ pub(in crate::driver) fn next_record(block: &Block) -> Option<EpochRecord> {
 /// from the genesis.
 pub(in crate::driver) fn stored_ends(folder: &Path, genesis: &Genesis) -> Vec<Succession> {
     let files =
-        |name| std::fs::read_dir(folder.join(name)).into_iter().flatten().flatten().map(|file| file.path());
+        |name| listing::read_dir(folder.join(name)).into_iter().flatten().flatten().map(|file| file.path());
     let hash = genesis.hash();
     let read = |path: PathBuf| {
         let mut archive = Archive::open(&path, hash).ok()?;

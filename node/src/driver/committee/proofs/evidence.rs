@@ -16,6 +16,7 @@ use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::committee::{Committee, Evidence};
+use synod_files::listing;
 use synod_types::{Epoch, Height, Position, PublicKey, codec};
 
 use crate::driver::clock::Clock;
@@ -169,7 +170,7 @@ impl EvidenceFolder {
 
     /// Returns the names of the evidence files.
     pub(in crate::driver) fn names(&self) -> io::Result<Vec<String>> {
-        let entries = match fs::read_dir(&self.path) {
+        let entries = match listing::read_dir(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             entries => entries?,
         };
