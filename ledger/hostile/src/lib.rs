@@ -11,6 +11,7 @@
 #[doc(hidden)]
 pub mod apart;
 
+use std::io::Write;
 use std::time::{Duration, Instant};
 
 use synod_types::hostile::Mutator;
@@ -21,6 +22,8 @@ pub const GROWTH: u64 = 64 * 1024 * 1024;
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// The environment variable that names the only test of this process.
 const ALONE: &str = "SYNOD_HOSTILE_ALONE";
+/// True if the operating system reports a process's peak and anonymous memory.
+const MEASURES_MEMORY: bool = cfg!(target_os = "linux");
 
 /// The number of hostile inputs in a test: `SYNOD_HOSTILE_INPUTS`, or `default`.
 pub fn inputs(default: u64) -> u64 {
@@ -67,6 +70,7 @@ fn enter_own_process(name: &str) -> bool {
     if std::env::var(ALONE).is_ok_and(|alone| alone == name) {
         return true;
     }
+    report_unmeasured_memory();
     let binary = std::env::current_exe().expect("a test knows its own binary");
     let output = std::process::Command::new(binary)
         .args(["--exact", name, "--nocapture", "--include-ignored"])
@@ -91,6 +95,7 @@ pub struct Memory {
 impl Memory {
     /// Starts a measurement, with the current memory use as the baseline.
     pub fn start() -> Self {
+        report_unmeasured_memory();
         // Writing 5 to this file resets the kernel's peak RSS counter. If the write fails, the peak covers
         // the whole life of the process, which only makes the test stricter.
         let _ = std::fs::write("/proc/self/clear_refs", "5");
@@ -113,6 +118,9 @@ impl Memory {
     /// # Panics
     /// Panics if the peak growth exceeds the limit.
     pub fn check(&self, what: &str) {
+        if !MEASURES_MEMORY {
+            return println!("{what}: memory is not measured on this system");
+        }
         let peak = self.peak();
         let grown = self.grown();
         let mib = |bytes: u64| bytes as f64 / (1024.0 * 1024.0);
@@ -122,11 +130,25 @@ impl Memory {
     }
 }
 
-/// Returns the field `name` of `/proc/self/status`, in bytes.
+/// Says that the calling test checks no memory limit, if this system cannot measure memory.
+fn report_unmeasured_memory() {
+    if !MEASURES_MEMORY {
+        let thread = std::thread::current();
+        let test = thread.name().unwrap_or("a test");
+        // The test runner would hide the output of `eprintln!` in a passing test.
+        let _ = writeln!(std::io::stderr(), "SKIPPED: the memory limits of {test} are checked only on Linux");
+    }
+}
+
+/// Returns the field `name` of `/proc/self/status` in bytes, or 0 on a system that cannot measure memory.
 fn status(name: &str) -> u64 {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    if !MEASURES_MEMORY {
+        return 0;
+    }
+    let status = std::fs::read_to_string("/proc/self/status").expect("measuring memory needs /proc");
     let line = status.lines().find_map(|line| line.strip_prefix(name));
-    line.and_then(|line| line.trim().trim_end_matches(" kB").parse::<u64>().ok()).unwrap_or(0) * 1024
+    let kibibytes = line.and_then(|line| line.trim().trim_end_matches(" kB").parse::<u64>().ok());
+    kibibytes.unwrap_or_else(|| panic!("/proc/self/status has no {name}")) * 1024
 }
 
 /// A function that decodes an input and re-encodes the value, or returns `None` if it rejects the input.

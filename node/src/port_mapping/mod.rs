@@ -10,7 +10,7 @@ mod error;
 mod lease;
 mod published;
 mod route;
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(test)]
 mod router_tests;
 mod upnp;
 
@@ -173,7 +173,7 @@ impl Mapper {
             Some(NatView::Failed { reason }) => tracing::warn!(reason, "the peer port is not mapped"),
             Some(NatView::NoPublicAddress { outer }) => {
                 tracing::warn!(
-                    ?outer,
+                    outer = outer.map(tracing::field::display),
                     "the connection has no public IPv4 address, as behind carrier-grade NAT"
                 );
             }

@@ -213,6 +213,7 @@ fn soap_response(action: &str, result: Result<String, u16>) -> (StatusCode, Stri
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn each_kind_of_router_maps_the_port_and_keeps_it_at_renewals() {
     let kinds = [
         Kind::NatPmp,
@@ -235,6 +236,7 @@ async fn each_kind_of_router_maps_the_port_and_keeps_it_at_renewals() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn a_lost_port_is_reported_and_regained_once_it_is_free() {
     for kind in [Kind::NatPmp, Kind::Upnp, Kind::ConflictOnRenewal, Kind::ConflictWithoutOwner] {
         let router = Router::start(kind).await;
@@ -256,6 +258,7 @@ async fn a_lost_port_is_reported_and_regained_once_it_is_free() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn deleting_the_saved_port_accepts_the_current_one() {
     let router = Router::start(Kind::NatPmp).await;
     let folder = tempfile::tempdir().unwrap();
@@ -270,6 +273,7 @@ async fn deleting_the_saved_port_accepts_the_current_one() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn a_device_other_than_the_gateway_is_never_used() {
     let is_refused = async |kind| {
         let router = Router::start(kind).await;

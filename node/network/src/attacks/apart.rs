@@ -125,8 +125,10 @@ fn victim() {
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     runtime.block_on(async {
-        // Eight addresses, so that a flood of short connections does not run out of ports.
-        let listen = (1..=8).map(|last| SocketAddr::from(([127, 0, 0, last], 0))).collect();
+        // Eight addresses, so that a flood of short connections does not run out of ports. Only Linux has
+        // several loopback addresses by default.
+        let address_count = if cfg!(target_os = "linux") { 8 } else { 1 };
+        let listen = (1..=address_count).map(|last| SocketAddr::from(([127, 0, 0, last], 0))).collect();
         let config = NetworkConfig { listen, ..with_short_clocks(1, Vec::new()) };
         let (network, mut events) = start_for_test(config, &mut Registry::default()).await;
         let addresses: Vec<String> = network.addresses().iter().map(ToString::to_string).collect();

@@ -203,6 +203,7 @@ impl Attacker {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn a7_a8_and_r17_hostile_inputs_to_the_rpc() {
     let (server, at) = Apart::start("rpc::tests::fuzz::victim");
     let total = inputs(6_000);

@@ -21,8 +21,7 @@ async fn small_responses_need_no_shared_capacity() {
     assert!(Socket::connect(address).await.is_answered().await);
 }
 
-// Only Linux has several loopback addresses by default.
-#[cfg(target_os = "linux")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 #[tokio::test]
 async fn unread_responses_use_up_only_their_callers_share() {
     let (_server, _, address) = serve_with(Mock::padded(500_000), |config| {
