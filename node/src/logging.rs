@@ -66,9 +66,10 @@ pub fn start(config: &LogConfig, file: Option<&Path>) -> Result<(), LoggingError
         LogFormat::Json => Lines::start(escaped::Json(target)),
     };
     let lines = lines.map_err(LoggingError::Thread)?;
-    let colour = file.is_none()
-        && io::stderr().is_terminal()
-        && std::env::var_os("NO_COLOR").is_none_or(|no| no.is_empty());
+    let is_terminal = file.is_none() && io::stderr().is_terminal();
+    let colour = is_terminal && std::env::var_os("NO_COLOR").is_none_or(|no| no.is_empty());
+    // Module names help only a reader who is debugging or filtering the log.
+    let is_brief = is_terminal && config.level == LogConfig::default().level;
     // Without this, tracing would print what it cannot log, and printing panics when the output is closed.
     let builder = tracing_subscriber::fmt()
         .with_env_filter(filter)
@@ -76,7 +77,9 @@ pub fn start(config: &LogConfig, file: Option<&Path>) -> Result<(), LoggingError
         .log_internal_errors(false)
         .with_writer(lines.clone());
     let started = match config.format {
-        LogFormat::Text => builder.with_ansi(colour).fmt_fields(escaped::Fields).try_init(),
+        LogFormat::Text => {
+            builder.with_target(!is_brief).with_ansi(colour).fmt_fields(escaped::Fields).try_init()
+        }
         LogFormat::Json => builder.json().try_init(),
     };
     started.map_err(|_| LoggingError::Twice)?;

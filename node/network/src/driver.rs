@@ -206,7 +206,7 @@ impl Driver {
             Err(PublishError::NoPeersSubscribedToTopic) => self.metrics.gossip_dropped(topic, "no_peers"),
             Err(PublishError::AllQueuesFull(_)) => self.metrics.gossip_dropped(topic, "queues_full"),
             Err(error) => {
-                tracing::warn!(?topic, bytes, %error, "a message could not be gossiped");
+                tracing::warn!(topic = %topic.topic(&self.genesis), bytes, %error, "a message could not be gossiped");
                 self.metrics.gossip_dropped(topic, "refused");
             }
         }
@@ -263,9 +263,10 @@ impl Driver {
                 self.metrics.refused("incoming");
             }
             SwarmEvent::ListenerClosed { addresses, reason, .. } => {
+                let addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
                 tracing::error!(
-                    ?addresses,
-                    ?reason,
+                    addresses = %addresses.join(","),
+                    reason = reason.err().map(tracing::field::display),
                     "a p2p listener closed: restart the node to listen again"
                 );
             }

@@ -188,7 +188,10 @@ async fn listen(swarm: &mut Swarm<Stack>, sockets: &[SocketAddr]) -> Result<List
             }
             SwarmEvent::ListenerClosed { listener_id, reason, .. } => {
                 if let Some(address) = waiting.remove(&listener_id) {
-                    return Err(NetworkError::Listen { address, reason: format!("{reason:?}") });
+                    let reason = reason
+                        .err()
+                        .map_or_else(|| "the listener closed".to_owned(), |error| error.to_string());
+                    return Err(NetworkError::Listen { address, reason });
                 }
             }
             other => early.push(other),

@@ -25,7 +25,7 @@ pub(crate) fn raise() {
     if current.is_some_and(|current| current < wanted)
         && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum })
     {
-        tracing::warn!(%error, ?current, wanted, "the limit of open files cannot be raised");
+        tracing::warn!(%error, current, wanted, "the limit of open files cannot be raised");
     }
 }
 

@@ -9,6 +9,7 @@ use synod_ledger::execution::Proposal;
 use synod_ledger::log::LogError;
 use synod_ledger::log::blocks::BlockLogError;
 use synod_ledger::{AppendError, HistoryError, Refused};
+use synod_types::amount::format_syn;
 use synod_types::{Address, Block, BlockHash, Height, Position, UnixMillis};
 use tokio::sync::{oneshot, watch};
 
@@ -65,7 +66,7 @@ impl Worker for Mining {
         match task {
             Task::Append { position, body } => {
                 self.reorganisations.save();
-                append(position, &body, context)
+                append(position, &body, self.own_reward_account(context), context)
             }
             Task::Rewind { to } => rewind(to, &self.reorganisations, context),
             Task::Load { block_hash } => load(block_hash, context),
@@ -84,12 +85,24 @@ impl Worker for Mining {
     }
 }
 
-fn append(position: Position, body: &[u8], context: &mut MiningContext) -> Result<(), ExecutionError> {
+/// Executes and appends a block. Logs the block's reward if it goes to `own_account`.
+fn append(
+    position: Position,
+    body: &[u8],
+    own_account: Option<Address>,
+    context: &mut MiningContext,
+) -> Result<(), ExecutionError> {
     let block = Block::from_bytes(body).map_err(ExecutionError::InvalidBlock)?;
     let checked = context.checked(block.transactions.clone());
     match context.ledger.append(&block, &checked) {
         Ok(executed) => {
             context.appended(&executed, Some(position));
+            if own_account == Some(block.commitment.fee_recipient) {
+                let height = block.height();
+                let reward = context.ledger.rules().pow.reward_at(height.0);
+                let earned = format_syn(pays(reward, block.commitment.base_fee, &executed.receipts));
+                tracing::info!("mined block {height}: the reward is {earned} SYN");
+            }
             Ok(())
         }
         // The block was queued behind a rejected block. The protocol discards it along with that block's
@@ -144,6 +157,13 @@ fn load(block_hash: BlockHash, context: &MiningContext) -> Result<(), ExecutionE
 }
 
 impl Mining {
+    /// Returns the built-in miner's account if that miner is working on the current tip. The account's old
+    /// rewards, which a download of the chain passes, are therefore not logged.
+    fn own_reward_account(&self, context: &MiningContext) -> Option<Address> {
+        let parent = self.base.borrow().as_ref()?.parent;
+        if parent == context.ledger.head().hash { self.reward_to } else { None }
+    }
+
     fn start(&mut self, job: Job, context: &mut MiningContext) {
         let Job::Assemble { parent, height, bits, earliest } = job else { return };
         let base = TemplateBase { parent, height, bits, earliest };

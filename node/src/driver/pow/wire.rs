@@ -232,7 +232,7 @@ fn blame(network: &Network, peer: PeerName, fault: &Fault) {
         Fault::Flood | Fault::EmptyPromise => Demerit::Useless,
         _ => Demerit::Invalid,
     };
-    tracing::warn!(%peer, %fault, ?demerit, "peer misbehaved");
+    tracing::warn!(%peer, %fault, "peer misbehaved");
     network.demote(peer, demerit);
 }
 

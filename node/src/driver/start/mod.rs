@@ -30,6 +30,7 @@
 //! - [`committee`] and [`pow`] start consensus from its [`parts`].
 //! - [`twin`] runs the second node of a Byzantine test member.
 //! - [`servers`] starts the RPC and `getwork` servers.
+//! - [`summary`] tells the operator what the started node does.
 
 mod committee;
 mod node;
@@ -39,6 +40,7 @@ mod pow;
 mod progress;
 mod recovery;
 mod servers;
+mod summary;
 mod twin;
 pub(super) mod waiting;
 
@@ -331,6 +333,7 @@ impl<'a> Startup<'a> {
         };
         lean_genesis::release();
         tracing::info!(name = %self.config.name, rpc = %servers.rpc.address(), peer = %network.name(), "the node is up");
+        summary::log(self.config, &self.genesis, self.web.address());
         let port_mapper =
             PortMapper::start(self.config.p2p.map_port, &self.config.folder, network.clone(), nat);
         Ok(Node { port_mapper, stop: self.stop, home: self.home, network, servers, web: self.web, guard })

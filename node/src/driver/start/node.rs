@@ -40,7 +40,11 @@ impl Node {
     /// Runs until the node fails or is asked to stop, and then shuts it down.
     pub async fn run(self) -> Reason {
         let reason = self.stop.stopped().await;
-        tracing::info!(?reason, "stopping");
+        match &reason {
+            Reason::Asked => tracing::info!("stopping"),
+            Reason::Again => tracing::info!("stopping for a restart"),
+            Reason::Failed(reason) | Reason::Forked(reason) => tracing::info!(reason, "stopping"),
+        }
         let ending = self.end();
         let panicked = match &reason {
             Reason::Failed(_) | Reason::Forked(_) => {

@@ -36,7 +36,8 @@ pub(in crate::driver) fn cut_before_damage(
     set_aside(config, at.map_or(0, |(segment, _)| segment)).map_err(failed(&config.folder.join(BLOCKS)))?;
     log.cut_at_damage()?;
     tracing::error!(
-        ?at,
+        segment = at.map(|(segment, _)| segment),
+        offset = at.map(|(_, offset)| offset),
         kept,
         had,
         "the block log was damaged in its middle: the node keeps the blocks before the damage, and \

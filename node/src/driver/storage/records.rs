@@ -44,7 +44,11 @@ impl<D: Disk + Clone, R: Serialize + DeserializeOwned> DiskRecords<D, R> {
             }
             Ok(Opened::Whole(log, _)) => log,
             Ok(Opened::Damaged(damaged)) => {
-                return Err(RecordsError::Damaged(format!("{:?}", damaged.damage())));
+                let places = damaged
+                    .damage()
+                    .iter()
+                    .map(|damage| format!("byte {} of segment {}", damage.offset, damage.segment));
+                return Err(RecordsError::Damaged(places.collect::<Vec<_>>().join(", ")));
             }
             Err(LogError::Missing { .. }) => create(disk, options, 0)?,
             Err(error) => return Err(error.into()),

@@ -120,7 +120,7 @@ impl ContactExchange {
         if peers != *told {
             for peer in peers.iter().filter(|peer| !told.iter().any(|known| known.name == peer.name)) {
                 let addresses: Vec<String> = peer.endpoints.iter().map(ToString::to_string).collect();
-                tracing::info!(peer = %peer.name, ?addresses, "learned a member's address");
+                tracing::info!(peer = %peer.name, addresses = %addresses.join(","), "learned a member's address");
             }
             self.network.learn(peers.clone());
             *told = peers;

@@ -91,7 +91,8 @@ impl EvidenceSync {
                 "ANOTHER NODE CAUGHT A BYZANTINE MEMBER: `synod chain evidence` shows the proof"
             );
             if let Err(error) = self.kept.contradiction(&evidence, proves, committee, self.epochs.tip()) {
-                tracing::error!(%error, ?evidence, "evidence/ cannot be written");
+                let evidence = serde_json::json!(evidence);
+                tracing::error!(%error, %evidence, "evidence/ cannot be written");
             }
         }
         judged

@@ -127,7 +127,8 @@ impl CommitteeOutlet {
         );
         let height = self.chain.reader().head().height();
         if let Err(error) = self.kept.contradiction(evidence, proves, current.committee(), height) {
-            tracing::error!(%error, ?evidence, "evidence/ cannot be written");
+            let evidence = serde_json::json!(evidence);
+            tracing::error!(%error, %evidence, "evidence/ cannot be written");
         }
     }
 
