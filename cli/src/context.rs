@@ -13,6 +13,7 @@ pub(crate) use synod_wallet::session::{Session, has_committee};
 
 use crate::client::access::Access;
 use crate::client::checks::Checking;
+use crate::client::local_node::{LocalNode, switch_command};
 use crate::client::locate::{Located, endpoints, locate, locate_all};
 use crate::client::{CallError, Node, Settle};
 use crate::failure::{Exit, Failure, Outcome};
@@ -79,10 +80,17 @@ impl Answering {
             "{url} is an address of your own test network, but another network answers there: {}",
             network.title()
         );
-        let hint = format!(
-            "start your own network with `synod testnet up`, which finds free ports; to use the other one: synod wallet network --accept {}",
-            network.genesis_hash
-        );
+        let switch = switch_command(network.genesis_hash, &url.to_string());
+        let hint = if LocalNode::of(network.genesis_hash).is_some() {
+            format!(
+                "you have set up a node of that network; switch the wallet to it with `{switch}`, or return to the \
+                 test network with `synod testnet up`"
+            )
+        } else {
+            format!(
+                "start your own network with `synod testnet up`, which finds free ports; to use the other one: {switch}"
+            )
+        };
         let details = serde_json::json!({"own": own, "node": network.genesis_hash.to_string()});
         Some(Failure::new(Exit::Verification, "wrong_network", message).hint(hint).details(details))
     }
@@ -262,7 +270,8 @@ impl Context {
     }
 
     /// Selects a node of any network for a read-only command. Responses are verified only if the wallet has
-    /// already saved that network's genesis hash as trusted. This method never saves a genesis hash itself.
+    /// already saved that network's genesis hash as trusted, or if the network is the user's own test
+    /// network. This method never saves a genesis hash itself.
     ///
     /// # Errors
     /// Fails if no node responds.
@@ -278,6 +287,7 @@ impl Context {
         let (node, unpinned) = match self.pinned() {
             _ if self.checking == Checking::Off => (node, None),
             Some(hash) if hash == status.genesis_hash => (self.start_checks(node, &mut status)?, None),
+            _ if self.would_adopt(&status) => (self.start_checks(node, &mut status)?, None),
             Some(_) => (node, Some("the node belongs to another network than the wallet")),
             None => (
                 node,
@@ -322,6 +332,15 @@ impl Context {
             }
         }
         Err(failure)
+    }
+
+    /// Returns true if `status` is from the user's own test network, and the wallet is not bound to a real network.
+    /// That genesis hash comes from a local file, so it needs no confirmation.
+    fn would_adopt(&self, status: &StatusView) -> bool {
+        let Ok(home) = self.home() else { return false };
+        let Ok(Some(own)) = endpoints(&home) else { return false };
+        let Ok(pinned) = Pin::new(&home.wallet()).read() else { return false };
+        own.genesis_hash == status.genesis_hash.to_string() && pinned.is_none_or(|network| network.testnet)
     }
 
     fn pinned(&self) -> Option<B256> {

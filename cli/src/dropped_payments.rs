@@ -14,6 +14,7 @@ use synod_types::address::format_address;
 use crate::client::Node;
 use crate::failure::Outcome;
 use crate::home::Home;
+use crate::node_flags::with_node_flags;
 use crate::wallet::draft::Wei;
 use crate::wallet::keystore::Keystore;
 use crate::wallet::network::Network;
@@ -103,11 +104,19 @@ impl fmt::Display for DroppedPayment {
         match self.status {
             TransactionStatus::Included => write!(formatter, "has been included again"),
             TransactionStatus::Pending if self.outgoing => {
-                write!(formatter, "is pending again; to withdraw it, run `synod wallet cancel {id}`")
+                write!(
+                    formatter,
+                    "is pending again; to withdraw it, run `{}`",
+                    with_node_flags(&format!("synod wallet cancel {id}"))
+                )
             }
             TransactionStatus::Pending => write!(formatter, "is pending again"),
             TransactionStatus::Unknown => {
-                write!(formatter, "was not found on the new branch; check it with `synod chain tx {id}`")
+                write!(
+                    formatter,
+                    "was not found on the new branch; check it with `{}`",
+                    with_node_flags(&format!("synod chain tx {id}"))
+                )
             }
         }
     }

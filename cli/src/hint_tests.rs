@@ -45,6 +45,7 @@ fn wrong_hints_are_found() {
         "`synod walet list`",
         "run synod contract add {name} --name x",
         "use --nodes",
+        "synod doctor  # checks the node",
     ] {
         assert!(!faults_in(&synod, add, hint).is_empty(), "{hint}");
     }
@@ -53,6 +54,11 @@ fn wrong_hints_are_found() {
 fn faults_in(synod: &Command, owner: &Command, text: &str) -> Vec<String> {
     let mut faults = Vec::new();
     for (at, _) in text.match_indices("synod ") {
+        // At a zsh prompt, `#` starts no comment.
+        let pasted = text[at..].split(['`', '\n']).next().unwrap();
+        if pasted.contains(" #") {
+            faults.push(pasted.to_owned());
+        }
         let line = text[at..].split(['`', ';', '\n', '|', '&', '#', '>', '<', '(', ')']).next().unwrap();
         let line = line.split(", ").next().unwrap();
         let mut words = line.split_whitespace().skip(1).peekable();

@@ -13,6 +13,7 @@ mod genesis;
 mod help;
 #[cfg(test)]
 mod hint_tests;
+mod node_flags;
 mod notices;
 mod output;
 mod ownership;
@@ -37,6 +38,7 @@ use synod_wallet::{contracts as contract, home, tables as table};
 
 use crate::client::access::Access;
 use crate::client::checks::Checking;
+use crate::client::local_node::{self, LocalNode};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::Output;
@@ -115,9 +117,9 @@ enum Command {
 }
 
 impl Command {
-    /// Returns true if, without `--rpc`, the command should query the local node that `synod join` set up.
+    /// Returns true if, without `--rpc`, the command should query the local node that `init` or `join` set up.
     /// `wallet network` should not, because it must be able to switch the wallet to a different network.
-    fn asks_joined_node(&self) -> bool {
+    fn asks_local_node(&self) -> bool {
         !matches!(
             self,
             Self::Testnet(_)
@@ -138,9 +140,9 @@ pub fn run() -> ExitCode {
         Err(exit) => return exit,
     };
     let mut rpc = synod.options.rpc;
-    let prefers_joined_node = rpc.iter().all(String::is_empty) && synod.command.asks_joined_node();
-    if prefers_joined_node {
-        rpc.extend(commands::joined_node::running_node());
+    let prefers_local_node = rpc.iter().all(String::is_empty) && synod.command.asks_local_node();
+    if prefers_local_node {
+        rpc.extend(LocalNode::of_wallet().and_then(LocalNode::running_url));
     }
     let context =
         Context::new(Output::new(synod.options.json), rpc, synod.options.access, synod.options.checking);
@@ -173,8 +175,8 @@ pub fn run() -> ExitCode {
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(mut failure) => {
-            if prefers_joined_node {
-                failure = commands::joined_node::with_restart_hint(failure);
+            if prefers_local_node {
+                failure = local_node::with_restart_hint(failure);
             }
             // If several lines were pasted at a password prompt, discard the rest so that the shell does not
             // execute them.

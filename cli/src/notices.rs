@@ -12,6 +12,7 @@ use synod_types::{BlockHash, UnixMillis};
 use crate::client::Node;
 use crate::dropped_payments::{self, DroppedPayment};
 use crate::home::Home;
+use crate::node_flags::with_node_flags;
 use crate::output::{count, shown};
 use crate::reach::{lost_port_warning, nat_advice};
 
@@ -188,9 +189,9 @@ pub(crate) fn warn_of_new_losses(node: &Node, status: &StatusView, home: &Home) 
 impl fmt::Display for Notice {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Isolated { message, hint } => write!(formatter, "! {message}\n  {hint}"),
+            Self::Isolated { message, hint } => write!(formatter, "! {message}\n  {}", with_node_flags(hint)),
             Self::Warning { message, hint, .. } => {
-                write!(formatter, "! {}\n  {}", shown(message), shown(hint))
+                write!(formatter, "! {}\n  {}", shown(message), shown(&with_node_flags(hint)))
             }
             Self::PortMapping { message, .. } => formatter.write_str(message),
             Self::Reconnected { peers } => {

@@ -12,6 +12,7 @@ use synod_files::escape::{shown_json, shown_lines};
 pub(crate) use synod_wallet::text::{briefly, count, in_quotes, shell_word, shown};
 
 use crate::failure::{Failure, Outcome};
+use crate::node_flags::with_node_flags;
 use crate::progress::Progress;
 
 /// The output settings of one CLI invocation: JSON or text, coloured or plain.
@@ -90,24 +91,27 @@ impl Output {
     /// Prints a note to stderr, unless `--json` was given.
     pub(crate) fn note(&self, note: impl Display) {
         if !self.json {
-            say(&shown_lines(&note.to_string()));
+            say(&shown_lines(&with_node_flags(&note.to_string())));
         }
     }
 
     /// Prints a warning to stderr, unless `--json` was given.
     pub(crate) fn warning(&self, warning: impl Display) {
         if !self.json {
-            self.marked("warning:", "1;33", &warning.to_string());
+            self.marked("warning:", "1;33", &with_node_flags(&warning.to_string()));
         }
     }
 
     /// Prints a failure on stderr. If stderr cannot be written, the exit code still reports it.
     pub(crate) fn failure(&self, failure: &Failure) {
+        let hint = failure.next_step().map(with_node_flags);
         if self.json {
-            return say(&shown_json(&failure.to_json().to_string()));
+            let mut object = failure.to_json();
+            object["error"]["hint"] = hint.into();
+            return say(&shown_json(&object.to_string()));
         }
         self.marked("error:", "1;31", &failure.to_string());
-        if let Some(hint) = failure.next_step() {
+        if let Some(hint) = &hint {
             self.marked(" hint:", "1;36", hint);
         }
     }

@@ -22,6 +22,7 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
     let parsed = read(&command, std::env::args_os().collect()).and_then(|matches| {
         let output = Output::new(matches.get_flag("json"));
         amount::doubts(&command, &matches).iter().for_each(|doubt| output.warning(doubt));
+        crate::node_flags::remember(&matches);
         T::from_arg_matches(&matches)
     });
     parsed.map_err(|error| {
@@ -110,6 +111,11 @@ fn with_places(mut error: clap::Error, command: &Command, words: &[String]) -> c
         places = vec![format!("synod {group} {meant}")];
     } else if group.is_some() && DESTRUCTIVE.contains(&word.as_str()) {
         places.clear();
+    } else if group.is_none() && word == "start" {
+        // `testnet start` and `testnet stop` are for one node of an existing network.
+        places = vec!["synod testnet up".to_owned()];
+    } else if group.is_none() && word == "stop" {
+        places = vec!["synod testnet down".to_owned()];
     } else if word == "restore" {
         places.insert(0, "synod wallet import".to_owned());
     }
@@ -196,6 +202,8 @@ mod tests {
         for (line, meant) in [
             ("synod balance alice", "`synod wallet balance`"),
             ("synod send", "`synod wallet send` or `synod contract send`"),
+            ("synod start", "`synod testnet up`"),
+            ("synod stop", "`synod testnet down`"),
             ("synod wallet deploy", "`synod contract deploy`"),
             ("synod wallet restore bob", "`synod wallet import`"),
         ] {

@@ -4,6 +4,7 @@ use clap::{ArgMatches, Args, Command, FromArgMatches};
 use synod_client::Check;
 
 use crate::failure::Outcome;
+use crate::node_flags::with_node_flags;
 
 // The flags of every command that proves its result. `Checking` reads them.
 #[derive(Debug, Clone, Args)]
@@ -68,7 +69,7 @@ pub(crate) fn remark(check: &Check) -> String {
                 weakest.assumes, weakest.epoch, weakest.ordering
             )
         }
-        Check::Unproven(reason) => format!("\n  not checked: {reason}"),
+        Check::Unproven(reason) => format!("\n  not checked: {}", with_node_flags(reason)),
         Check::Proven(None) | Check::Skipped => String::new(),
     }
 }

@@ -8,7 +8,6 @@ pub(crate) mod doctor;
 pub(crate) mod init;
 pub(crate) mod invite;
 pub(crate) mod join;
-pub(crate) mod joined_node;
 mod local_address;
 pub(crate) mod manual;
 mod members;

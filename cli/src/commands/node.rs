@@ -23,6 +23,7 @@ use synod_types::Genesis;
 use super::local_address::{local, local_url};
 use super::settings::SettingsOptions;
 use super::testnet::kinds;
+use crate::client::local_node::{self, LocalNode};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::home::Home;
@@ -56,7 +57,8 @@ pub(crate) struct NodeCommand {
     /// respond. Without KIND, checks that the node serves clients
     #[arg(long, value_name = "KIND", ignore_case = true, conflicts_with = "check")]
     probe: Option<Option<ProbeKind>>,
-    /// Serve the explorer on non-loopback addresses too (internal, for `synod testnet up`)
+    /// Serve the explorer on non-loopback addresses too (internal, for `synod testnet up` and the container
+    /// deployments)
     #[arg(long, hide = true)]
     page: bool,
     /// Sign with a test network's well-known accounts on non-loopback addresses too (internal, for `synod
@@ -181,6 +183,11 @@ impl NodeCommand {
             .map_err(|error| failure(&NodeError::from(error).into()))?;
         let password =
             sealed.then(|| self.password.ask(&format!("{}'s node.key", shown(&config.name)))).transpose()?;
+        if let Err(failure) =
+            local_node::update(genesis.hash(), &config.folder, &local_url(config.rpc.listen))
+        {
+            context.output.warning(format_args!("the wallet will need --rpc to find this node: {failure}"));
+        }
         keeping_owner(&config.folder, || {
             // Test network nodes run in the background, and must not outlive their data directory.
             if genesis.testnet {
@@ -243,8 +250,8 @@ pub(super) fn failure(error: &RunError) -> Failure {
     let message = error.to_string();
     let start = match error {
         RunError::Config(ConfigError::File(FileError::Read { .. })) => {
-            let step = match super::joined_node::joined_config() {
-                Some(file) => format!("the joined node's file is {}", shell_word(file.display())),
+            let step = match LocalNode::of_wallet().and_then(|node| node.config()) {
+                Some(file) => format!("your node's file is {}", shell_word(file.display())),
                 None => "`synod init FOLDER` creates one".to_owned(),
             };
             return Failure::usage("config", message)

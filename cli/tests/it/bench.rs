@@ -274,7 +274,7 @@ fn height(folder: &std::path::Path) -> Option<u64> {
 #[test]
 fn members_do_not_outlive_the_bench_however_it_ends() {
     for (signal, cleans_up) in [("TERM", true), ("HUP", true), ("KILL", false)] {
-        if signal == "HUP" && is_hangup_ignored() {
+        if signal == "HUP" && synod_node::run::is_hangup_ignored() == Some(true) {
             println!("skipped: under nohup a bench goes on when its terminal goes");
             continue;
         }
@@ -299,18 +299,10 @@ fn members_do_not_outlive_the_bench_however_it_ends() {
     }
 }
 
-/// Whether this process, and so what it starts, ignores SIGHUP.
-fn is_hangup_ignored() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    ignored.is_some_and(|mask| u64::from_str_radix(mask.trim(), 16).is_ok_and(|mask| mask & 1 == 1))
-}
-
-/// Whether a process is there and no mere entry of a dead one.
+/// Returns true if the process exists and is not a zombie, which has no memory.
 fn runs(pid: &str) -> bool {
-    let pid: u32 = pid.parse().expect("a pid file is whole or absent");
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    stat.rsplit(')').next().is_some_and(|rest| !rest.trim().is_empty() && !rest.trim().starts_with('Z'))
+    let pid = pid.parse().expect("a pid file is whole or absent");
+    synod_testnet::process::resident_memory(pid).is_some_and(|bytes| bytes > 0)
 }
 
 #[test]

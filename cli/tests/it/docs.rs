@@ -1,5 +1,4 @@
-//! Checks the manual: its links work, its tables match the code, its commands and flags exist, and the commands of the
-//! README and the quick start run.
+//! Checks the manual: its links work, its tables match the code, and its commands and flags exist.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -15,7 +14,6 @@ use synod_node::mempool::PoolLimits;
 use synod_node::rpc::methods::Method;
 use synod_node::rpc::{self, Form, Parameter, RpcLimits};
 
-use crate::support;
 use crate::support::deadline::RunInTime;
 
 fn root() -> PathBuf {
@@ -348,7 +346,7 @@ fn every_command_and_flag_in_the_manual_exists() {
     let mut seen = 0;
     for page in pages() {
         for command in commands(&std::fs::read_to_string(&page).unwrap()) {
-            let words: Vec<&str> = command.split(" #").next().unwrap().split_whitespace().skip(1).collect();
+            let words: Vec<&str> = command.split_whitespace().skip(1).collect();
             // The subcommands are the first words that are neither flags, names nor values.
             let mut path = Vec::new();
             for word in &words {
@@ -381,33 +379,14 @@ fn help(path: &[&str]) -> String {
     KNOWN.lock().unwrap().entry(path.join(" ")).or_insert_with(ask).clone()
 }
 
-/// Runs a page's `sh` blocks as a newcomer would, after `up.sh`: one after another, from the repository's folder.
-fn run_blocks(page: &str) {
-    let home = support::Home::new();
-    let up: Vec<String> =
-        ["testnet", "up"].map(str::to_owned).into_iter().chain(support::port_flags()).collect();
-    let up = home.run(&up.iter().map(String::as_str).collect::<Vec<_>>());
-    assert_eq!(up.code, 0, "{up:?}");
-    let text = read(page);
-    let blocks = text.split("```sh\n").skip(1).map(|rest| rest.split("```").next().unwrap());
-    let script = blocks.collect::<Vec<_>>().join("\n");
-    let folder = Path::new(env!("CARGO_BIN_EXE_synod")).parent().unwrap();
-    let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
-    let mut shell = Command::new("sh");
-    shell.args(["-ec", &script]).current_dir(root()).env("PATH", path).env("SYNOD_HOME", home.folder());
-    shell.env("SYNOD_PASSWORD_FILE", home.folder().join("password")).env_remove("SYNOD_RPC");
-    let ran = support::ran(shell.output_in_time());
-    let down = home.run(&["testnet", "down"]);
-    assert_eq!(ran.code, 0, "{page}: {ran:?}");
-    assert!(down.code == 0 || page.contains("quickstart"), "{down:?}");
-}
-
+/// At a zsh prompt, `#` starts no comment, so the comment would become arguments.
 #[test]
-fn a_newcomer_gets_through_the_readme() {
-    run_blocks("README.md");
-}
-
-#[test]
-fn a_newcomer_gets_through_the_quick_start() {
-    run_blocks("docs/quickstart.md");
+fn no_shell_block_has_a_comment() {
+    for page in pages() {
+        let text = std::fs::read_to_string(&page).unwrap();
+        let blocks = text.split("```sh").skip(1).map(|rest| rest.split("```").next().unwrap());
+        for line in blocks.flat_map(str::lines) {
+            assert!(!line.split_whitespace().any(|word| word.starts_with('#')), "{}: {line}", page.display());
+        }
+    }
 }

@@ -213,8 +213,7 @@ fn a_closed_pipe_is_quiet_and_a_full_disk_is_not() {
     drop(reader);
     let closed = home.command(&["completions", "bash"]).output_to(writer);
     assert_eq!((closed.status.code(), closed.stderr), (Some(0), Vec::new()));
-    let full = std::fs::OpenOptions::new().write(true).open("/dev/full").unwrap();
-    let full = home.command(&["wallet", "list"]).output_to(full);
+    let full = home.command(&["wallet", "list"]).output_to(crate::support::unwritable());
     assert_eq!(full.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&full.stderr).contains("cannot write the output"));
 }

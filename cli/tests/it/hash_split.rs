@@ -131,6 +131,7 @@ fn splits_and_recovers(ordering: &str, depth: u64) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "patching the binary would break its code signature")]
 fn gen_21_a_split_is_reported_and_repaired_from_the_kept_votes() {
     splits_and_recovers("pbft", 3);
 }

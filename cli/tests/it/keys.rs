@@ -240,7 +240,7 @@ fn a_key_file_that_others_may_read_is_warned_of_wherever_it_is_used() {
 
 /// Several lines are pasted at each prompt. The shell would run the lines that the command does not read, and keep them
 /// in its history.
-#[cfg(target_os = "linux")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs setsid")]
 #[test]
 fn no_line_of_a_pasted_secret_is_left_for_the_shell() {
     use support::terminal::Terminal;

@@ -22,8 +22,8 @@ mod epochs;
 mod errors;
 mod fast_paxos;
 mod faults;
-#[cfg(target_os = "linux")]
 mod hash_split;
+mod hints;
 mod imports;
 mod init;
 mod isolation;
@@ -31,8 +31,10 @@ mod join;
 mod keys;
 mod limits;
 mod lists;
+mod macos;
 mod mistakes;
 mod mounted_keys;
+mod newcomer;
 mod operator;
 mod owed_payments;
 mod page;
@@ -52,7 +54,6 @@ mod snapshots;
 #[path = "../support/mod.rs"]
 mod support;
 mod switch;
-#[cfg(target_os = "linux")]
 mod threads;
 mod tokens;
 mod tools;
@@ -60,7 +61,6 @@ mod treasurer;
 mod trust;
 mod unruly_treasurer;
 mod verify;
-#[cfg(target_os = "linux")]
 mod walk;
 mod wallet_recovery;
 mod years;

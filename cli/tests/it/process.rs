@@ -113,7 +113,12 @@ fn a_node_whose_log_nobody_reads_makes_blocks() {
     lone.grows();
     signal(&node, "-TERM");
     assert_eq!(node.0.wait_in_time().code(), Some(0));
-    // A disk without room, for both the log file and standard error.
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
+fn a_node_keeps_running_when_its_log_and_standard_error_are_on_a_full_disk() {
+    let lone = Lone::new(&[]);
     let full = || std::fs::File::options().write(true).open("/dev/full").unwrap();
     let _node = lone.start(|command| {
         command.args(["--log-file", "/dev/full"]).stderr(full());
@@ -200,8 +205,12 @@ fn a_node_that_may_open_few_files_answers_beside_idle_connections() {
     let idle: Vec<TcpStream> = (0..300).filter_map(|_| TcpStream::connect(address).ok()).collect();
     // A node that is slow to close idle connections refuses a caller. Both calls give up before idle ones time out.
     assert!((0..2).any(|_| lone.answers()));
-    let open = std::fs::read_dir(format!("/proc/{}/fd", node.0.id())).map_or(0, Iterator::count);
-    assert!(open < 200, "{open} files are open");
+    if cfg!(target_os = "linux") {
+        let open = std::fs::read_dir(format!("/proc/{}/fd", node.0.id())).unwrap().count();
+        assert!(open < 200, "{open} files are open");
+    } else {
+        crate::support::report_skipped("counting a node's open files needs /proc");
+    }
     lone.grows();
     drop(idle);
     signal(&node, "-TERM");

@@ -19,7 +19,8 @@ fn the_archive_is_whole_and_makes_a_first_payment_within_ten_seconds() {
     };
     let pack = concat!(env!("CARGO_MANIFEST_DIR"), "/release/pack.sh");
     let archive = run(Command::new(pack).args(["--binary", env!("CARGO_BIN_EXE_synod"), "."]));
-    run(Command::new("sha256sum").args(["--check", &format!("{}.sha256", archive.trim())]));
+    let checker = if cfg!(target_os = "macos") { "shasum" } else { "sha256sum" };
+    run(Command::new(checker).args(["--check", &format!("{}.sha256", archive.trim())]));
 
     let begun = Instant::now();
     run(Command::new("tar").args(["-xzf", archive.trim(), "--strip-components", "1"]));

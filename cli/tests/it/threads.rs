@@ -8,6 +8,7 @@ use crate::support::net::{Net, up};
 use crate::support::port_flags;
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn nodes_divide_the_cores_unless_their_threads_are_set() {
     let net = Net::new();
     let ports = port_flags();

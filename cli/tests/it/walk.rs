@@ -50,6 +50,7 @@ struct Walk {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn what_the_testnet_commands_say_is_so() {
     let number = |name| std::env::var(name).map_or(1, |text| text.parse::<u64>().unwrap());
     for seed in (number("SYNOD_WALK_SEED")..).take(number("SYNOD_WALKS") as usize) {

@@ -6,7 +6,6 @@
 mod contracts;
 mod init;
 mod mining;
-#[cfg(target_os = "linux")]
 mod priority;
 #[path = "../support/mod.rs"]
 mod support;

@@ -15,6 +15,7 @@ const SCHED_IDLE: u32 = 5;
 const REWARD_TO: &str = "0x0000000000000000000000000000000000001234";
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn the_cli_mines_at_idle_priority_unless_its_flag_says_normal() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
@@ -35,6 +36,7 @@ fn the_cli_mines_at_idle_priority_unless_its_flag_says_normal() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn a_node_mines_at_idle_priority_unless_its_environment_says_normal() {
     let home = Home::new();
     let ports = ports();

@@ -25,11 +25,13 @@ pub struct Browser {
 }
 
 impl Browser {
-    /// Opens a page; `None` on a machine without `chromium`.
+    /// Opens a page. On a machine without Chrome or Chromium, reports the omission and returns `None`.
     pub fn open(url: &str) -> Option<Self> {
-        let path = std::env::var_os("PATH")?;
-        let program =
-            std::env::split_paths(&path).map(|folder| folder.join("chromium")).find(|file| file.is_file())?;
+        // Chrome comes first, because Ubuntu's AppArmor rules block the sandbox of an unpackaged Chromium.
+        let Some(program) = ["google-chrome", "chromium"].into_iter().find_map(super::installed) else {
+            super::report_skipped("a browser test needs `google-chrome` or `chromium` on the PATH");
+            return None;
+        };
         let profile = tempfile::tempdir().unwrap();
         let mut command = Command::new("sh");
         // The browser listens on the descriptor 3, and answers on 4.

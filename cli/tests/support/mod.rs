@@ -12,12 +12,15 @@ pub mod node;
 pub mod office;
 pub mod process;
 pub mod proxy;
+pub mod shell;
 pub mod socket;
-#[cfg(target_os = "linux")]
 pub mod terminal;
 pub mod tls;
 pub mod token;
 
+use std::io::Write;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
@@ -70,10 +73,9 @@ impl Home {
         ran(self.command(line).output_in_time())
     }
 
-    /// Runs a command that cannot write its result, because the output is a full disk.
+    /// Runs a command that cannot write its result, as on a full disk.
     pub fn run_unheard(&self, line: &[&str]) -> Ran {
-        let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
-        ran(self.command(line).output_to(full))
+        ran(self.command(line).output_to(unwritable()))
     }
 
     pub fn start(&self, line: &[&str]) -> Child {
@@ -81,7 +83,6 @@ impl Home {
     }
 
     pub fn run_with_input(&self, line: &[&str], input: &str) -> Ran {
-        use std::io::Write;
         let mut child = self
             .command(line)
             .stdin(Stdio::piped())
@@ -121,6 +122,22 @@ pub fn node_environment() -> Vec<(&'static str, String)> {
         variables.push((THREADS_VARIABLE, count));
     }
     variables
+}
+
+/// Returns an output on which every write fails, but not as a closed pipe does. Only Linux has `/dev/full`.
+pub fn unwritable() -> Stdio {
+    OwnedFd::from(UnixDatagram::unbound().unwrap()).into()
+}
+
+/// Reports that a test has left something out. The test runner would hide the output of `eprintln!`.
+pub fn report_skipped(what: &str) {
+    writeln!(std::io::stderr(), "\n*** SKIPPED: {what} ***").unwrap();
+}
+
+/// Returns the path of a program on the `PATH`.
+pub fn installed(program: &str) -> Option<PathBuf> {
+    let path = std::env::var_os("PATH")?;
+    std::env::split_paths(&path).map(|folder| folder.join(program)).find(|file| file.is_file())
 }
 
 pub fn ran(output: Output) -> Ran {

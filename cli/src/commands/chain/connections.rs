@@ -7,6 +7,7 @@ use serde::Serialize;
 use synod_api::diagnosis::duration;
 use synod_api::types::{Concern, PeerView, StatusView};
 
+use crate::node_flags::with_node_flags;
 use crate::output::{count, shown};
 
 #[derive(Debug, Serialize)]
@@ -36,7 +37,7 @@ impl fmt::Display for Connections {
             write!(formatter, "\n    {direction}, connected for {age}, height {height}, {version}")?;
         }
         if let Some(Concern { sentence, hint, .. }) = &self.isolation {
-            write!(formatter, "\n! {sentence}\n  {hint}")?;
+            write!(formatter, "\n! {sentence}\n  {}", with_node_flags(hint))?;
         }
         Ok(())
     }

@@ -26,6 +26,7 @@ use synod_api::types::{Concern, StatusView};
 use crate::client::locate::endpoints;
 use crate::context::{Answering, Context, has_committee};
 use crate::failure::{Exit, Failure, Outcome};
+use crate::node_flags::with_node_flags;
 use crate::output::shown;
 use crate::reach;
 use crate::wallet::network::{Network, Pin};
@@ -128,6 +129,7 @@ impl Doctor {
         };
         match examined {
             Ok(healthy) => {
+                let warnings = warnings.iter().map(|warning| with_node_flags(warning)).collect();
                 context.output.result(&Healthy { warnings, history_from, reach, ..healthy });
                 Ok(())
             }

@@ -39,7 +39,7 @@ use synod_types::amount::format_syn;
 use synod_types::committee::{FaultModel, Quorums, fault_model};
 use synod_types::genesis::{Member, Ordering};
 use synod_types::rules::{Consortium, is_node_name};
-use synod_types::{Address, ForkName, Genesis};
+use synod_types::{Address, B256, ForkName, Genesis};
 
 use self::committee::CommitteeOptions;
 use self::consortium::RuleOptions;
@@ -49,6 +49,7 @@ pub(crate) use self::network::refuse_mining;
 use self::nodes::{NodeAddress, Nodes};
 use self::state::StateFile;
 use super::settings::SettingsOptions;
+use crate::client::local_node::{self, LocalNode};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
@@ -123,6 +124,10 @@ struct Made {
     #[serde(skip_serializing_if = "Consortium::is_default")]
     consortium: Consortium,
     nodes: Vec<nodes::MadeNode>,
+    /// The RPC URL of the node that will run on this machine, if that is known.
+    rpc: Option<String>,
+    /// The command that switches the wallet to this network, once the node is running.
+    switch_wallet: String,
     warnings: Vec<String>,
     #[serde(skip)]
     mines: bool,
@@ -225,13 +230,21 @@ impl Init {
         if created {
             warnings.extend(consortium::warnings(&genesis));
         }
+        let hash = genesis.hash();
+        let local = nodes.local();
+        if let Some((folder, rpc)) = &local
+            && let Err(failure) = record_first_node(context, hash, folder, rpc)
+        {
+            warnings.push(format!("the wallet will need --rpc to find this node: {failure}"));
+        }
+        let rpc = local.map(|(_, rpc)| rpc);
         for warning in &warnings {
             context.output.warning(warning);
         }
         context.output.result(&Made {
             created,
             chain_id: genesis.chain_id,
-            genesis_hash: genesis.hash().to_string(),
+            genesis_hash: hash.to_string(),
             genesis_file: nodes.genesis_file().display().to_string(),
             ordering,
             mining: (!ordering.has_committee()).then(|| Mining {
@@ -248,6 +261,8 @@ impl Init {
             consortium: genesis.consortium.clone(),
             mines: nodes.mine(),
             nodes: made,
+            switch_wallet: local_node::switch_command(hash, rpc.as_deref().unwrap_or("URL")),
+            rpc,
             warnings,
         });
         Ok(())
@@ -281,6 +296,17 @@ impl Committee {
         let may_lie = model == FaultModel::Byzantine;
         Some(Self { members: genesis.members.clone(), quorum, faults, may_lie })
     }
+}
+
+/// Records the new node for the wallet, unless this machine already has a node of the network. A further data
+/// directory is often meant for another machine.
+fn record_first_node(context: &Context, genesis: B256, folder: &Path, rpc: &str) -> Outcome<()> {
+    let has_node = LocalNode::of(genesis).is_some_and(|node| node.config().is_some());
+    // A service account may have no home directory, and then has no wallet either.
+    if has_node || context.home().is_err() {
+        return Ok(());
+    }
+    local_node::record(genesis, folder, rpc)
 }
 
 /// Returns the kind (native or Ethereum) of each account in the local wallet. The map is empty if the wallet
@@ -388,38 +414,37 @@ impl fmt::Display for Made {
 
 impl Made {
     fn next_steps(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(formatter, "Next:")?;
         match self.nodes.as_slice() {
             [node] => {
                 let idle = self.created && self.mining.is_some() && !self.mines;
                 let mining = if idle { " --mine 1 --reward-to NAME" } else { "" };
+                writeln!(formatter, "Next, start the node:")?;
                 writeln!(formatter, "  synod node --config {}{mining}", shell_word(&node.config))?;
             }
             _ => writeln!(
                 formatter,
-                "  copy each data directory to its machine, and run there: synod node --config \
-                 NAME/node.toml"
+                "Next, move each data directory to its machine, and run there:\n  synod node --config NAME/node.toml"
             )?,
         }
+        writeln!(
+            formatter,
+            "In another terminal, switch the wallet to this network:\n  {}",
+            self.switch_wallet
+        )?;
         if !self.created {
-            write!(
-                formatter,
-                "  synod chain status    # in another terminal; shows when the node has caught up"
-            )?;
+            let rpc = shell_word(self.rpc.as_deref().unwrap_or("URL"));
+            write!(formatter, "To see when the node has caught up:\n  synod chain status --rpc {rpc}")?;
             return self.wait_for_a_vote(formatter);
         }
         if let [node] = self.nodes.as_slice() {
-            writeln!(
-                formatter,
-                "  synod invite --config {}    # prints an invitation code for other nodes",
-                shell_word(&node.config)
-            )?;
+            writeln!(formatter, "To print an invitation code for other nodes:")?;
+            writeln!(formatter, "  synod invite --config {}", shell_word(&node.config))?;
         }
         let first =
             self.nodes.first().map(nodes::MadeNode::shown_address).map(shell_word).unwrap_or_default();
         write!(
             formatter,
-            "  to add a node later, give it {} and an address:\n  synod init FOLDER --genesis genesis.json --bootstrap {first}",
+            "To add a node later, give it {} and an address:\n  synod init FOLDER --genesis genesis.json --bootstrap {first}",
             self.genesis_file
         )
     }
@@ -435,13 +460,13 @@ impl Made {
         {
             write!(
                 formatter,
-                "\n  the network is closed; a member must list the node before it can connect:\n  {}",
+                "\nThe network is closed; a member must list the node before it can connect:\n  {}",
                 allow_command(&node.name, &node.peer_id)
             )?;
         }
         write!(
             formatter,
-            "\n  the node has no vote yet; a member can add it to the committee:\n  synod validator add {} --key {key} --out change.json --member FOLDER",
+            "\nThe node has no vote yet; a member can add it to the committee:\n  synod validator add {} --key {key} --out change.json --member FOLDER",
             shell_word(&node.name)
         )
     }

@@ -12,6 +12,7 @@ use synod_node::network::{Endpoint, PeerAddress};
 use synod_types::{Genesis, PublicKey};
 
 use super::keys::{KEY_FILES, NodeKeys};
+use crate::commands::local_address::local_url;
 use crate::commands::settings::{SettingsOptions, new_name};
 use crate::failure::{Failure, Outcome};
 use crate::home::private_folder;
@@ -252,6 +253,16 @@ impl Configured {
     /// Returns true if any of the nodes is configured to mine.
     pub(crate) fn mine(&self) -> bool {
         self.nodes.iter().any(|(_, config, _)| config.mining.enabled)
+    }
+
+    /// Returns the data directory and RPC URL of the node that will run on this machine, if that is known: the
+    /// only node, or else the first node with a loopback address.
+    pub(crate) fn local(&self) -> Option<(&Path, String)> {
+        let is_local = |node: &Planned| {
+            self.nodes.len() == 1 || node.listen.iter().any(|address| address.ip().is_loopback())
+        };
+        let (node, config, _) = self.nodes.iter().find(|(node, ..)| is_local(node))?;
+        Some((&node.folder, local_url(config.rpc.listen)))
     }
 
     /// Returns the path of the network's genesis file.

@@ -1,7 +1,6 @@
 //! `synod join` creates a node's data directory from an invitation, and runs the node.
 //!
-//! - [`report`] prints the network summary and the node's progress.
-//! - [`joined_node`] points the wallet at the new node.
+//! [`report`] prints the network summary and the node's progress.
 
 mod report;
 
@@ -19,14 +18,15 @@ use synod_types::Genesis;
 use self::report::Joined;
 use super::init::nodes::{CONFIG_FILE, Nodes, PEER_PORT, all_interfaces};
 use super::init::{self, invited};
-use super::joined_node;
 use super::local_address::local_url;
 use super::node;
 use super::settings::{SettingsOptions, reward_variable};
+use crate::client::local_node;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::ownership::keeping_owner;
 use crate::wallet::keystore::random_secret;
+use crate::wallet::network::{Network, Pin};
 use crate::wallet::password::{Password, PasswordSource};
 
 /// The number of consecutive ports to try when looking for a free port, starting at the default.
@@ -67,7 +67,7 @@ impl Join {
     /// Fails if no peer provides the genesis, the data directory cannot be created, or the node fails.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         let folder =
-            self.folder.clone().map_or_else(|| joined_node::usual_folder(self.invitation.genesis), Ok)?;
+            self.folder.clone().map_or_else(|| local_node::usual_folder(self.invitation.genesis), Ok)?;
         keeping_owner(&folder, || self.run_in(context, folder.clone()))
     }
 
@@ -128,7 +128,7 @@ impl Join {
         }
         config.warnings(&genesis).iter().for_each(|warning| context.output.warning(warning));
         let mut joined = Joined::new(&config, &genesis, height, name);
-        joined.switch_wallet = joined_node::connect(&config, &genesis)?;
+        joined.switch_wallet = connect_wallet(context, &config, &genesis)?;
         drop(genesis);
         context.output.result_and_stay(&joined)?;
 
@@ -185,6 +185,17 @@ impl Join {
         nodes.write(genesis, Some(&password))?;
         Ok(password)
     }
+}
+
+/// Records the node, so that the wallet can find it. If the wallet is not yet bound to a network, binds it to this
+/// one. If the wallet is bound to a different network, returns the command that switches it.
+fn connect_wallet(context: &Context, config: &Config, genesis: &Genesis) -> Outcome<Option<String>> {
+    let hash = genesis.hash();
+    let rpc = local_url(config.rpc.listen);
+    local_node::record(hash, &config.folder, &rpc)?;
+    let network = Network { chain_id: genesis.chain_id, genesis_hash: hash, testnet: false };
+    let is_other = Pin::new(&context.wallet()?).check(&network, None).is_err();
+    Ok(is_other.then(|| local_node::switch_command(hash, &rpc)))
 }
 
 /// Returns `usual` if its port is free, and otherwise the address with the next free port.

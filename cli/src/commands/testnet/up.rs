@@ -2,33 +2,40 @@
 //! replaces it with a new network.
 
 use std::fmt;
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::Ipv4Addr;
 use std::path::Path;
 use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
 use synod_node::miner::{Kernel, measure};
+use synod_node::network::listen;
 use synod_testnet::folder::{Endpoints, Folder};
 use synod_testnet::listen::Listen;
 use synod_testnet::network::{Started, Testnet};
 use synod_testnet::plan::{MINERS, Options, Plan};
 use synod_testnet::ports::{self, Moved};
 use synod_testnet::process::{LISTEN_VARIABLES, NODE_VARIABLES};
+use synod_types::address::format_address;
 use synod_types::genesis::DEFAULT_CODE_BYTES;
+use synod_types::test_accounts::WELL_KNOWN;
 
 use super::container::ContainerFlags;
 use super::failure;
 use super::flags::Flags;
 use super::nodes::{Done, client, statuses};
+use crate::client::local_node::switch_command;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::{count, shell_word};
+use crate::wallet::network::Pin;
 
 /// The duration of the hash rate measurement that determines a new network's initial difficulty.
 const CALIBRATION: Duration = Duration::from_millis(200);
 /// The hint shown when mining flags are given for a new network that would not use proof of work.
 const TO_MINE: &str = "add --ordering pow";
+/// The chain id that Hardhat and anvil use by default.
+const HARDHAT_CHAIN_ID: u64 = 31_337;
 
 /// Create and start the test network, or start its stopped nodes
 ///
@@ -122,7 +129,7 @@ impl Up {
         // If the requested port was taken at startup and still is, repeating the same command must succeed.
         let is_lost = |(kind, _, port, _): &Missed| {
             ports::first_ports(made)[*kind] == *port
-                && TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_err()
+                && listen::bind((Ipv4Addr::LOCALHOST, *port).into()).is_err()
         };
         let Some((_, flag, port, has)) = missed(flags, &endpoints).find(|one| !is_lost(one)) else {
             return Ok(wanted);
@@ -260,10 +267,15 @@ fn missed(flags: &Flags, endpoints: &Endpoints) -> impl Iterator<Item = Missed> 
 
 /// Prints the started network, and warns wherever it differs from what the user requested.
 fn report(flags: &Flags, started: Started, context: &Context) {
-    if let Some(url) = crate::commands::joined_node::running_node() {
+    let pinned = context.wallet().and_then(|wallet| Pin::new(&wallet).read()).unwrap_or_default();
+    // The wallet follows a reset of the test network by itself, but never leaves a real network.
+    if let Some(network) = pinned.filter(|network| !network.testnet)
+        && let Some(node) = started.endpoints.nodes.first()
+    {
         context.output.warning(format_args!(
-            "the wallet uses the joined node at {url}; to use a test network as well, set another \
-             SYNOD_HOME"
+            "the wallet uses {}; set another SYNOD_HOME for tests, or switch with `{}`",
+            network.title(),
+            switch_command(&started.endpoints.genesis_hash, &node.rpc)
         ));
     }
     for variable in LISTEN_VARIABLES.into_iter().chain(NODE_VARIABLES) {
@@ -333,7 +345,8 @@ fn miners(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::Res
     let (user, password) = MINERS;
     writeln!(
         formatter,
-        "Miners: minerd -a sha256d -o {url} -u {user} -p {password}   (with -u ADDRESS, the rewards go there)"
+        "Mine with `synod mine --to dev0`, or with another miner, where -u ADDRESS redirects the rewards:\n  \
+         minerd -a sha256d -o {url} -u {user} -p {password}"
     )
 }
 
@@ -341,6 +354,12 @@ fn accounts(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::R
     writeln!(formatter, "Funded accounts with 1,000,000 SYN each; their keys are public:")?;
     for account in &endpoints.accounts {
         writeln!(formatter, "  {:<5} {}", account.name, account.address)?;
+    }
+    if endpoints.chain_id == HARDHAT_CHAIN_ID {
+        writeln!(formatter, "The default accounts of Hardhat and anvil are funded too:")?;
+        for (index, address) in WELL_KNOWN.iter().enumerate() {
+            writeln!(formatter, "  {index:<5} {}", format_address(address))?;
+        }
     }
     Ok(())
 }

@@ -19,6 +19,7 @@ use super::saving::save;
 use super::submission::SubmissionOptions;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
+use crate::node_flags::with_node_flags;
 use crate::output::{quoted, shell_word};
 
 /// Add a member's approval to a committee change file
@@ -212,7 +213,7 @@ impl fmt::Display for Written {
         if self.approvals < self.quorum {
             write!(formatter, "another member runs: synod validator sign {file} --member FOLDER")
         } else {
-            write!(formatter, "synod validator submit {file} --from ACCOUNT")
+            formatter.write_str(&with_node_flags(&format!("synod validator submit {file} --from ACCOUNT")))
         }
     }
 }

@@ -14,11 +14,13 @@ use crate::amount::decimal;
 use crate::client::checks::{CheckFlags, remark};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::node_flags::with_node_flags;
 use crate::output::count;
 use crate::wallet::draft::Wei;
 use crate::wallet::keystore::Sorted;
 use crate::wallet::maturity::Maturity;
 use crate::wallet::names::Account;
+use crate::wallet::network::Network;
 use crate::wallet::tokens::{Holdings, Token, TokenAmount};
 
 /// The maximum number of token addresses listed under an account's balance, for tokens that the user has not
@@ -49,6 +51,7 @@ pub(crate) struct Balance {
 #[derive(Debug, Serialize)]
 struct Balances {
     accounts: Vec<Held>,
+    network: Network,
     height: u64,
     /// The light client's verification result for all listed balances. It is "unproven" if any balance could
     /// not be verified.
@@ -96,6 +99,7 @@ impl Balance {
         let warnings = Vec::from_iter((!self.linearizable).then(|| session.lag()).flatten());
         let mut balances = Balances {
             accounts: Vec::new(),
+            network: session.network.clone(),
             height: session.status.head.height.0,
             check: Check::Skipped,
             warnings,
@@ -172,7 +176,7 @@ impl fmt::Display for Balances {
         for held in &self.accounts {
             writeln!(formatter, "{held}")?;
         }
-        write!(formatter, "at block {}{}", self.height, remark(&self.check))
+        write!(formatter, "at block {} of {}{}", self.height, self.network.title(), remark(&self.check))
     }
 }
 
@@ -219,8 +223,8 @@ impl fmt::Display for Held {
         )?;
         writeln!(
             formatter,
-            "  anyone can send you tokens; to show a token that you trust: synod contract add NAME \
-             ADDRESS"
+            "  anyone can send you tokens; to show a token that you trust: {}",
+            with_node_flags("synod contract add NAME ADDRESS")
         )
     }
 }

@@ -16,6 +16,7 @@ use super::runs::payer_of_run;
 use crate::client::interrupt;
 use crate::context::{Context, Session};
 use crate::failure::{Failure, Outcome};
+use crate::node_flags::with_node_flags;
 use crate::output::count;
 use crate::wallet::fees::{TRANSFER_GAS, random_salt, suggested};
 use crate::wallet::list::runs::parse_name;
@@ -170,8 +171,9 @@ impl fmt::Display for Cancelled {
         if self.paid_before > 0 {
             writeln!(
                 formatter,
-                "paid before: {}; see `synod wallet runs NAME`",
-                count(self.paid_before as u64, "row")
+                "paid before: {}; see `{}`",
+                count(self.paid_before as u64, "row"),
+                with_node_flags("synod wallet runs NAME")
             )?;
         }
         Ok(())

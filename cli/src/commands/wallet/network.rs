@@ -9,6 +9,7 @@ use synod_types::B256;
 use super::runs::title;
 use crate::client::Settle;
 use crate::client::checks::Checking;
+use crate::client::local_node::{LocalNode, with_start_hint};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::network::{Network, Pin, trust};
@@ -62,8 +63,14 @@ impl PinnedNetwork {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let pin = Pin::new(&context.wallet()?);
         if let Some(hash) = self.accept {
-            let mut node = context.node()?;
-            let mut status = node.status().settle()?;
+            let mut node = match LocalNode::of(hash).and_then(LocalNode::running_url) {
+                Some(url) if context.named_nodes()?.is_empty() => context.within(url).node()?,
+                _ => context.node()?,
+            };
+            let mut status = node.status().settle().map_err(|failure| match failure.code() {
+                "unreachable" => with_start_hint(failure, LocalNode::of(hash)),
+                _ => failure,
+            })?;
             if status.genesis_hash == hash && context.checking != Checking::Off {
                 // Take the chain id and the test network flag from the verified genesis, not from the node's
                 // status.
@@ -77,7 +84,8 @@ impl PinnedNetwork {
                     network.title(),
                     network.genesis_hash
                 );
-                return Err(Failure::new(Exit::Verification, "wrong_network", message));
+                let failure = Failure::new(Exit::Verification, "wrong_network", message);
+                return Err(with_start_hint(failure, LocalNode::of(hash)));
             }
             pin.write(&network)?;
         }

@@ -8,6 +8,7 @@ use synod_types::address::format_address;
 
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::node_flags::with_node_flags;
 use crate::output::in_quotes;
 use crate::wallet::contacts;
 use crate::wallet::keystore::{StoredKey, random_secret};
@@ -133,6 +134,6 @@ impl fmt::Display for Created {
         )?;
         writeln!(formatter, "{}\n", self.columns)?;
         writeln!(formatter, "  key file  {}", self.key_file)?;
-        write!(formatter, "  next      synod wallet balance {}", self.name)
+        write!(formatter, "  next      {}", with_node_flags(&format!("synod wallet balance {}", self.name)))
     }
 }

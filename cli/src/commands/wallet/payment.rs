@@ -19,6 +19,7 @@ use crate::client::interrupt;
 use crate::context::{Context, Session};
 use crate::date;
 use crate::failure::{Exit, Failure, Outcome};
+use crate::node_flags::with_node_flags;
 use crate::wallet::asset::Transfer;
 use crate::wallet::draft::Wei;
 use crate::wallet::effect::Effect;
@@ -446,7 +447,10 @@ impl fmt::Display for Paid {
             _ if self.status == "unknown" => {
                 writeln!(formatter, "{title} counts as made by your decision; no node has its receipt")?;
             }
-            _ => writeln!(formatter, "✓ {title}, submitted; `synod chain tx {}` shows its status", self.id)?,
+            _ => {
+                let command = with_node_flags(&format!("synod chain tx {}", self.id));
+                writeln!(formatter, "✓ {title}, submitted; `{command}` shows its status")?;
+            }
         }
         if let (Some(Wei(fee)), Some(gas)) = (self.fee, self.gas_used) {
             let each = fee.checked_div(U256::from(gas)).unwrap_or_default();

@@ -14,6 +14,7 @@ use super::runs::{senders, title};
 use crate::context::{Context, Session};
 use crate::date;
 use crate::failure::Outcome;
+use crate::node_flags::with_node_flags;
 use crate::output::quoted;
 use crate::wallet::asset::Assets;
 use crate::wallet::payments::payer::Payer;
@@ -177,7 +178,7 @@ impl fmt::Display for Listing {
         states
             .into_iter()
             .map(describe)
-            .try_for_each(|(name, advice)| write!(formatter, "\n{name}: {advice}"))
+            .try_for_each(|(name, advice)| write!(formatter, "\n{name}: {}", with_node_flags(advice)))
     }
 }
 

@@ -12,6 +12,7 @@ use super::payments::read_journal;
 use crate::context::{Context, Session};
 use crate::date;
 use crate::failure::{Failure, Outcome};
+use crate::node_flags::with_node_flags;
 use crate::output::{briefly, count, in_quotes, quoted};
 use crate::wallet::asset::{Assets, Sums, Total};
 use crate::wallet::names::Account;
@@ -229,8 +230,9 @@ pub(super) fn title(session: &Session, address: Address) -> Outcome<String> {
 impl fmt::Display for Listing {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.runs.is_empty() {
-            return formatter
-                .write_str("no runs yet; start one: synod wallet pay FILE --from ACCOUNT --run NAME");
+            return formatter.write_str(&with_node_flags(
+                "no runs yet; start one: synod wallet pay FILE --from ACCOUNT --run NAME",
+            ));
         }
         let (shown, hidden): (Vec<_>, Vec<_>) =
             self.runs.iter().partition(|run| self.shows_references || !run.is_reference);

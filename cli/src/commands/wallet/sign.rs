@@ -15,6 +15,7 @@ use super::payment::open;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
+use crate::node_flags::with_node_flags;
 use crate::output::shell_word;
 use crate::wallet::draft::{Draft, Unsigned, Wei};
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
@@ -153,9 +154,9 @@ impl fmt::Display for Signed {
             Some(file) => {
                 write!(
                     formatter,
-                    "✓ signed, not sent: {}\n  next     synod wallet submit {}",
+                    "✓ signed, not sent: {}\n  next     {}",
                     self.id,
-                    shell_word(file)
+                    with_node_flags(&format!("synod wallet submit {}", shell_word(file)))
                 )
             }
             None => write!(formatter, "{}", self.raw),

@@ -47,7 +47,7 @@ pub(crate) struct Where {
 /// replaces earlier cuts and delays.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod testnet fault partition 0,1 2,3\n  synod testnet fault partition 0 1,2,3 --hold\n  synod testnet fault partition 0,1,2 2,3          # node2 is a bridge\n  synod testnet fault partition 0,1 1,2 2,3 3,0    # a ring"
+    after_help = "Examples:\n  synod testnet fault partition 0,1 2,3\n  synod testnet fault partition 0 1,2,3 --hold\n  With node2 as a bridge:\n    synod testnet fault partition 0,1,2 2,3\n  A ring:\n    synod testnet fault partition 0,1 1,2 2,3 3,0"
 )]
 pub(crate) struct Partition {
     /// Groups of node numbers, such as 0,1 2,3

@@ -1,0 +1,99 @@
+//! Records the RPC URL of the local node that `synod init` or `synod join` has set up for a network, so that the
+//! wallet finds the node on any port. A record never changes which network the wallet uses.
+
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use synod_node::{files, home};
+use synod_types::B256;
+
+use super::locate::{START_ANY_NODE, START_TESTNET};
+use crate::failure::{Failure, Outcome};
+use crate::home::{Home, private_folder};
+use crate::output::shell_word;
+use crate::wallet::network::Pin;
+
+const FILE_LIMIT: usize = 16 * 1024;
+
+/// The data directory and RPC URL of a network's local node. The record is stored next to that network's default
+/// data directory.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct LocalNode {
+    folder: PathBuf,
+    rpc: String,
+}
+
+impl LocalNode {
+    /// Returns the recorded node of the network with this genesis hash.
+    pub(crate) fn of(genesis: B256) -> Option<Self> {
+        files::read_json(&usual_folder(genesis).ok()?.with_extension("json"), FILE_LIMIT).ok()
+    }
+
+    /// Returns the recorded node of the wallet's network.
+    pub(crate) fn of_wallet() -> Option<Self> {
+        let pinned = Pin::new(&Home::locate().ok()?.wallet()).read().ok()??;
+        Self::of(pinned.genesis_hash)
+    }
+
+    /// Returns the node's RPC URL, if the node is running.
+    pub(crate) fn running_url(self) -> Option<String> {
+        home::is_locked(&self.folder).then_some(self.rpc)
+    }
+
+    /// Returns the node's configuration file, unless the data directory has been moved or deleted.
+    pub(crate) fn config(&self) -> Option<PathBuf> {
+        Some(self.folder.join("node.toml")).filter(|file| file.exists())
+    }
+}
+
+/// Returns the default data directory for a node of the network with this genesis hash.
+pub(crate) fn usual_folder(genesis: B256) -> Outcome<PathBuf> {
+    Ok(Home::locate()?.networks().join(&genesis.to_string()[2..10]))
+}
+
+/// Records the node in `folder` as its network's local node.
+pub(crate) fn record(genesis: B256, folder: &Path, rpc: &str) -> Outcome<()> {
+    private_folder(&Home::locate()?.networks())?;
+    let path = usual_folder(genesis)?.with_extension("json");
+    let write = || {
+        let node = LocalNode { folder: std::path::absolute(folder)?, rpc: rpc.to_owned() };
+        // Several nodes of one home directory may join at the same time.
+        synod_files::write::replace_shared_with(&path, |file| Ok(serde_json::to_writer(file, &node)?))
+    };
+    write().map_err(|error| Failure::file(&path, &error))
+}
+
+/// Updates the record if the recorded node is about to start on another port, or in a moved data directory.
+pub(crate) fn update(genesis: B256, folder: &Path, rpc: &str) -> Outcome<()> {
+    let Some(recorded) = LocalNode::of(genesis) else { return Ok(()) };
+    // Joining `.` makes an empty path mean the working directory.
+    let Ok(folder) = folder.join(".").canonicalize() else { return Ok(()) };
+    let is_recorded = recorded.folder.canonicalize().is_ok_and(|recorded| recorded == folder);
+    let is_outdated = if is_recorded { recorded.rpc != rpc } else { recorded.config().is_none() };
+    // A second start in a locked directory will fail, and must not replace the running node's URL.
+    if is_outdated && !home::is_locked(&folder) { record(genesis, &folder, rpc) } else { Ok(()) }
+}
+
+/// Returns the command that switches the wallet to the network of the node at `rpc`.
+pub(crate) fn switch_command(genesis: impl std::fmt::Display, rpc: &str) -> String {
+    format!("synod wallet network --accept {genesis} --rpc {}", shell_word(rpc))
+}
+
+/// If the failure's hint is the generic advice to start a node, replaces it with the command that starts the
+/// recorded node of the wallet's network.
+pub(crate) fn with_restart_hint(failure: Failure) -> Failure {
+    if !matches!(failure.next_step(), Some(START_ANY_NODE | START_TESTNET)) {
+        return failure;
+    }
+    with_start_hint(failure, LocalNode::of_wallet())
+}
+
+/// Replaces the failure's hint with the command that starts `node`, if that node exists and is stopped.
+pub(crate) fn with_start_hint(failure: Failure, node: Option<LocalNode>) -> Failure {
+    let stopped = node.filter(|node| !home::is_locked(&node.folder));
+    let Some(config) = stopped.and_then(|node| node.config()) else { return failure };
+    failure.hint(format!(
+        "your node of this network is not running; start it with `synod node --config {}`",
+        shell_word(config.display())
+    ))
+}

@@ -1,0 +1,137 @@
+//! Repeats the flags that select a node, such as `--rpc`, in the commands that hints suggest. Without them, a
+//! pasted hint would query another node, and possibly another network.
+//!
+//! Hints come from the CLI, its libraries and the node, so the flags are added when a hint is printed. A hint
+//! writes a command either between backticks, or after a colon or an indentation up to the end of the clause.
+//! Values from the environment are not repeated, and a token within a URL is never printed.
+
+use std::sync::OnceLock;
+
+use clap::ArgMatches;
+use clap::parser::ValueSource;
+use synod_api::client::Url;
+use synod_wallet::text::shell_word;
+
+/// The commands and command groups that query a node.
+const QUERYING: [&str; 6] = ["wallet", "chain", "contract", "validator", "doctor", "mine"];
+/// The commands of those groups that need no node, or take their nodes as arguments.
+const LOCAL: [&str; 17] = [
+    "wallet contact",
+    "wallet export",
+    "wallet import",
+    "wallet list",
+    "wallet new",
+    "wallet password",
+    "wallet rename",
+    "wallet sign",
+    "chain audit",
+    "chain check",
+    "chain diff",
+    "chain export",
+    "chain import",
+    "chain verify",
+    "validator balances",
+    "validator key",
+    "validator state",
+];
+
+/// A flag's name, and its value quoted for a shell.
+type Flag = (&'static str, String);
+
+/// The flags on this process's command line.
+static FLAGS: OnceLock<Vec<Flag>> = OnceLock::new();
+
+/// Saves the flags that select a node.
+pub(crate) fn remember(matches: &ArgMatches) {
+    let mut flags = Vec::new();
+    for (id, name) in [("rpc", "--rpc"), ("rpc_token_file", "--rpc-token-file"), ("rpc_ca", "--rpc-ca")] {
+        if matches.value_source(id) != Some(ValueSource::CommandLine) {
+            continue;
+        }
+        let values = matches.get_raw(id).into_iter().flatten().map(|value| value.to_string_lossy());
+        let values: Vec<String> = if id == "rpc" {
+            // A parsed URL is displayed without its token.
+            values.filter_map(|value| Some(Url::parse(&value).ok()?.to_string())).collect()
+        } else {
+            values.map(String::from).collect()
+        };
+        flags.push((name, shell_word(values.join(","))));
+    }
+    FLAGS.get_or_init(|| flags);
+}
+
+/// Adds the saved flags to each command in `hint` that queries a node.
+pub(crate) fn with_node_flags(hint: &str) -> String {
+    add_flags(hint, FLAGS.get().map_or(&[], Vec::as_slice))
+}
+
+fn add_flags(hint: &str, flags: &[Flag]) -> String {
+    let mut result = String::new();
+    let mut rest = hint;
+    while let Some(start) = rest.find("synod ") {
+        result.push_str(&rest[..start]);
+        rest = &rest[start..];
+        let is_command =
+            result.is_empty() || ["`", ": ", "; ", "  ", "&& "].iter().any(|mark| result.ends_with(mark));
+        let length = if is_command { command_length(rest) } else { "synod ".len() };
+        let (command, after) = rest.split_at(length);
+        result.push_str(command);
+        if queries_node(command) {
+            for (name, value) in flags {
+                if !command.split([' ', '=']).any(|word| word == *name) {
+                    result.push_str(&format!(" {name} {value}"));
+                }
+            }
+        }
+        rest = after;
+    }
+    result + rest
+}
+
+/// Returns the length of the command at the start of `text`, up to the last place where a flag may follow.
+fn command_length(text: &str) -> usize {
+    const ENDS: [&str; 8] = ["`", ";", ", ", "\n", " &&", " |", " (", " -- "];
+    let mut is_quoted = false;
+    let mut letters = text.char_indices();
+    while let Some((at, letter)) = letters.next() {
+        match letter {
+            '\'' => is_quoted = !is_quoted,
+            _ if is_quoted => {}
+            '\\' => {
+                letters.next();
+            }
+            _ if ENDS.iter().any(|end| text[at..].starts_with(end)) => return at,
+            _ => {}
+        }
+    }
+    text.len()
+}
+
+fn queries_node(command: &str) -> bool {
+    let words: Vec<&str> = command.split_whitespace().skip(1).take(2).collect();
+    words.first().is_some_and(|group| QUERYING.contains(group))
+        && !LOCAL.contains(&words.join(" ").as_str())
+        && !command.ends_with("--help")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn flags_are_added_to_the_end_of_each_command_that_queries_a_node() {
+        // A plus sign marks each place where the flag belongs.
+        for marked in [
+            "use `synod wallet bump 0x12+` or `synod wallet cancel 0x12+`",
+            "to switch: synod wallet network --accept 0x12+; or run `synod testnet up`",
+            "try: synod wallet new bob && synod wallet balance bob+\n  synod doctor+",
+            "`synod wallet runs 'it'\\''s; `synod doctor`'+` shows the rows",
+            "`synod wallet pay --from dev0+ -- -list.csv`",
+            "`synod chain status --rpc=9000` or `synod contract deploy --help`",
+            "a transaction, as synod wallet send makes them",
+        ] {
+            let hint = add_flags(&marked.replace('+', ""), &[("--rpc", "URL".to_owned())]);
+            assert_eq!(hint, marked.replace('+', " --rpc URL"));
+        }
+    }
+}
