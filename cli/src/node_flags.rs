@@ -13,7 +13,7 @@ use synod_api::client::Url;
 use synod_wallet::text::shell_word;
 
 /// The commands and command groups that query a node.
-const QUERYING: [&str; 6] = ["wallet", "chain", "contract", "validator", "doctor", "mine"];
+const QUERYING: [&str; 5] = ["wallet", "chain", "contract", "doctor", "mine"];
 /// The commands of those groups that need no node, or take their nodes as arguments.
 const LOCAL: [&str; 17] = [
     "wallet contact",
@@ -35,11 +35,17 @@ const LOCAL: [&str; 17] = [
     "validator state",
 ];
 
-/// A flag's name, and its value quoted for a shell.
-type Flag = (&'static str, String);
+/// The parts of a command line that its hints depend on.
+struct CommandLine {
+    /// Each flag's name, and its value quoted for a shell.
+    flags: Vec<(&'static str, String)>,
+    /// True for `synod validator`. Other commands suggest `synod validator` for a member to run at its own node,
+    /// often because the selected node is cut off.
+    is_validator: bool,
+}
 
-/// The flags on this process's command line.
-static FLAGS: OnceLock<Vec<Flag>> = OnceLock::new();
+/// This process's command line.
+static COMMAND_LINE: OnceLock<CommandLine> = OnceLock::new();
 
 /// Saves the flags that select a node.
 pub(crate) fn remember(matches: &ArgMatches) {
@@ -57,15 +63,16 @@ pub(crate) fn remember(matches: &ArgMatches) {
         };
         flags.push((name, shell_word(values.join(","))));
     }
-    FLAGS.get_or_init(|| flags);
+    let is_validator = matches.subcommand_name() == Some("validator");
+    COMMAND_LINE.get_or_init(|| CommandLine { flags, is_validator });
 }
 
 /// Adds the saved flags to each command in `hint` that queries a node.
 pub(crate) fn with_node_flags(hint: &str) -> String {
-    add_flags(hint, FLAGS.get().map_or(&[], Vec::as_slice))
+    COMMAND_LINE.get().map_or_else(|| hint.to_owned(), |line| add_flags(hint, line))
 }
 
-fn add_flags(hint: &str, flags: &[Flag]) -> String {
+fn add_flags(hint: &str, line: &CommandLine) -> String {
     let mut result = String::new();
     let mut rest = hint;
     while let Some(start) = rest.find("synod ") {
@@ -76,8 +83,8 @@ fn add_flags(hint: &str, flags: &[Flag]) -> String {
         let length = if is_command { command_length(rest) } else { "synod ".len() };
         let (command, after) = rest.split_at(length);
         result.push_str(command);
-        if queries_node(command) {
-            for (name, value) in flags {
+        if queries_same_node(command, line) {
+            for (name, value) in &line.flags {
                 if !command.split([' ', '=']).any(|word| word == *name) {
                     result.push_str(&format!(" {name} {value}"));
                 }
@@ -107,9 +114,11 @@ fn command_length(text: &str) -> usize {
     text.len()
 }
 
-fn queries_node(command: &str) -> bool {
+fn queries_same_node(command: &str, line: &CommandLine) -> bool {
     let words: Vec<&str> = command.split_whitespace().skip(1).take(2).collect();
-    words.first().is_some_and(|group| QUERYING.contains(group))
+    words
+        .first()
+        .is_some_and(|group| QUERYING.contains(group) || (*group == "validator" && line.is_validator))
         && !LOCAL.contains(&words.join(" ").as_str())
         && !command.ends_with("--help")
 }
@@ -120,6 +129,7 @@ mod tests {
 
     #[test]
     fn flags_are_added_to_the_end_of_each_command_that_queries_a_node() {
+        let line = CommandLine { flags: vec![("--rpc", "URL".to_owned())], is_validator: false };
         // A plus sign marks each place where the flag belongs.
         for marked in [
             "use `synod wallet bump 0x12+` or `synod wallet cancel 0x12+`",
@@ -128,9 +138,10 @@ mod tests {
             "`synod wallet runs 'it'\\''s; `synod doctor`'+` shows the rows",
             "`synod wallet pay --from dev0+ -- -list.csv`",
             "`synod chain status --rpc=9000` or `synod contract deploy --help`",
+            "a member must run: synod validator allow node NAME",
             "a transaction, as synod wallet send makes them",
         ] {
-            let hint = add_flags(&marked.replace('+', ""), &[("--rpc", "URL".to_owned())]);
+            let hint = add_flags(&marked.replace('+', ""), &line);
             assert_eq!(hint, marked.replace('+', " --rpc URL"));
         }
     }

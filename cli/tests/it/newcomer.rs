@@ -30,7 +30,9 @@ fn a_newcomer_gets_through_the_readme() {
             let command = command.replace("HASH", &hash).replace("INVITATION", &invitation);
             match command.split(' ').collect::<Vec<_>>()[..] {
                 ["synod", "init", ..] => hash = word_after(&terminal.run(&command), "genesis "),
-                ["synod", "invite", ..] => invitation = word_after(&terminal.run(&command), "synod join "),
+                ["synod", "invite", ..] => {
+                    invitation = printed_command(&terminal.run(&command), "synod1").to_owned()
+                }
                 ["synod", "wallet", "balance", ..] => balances.push(terminal.run(&command)),
                 ["synod", "node", ..] => run_founding_node(terminal, &command, &hash),
                 ["synod", "join", ..] => drop(terminal.occupy(&command, "with 1 peer; mining")),

@@ -67,8 +67,8 @@ impl PinnedNetwork {
                 Some(url) if context.named_nodes()?.is_empty() => context.within(url).node()?,
                 _ => context.node()?,
             };
-            let mut status = node.status().settle().map_err(|failure| match failure.code() {
-                "unreachable" => with_start_hint(failure, LocalNode::of(hash)),
+            let mut status = node.status().settle().map_err(|failure| match failure.exit() {
+                Exit::Unreachable => with_start_hint(failure, LocalNode::of(hash)),
                 _ => failure,
             })?;
             if status.genesis_hash == hash && context.checking != Checking::Off {
