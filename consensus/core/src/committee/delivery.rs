@@ -92,6 +92,7 @@ impl Common {
         let slot = position.slot;
         let is_next = slot.0 == self.executed.0 + 1 && position.epoch == self.config.committee.epoch();
         assert!(is_next, "the block log appends slots in order: {position} after slot {}", self.executed);
+        self.proposing.note_execution(self.watch.busy_since, cx.now());
         self.watch_execution(cx.now());
         self.progress.note_block();
         self.repeats.note_fetch(true);
@@ -131,11 +132,17 @@ impl Common {
         self.watch_for_lag(cx.now());
     }
 
-    /// Schedules a fetch of certified blocks that are not yet executed locally. The fetch is delayed, because
-    /// the blocks may still arrive through the protocol.
+    /// Schedules a fetch of certified blocks that are not yet executed locally. A voting member delays the
+    /// fetch, because the blocks may still arrive through the protocol. A non-voting node has no other source,
+    /// so it waits only after a failed fetch.
     pub(crate) fn watch_for_lag(&mut self, now: Time) {
-        if self.certified() > self.executed {
+        if self.certified() <= self.executed {
+            return;
+        }
+        if self.votes() || self.repeats.has_fetch_failed() || mutant!("gen-8-learner-waits") {
             self.fetch_later(now);
+        } else {
+            self.repeats.fetch_by(now);
         }
     }
 

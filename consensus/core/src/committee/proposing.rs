@@ -7,7 +7,9 @@
 //!
 //! After a large payload, the leader *lingers*: it waits briefly so that the next payload also fills up.
 //! Otherwise, voting on many small blocks takes CPU time away from transactions. Busy members also appear to
-//! have high latency, which would make blocks smaller still.
+//! have high latency, which would make blocks smaller still. The wait follows the time that the leader itself
+//! needs for a block. A wait that followed the network's delay would sustain itself at a moderate load, because
+//! each wait would collect the next large payload.
 //!
 //! The minimum interval between proposals and the empty blocks on an idle chain are the proposer's policy.
 //! Other members do not enforce them.
@@ -24,10 +26,11 @@ use crate::time::Time;
 
 /// The number of small payloads that may be proposed per round trip on a high-latency network.
 const SMALL_PAYLOADS: u64 = 6;
-/// Sets the leader's pause after a large transaction batch, which lets the next batch fill up. The interval
-/// between the two proposals is the first batch's decision time multiplied by this factor, up to
-/// `LONGEST_LINGER_MS`.
-const LINGER_FACTOR: u64 = 2;
+/// After a large payload, the interval until the next proposal is this multiple of the time that the leader needs
+/// to execute and store a block. The intervals therefore shrink unless execution takes a good part of its time.
+const LINGER_PER_EXECUTION: u64 = 8;
+/// That interval is at most this multiple of the large payload's decision time, and at most `LONGEST_LINGER_MS`.
+const LINGER_PER_DECISION: u64 = 2;
 const LONGEST_LINGER_MS: u64 = 150;
 
 /// The mempool's latest report on its pending transactions.
@@ -58,9 +61,10 @@ pub(crate) struct Proposing {
     proposed_at: Option<Time>,
     /// When this member last received a payload of at least `linger_after_bytes` from the mempool.
     large_at: Option<Time>,
-    /// When the leader's pause after its last large transaction batch ends. The pause lets the next batch
-    /// fill up, and its end is set once the large batch is decided.
+    /// The latest end of the leader's pause after its last large payload. It is set once that payload is decided.
     lingers_until: Option<Time>,
+    /// The moving average of the time that this member needs to execute and store a block, in microseconds.
+    execution_us: u64,
     /// When the last block became durable, or this member started.
     pub(super) block_at: Time,
     /// The wake-up time for a delayed proposal.
@@ -79,6 +83,7 @@ impl Proposing {
             proposed_at: None,
             large_at: None,
             lingers_until: None,
+            execution_us: 0,
             block_at: now,
             due: None,
         }
@@ -106,6 +111,13 @@ impl Proposing {
             let given = payload.map_or(u64::MAX, |payload| payload.bytes().len() as u64);
             self.demand.bytes = self.demand.bytes.saturating_sub(given);
         }
+    }
+
+    /// Records that the ledger has worked on one block from `since` until `now`.
+    pub(super) fn note_execution(&mut self, since: Time, now: Time) {
+        // Without the limit, one stalled sync would delay many later proposals.
+        let longest_us = 2 * LONGEST_LINGER_MS * 1_000 / LINGER_PER_EXECUTION;
+        self.execution_us = self.execution_us.midpoint(now.0.saturating_sub(since.0).min(longest_us));
     }
 
     /// Whether this member has a proposal that is not executed yet.
@@ -192,13 +204,17 @@ impl Common {
     /// True if the leader should delay its next proposal so that the payload can fill up (GEN-15).
     fn lingers(&mut self, next: Slot, now: Time) -> bool {
         let Some(since) = self.proposing.large_at else { return false };
-        let latest = since.plus_ms(LONGEST_LINGER_MS.min(self.config.limits.shortest_timeout_ms / 2));
+        let mut longest_ms = LONGEST_LINGER_MS.min(self.config.limits.shortest_timeout_ms / 2);
+        if !mutant!("gen-15-lingers-for-the-network") {
+            longest_ms = longest_ms.min(self.proposing.execution_us * LINGER_PER_EXECUTION / 1_000);
+        }
+        let latest = since.plus_ms(longest_ms);
         let is_decided = next.0 <= self.delivered.0 + 1;
         if is_decided {
-            let pause_ms = now.ms_since(since).saturating_mul(LINGER_FACTOR);
-            self.proposing.lingers_until.get_or_insert(since.plus_ms(pause_ms).min(latest));
+            let pause_ms = now.ms_since(since).saturating_mul(LINGER_PER_DECISION);
+            self.proposing.lingers_until.get_or_insert(since.plus_ms(pause_ms));
         }
-        let until = self.proposing.lingers_until.unwrap_or(latest);
+        let until = self.proposing.lingers_until.map_or(latest, |until| until.min(latest));
         !self.has_batch() && !self.proposing.is_due(until, now) && !mutant!("gen-15-no-linger")
     }
 

@@ -115,6 +115,19 @@ impl<P: CommitteeProtocol> Stage<P> {
         Replica::recover(config.clone(), records, history, &Durable::proven_by(journal), 1, now, WALL)
     }
 
+    /// Restarts the member as a non-voting node.
+    pub(crate) fn lose_vote(&mut self) {
+        self.config = P::configure(Config {
+            committee: self.committee.clone(),
+            signer: None,
+            validity: Arc::new(AnyBytes),
+            limits: Limits::default(),
+            horizon: Arc::default(),
+        });
+        self.records.clear();
+        self.restart(History::default());
+    }
+
     /// Restarts the member from its journal, as after a power cut.
     pub(crate) fn restart(&mut self, history: History) {
         self.replica = Self::replica(&self.config, self.records.clone(), history, &self.journal, self.now);

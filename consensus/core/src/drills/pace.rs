@@ -2,7 +2,9 @@
 //! test runs PBFT. Each drill returns true if its rule holds.
 
 use crate::committee::stage::body;
-use crate::committee::{Measurements, MemberIndex, Outcome, Reach};
+use crate::committee::{
+    CommitteeMessage as _, CommitteeProtocol, Limits, Measurements, MemberIndex, Outcome, Reach,
+};
 use crate::pbft::messages::Phase;
 use crate::pbft::stage::{Stage, choice};
 use crate::pbft::{Message, View};
@@ -94,35 +96,55 @@ pub fn carried_slots_come_first() -> bool {
 /// Checks that after a large payload, a primary waits a bounded time for the next payload to fill up. A
 /// single payment on a quiet chain and a full batch do not get this delay.
 pub fn a_loaded_primary_lingers() -> bool {
-    let linger_ms = |payload_bytes: usize, decision_ms: Option<u64>, waiting_bytes: u64| {
-        let mut stage = Stage::new(0);
-        let payload = body(&"x".repeat(payload_bytes));
-        let members = (1..4).map(MemberIndex).map(far).collect();
-        stage.step(Input::Done(Outcome::Measured(Measurements { sync_ms: 0, members })));
-        stage.offer(&payload);
-        if let Some(decision_ms) = decision_ms {
-            stage.pass_ms(decision_ms);
-            for member in [1, 2, 3] {
-                stage
-                    .hear(member, Message::Commit(stage.vote(member, Phase::Commit, choice(0, 1, &payload))));
-            }
-            stage.execute(1);
+    const SLOW_BLOCK_MS: u64 = 40;
+    linger_ms(SLOW_BLOCK_MS, 20_000, Some(30), 200) == Some(30)
+        && linger_ms(SLOW_BLOCK_MS, 20_000, Some(130), 200) == Some(20)
+        && linger_ms(SLOW_BLOCK_MS, 20_000, None, 200) == Some(150)
+        && linger_ms(SLOW_BLOCK_MS, 200, None, 200) == Some(50)
+        && linger_ms(SLOW_BLOCK_MS, 200, Some(30), 200) == Some(0)
+        && linger_ms(SLOW_BLOCK_MS, 20_000, Some(30), 1 << 20) == Some(0)
+}
+
+/// Checks that a primary with little work pipelines large payloads like small ones, however distant the members are.
+pub fn distance_alone_causes_no_linger() -> bool {
+    linger_ms(2, 20_000, None, 200) == Some(50) && linger_ms(2, 20_000, Some(130), 200) == Some(0)
+}
+
+/// Returns how long a distant primary delays its third payload. Its first block takes `execution_ms` to execute.
+/// Its second payload has `payload_bytes`, and is decided after `decision_ms`, if at all.
+fn linger_ms(
+    execution_ms: u64,
+    payload_bytes: usize,
+    decision_ms: Option<u64>,
+    waiting_bytes: u64,
+) -> Option<u64> {
+    let decide = |stage: &mut Stage, decided| {
+        for member in [1, 2, 3] {
+            stage.hear(member, Message::Commit(stage.vote(member, Phase::Commit, decided)));
         }
-        stage.jobs.clear();
-        let since = Some(stage.now);
-        stage.step(Input::Demand { oldest_since: since, turn_since: since, bytes: waiting_bytes });
-        (0..200).find(|_| {
-            let has_asked = !stage.jobs.is_empty();
-            stage.pass_ms(1);
-            has_asked
-        })
     };
-    linger_ms(20_000, Some(30), 200) == Some(30)
-        && linger_ms(20_000, Some(130), 200) == Some(20)
-        && linger_ms(20_000, None, 200) == Some(150)
-        && linger_ms(200, None, 200) == Some(50)
-        && linger_ms(200, Some(30), 200) == Some(0)
-        && linger_ms(20_000, Some(30), 1 << 20) == Some(0)
+    let mut stage = Stage::new(0);
+    let members = (1..4).map(MemberIndex).map(far).collect();
+    stage.step(Input::Done(Outcome::Measured(Measurements { sync_ms: 0, members })));
+    stage.offer(&body("first"));
+    decide(&mut stage, choice(0, 1, &body("first")));
+    stage.pass_ms(execution_ms);
+    stage.execute(1);
+
+    let payload = body(&"x".repeat(payload_bytes));
+    stage.offer(&payload);
+    if let Some(decision_ms) = decision_ms {
+        stage.pass_ms(decision_ms);
+        decide(&mut stage, choice(0, 2, &payload));
+    }
+    stage.jobs.clear();
+    let since = Some(stage.now);
+    stage.step(Input::Demand { oldest_since: since, turn_since: since, bytes: waiting_bytes });
+    (0..200).find(|_| {
+        let has_asked = !stage.jobs.is_empty();
+        stage.pass_ms(1);
+        has_asked
+    })
 }
 
 /// Checks that a primary that restarts from a compacted journal proposes in the first free slot of its view,
@@ -175,4 +197,25 @@ pub fn failed_fetches_back_off() -> bool {
     stage.step(Input::Connected(MemberIndex(2).peer()));
     stage.pass_ms(1);
     (8..=12).contains(&fetches) && stage.jobs.len() == 1
+}
+
+/// Checks that a non-voting node fetches a certified block at once, unless its last fetch has failed.
+pub fn a_learner_fetches_at_once() -> bool {
+    fn holds_for<P: CommitteeProtocol>() -> bool {
+        let mut stage = crate::committee::stage::Stage::<P>::of(4, 1, Limits::default());
+        stage.lose_vote();
+        stage.hear(2, P::Message::certified(stage.certificate(1)));
+        stage.pass_ms(1);
+        let is_prompt = stage.jobs.pop().is_some();
+
+        let (position, block_hash) = Default::default();
+        stage.step(Input::Done(Outcome::Installed { position, block_hash }));
+        stage.hear(2, P::Message::certified(stage.certificate(2)));
+        stage.pass_ms(50);
+        let backs_off = stage.jobs.is_empty();
+        stage.pass_ms(100);
+        is_prompt && backs_off && stage.jobs.len() == 1
+    }
+    // Zab decides by itself when to fetch. The other protocols share PBFT's rule.
+    holds_for::<crate::pbft::Pbft>() && holds_for::<crate::zab::Zab>()
 }

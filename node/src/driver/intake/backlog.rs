@@ -50,6 +50,8 @@ const SENDERS: usize = 65_536;
 const GROUP: usize = 1_024;
 /// The longest time spent collecting submissions into one batch.
 const LINGER: Duration = Duration::from_millis(25);
+/// Submissions are collected for this multiple of the time that the node needs to admit a batch.
+const LINGER_PER_ADMISSION: u32 = 6;
 
 /// The priority class of a submission, based on its sender's recent activity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,7 +78,8 @@ pub(super) struct Backlog<T> {
     /// The last time that a block included a transaction of this node's clients, or that such a transaction
     /// arrived while none was waiting. Used to detect a stalled chain.
     progress: Instant,
-    linger: Duration,
+    /// The moving average of the time that verifying, inserting and syncing a batch takes.
+    admission_time: Duration,
     /// The senders that submitted transactions in the current and the previous tracking period.
     senders: [HashSet<Address>; 2],
     period: Instant,
@@ -91,7 +94,7 @@ impl<T> Backlog<T> {
             entered: VecDeque::new(),
             taken: VecDeque::new(),
             progress: now,
-            linger: Duration::ZERO,
+            admission_time: Duration::ZERO,
             senders: Default::default(),
             period: now,
         }
@@ -187,21 +190,31 @@ impl<T> Backlog<T> {
     /// Handles a new chain tip: stops tracking the transactions that have left the mempool, and updates the
     /// throughput estimate. `waits` tells whether a transaction is still pending.
     pub(super) fn moved(&mut self, waits: impl Fn(TransactionId) -> bool, now: Instant) {
-        let Some((oldest, ..)) = self.entered.iter().find(|(.., id)| !waits(*id)).copied() else { return };
         let before = self.entered.len();
         self.entered.retain(|(.., id)| waits(*id));
         let count = before - self.entered.len();
+        if count == 0 {
+            return;
+        }
         self.taken.drain(..self.taken.partition_point(|(at, _)| *at + HORIZON <= now));
         self.taken.push_back((now, count));
         self.progress = now;
-        self.linger = ((now - oldest) / 4).min(Duration::from_millis(count as u64 / 2)).min(LINGER);
+    }
+
+    /// Records how long the node has taken to verify, insert and sync a batch.
+    pub(super) fn note_admission(&mut self, took: Duration) {
+        self.admission_time = (3 * self.admission_time + took.min(LINGER)) / 4;
     }
 
     /// Returns how long to collect submissions for the next batch. Batching halves the cost of signature
-    /// verification at every member. The delay is a small fraction of the current inclusion latency, and is
-    /// zero while transactions arrive one at a time.
+    /// verification at every member. The delay follows this node's own work instead of the network's latency,
+    /// and is zero while transactions arrive one at a time.
     pub(super) fn linger(&self, now: Instant) -> Duration {
-        if self.progress + HORIZON <= now { Duration::ZERO } else { self.linger }
+        if self.progress + HORIZON <= now {
+            return Duration::ZERO;
+        }
+        let in_last_block = self.taken.back().map_or(0, |(_, count)| *count as u64);
+        (LINGER_PER_ADMISSION * self.admission_time).min(Duration::from_millis(in_last_block / 2)).min(LINGER)
     }
 }
 

@@ -51,6 +51,7 @@ type Response = Result<Submitted, Refused>;
 pub(super) struct Batch {
     /// The index of the backlog that released the submissions.
     lane: usize,
+    released_at: Instant,
     clients: Vec<Client>,
     replies: Vec<oneshot::Sender<Response>>,
 }
@@ -250,7 +251,7 @@ impl Submissions {
         let mut rest = group.into_iter().map(|(client, one)| (client, one.transaction, one.reply));
         for _ in 0..batch_count {
             let (clients, transactions, replies) = rest.by_ref().take(batch_size).collect();
-            let batch = Batch { lane, clients, replies };
+            let batch = Batch { lane, released_at: Instant::now(), clients, replies };
             if batch_size <= INLINE_GROUP {
                 self.pipeline.push_verified(batch, verifier.verify(transactions));
             } else {
@@ -263,7 +264,9 @@ impl Submissions {
     fn admit_verified(&mut self) {
         let mut records = Vec::new();
         let mut responses = Vec::new();
+        let mut releases = Vec::new();
         while let Some((batch, verdicts)) = self.pipeline.pop_verified() {
+            releases.push((batch.lane, batch.released_at));
             if self.is_paced {
                 self.backlogs[batch.lane].end_verifying(batch.clients.len());
             }
@@ -280,6 +283,9 @@ impl Submissions {
         }
         // Respond only after the sync, so that every acknowledged transaction survives a crash.
         let synced = self.journal(&records).inspect_err(|error| self.stop.fail(error.to_string()));
+        for (lane, released_at) in releases {
+            self.backlogs[lane].note_admission(released_at.elapsed());
+        }
         for (reply, response) in responses {
             // The client may have disconnected.
             let _ = reply.send(if synced.is_ok() { response } else { response.and(Err(Refused::Stopping)) });

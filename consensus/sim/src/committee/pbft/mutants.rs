@@ -325,4 +325,16 @@ pub const MUTANTS: &[Mutant] = &[
         "GEN-8",
         pace::failed_fetches_back_off
     ),
+    caught_by!(
+        "gen-8-learner-waits",
+        "a non-voting node waits for blocks that consensus never sends it",
+        "GEN-8",
+        pace::a_learner_fetches_at_once
+    ),
+    caught_by!(
+        "gen-15-lingers-for-the-network",
+        "a distant primary with little work stops pipelining after a large payload",
+        "GEN-15",
+        pace::distance_alone_causes_no_linger
+    ),
 ];
