@@ -7,6 +7,9 @@
 //! member is down, another member picks them up. Each node chooses its own pseudo-random delay. Transactions
 //! that arrive within the same second get the same delay, so that a single member picks them all up.
 //!
+//! A non-voting node cannot propose its clients' transactions, so it *delegates* them to one member, which
+//! proposes them immediately too.
+//!
 //! The delay restarts when another member proposes the transaction. Under load, a payload may take longer
 //! than the delay to reach a block, and proposing its transactions again would add to the load. All delays
 //! grow with the latency between the members ([`Pickup::wait_ms`]).
@@ -47,7 +50,8 @@ pub struct Due {
 impl Waits {
     /// Returns the time from which this node may propose the transaction.
     fn ends_at(self, entry: &Entry) -> UnixMillis {
-        if self.pickup == Pickup::AtOnce || entry.origin == Origin::Local {
+        let is_responsible = entry.origin == Origin::Local || (entry.is_delegated && entry.offered.is_none());
+        if self.pickup == Pickup::AtOnce || is_responsible {
             return entry.received;
         }
         let (least, range) = self.pickup.wait_ms(self.round_trip_ms, entry.offered.is_some());
@@ -63,6 +67,17 @@ impl Waits {
 }
 
 impl Pool {
+    /// Records that a peer has asked this node in particular to propose these pending transactions.
+    pub fn note_delegated(&mut self, ids: impl IntoIterator<Item = TransactionId>) {
+        for id in ids {
+            if let Some((sender, nonce)) = self.ids.get(&id)
+                && let Some(entry) = self.queues.get_mut(sender).and_then(|queue| queue.entry_mut(*nonce))
+            {
+                entry.is_delegated = true;
+            }
+        }
+    }
+
     /// Records that another node has proposed these transactions, which restarts this node's delay before
     /// proposing them.
     pub fn offered_elsewhere(&mut self, ids: impl IntoIterator<Item = TransactionId>, now: UnixMillis) {
@@ -217,5 +232,15 @@ mod tests {
         let (pool, ids) = filled(&[(Terms::default(), Origin::Network)]);
         let before = UnixMillis(NOW.0 - 3_600_000);
         assert_eq!(selected(&pool, Waits { pickup: Pickup::Late, salt: 3, round_trip_ms: 0 }, before), ids);
+    }
+
+    #[test]
+    fn a_delegated_transaction_is_proposed_at_once_unless_another_member_has_proposed_it() {
+        let of = |sender| (Terms { sender, ..Terms::default() }, Origin::Network);
+        let (mut pool, ids) = filled(&[of(1), of(2), of(3)]);
+        pool.offered_elsewhere([ids[1]], NOW);
+        pool.note_delegated([ids[0], ids[1]]);
+        let waits = Waits { pickup: Pickup::Late, salt: 3, round_trip_ms: 0 };
+        assert_eq!(selected(&pool, waits, NOW), [ids[0]]);
     }
 }

@@ -28,6 +28,8 @@ pub(super) struct Entry {
     pub(super) origin: Origin,
     /// The last known time at which another node proposed the transaction.
     pub(super) offered: Option<UnixMillis>,
+    /// True if a peer has asked this node in particular to propose the transaction.
+    pub(super) is_delegated: bool,
 }
 
 impl Entry {
@@ -44,6 +46,7 @@ impl Entry {
             ticket,
             origin: arrival.origin,
             offered: None,
+            is_delegated: false,
         }
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use synod_consensus_core::committee::{
     Attestation, Attested, Certificate, Committee, EpochRecord, FaultModel, Member, Signatures, Signer,
 };
-use synod_types::{B256, BlockHash, Epoch, Genesis, Height, Position, SecretKey, Slot, UnixMillis};
+use synod_types::{B256, Block, BlockHash, Epoch, Genesis, Height, Position, SecretKey, Slot, UnixMillis};
 
 pub(in crate::driver) struct Four {
     pub(in crate::driver) committee: Committee,
@@ -64,4 +64,17 @@ pub(in crate::driver) fn genesis() -> Genesis {
         left_out: None,
         contracts: Default::default(),
     }
+}
+
+/// Returns a chain of empty blocks that are linked only through their headers.
+pub(super) fn chain(length: usize) -> Vec<Block> {
+    let mut block = synod_ledger::execution::genesis_block(&genesis());
+    let mut blocks = Vec::new();
+    for height in 1..=length as u64 {
+        block.header.parent = block.hash();
+        block.commitment.height = Height(height);
+        block.header.commitment = block.commitment.digest();
+        blocks.push(block.clone());
+    }
+    blocks
 }

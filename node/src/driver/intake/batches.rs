@@ -67,6 +67,10 @@ impl Batches {
         if batch.is_empty() {
             return;
         }
+        // Members would hold back a batch that is only gossiped, because they expect its origin to propose it.
+        if let Some(member) = self.route.delegate() {
+            self.network.send_new(member, (self.encode)(encodings(&batch)));
+        }
         let is_worthwhile = direct.is_worthwhile(batch.len(), now);
         let reaches = |proposer: &Proposer| match proposer {
             Proposer::ThisNode => true,

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use synod_consensus_core::Time;
 use synod_consensus_core::committee::Pickup;
-use synod_types::{UnixMillis, VerifiedTransaction};
+use synod_types::{TransactionId, UnixMillis, VerifiedTransaction};
 
 use super::shared_pool::SharedPool;
 use crate::driver::clock::Clock;
@@ -145,6 +145,15 @@ impl DemandReport {
         if !self.has_one_proposer() {
             let ids = verdicts.iter().flatten().map(VerifiedTransaction::id);
             self.pool.lock().offered_elsewhere(ids, self.clock.wall());
+        }
+    }
+
+    /// Records that a peer has sent these transactions to this node in particular, which then proposes them
+    /// without the usual delay.
+    pub(super) fn note_delegated(&self, ids: Vec<TransactionId>) {
+        if !self.has_one_proposer() {
+            self.pool.lock().note_delegated(ids);
+            self.report();
         }
     }
 

@@ -46,10 +46,15 @@ pub(in crate::driver) enum Proposer {
     Peer(PeerName),
 }
 
-/// The current proposer, if known. There is none under proof of work, or under protocols in which every
-/// member proposes.
+/// The members to which this node sends its clients' transactions directly.
 #[derive(Debug, Default)]
-pub(in crate::driver) struct Route(Mutex<Option<LastBlock>>);
+pub(in crate::driver) struct Route {
+    /// The block that names the current proposer, if known. There is none under proof of work, or under protocols
+    /// in which every member proposes.
+    last_block: Mutex<Option<LastBlock>>,
+    /// The member that proposes for this node, if every member proposes and this node has no vote.
+    delegate: Mutex<Option<PeerName>>,
+}
 
 #[derive(Debug, Clone, Copy)]
 struct LastBlock {
@@ -65,14 +70,22 @@ impl Route {
         self.set_at(proposer, Instant::now());
     }
 
+    pub(in crate::driver) fn set_delegate(&self, member: Option<PeerName>) {
+        *self.delegate.lock().unwrap_or_else(PoisonError::into_inner) = member;
+    }
+
+    pub(super) fn delegate(&self) -> Option<PeerName> {
+        *self.delegate.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn set_at(&self, proposer: Option<Proposer>, at: Instant) {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last_block.lock().unwrap_or_else(PoisonError::into_inner);
         let interval = last.map_or(Duration::ZERO, |last| (at - last.at).min(LONGEST_BLOCK_INTERVAL));
         *last = proposer.map(|proposer| LastBlock { proposer, at, interval });
     }
 
     pub(super) fn proposer(&self, now: Instant) -> Option<Proposer> {
-        let last = (*self.0.lock().unwrap_or_else(PoisonError::into_inner))?;
+        let last = (*self.last_block.lock().unwrap_or_else(PoisonError::into_inner))?;
         (now < last.at + last.interval + SILENCE).then_some(last.proposer)
     }
 }

@@ -138,9 +138,11 @@ impl SignatureCheck {
         let check = Arc::clone(self);
         let transactions = read_batch(batch)?;
         let judge = move |verdicts: Verdicts| {
+            let ids: Vec<_> = verdicts.iter().flatten().map(|verified| verified.id()).collect();
             if check.take_verdicts(verdicts) == Verdict::Reject {
                 check.network.demote(from, Demerit::Invalid);
             }
+            check.demand.note_delegated(ids);
         };
         self.verifier.offer(transactions, judge).map_err(|Busy| Verdict::Ignore)
     }

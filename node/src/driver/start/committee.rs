@@ -313,6 +313,7 @@ impl<'a> Wiring<'a> {
         };
         let writer = Writer { network: network.clone(), now: rpc_backend.now.clone() };
         let probe = RoundTripProbe {
+            route: Arc::clone(&self.shared.intake.route),
             writer: writer.clone(),
             syncs: self.syncs.clone(),
             timeout_ms: self.config.committee.timeout.ms(),
@@ -379,6 +380,7 @@ impl<'a> Wiring<'a> {
             kept: rpc_backend.kept.clone(),
             inquiry: self.config.p2p.attack.is_none().then(|| self.inquiry(&rpc_backend.now)),
             goals,
+            now: rpc_backend.now.clone(),
             chain: Arc::clone(&self.shared.chain),
             network: self.shared.network.clone(),
             heights: self.shared.peers.clone(),

@@ -6,6 +6,9 @@
 //! against its hash before the ledger executes it. One honest peer is enough. A peer that sends invalid data
 //! is penalised, and is not queried again during this fetch.
 //!
+//! Near the tip, the node saves the round trip for headers: it requests the blocks at once, and follows their
+//! own hashes down from the certificate ([`super::unverified`]).
+//!
 //! An empty node that is far behind first downloads a snapshot ([`super::snapshot_sync`]) and restarts from
 //! it. A node that already has blocks does so only if no peer has the missing blocks, and moves its own
 //! blocks to `history/`.
@@ -28,8 +31,10 @@ use tokio::runtime::Handle;
 
 use super::queries::{ANSWER_LIMIT, Answer, HEADERS, Query, responses};
 use super::snapshot_sync::{Servers, fetch_snapshot};
+use super::unverified::{FalseBlock, UnverifiedBlocks, is_block};
 use crate::config::SyncConfig;
 use crate::driver::chain::Chain;
+use crate::driver::committee::epoch::Now;
 use crate::driver::committee::execution::Task;
 use crate::driver::committee::proofs::certificates::Certificates;
 use crate::driver::committee::proofs::evidence::EvidenceFolder;
@@ -44,11 +49,18 @@ use crate::network::{Demerit, Network, PeerName};
 
 /// The delay before retrying a request with all peers.
 const PAUSE: Duration = Duration::from_millis(300);
+/// A node that lacks at most this many blocks requests them without their headers.
+const NEAR_BLOCKS: u64 = 64;
+/// Peers relay a certificate before they hold its block. Near the tip, such peers are queried again after each of
+/// these pauses, in milliseconds. The sum covers the 100 ms that a non-voting node of release 0.5.0 waits.
+const EARLY_RETRIES_MS: [u64; 7] = [1, 2, 4, 8, 16, 32, 64];
 
 /// The state of the thread that fetches certified blocks from peers.
 pub(in crate::driver) struct Fetching {
     /// Receives the certificates of the blocks that the node must catch up to.
     pub(in crate::driver) goals: Receiver<Certificate>,
+    /// The current epoch, which tells members from other peers.
+    pub(in crate::driver) now: Now,
     pub(in crate::driver) chain: Arc<Chain>,
     pub(in crate::driver) network: Network,
     /// The chain heights that peers have announced.
@@ -92,10 +104,13 @@ enum Ended {
 }
 
 /// The current block fetch's findings about its peers.
+#[derive(Default)]
 struct Sources {
     goal: Height,
     /// The peers that have failed a request, which are not queried again.
     failed: BTreeSet<PeerName>,
+    /// Those of the failed peers that have announced the goal, but did not have the requested blocks yet.
+    early: BTreeSet<PeerName>,
     /// The lowest height still stored by any peer that has pruned the requested blocks.
     pruned: Option<Height>,
 }
@@ -108,10 +123,11 @@ impl Fetching {
     pub(in crate::driver) fn spawn(self) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("fetch".to_owned()).spawn(move || {
             let mut last_from = None;
+            let mut unverified = UnverifiedBlocks::default();
             loop {
                 select! {
                     recv(self.goals) -> goal => match goal {
-                        Ok(goal) => self.pursue(&goal, &mut last_from),
+                        Ok(goal) => self.pursue(&goal, &mut last_from, &mut unverified),
                         Err(_) => return,
                     },
                     recv(self.stop.signal()) -> _ => return,
@@ -122,17 +138,19 @@ impl Fetching {
 
     /// Catches up to the certified block `goal`, by fetching blocks or a snapshot. `last_from` is the
     /// starting height of the previous attempt, and keeps retries from being logged again.
-    fn pursue(&self, goal: &Certificate, last_from: &mut Option<Height>) {
+    fn pursue(&self, goal: &Certificate, last_from: &mut Option<Height>, unverified: &mut UnverifiedBlocks) {
         let height = goal.statement.height;
         let from = self.chain.reader().head().height();
         if self.is_far_behind(from, height) && self.restart_from_snapshot(from, self.sync.snapshot_beyond) {
             return;
         }
         let is_retry = last_from.replace(from) == Some(from);
-        if !is_retry {
+        // A non-voting node fetches every block.
+        let is_routine = is_near(from, height) && self.now.current().config.me().is_none();
+        if !is_retry && !is_routine {
             tracing::info!(%from, to = %height, "fetching certified blocks");
         }
-        match self.fetch(goal) {
+        match self.fetch_with_retries(goal, unverified) {
             Err(Ended::Pruned(kept)) if self.sync.full_history => tracing::error!(
                 %height, %kept, "sync.full_history asks for the whole chain, but no connected peer has it: connect \
                      to a peer with the whole chain, or set sync.full_history to false"
@@ -143,6 +161,7 @@ impl Fetching {
                     return;
                 }
             }
+            Ok(()) if is_routine => {}
             Ok(()) => tracing::info!(%height, "fetched all certified blocks"),
             Err(Ended::NobodyLeft) if is_retry => {}
             Err(Ended::NobodyLeft) => tracing::warn!(%height, "no peer sent all blocks up to the \
@@ -200,14 +219,52 @@ impl Fetching {
         }
     }
 
-    fn fetch(&self, goal: &Certificate) -> Result<(), Ended> {
+    /// Fetches the blocks up to `goal`. Near the tip, waits briefly for peers that are about to have them.
+    fn fetch_with_retries(&self, goal: &Certificate, unverified: &mut UnverifiedBlocks) -> Result<(), Ended> {
+        let mut sources = Sources { goal: goal.statement.height, ..Sources::default() };
+        let mut pauses_ms = EARLY_RETRIES_MS.into_iter();
+        loop {
+            let Err(ended) = self.fetch(goal, &mut sources, unverified) else { return Ok(()) };
+            // This keeps the buffer within two responses.
+            unverified.clear();
+            let may_retry = matches!(ended, Ended::NobodyLeft | Ended::Pruned(_))
+                && !sources.early.is_empty()
+                && is_near(self.chain.reader().head().height(), sources.goal);
+            match pauses_ms.next() {
+                Some(pause_ms) if may_retry => std::thread::sleep(Duration::from_millis(pause_ms)),
+                _ => return Err(ended),
+            }
+            for peer in std::mem::take(&mut sources.early) {
+                sources.failed.remove(&peer);
+            }
+        }
+    }
+
+    fn fetch(
+        &self,
+        goal: &Certificate,
+        sources: &mut Sources,
+        unverified: &mut UnverifiedBlocks,
+    ) -> Result<(), Ended> {
         let goal = goal.statement;
         let head = self.chain.reader().head();
-        let mut sources = Sources { goal: goal.height, failed: BTreeSet::new(), pruned: None };
         if goal.height <= head.height() {
             return Ok(());
         }
-        let (hashes, base) = self.hashes(goal.height, goal.block_hash, head.height(), &mut sources)?;
+        unverified.advance_to(head.height());
+        let first = unverified.next_height();
+        if first <= goal.height && is_near(head.height(), goal.height) {
+            let (peer, blocks) = self.ask(Query::Blocks { first }, sources, decode_blocks)?;
+            unverified.extend(peer, blocks);
+        }
+        let mut linked = None;
+        if unverified.next_height() > goal.height {
+            linked = self.unless_false(unverified.link_to(goal.height, goal.block_hash), sources, unverified);
+        }
+        let (hashes, base) = match linked {
+            Some(linked) => linked,
+            None => self.hashes(goal.height, goal.block_hash, head.height(), sources)?,
+        };
         // The headers are linked to the certificate, so a mismatch means that this node's own tip is on a
         // fork.
         if base != head.hash {
@@ -223,15 +280,20 @@ impl Fetching {
                 head.hash
             )));
         }
+        let mut blocks = self.unless_false(unverified.take(&hashes), sources, unverified).unwrap_or_default();
         let mut fetch_after = |done: usize| {
             let first = Height(head.height().0 + 1 + done as u64);
             let expected = &hashes[done..];
             if expected.is_empty() {
                 return Ok(Vec::new());
             }
-            self.ask(Query::Blocks { first }, &mut sources, |answer| read_blocks(answer, expected))
+            let (_, blocks) =
+                self.ask(Query::Blocks { first }, sources, |answer| read_blocks(answer, expected))?;
+            Ok(blocks)
         };
-        let mut blocks = fetch_after(0)?;
+        if blocks.is_empty() {
+            blocks = fetch_after(0)?;
+        }
         let mut done = 0;
         while !blocks.is_empty() {
             done += blocks.len();
@@ -239,6 +301,22 @@ impl Fetching {
             blocks = install(blocks, &self.commands, &self.stop, || fetch_after(done))?;
         }
         Ok(())
+    }
+
+    /// Returns the result of a check of unverified blocks. If a block was false, penalises its sender, discards
+    /// all unverified blocks, and returns `None`.
+    fn unless_false<T>(
+        &self,
+        checked: Result<T, FalseBlock>,
+        sources: &mut Sources,
+        unverified: &mut UnverifiedBlocks,
+    ) -> Option<T> {
+        if let Err(FalseBlock(peer)) = checked {
+            self.network.demote(peer, Demerit::Useless);
+            sources.failed.insert(peer);
+            unverified.clear();
+        }
+        checked.ok()
     }
 
     /// Fetches headers backwards from block `end`. Returns the hashes of the blocks above `floor` in
@@ -255,7 +333,7 @@ impl Fetching {
         let mut at = end;
         while at > floor {
             let count = (at.0 - floor.0).min(u64::from(HEADERS)) as u32;
-            let headers = self.ask(Query::Headers { end: at, count }, sources, |answer| {
+            let (_, headers) = self.ask(Query::Headers { end: at, count }, sources, |answer| {
                 read_headers(answer, count, expected)
             })?;
             for header in headers {
@@ -269,25 +347,34 @@ impl Fetching {
     }
 
     /// Sends a request to one peer after another, until a peer returns a valid response. Fast peers that have
-    /// reached the goal come first.
+    /// reached the goal come first. Returns the peer and its response.
     fn ask<T>(
         &self,
         query: Query,
         sources: &mut Sources,
         read: impl Fn(&[u8]) -> Option<T>,
-    ) -> Result<T, Ended> {
+    ) -> Result<(PeerName, T), Ended> {
         let mut peers = self.peers();
         peers.retain(|peer| !sources.failed.contains(peer));
         self.network.sort_by_speed(&mut peers);
-        peers.sort_by_cached_key(|peer| self.heights.height(*peer) < Some(sources.goal));
+        if is_near(self.chain.reader().head().height(), sources.goal) {
+            // Non-voting peers are probably still fetching the same blocks.
+            let current = self.now.current();
+            peers.sort_by_cached_key(|peer| current.members.member(*peer).is_none());
+        }
+        let has_announced = |peer| self.heights.height(peer) >= Some(sources.goal);
+        peers.sort_by_cached_key(|peer| !has_announced(*peer));
         for (peer, answer) in responses(&self.network, &self.runtime, &self.stop, peers, query) {
             match answer {
                 Some(Answer::Here(answer)) => match read(&answer) {
-                    Some(read) => return Ok(read),
+                    Some(read) => return Ok((peer, read)),
                     None => self.network.demote(peer, Demerit::Useless),
                 },
                 Some(Answer::Pruned(kept)) => {
                     sources.pruned = Some(sources.pruned.map_or(kept, |lowest| lowest.min(kept)));
+                }
+                Some(Answer::None) if has_announced(peer) => {
+                    sources.early.insert(peer);
                 }
                 Some(Answer::None) | None => {}
             }
@@ -327,6 +414,10 @@ impl Servers for Fetching {
         let waited = self.stop.signal().recv_timeout(PAUSE);
         !waited.is_err_and(|error| error.is_disconnected())
     }
+}
+
+fn is_near(tip: Height, goal: Height) -> bool {
+    goal.0.saturating_sub(tip.0) <= NEAR_BLOCKS
 }
 
 /// Sends the blocks to the ledger's thread for execution, runs `meanwhile` concurrently, and waits for both.
@@ -378,41 +469,24 @@ pub(in crate::driver) fn read_headers(answer: &[u8], count: u32, expected: Block
 /// Decodes the blocks in a response. Returns `None` if there are no blocks, or if a block does not match its
 /// expected hash.
 pub(in crate::driver::committee) fn read_blocks(answer: &[u8], expected: &[BlockHash]) -> Option<Vec<Block>> {
+    let mut blocks = decode_blocks(answer)?;
+    blocks.truncate(expected.len());
+    blocks.iter().zip(expected).all(|(block, hash)| is_block(block, *hash)).then_some(blocks)
+}
+
+/// Decodes the blocks in a response without verifying them. Returns `None` if there are no blocks.
+fn decode_blocks(answer: &[u8]) -> Option<Vec<Block>> {
     let encoded: Vec<Bytes> = codec::decode::<_, ANSWER_LIMIT>(answer).ok()?;
-    if encoded.is_empty() {
+    if encoded.is_empty() || encoded.iter().any(|bytes| bytes.len() > BLOCK_LIMIT) {
         return None;
     }
-    let mut blocks = Vec::with_capacity(encoded.len());
-    for (bytes, expected) in encoded.iter().zip(expected) {
-        if bytes.len() > BLOCK_LIMIT {
-            return None;
-        }
-        let block = Block::from_bytes(bytes).ok()?;
-        if block.hash() != *expected || block.check_body().is_err() {
-            return None;
-        }
-        blocks.push(block);
-    }
-    Some(blocks)
+    encoded.iter().map(|bytes| Block::from_bytes(bytes).ok()).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::driver::committee::fixture;
-
-    /// Returns a chain of empty blocks that are linked only through their headers.
-    fn chain(length: usize) -> Vec<Block> {
-        let mut block = synod_ledger::execution::genesis_block(&fixture::genesis());
-        let mut blocks = Vec::new();
-        for height in 1..=length as u64 {
-            block.header.parent = block.hash();
-            block.commitment.height = Height(height);
-            block.header.commitment = block.commitment.digest();
-            blocks.push(block.clone());
-        }
-        blocks
-    }
+    use crate::driver::committee::fixture::chain;
 
     fn headers_of(blocks: &[Block]) -> Vec<u8> {
         blocks.iter().flat_map(|block| block.header.to_bytes()).collect()

@@ -2,9 +2,11 @@
 //!
 //! - [`queries`] defines the requests and responses.
 //! - [`fetch`] downloads blocks, and [`snapshot_sync`] downloads a snapshot.
+//! - [`unverified`] holds downloaded blocks until a certificate covers them.
 //! - [`serving`] responds to the requests of peers.
 
 pub(in crate::driver) mod fetch;
 pub(in crate::driver) mod queries;
 pub(in crate::driver) mod serving;
 mod snapshot_sync;
+mod unverified;

@@ -82,8 +82,9 @@ pub(super) enum Wire {
         height: Height,
     },
     /// A batch of pending transactions that clients submitted to the sending node. Under load, a node sends
-    /// such batches straight to the proposer (`intake::direct`). They are also pushed to validators that run
-    /// Synod's first release, which cannot request them through mempool sync (`intake::pool_sync`).
+    /// such batches straight to the proposer (`intake::direct`), and a non-voting node sends them to the member
+    /// that proposes for it. They are also pushed to validators that run Synod's first release, which cannot
+    /// request them through mempool sync (`intake::pool_sync`).
     Waiting(Vec<Bytes>),
     /// The sender's report of its leader timeout, disk latency and connections. Older releases cannot decode
     /// this variant or the following ones.

@@ -3,21 +3,23 @@
 //!
 //! Round-trip times come from the short requests that nodes exchange anyway. Members report to each other
 //! what cannot be measured remotely ([`Claims`]). A Byzantine member's reports have little effect, because
-//! only the fastest quorum counts.
+//! only the fastest quorum counts. From the same list of connected members, a non-voting node chooses the member
+//! that proposes for it.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use synod_consensus_core::Input;
 use synod_consensus_core::committee::{Measurements, Outcome, Reach};
+use synod_types::genesis::Ordering;
 
 use super::Writer;
 use crate::driver::committee::epoch::Current;
 use crate::driver::committee::members::Claims;
 use crate::driver::committee::seat::vote_journal::SyncTimes;
-use crate::driver::intake::DemandReport;
+use crate::driver::intake::{DemandReport, Route};
 use crate::driver::stop::Stop;
-use crate::network::LinkInfo;
+use crate::network::{LinkInfo, PeerName};
 
 /// The interval at which new latency measurements are passed to the consensus protocol.
 const TICK: Duration = Duration::from_millis(250);
@@ -31,6 +33,7 @@ pub(in crate::driver) struct RoundTripProbe {
     /// This member's minimum leader timeout, in milliseconds.
     pub(in crate::driver) timeout_ms: u64,
     pub(in crate::driver) demand: Arc<DemandReport>,
+    pub(in crate::driver) route: Arc<Route>,
     pub(in crate::driver) stop: Stop,
 }
 
@@ -57,9 +60,21 @@ impl RoundTripProbe {
             self.writer.claim(Claims { timeout_ms: self.timeout_ms, sync_ms, reaches, has_others });
         }
         self.demand.measured(members.iter().map(|reach| reach.round_trip_ms).max().unwrap_or(0));
+        self.route.set_delegate(delegate(&current, &members));
         // A full queue loses one measurement, and the next one follows soon.
         let _ = current.ordering.try_send(Input::Done(Outcome::Measured(Measurements { sync_ms, members })));
     }
+}
+
+/// Returns the member that proposes a non-voting node's transactions under a protocol in which every member
+/// proposes. All such nodes prefer the same member, so that their transactions do not collide.
+fn delegate(current: &Current, connected: &[Reach]) -> Option<PeerName> {
+    let ordering = &current.committee().record().ordering;
+    let all_propose = [Ordering::FastPaxos, Ordering::EPaxos].iter().any(|one| one.name() == ordering);
+    if !all_propose || current.config.me().is_some() {
+        return None;
+    }
+    current.members.peer(connected.iter().map(|reach| reach.member).min()?)
 }
 
 /// Returns the latency and status of the member at the other end of a link, or `None` if the peer is not a
