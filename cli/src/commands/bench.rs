@@ -8,6 +8,7 @@ mod ethereum;
 mod fee_rules;
 mod finality;
 mod growth;
+mod latency;
 mod load;
 mod mine;
 mod node;
@@ -82,6 +83,7 @@ pub(crate) enum Bench {
     Mine(mine::MineBench),
     Node(node::NodeBench),
     Finality(finality::Finality),
+    Latency(latency::Latency),
     Transfers(transfers::Transfers),
     Ordering(ordering::OrderingBench),
     Attacks(attacks::Attacks),
@@ -173,6 +175,7 @@ impl Bench {
             Self::Mine(bench) => bench.measure()?,
             Self::Node(bench) => bench.measure(&progress)?,
             Self::Finality(bench) => bench.measure(&progress)?,
+            Self::Latency(bench) => bench.measure(&progress)?,
             Self::Transfers(bench) => bench.measure(context, &progress)?,
             Self::Ordering(bench) => bench.measure(&progress)?,
             Self::Attacks(bench) => bench.measure(&progress)?,

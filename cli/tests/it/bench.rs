@@ -369,3 +369,12 @@ fn the_vm_benchmark_leads_with_the_mean_of_real_contracts_only() {
     let expected = (speed(&programs[1]) * speed(&programs[2])).sqrt();
     assert!((speed(&result["contracts"]) / expected - 1.0).abs() < 1e-6, "{result}");
 }
+
+#[test]
+fn the_latency_table_delays_the_links_of_the_non_voting_node_too() {
+    let line = "bench latency --protocol epaxos --rate 10 --round-trip 100 --for 1 --json";
+    let table = Home::new().run(&line.split(' ').collect::<Vec<_>>()).json();
+    let median_ms = |node: &str| table["rows"][0][node]["p50"].as_u64().unwrap() / 1_000;
+    // A decision takes a round trip. The non-voting node adds one for the transfer and the certificate.
+    assert!(median_ms("member") >= 100 && median_ms("non_voting") >= 200, "{table}");
+}

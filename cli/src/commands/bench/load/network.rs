@@ -4,11 +4,13 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use synod_node::config::Span;
 use synod_node::ports::block;
 use synod_testnet::folder::{Endpoint, Folder};
 use synod_testnet::network::Testnet;
 use synod_testnet::plan::{Options, Plan};
 use synod_testnet::process;
+use synod_testnet::proxy::{self, Effect, Fault, Order};
 use synod_types::committee::usual_members;
 use synod_types::genesis::Ordering;
 
@@ -61,16 +63,51 @@ impl Network {
         sync: bool,
         accounts: u32,
     ) -> Outcome<Self> {
-        // From here on, Ctrl-C must stop the processes.
-        interrupt::arm();
-        let testnet = Testnet::new(&this_program()?, &folder.join("testnet"));
         let options = options(ordering, nodes.unwrap_or_else(|| usual_members(ordering)), sync)?;
-        let endpoints = create(testnet.root(), &options, accounts)?;
-        let mut own = Own { testnet, endpoints };
+        let own =
+            Own::create(folder, &options, |plan| plan.genesis.alloc.extend(recipients::balances(accounts)))?;
         if accounts > 0 {
             own.start_large()?;
         }
-        own.endpoints = own.testnet.up(&options).map_err(failed)?.endpoints.nodes;
+        Self::up(own, &options)
+    }
+
+    /// Starts a committee that tolerates one fault, followed by one non-voting node. Every link between two nodes
+    /// gets the additional `round_trip`.
+    ///
+    /// # Errors
+    /// Fails if the nodes or the fault proxy do not start.
+    pub(crate) fn start_with_non_voter(
+        folder: &Path,
+        ordering: Ordering,
+        round_trip: Duration,
+        block_interval: Span,
+    ) -> Outcome<Self> {
+        let members = usual_members(ordering);
+        let options = Options { faults: !round_trip.is_zero(), ..options(ordering, members + 1, true)? };
+        // A node that joined later would bypass the fault proxy.
+        let mut links = Vec::new();
+        let own = Own::create(folder, &options, |plan| {
+            plan.genesis.members.truncate(members);
+            links.extend(plan.links.iter().map(|link| (link.from, link.to)));
+            for node in &mut plan.nodes {
+                node.config.committee.block_interval = block_interval;
+            }
+        })?;
+        let network = Self::up(own, &options)?;
+        if let Some((testnet, _)) = network.own()
+            && options.faults
+        {
+            let effect = Effect::Delay(round_trip.as_millis() as u64 / 2);
+            let fault =
+                Fault { name: "delay".to_owned(), effect, links, nodes: Vec::new(), ends_in_ms: None };
+            proxy::command(testnet.fault_control().map_err(failed)?, &Order::Begin(fault)).map_err(failed)?;
+        }
+        Ok(network)
+    }
+
+    fn up(mut own: Own, options: &Options) -> Outcome<Self> {
+        own.endpoints = own.testnet.up(options).map_err(failed)?.endpoints.nodes;
         let urls = own.endpoints.iter().map(|node| Url::parse(&node.rpc));
         let nodes = urls.collect::<Result<_, _>>().map_err(|error| Failure::failed("bench", error))?;
         Ok(Self { nodes, own: Some(own) })
@@ -107,6 +144,15 @@ impl Network {
 }
 
 impl Own {
+    /// Writes the files of a new network below `folder`, after `adjust` has changed its plan.
+    fn create(folder: &Path, options: &Options, adjust: impl FnOnce(&mut Plan)) -> Outcome<Self> {
+        // From here on, Ctrl-C must stop the processes.
+        interrupt::arm();
+        let testnet = Testnet::new(&this_program()?, &folder.join("testnet"));
+        let endpoints = write_files(testnet.root(), options, adjust)?;
+        Ok(Self { testnet, endpoints })
+    }
+
     /// Starts all nodes and waits until they are ready. With a large genesis, this can take longer than
     /// [`Testnet::up`] waits.
     fn start_large(&self) -> Outcome<()> {
@@ -161,7 +207,7 @@ pub(crate) fn options(ordering: Ordering, nodes: usize, sync: bool) -> Outcome<O
         hash_rate: 1e6,
         spacing_seconds: 2,
         roomy: true,
-        heartbeat: synod_node::config::Span::default(),
+        heartbeat: Span::default(),
         chain_id: None,
         fork: None,
         code_bytes: None,
@@ -170,8 +216,7 @@ pub(crate) fn options(ordering: Ordering, nodes: usize, sync: bool) -> Outcome<O
     })
 }
 
-/// Writes the files of a new network to `root`, with `accounts` recipients in its genesis.
-fn create(root: &Path, options: &Options, accounts: u32) -> Outcome<Vec<Endpoint>> {
+fn write_files(root: &Path, options: &Options, adjust: impl FnOnce(&mut Plan)) -> Outcome<Vec<Endpoint>> {
     let folder = Folder::lock(root).map_err(failed)?;
     if folder.has_network() {
         let failure = Failure::failed("bench", format!("{} already holds a test network", root.display()));
@@ -179,7 +224,7 @@ fn create(root: &Path, options: &Options, accounts: u32) -> Outcome<Vec<Endpoint
     }
     folder.clear_leftovers().map_err(failed)?;
     let mut plan = Plan::new(options).map_err(failed)?;
-    plan.genesis.alloc.extend(recipients::balances(accounts));
+    adjust(&mut plan);
     for node in &mut plan.nodes {
         node.config.rpc.calls_per_second = Some(CALLS_PER_SECOND);
     }
