@@ -33,8 +33,27 @@ jobs:
           persist-credentials: false
       - name: Install Rust
         run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component rustfmt,clippy --no-self-update
+      # The browser tests prefer Chrome. They cannot fall back to the runner's Chromium, whose sandbox AppArmor blocks.
+      - name: Check that Google Chrome is installed
+        run: google-chrome --version
       - name: Check formatting, lints, documentation and tests
         run: .ci/run
+
+  tests-macos:
+    runs-on: macos-15
+    timeout-minutes: 120
+    env:
+      CARGO_INCREMENTAL: "0"
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Install Rust
+        run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
+      - name: Run the tests
+        run: |
+          ulimit -S -n 10240
+          cargo test --workspace --locked --no-fail-fast
 
   quick-start:
     strategy:
@@ -60,6 +79,11 @@ jobs:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
+    # A binary needs the glibc that it was linked against, or a newer one. Debian 11 has 2.31, and the runner has 2.39.
+    container:
+      image: rust:1-bullseye
+      # The quick start's nodes run in the background, so process 1 must reap them.
+      options: --init
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
@@ -67,10 +91,14 @@ jobs:
           persist-credentials: false
       - name: Install Rust
         run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
+      # The checkout belongs to the runner's user, but the container runs as root.
+      - name: Let the build read the commit
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Build with the profile `dist`, and pack
         run: cli/release/pack.sh target/archive
-      - name: Run the quick start with the packed binary
+      - name: Run the quick start with the packed binary, on glibc 2.31
         run: |
+          test "$(getconf GNU_LIBC_VERSION)" = "glibc 2.31"
           mkdir target/unpacked
           tar -xzf target/archive/synod-*.tar.gz -C target/unpacked --strip-components 1
           SYNOD=target/unpacked/bin/synod .ci/quickstart
