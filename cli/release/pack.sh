@@ -40,7 +40,19 @@ install -m 644 "$root"/{LICENSE-APACHE,LICENSE-MIT,CHANGELOG.md} "$tree/share/do
 "$synod" manual "$tree/share/man/man1" > /dev/null
 
 # Root's tar restores owners, so the files must not belong to the user who packed them.
-tar -C "$work" --owner=0 --group=0 --numeric-owner -czf "$work/$name.tar.gz" "$name"
-(cd "$work" && sha256sum "$name.tar.gz" > "$name.tar.gz.sha256")
+if [[ $(tar --version) == *bsdtar* ]]; then
+  tar_flags=(--uid 0 --gid 0 --no-xattrs)
+else
+  tar_flags=(--owner=0 --group=0)
+fi
+# Without COPYFILE_DISABLE, macOS's tar adds a `._*` file for each file that has extended attributes.
+COPYFILE_DISABLE=1 tar -czf "$work/$name.tar.gz" "${tar_flags[@]}" --numeric-owner -C "$work" "$name"
+
+if command -v sha256sum > /dev/null; then
+  checksum=(sha256sum)
+else
+  checksum=(shasum -a 256)
+fi
+(cd "$work" && "${checksum[@]}" "$name.tar.gz" > "$name.tar.gz.sha256")
 mv "$work/$name.tar.gz" "$work/$name.tar.gz.sha256" "$out"
 echo "$out/$name.tar.gz"
