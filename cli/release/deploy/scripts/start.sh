@@ -1,0 +1,22 @@
+#!/bin/sh
+# Runs the node as soon as the volume has a data directory.
+#
+# Never initialise the volume here. A first start and a lost volume look alike, and a member that gets a new vote journal
+# without the committee's approval can contradict its earlier votes.
+set -eu
+
+# Process 1 ignores signals that it has no handler for.
+trap 'exit 0' TERM INT
+
+if [ ! -d /data/node ]; then
+  echo "waiting: the volume has no data directory. docs/volumes.md describes founding, and recovery from a lost volume" >&2
+fi
+if [ -e /data/maintenance ]; then
+  echo "waiting: remove /data/maintenance to start the node" >&2
+fi
+while [ ! -d /data/node ] || [ -e /data/maintenance ]; do
+  sleep 1
+done
+
+# A published port does not arrive on loopback, where the explorer is served by default.
+exec synod node --config /data/node/node.toml --page
