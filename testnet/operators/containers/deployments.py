@@ -1,0 +1,168 @@
+"""What an operator does differently in each of the three deployments."""
+
+import json
+import re
+import shutil
+from abc import ABC, abstractmethod
+
+from node import PEER_PORT
+
+from background import until
+from cluster import LOAD_BALANCER_NAME, Cluster
+from container import Container
+from engine import Engine
+from partners import Partners
+from terminal import DEPLOYMENT, REPOSITORY, documented, require_refusal, run
+
+FOUR_MEMBERS = ("synod-0", "synod-1", "synod-2", "synod-3")
+
+
+class Deployment(ABC):
+    platform: str
+    page: str
+    rpc_host_name: str
+    runtime: Engine | Cluster
+    members: tuple[str, ...] = FOUR_MEMBERS
+    # The member that loses its volume in the manual's example.
+    victim = "synod-2"
+
+    def __init__(self) -> None:
+        run(documented(f"{self.platform}.md", "Prepare"), REPOSITORY)
+        self.owner = re.findall(r"0x[0-9a-fA-F]{40}", run("synod wallet list --json"))[0]
+
+    @abstractmethod
+    def apply(self) -> None:
+        """Starts whatever is not running, without waiting for readiness."""
+
+    @abstractmethod
+    def set_image_tag(self, tag: str) -> None: ...
+
+    @abstractmethod
+    def recreate(self, name: str) -> None:
+        """Replaces a member's container, without consulting a probe."""
+
+    @abstractmethod
+    def move(self, name: str) -> None: ...
+
+    def follow(self, heading: str, **placeholders: str) -> None:
+        run(documented(self.page, heading, **placeholders))
+
+    def founding_command(self) -> str:
+        return documented(self.page, "Found the network", ADDRESS=self.owner)
+
+    def found(self) -> None:
+        run(self.founding_command())
+        self.follow("Start")
+
+    def rejoin(self) -> None:
+        self.follow("Rejoin")
+
+    def all_nodes(self) -> list[Container]:
+        return list(self.runtime.containers.values())
+
+    def peers(self) -> list[str]:
+        return [name for name in self.members if name != self.victim]
+
+    def stop_peers(self) -> None:
+        for name in self.peers():
+            (self.runtime.data_volume(name) / "maintenance").touch()
+            self.recreate(name)
+
+    def start_peers(self) -> None:
+        for name in self.peers():
+            (self.runtime.data_volume(name) / "maintenance").unlink()
+
+    def await_containers(self) -> None:
+        until("all containers run", lambda: set(self.runtime.containers) == set(self.members))
+
+
+class Compose(Deployment):
+    platform = "compose"
+    page = "compose.md"
+    rpc_host_name = "synod-0"
+
+    def __init__(self) -> None:
+        self.runtime = Engine()
+        super().__init__()
+
+    def apply(self) -> None:
+        run("docker compose up --detach")
+
+    def set_image_tag(self, tag: str) -> None:
+        (DEPLOYMENT / ".env").write_text(f"SYNOD_IMAGE=synod:{tag}\n")
+
+    def recreate(self, name: str) -> None:
+        run(f"docker compose up --detach --force-recreate {name}")
+
+    def move(self, name: str) -> None:
+        run(f"./restart.sh compose {name}")
+
+
+class Committee(Deployment):
+    platform = "kubernetes"
+    page = "kubernetes.md"
+    rpc_host_name = "synod-rpc.synod"
+    variant = "committee"
+    runtime: Cluster
+
+    def __init__(self) -> None:
+        self.runtime = Cluster()
+        super().__init__()
+        self.apply()
+
+    def apply(self) -> None:
+        self.follow("Start")
+        self.await_containers()
+
+    def set_image_tag(self, tag: str) -> None:
+        path = DEPLOYMENT / "kubernetes" / self.variant / "kustomization.yaml"
+        path.write_text(re.sub(r"newTag: .*", f"newTag: {tag}", path.read_text()))
+
+    def recreate(self, name: str) -> None:
+        run(f"kubectl delete pod {name}")
+        self.await_containers()
+
+    def move(self, name: str) -> None:
+        old_pod = self.runtime.pods[name]
+        until("the disruption budget allows an eviction", lambda: self.runtime.evict(name))
+        assert not self.runtime.evict(self.peers()[0]), "the disruption budget allowed a second eviction"
+        until("the pod is replaced", lambda: self.runtime.pods[name] is not old_pod)
+
+
+class Member(Committee):
+    page = "kubernetes-member.md"
+    variant = "member"
+    members = ("synod-0",)
+    victim = "synod-0"
+
+    def founding_command(self) -> str:
+        return documented(self.page, "Generate the keys")
+
+    def found(self) -> None:
+        keys = json.loads(run(self.founding_command()))
+        require_refusal("kubectl exec synod-0 -- sh /scripts/founding.sh finish", "genesis.json is missing")
+        # The genesis may take days to arrive, so the keys must survive a restart.
+        self.recreate("synod-0")
+        address = f"/dns4/{LOAD_BALANCER_NAME}/tcp/{PEER_PORT}/p2p/{keys['peer_id']}"
+        self.partners = Partners(f"--member bonn={keys['key']} --peer {address} --alloc {self.owner}=1000000")
+        self.partners.start()
+        shutil.copy(self.partners.genesis_file, DEPLOYMENT)
+        self.follow("Join the network", PEER=" --bootstrap ".join(self.partners.peer_addresses))
+
+    def rejoin(self) -> None:
+        super().rejoin()
+        self.follow("Sign a change")
+        self.partners.sign_and_submit("signed.json")
+
+    def move(self, name: str) -> None:
+        assert not self.runtime.evict(name), "the disruption budget allowed an eviction"
+        run("./restart.sh kubernetes")
+
+    def all_nodes(self) -> list[Container]:
+        return super().all_nodes() + self.partners.nodes
+
+    def stop_peers(self) -> None:
+        self.partners.stop()
+
+    def start_peers(self) -> None:
+        self.partners.start()
