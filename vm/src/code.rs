@@ -86,6 +86,7 @@ pub struct CodeCache {
     young: BTreeMap<B256, Arc<Code>>,
     young_bytes: usize,
     old: BTreeMap<B256, Arc<Code>>,
+    old_bytes: usize,
     next_position: u64,
 }
 
@@ -96,6 +97,8 @@ impl CodeCache {
     /// The memory overhead of a cache entry beyond its buffers: the map slot, the [`Code`] struct, and four
     /// allocation headers.
     const ENTRY_OVERHEAD_BYTES: usize = 288;
+    /// The memory limit, in bytes, for the entries that [`Self::recycle`] keeps.
+    const RECYCLED_BYTES: usize = 4 << 20;
 
     /// Returns the analysed code with this hash, calling `load` for the bytecode on a cache miss.
     pub fn code(&mut self, hash: &B256, load: impl FnOnce() -> Bytes) -> Arc<Code> {
@@ -103,7 +106,10 @@ impl CodeCache {
             return code.clone();
         }
         let code = match self.old.remove(hash) {
-            Some(code) => code,
+            Some(code) => {
+                self.old_bytes -= Self::entry_bytes(&code);
+                code
+            }
             None => {
                 let code = Code { cache_position: Some(self.next_position), ..Code::new(&load()) };
                 self.next_position += code.padded.len() as u64;
@@ -119,14 +125,36 @@ impl CodeCache {
         self.young.get(hash).or_else(|| self.old.get(hash))
     }
 
-    fn insert(&mut self, hash: B256, code: Arc<Code>) {
-        let entry_bytes =
-            code.padded.len() + size_of_val(&*code.jump_destinations) + Self::ENTRY_OVERHEAD_BYTES;
-        self.young_bytes += entry_bytes;
-        if self.young_bytes > Self::GENERATION_BYTES {
-            self.old = std::mem::take(&mut self.young);
-            self.young_bytes = entry_bytes;
+    /// Shrinks the cache to [`Self::RECYCLED_BYTES`], preferring the young entries.
+    ///
+    /// All remaining entries become old. The young generation then fills exactly as in a new cache, so one
+    /// request cannot change how many reloads the next request needs.
+    pub(crate) fn recycle(&mut self) {
+        if self.old_bytes + self.young_bytes > Self::RECYCLED_BYTES {
+            self.old.clear();
+            self.old_bytes = 0;
         }
+        while let Some((hash, code)) = self.young.pop_first() {
+            let entry_bytes = Self::entry_bytes(&code);
+            if self.old_bytes + entry_bytes <= Self::RECYCLED_BYTES {
+                self.old_bytes += entry_bytes;
+                self.old.insert(hash, code);
+            }
+        }
+        self.young_bytes = 0;
+    }
+
+    fn entry_bytes(code: &Code) -> usize {
+        code.padded.len() + size_of_val(&*code.jump_destinations) + Self::ENTRY_OVERHEAD_BYTES
+    }
+
+    fn insert(&mut self, hash: B256, code: Arc<Code>) {
+        let entry_bytes = Self::entry_bytes(&code);
+        if self.young_bytes + entry_bytes > Self::GENERATION_BYTES {
+            self.old = std::mem::take(&mut self.young);
+            self.old_bytes = std::mem::take(&mut self.young_bytes);
+        }
+        self.young_bytes += entry_bytes;
         self.young.insert(hash, code);
     }
 }

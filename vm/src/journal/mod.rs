@@ -107,7 +107,7 @@ impl<'h> Journal<'h> {
         code_cache: &'h mut CodeCache,
         tables: &'h mut Tables,
     ) -> Self {
-        tables.reset();
+        tables.reset(Tables::KEPT_ENTRIES);
         Self { host, fork, code_cache, tables }
     }
 
@@ -148,10 +148,18 @@ impl Tables {
     /// The maximum number of entries for which each of the journal's buffers stays allocated between
     /// transactions.
     const KEPT_ENTRIES: usize = 1 << 14;
+    /// The maximum number of entries for which each buffer stays allocated in a recycled VM.
+    const RECYCLED_ENTRIES: usize = 1 << 10;
+
+    /// Frees the last transaction's data, and allows `reloads` reloads of code from now on.
+    pub(crate) fn recycle(&mut self, reloads: u64) {
+        self.reset(Self::RECYCLED_ENTRIES);
+        self.code_policy = CodePolicy::Reload { reloads_left: reloads };
+    }
 
     /// Clears the previous transaction's data, including transient storage (EVM-11), and releases excess
     /// capacity.
-    fn reset(&mut self) {
+    fn reset(&mut self, kept_entries: usize) {
         self.transfers.clear();
         self.accounts.clear();
         self.account_index.clear();
@@ -164,10 +172,10 @@ impl Tables {
         }
         self.undo.clear();
         self.logs.clear();
-        self.accounts.shrink_to(Self::KEPT_ENTRIES);
-        self.slots.shrink_to(Self::KEPT_ENTRIES);
-        self.transient.shrink_to(Self::KEPT_ENTRIES);
-        self.undo.shrink_to(Self::KEPT_ENTRIES);
+        self.accounts.shrink_to(kept_entries);
+        self.slots.shrink_to(kept_entries);
+        self.transient.shrink_to(kept_entries);
+        self.undo.shrink_to(kept_entries);
         self.refund = 0;
         self.burnt = U256::ZERO;
     }

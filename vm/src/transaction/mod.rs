@@ -165,13 +165,16 @@ pub struct Vm {
 }
 
 impl Vm {
+    /// The maximum memory that a VM holds after [`Self::recycle`], in bytes. Half of it is for analysed code.
+    pub const RECYCLED_BYTES: usize = 8 << 20;
+
     /// Creates a VM with empty caches.
     pub fn new() -> Self {
         Self::default()
     }
 
     /// Creates a VM whose memory for code is bounded, for calls and traces. It drops code that does not fit
-    /// into its cache, and loads the code again on demand, up to `reloads` times in its lifetime.
+    /// into its cache, and loads the code again on demand, up to `reloads` times until it is recycled.
     ///
     /// Results equal those of [`Self::new`] unless [`Self::was_stopped`] returns true, so never use this VM
     /// to build or verify a block.
@@ -179,6 +182,18 @@ impl Vm {
         let mut vm = Self::new();
         vm.tables.code_policy = CodePolicy::Reload { reloads_left: reloads };
         vm
+    }
+
+    /// Prepares this VM for an unrelated request. Afterwards it gives the same results as a new VM from
+    /// [`Self::for_simulation`], even if it was stopped, but it keeps its buffers and recently used code.
+    ///
+    /// Code is cached by hash, so all hosts of one VM must return the same code for the same hash.
+    pub fn recycle(&mut self, reloads: u64) {
+        self.code_cache.recycle();
+        self.tables.recycle(reloads);
+        self.buffers.reset();
+        // Calls with a time limit never run translated code, so it is not worth its memory.
+        self.buffers.segments = SegmentCache::default();
     }
 
     /// Returns true if a VM from [`Self::for_simulation`] needed more reloads than it was given. Its results

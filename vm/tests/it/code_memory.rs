@@ -106,6 +106,42 @@ fn a_simulation_that_reloads_too_often_is_stopped() {
 }
 
 #[test]
+fn a_stopped_vm_works_again_after_recycling() {
+    let library = Library::new(&[CALL; 2]);
+    let mut vm = Vm::for_simulation(0);
+    library.run(&mut vm, &mut NoTracer);
+    assert!(vm.was_stopped());
+    vm.recycle(CONTRACTS);
+    assert_eq!(library.run(&mut vm, &mut NoTracer), library.run(&mut Vm::new(), &mut NoTracer));
+    assert!(!vm.was_stopped());
+}
+
+#[test]
+fn a_recycled_vm_keeps_a_bounded_amount_of_code() {
+    let mut vm = Vm::for_simulation(0);
+    Library::new(&[CALL]).run(&mut vm, &mut NoTracer);
+    vm.recycle(0);
+    let sizes = Library::new(&[SIZE]);
+    sizes.run(&mut vm, &mut NoTracer);
+    let kept_bytes = (CONTRACTS - sizes.loads.get()) as usize * CODE_BYTES;
+    assert!((Vm::RECYCLED_BYTES / 4..=Vm::RECYCLED_BYTES / 2).contains(&kept_bytes), "{kept_bytes}");
+}
+
+#[test]
+fn earlier_requests_do_not_change_how_many_reloads_a_request_needs() {
+    // The cache's young generation holds 226 of these contracts, and both generations hold twice as many.
+    let copy_all = format!("{BASE_ADDRESS} next: 1 ADD {COPY} DUP1 {} GT @next JUMPI", BASE_ADDRESS + 440);
+    let source = format!("{copy_all} {} {COPY}", BASE_ADDRESS + 1);
+    let request = Library { stage: Stage::new().contract(0xc0, &source), loads: Cell::new(0) };
+    let mut used = Vm::for_simulation(0);
+    Library::new(&[CALL]).run(&mut used, &mut NoTracer);
+    used.recycle(0);
+    for mut vm in [Vm::for_simulation(0), used] {
+        assert_eq!(request.run(&mut vm, &mut NoTracer).status, Status::Success);
+    }
+}
+
+#[test]
 fn a_simulation_reports_every_account_but_a_bounded_amount_of_code() {
     let last = BASE_ADDRESS + CONTRACTS;
     let pay_last = format!("0 0 0 0 1 {last} GAS CALL POP");
