@@ -34,7 +34,8 @@ pub fn measure(program: &Program, round: Duration, clock: &dyn Fn() -> Duration)
     measure_with(program, round, clock, false)
 }
 
-/// Like [`measure`], but interprets all code, as RPC calls do, instead of translating frequently executed code.
+/// Like [`measure`], but uses the VM as `eth_call` does: each run is an interpreted simulation that polls the
+/// clock, after which the VM is [recycled](Vm::recycle).
 ///
 /// # Panics
 /// Panics in the same cases as [`measure`].
@@ -49,13 +50,15 @@ fn measure_with(
     is_interpreted: bool,
 ) -> Measured {
     let Program { name, world, block, transaction } = program;
-    let mut vm = Vm::new();
-    let never_expires = || false;
+    let mut vm = if is_interpreted { Vm::for_simulation(u64::MAX) } else { Vm::new() };
+    let never_expires = || clock() == Duration::MAX;
     let mut execute = || {
         if is_interpreted {
             // The VM does not use translated code under a tracer that can abort the execution.
             let mut tracer = Limited::new(NoTracer, usize::MAX, &never_expires);
-            vm.execute_traced(world, block, transaction, &mut tracer)
+            let execution = vm.call_traced(world, block, transaction, u64::MAX, &mut tracer);
+            vm.recycle(u64::MAX);
+            execution
         } else {
             vm.execute(world, block, transaction)
         }
