@@ -6,7 +6,7 @@
 
 use synod_types::{B256, BlockHash, Bytes, Height, TransactionId, U256};
 use synod_vm::tracer::{Limited, NoTracer, Tracer};
-use synod_vm::{Estimate, Execution, Host, Refusal, Vm};
+use synod_vm::{Estimate, Execution, Host, Refusal};
 
 use crate::block_log::BlockHistory;
 use crate::execution::contract::{BlockHost, environment};
@@ -16,15 +16,7 @@ use crate::reader::{NoState, Reader};
 use crate::recent::{Executed, Recent};
 use crate::state::{DiffBuilder, StateRead};
 use crate::store::StoreError;
-
-/// How often one request may reload a contract that the VM's cache has dropped. The time limit is not enough,
-/// because it cannot interrupt the untraced transactions that run before a call.
-pub const CODE_RELOADS: u64 = 4_096;
-
-/// Creates the VM for one request, whose memory for code is bounded.
-pub(crate) fn simulation_vm() -> Vm {
-    Vm::for_simulation(CODE_RELOADS)
-}
+pub use crate::vm_pool::{CODE_RELOADS, IDLE_VMS};
 
 /// The resource limits for one read-only call, gas estimate or trace.
 pub struct Bounds<'a> {
@@ -146,7 +138,7 @@ impl<H: BlockHistory> Reader<H> {
     ) -> Result<(At<Execution>, T), CallError> {
         let query = query.into();
         self.ask(at, query, tracer, bounds, |host, block, tracer| {
-            simulation_vm().call_traced(host, block, query.call, bounds.gas, tracer)
+            self.vms.take().call_traced(host, block, query.call, bounds.gas, tracer)
         })
     }
 
@@ -159,7 +151,7 @@ impl<H: BlockHistory> Reader<H> {
     ) -> Result<At<Estimate>, CallError> {
         let query = query.into();
         let found = self.ask(at, query, NoTracer, bounds, |host, block, tracer| {
-            simulation_vm().estimate_traced(host, block, query.call, bounds.gas, tracer)
+            self.vms.take().estimate_traced(host, block, query.call, bounds.gas, tracer)
         });
         found.map(|(estimate, NoTracer)| estimate)
     }
@@ -219,7 +211,7 @@ impl<H: BlockHistory> Reader<H> {
         let mut tracer = Limited::new(tracer, bounds.memory_bytes, bounds.is_time_up);
         let go_on = || !(bounds.is_time_up)();
         let rules = self.rules();
-        let mut vm = simulation_vm();
+        let mut vm = self.vms.take();
         let ran = execution::trace(&mut vm, rules, &parent.view, &on, &block, &mut tracer, &go_on);
         if vm.was_stopped() || tracer.was_stopped() {
             return Err(CallError::Stopped);
@@ -255,7 +247,7 @@ impl<H: BlockHistory> Reader<H> {
         let ancestors = OnParent { parent: &parent, below: &below };
         let on = Parent { hash: parent.hash, height: parent.height(), ancestors: &ancestors };
         let mut is_stopped = false;
-        let mut vm = simulation_vm();
+        let mut vm = self.vms.take();
         let ran =
             execution::trace_each(&mut vm, self.rules(), &parent.view, &on, &block, |transaction, run| {
                 let mut tracer = Limited::new(tracer(), bounds.memory_bytes, bounds.is_time_up);

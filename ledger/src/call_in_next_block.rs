@@ -9,16 +9,17 @@
 use synod_types::block::transactions_root;
 use synod_types::{Block, Commitment, Receipt, U256, UnixMillis, VerifiedTransaction};
 use synod_vm::tracer::{Limited, NoTracer, Tracer};
-use synod_vm::{Estimate, Execution, Host, Refusal, Status, Transaction, Vm};
+use synod_vm::{Estimate, Execution, Host, Refusal, Status, Transaction};
 
 use crate::block_log::BlockHistory;
-use crate::call_at_block::{At, Below, Bounds, CallError, OnParent, simulation_vm};
+use crate::call_at_block::{At, Below, Bounds, CallError, OnParent};
 use crate::execution::contract::for_machine;
 use crate::execution::{Draft, Parent, Proposal, Roots, execute, receipts_root, seal};
 use crate::overrides::CallQuery;
 use crate::reader::Reader;
 use crate::recent::Executed;
 use crate::state::View;
+use crate::vm_pool::{CODE_RELOADS, PooledVm};
 
 /// The context for simulating a call in the next block: the current time and the pending transactions to run
 /// first.
@@ -38,7 +39,7 @@ pub struct Next {
 
 /// The VM, limits and remaining gas of one simulation request.
 struct Run<'a> {
-    vm: Vm,
+    vm: PooledVm<'a>,
     bounds: &'a Bounds<'a>,
     gas_left: u64,
 }
@@ -99,7 +100,7 @@ impl<H: BlockHistory> Reader<H> {
 
     /// Returns the pending block that `transactions` would produce, and its receipts. The state root is not
     /// computed, but copied from the current head. The block is empty if the transactions exceed
-    /// [`CODE_RELOADS`](crate::call_at_block::CODE_RELOADS), because their receipts would be wrong.
+    /// [`CODE_RELOADS`], because their receipts would be wrong.
     pub fn next_block(
         &self,
         now: UnixMillis,
@@ -109,7 +110,7 @@ impl<H: BlockHistory> Reader<H> {
             let Commitment { proposer, fee_recipient, state_root: state, .. } = head.commitment;
             let proposal = Proposal { time: now.max(head.time()), proposer, fee_recipient, transactions };
             let empty = Proposal { transactions: Vec::new(), ..proposal };
-            let mut vm = simulation_vm();
+            let mut vm = self.vms.take();
             let mut outcome = execute(&mut vm, self.rules(), &head.view, parent, proposal);
             if vm.was_stopped() {
                 outcome = execute(&mut vm, self.rules(), &head.view, parent, empty);
@@ -136,13 +137,13 @@ impl<H: BlockHistory> Reader<H> {
             let empty_draft =
                 || Draft::new(self.rules(), &head.view, parent, time, head.commitment.fee_recipient);
             let mut draft = empty_draft();
-            let mut run = Run { vm: simulation_vm(), bounds, gas_left: bounds.gas };
+            let mut run = Run { vm: self.vms.take(), bounds, gas_left: bounds.gas };
             draft.include(&mut run.vm, self.rules(), parent, &next.block);
             if run.vm.was_stopped() {
                 // Use an empty pending block, like `next_block`. An error would let one pending transaction
                 // fail the calls of all other users.
                 draft = empty_draft();
-                run.vm = simulation_vm();
+                run.vm.recycle(CODE_RELOADS);
             }
             if next.as_latest {
                 draft.number_as(head.height());

@@ -44,6 +44,7 @@ use crate::store::StoreError;
 use crate::tree::SharedTree;
 use crate::trie::Change;
 use crate::verify::{AlreadyVerified, verify};
+use crate::vm_pool::VmPool;
 use crate::window::{follow, raise};
 
 /// The single writer of the chain, which executes blocks, maintains the state, and stores the blocks in the
@@ -57,6 +58,8 @@ pub struct Ledger<H> {
     pub(crate) tree: SharedTree,
     pub(crate) workers: Workers,
     pub(crate) vm: Vm,
+    /// The VMs for read-only requests, which never execute a real block.
+    pub(crate) reader_vms: VmPool,
     pub(crate) recent: Arc<RwLock<Recent>>,
     pub(crate) index: Option<Arc<Index>>,
     pub(crate) writer: Option<Writer>,
@@ -205,6 +208,7 @@ impl<H: BlockHistory> Ledger<H> {
             index: self.index.clone(),
             options: self.options.clone(),
             prefetcher: self.workers.prefetcher(),
+            vms: self.reader_vms.clone(),
         }
     }
 

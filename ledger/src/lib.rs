@@ -10,7 +10,7 @@
 //! - [`state`] holds the accounts at the tip and at each recent block, and shares them with readers.
 //! - [`call_at_block`] runs read-only calls and traces at a given block, and [`call_in_next_block`] runs calls as if they were in
 //!   the next block. [`overrides`] alters the state that a call sees, and [`simulated_blocks`] simulates whole
-//!   blocks of calls.
+//!   blocks of calls. `vm_pool` keeps their VMs between requests.
 //! - [`logs`] searches contract events over a range of blocks.
 //! - [`trie`] implements the state tree, and [`prove`] provides proofs that can be verified offline.
 //! - `prefetch` loads the state of upcoming blocks on worker threads ([`Prefetcher`]), and `tree` shares the
@@ -55,6 +55,7 @@ pub mod testing;
 mod tree;
 pub mod trie;
 pub mod verify;
+mod vm_pool;
 mod window;
 
 pub use block_log::{BlockHistory, HistoryError, LoggedHistory, MemoryHistory};

@@ -20,6 +20,7 @@ pub use crate::options::{Options, Progress};
 use crate::prefetch::Workers;
 use crate::replay::{Replayed, Source};
 use crate::store::StoreError;
+use crate::vm_pool::VmPool;
 
 impl<H: BlockHistory> Ledger<H> {
     /// Opens the ledger of the network `genesis` on the given block log. An unusable index is rebuilt
@@ -55,6 +56,7 @@ impl<H: BlockHistory> Ledger<H> {
             tree,
             workers,
             vm: Vm::new(),
+            reader_vms: VmPool::default(),
             recent: Arc::new(RwLock::new(recent)),
             index,
             writer,

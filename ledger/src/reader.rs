@@ -14,6 +14,7 @@ pub use crate::recent::Located;
 use crate::recent::{Executed, Recent};
 use crate::state::View;
 use crate::store::StoreError;
+use crate::vm_pool::VmPool;
 
 pub(crate) const UNPOISONED: &str = "a panic under the ledger's lock stops the process";
 
@@ -27,6 +28,7 @@ pub struct Reader<H> {
     pub(crate) index: Option<Arc<Index>>,
     pub(crate) options: Arc<Options>,
     pub(crate) prefetcher: Prefetcher,
+    pub(crate) vms: VmPool,
 }
 
 impl<H> Clone for Reader<H> {
@@ -39,6 +41,7 @@ impl<H> Clone for Reader<H> {
             index: self.index.clone(),
             options: self.options.clone(),
             prefetcher: self.prefetcher.clone(),
+            vms: self.vms.clone(),
         }
     }
 }

@@ -7,8 +7,10 @@ use synod_types::{B256, U256};
 use synod_vm::tracer::{Limited, TransferTracer};
 use synod_vm::{Block, Execution, Host, Refusal, Transaction, Vm};
 
-use crate::call_at_block::{Bounds, CallError, simulation_vm};
+use crate::call_at_block::{Bounds, CallError};
 use crate::overrides::{BlockOverride, Overridden, Overrides};
+use crate::reader::Reader;
+use crate::vm_pool::CODE_RELOADS;
 
 /// The maximum number of blocks in one simulation, including the empty blocks that fill gaps between
 /// requested block numbers.
@@ -96,10 +98,35 @@ pub struct SimulatedCall {
 /// # Errors
 /// Fails with a [`CallError`] if a call is invalid, the blocks are out of order, or `bounds` are exceeded.
 pub fn simulate(base: &Base<'_>, plan: &Plan, bounds: &Bounds<'_>) -> Result<Vec<SimulatedBlock>, CallError> {
+    simulate_on(&mut Vm::for_simulation(CODE_RELOADS), base, plan, bounds)
+}
+
+impl<H> Reader<H> {
+    /// Simulates blocks like [`simulate`], but reuses one of this ledger's VMs. The host of `base` must come
+    /// from [`Self::inspect`] or [`Self::inspect_next`], because later calls trust the code that it returns.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`simulate`].
+    #[doc(hidden)]
+    pub fn simulate(
+        &self,
+        base: &Base<'_>,
+        plan: &Plan,
+        bounds: &Bounds<'_>,
+    ) -> Result<Vec<SimulatedBlock>, CallError> {
+        simulate_on(&mut self.vms.take(), base, plan, bounds)
+    }
+}
+
+fn simulate_on(
+    vm: &mut Vm,
+    base: &Base<'_>,
+    plan: &Plan,
+    bounds: &Bounds<'_>,
+) -> Result<Vec<SimulatedBlock>, CallError> {
     let mut state = Overridden::new(base.host);
     state.block_hashes.insert(base.block.number, base.hash);
-    let mut run =
-        Run { vm: simulation_vm(), state, plan, bounds, gas_left: bounds.gas, bytes_left: MOST_BYTES };
+    let mut run = Run { vm, state, plan, bounds, gas_left: bounds.gas, bytes_left: MOST_BYTES };
     let mut blocks = Vec::<SimulatedBlock>::new();
     let empty = PlannedBlock::default();
     for planned in &plan.blocks {
@@ -139,7 +166,7 @@ fn child(parent: &Block, base: &Base<'_>, plan: &Plan, other: &BlockOverride) ->
 /// The working state of an `eth_simulateV1` request: the VM, the simulated accounts, and the remaining gas
 /// and output size.
 struct Run<'a> {
-    vm: Vm,
+    vm: &'a mut Vm,
     state: Overridden<'a>,
     plan: &'a Plan,
     bounds: &'a Bounds<'a>,

@@ -41,6 +41,7 @@ fn a_transaction_that_no_simulation_finishes_succeeds_in_a_block() {
         |passes| Transaction { data: copying(passes), gas_limit: BOUNDS.gas, ..Transaction::default() };
     assert_eq!(reader.call(Height(0), &call(2), &BOUNDS).unwrap().answer.status, Status::Success);
     assert!(matches!(reader.call(Height(0), &call(4), &BOUNDS), Err(CallError::Stopped)));
+    assert!(reader.call(Height(0), &call(2), &BOUNDS).is_ok(), "the next call has its own reloads");
 
     let mut heavy = running(&rules, key(0).public(), 0, None, copying(4));
     heavy.gas_limit = Gas(BOUNDS.gas);

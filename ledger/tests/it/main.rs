@@ -19,3 +19,4 @@ mod refusals;
 mod rules;
 mod trials;
 mod unmaintained;
+mod vm_reuse;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use synod_ledger::call_at_block::{At, Bounds, CODE_RELOADS, CallError};
 use synod_ledger::logs::{FoundLog, LogFilter, LogPlace, LogsError, PAGE_LOGS, each_matching};
 use synod_ledger::overrides::CallQuery;
-use synod_ledger::simulated_blocks::{Base, Plan, SimulatedBlock, simulate};
+use synod_ledger::simulated_blocks::{Base, Plan, SimulatedBlock};
 use synod_ledger::state::StateRead;
 use synod_types::{Address, B256, Block, BlockHash, Height, Log, U256};
 use synod_vm::tracer::{NoTracer, Tracer};
@@ -102,7 +102,7 @@ impl NodeBackend {
             let next = self.whole_next();
             return self.bounded(|bounds| {
                 let base = |host: &dyn Host, block: &_| {
-                    simulate(&Base { host, block, hash: B256::ZERO, now_seconds: 0 }, plan, bounds)
+                    reader.simulate(&Base { host, block, hash: B256::ZERO, now_seconds: 0 }, plan, bounds)
                 };
                 reader.inspect_next(&next, bounds, base)?.answer
             });
@@ -111,7 +111,7 @@ impl NodeBackend {
         let now_seconds = if at == BlockReference::Latest { self.clock.wall().seconds() } else { 0 };
         let ran = self.bounded(|bounds| {
             reader.inspect(height, |host, block| {
-                simulate(&Base { host, block, hash: hash.0, now_seconds }, plan, bounds)
+                reader.simulate(&Base { host, block, hash: hash.0, now_seconds }, plan, bounds)
             })
         })?;
         check_block(&ran, hash)?;
