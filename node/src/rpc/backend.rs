@@ -520,6 +520,8 @@ pub trait Backend: Send + Sync + 'static {
 
     /// Verifies a transaction, adds it to the mempool, and writes it to the mempool's log before returning.
     /// Submitting the same transaction again returns its current status (rule RPC-4).
+    ///
+    /// The future should queue the transaction at its first poll, which the server makes in the caller's order.
     fn submit(&self, transaction: Transaction) -> impl Future<Output = Result<SubmitView, Refusal>> + Send;
 
     /// Returns the lowest height at which a read is linearizable. No higher block was final on any node when

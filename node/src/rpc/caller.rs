@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use super::limits::RpcLimits;
 use super::stream::Outbox;
+use super::submissions::SubmissionQueue;
 use super::tokens::Pass;
 use super::types::{ErrorCode, Refusal};
 
@@ -30,6 +31,7 @@ pub(super) struct Caller {
     pub(super) outbox: Arc<Outbox>,
     /// The state of the caller's WebSocket connection, or `None` over HTTP.
     pub(super) socket: Option<Arc<Socket>>,
+    pub(super) submissions: Arc<SubmissionQueue>,
     pub(super) is_in_batch: bool,
     /// True if the call's response is expected to be large. The call then runs only when the caller's memory
     /// budget has capacity for such a response.

@@ -27,6 +27,7 @@ use super::requests::too_fast;
 use super::server::random_id;
 use super::shape::Shape;
 use super::shares::{Permit, Shares};
+use super::start_order::{SUBMISSION_METHODS, Ticket};
 use super::types::{ErrorCode, Refusal};
 
 /// The maximum number of consecutive transaction submissions in a batch that run concurrently.
@@ -69,9 +70,11 @@ impl Calls {
         message: Bytes,
         caller: Arc<Caller>,
         paced: Admission,
+        ticket: Ticket,
     ) -> Option<String> {
-        let answered =
-            large::run(message.len(), async move { self.answer_here(&message, &caller, paced).await });
+        let answered = large::run(message.len(), async move {
+            ticket.run(Box::pin(self.answer_here(&message, &caller, paced))).await
+        });
         answered.await.unwrap_or_else(|| Some(message::error(Id::Null, Refusal::internal())))
     }
 
@@ -297,7 +300,7 @@ impl IdProvider for HexIds {
 }
 
 fn is_submission(entry: &Entry<'_>) -> bool {
-    matches!(entry, Entry::Call(call) if ["synod_submit", "eth_sendRawTransaction"].contains(&call.method.as_str()))
+    matches!(entry, Entry::Call(call) if SUBMISSION_METHODS.contains(&call.method.as_str()))
 }
 
 /// The state of one of a batch's concurrently running RPC calls: still pending, or finished with its

@@ -106,11 +106,11 @@ pub(super) async fn pool<B: Backend>(mut call: Call<'_, B>) -> Answer {
 
 pub(super) async fn submit<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let bytes = call.arguments.bytes()?;
-    let context = call.context()?;
+    let steps = call.steps()?;
     if bytes.len() > TRANSACTION_LIMIT {
         let sentence = format!("a transaction is at most {TRANSACTION_LIMIT} bytes");
         return Err(Refusal::new(ErrorCode::TooLarge, sentence));
     }
     let transaction = Transaction::from_bytes(&bytes).map_err(|error| Refusal::from(&error))?;
-    context.backend.submit(transaction).await.map(|view| json(&view))
+    steps.submit(transaction, bytes.len()).await.map(|view| json(&view))
 }

@@ -8,6 +8,7 @@ use jsonrpsee::server::StopHandle;
 use jsonrpsee::types::{Extensions, Params};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
+use synod_types::Transaction;
 
 use super::arguments::Arguments;
 use super::backend::Backend;
@@ -16,7 +17,8 @@ use super::ethereum::{Followers, TestAccounts};
 use super::limits::{RpcLimits, SMALL_RESPONSE_BYTES};
 use super::methods::Method;
 use super::readers::Readers;
-use super::types::{ErrorCode, Refusal};
+use super::submissions::{Preparation, RecoveryPool, Submission};
+use super::types::{ErrorCode, Refusal, SubmitView};
 use crate::serving::budget::Budget;
 use crate::serving::client::Client;
 
@@ -29,6 +31,7 @@ pub(super) struct Context<B> {
     /// The thread pool for short queries, so that they never wait behind long queries.
     quick_readers: Readers,
     executors: Readers,
+    recovery: RecoveryPool,
     pub(super) long_polls: Budget,
     pub(super) followers: Arc<Followers>,
     /// The well-known development accounts, or `None` if the node does not sign for them.
@@ -47,6 +50,7 @@ impl<B: Backend> Context<B> {
             readers: Readers::new(limits.readers, limits.waiting_reads),
             quick_readers: Readers::new(limits.readers, limits.waiting_reads),
             executors: Readers::new(limits.executors, limits.waiting_executions),
+            recovery: RecoveryPool::new(limits.recovery_threads, limits.recovery_bytes),
             long_polls: Budget::new(limits.long_polls),
             followers: Arc::new(Followers::new(limits)),
             genesis: Arc::default(),
@@ -224,6 +228,28 @@ impl<B: Backend> Steps<'_, B> {
         let outbox = Arc::clone(&self.caller.outbox);
         let most = self.answer_bytes();
         move || if outbox.is_below_share() { most } else { most.min(SMALL_RESPONSE_BYTES) }
+    }
+
+    /// Submits a transaction that names its sender. It uses the recovery pool only to stay behind the
+    /// connection's earlier transactions.
+    pub(super) async fn submit(&self, transaction: Transaction, bytes: usize) -> Result<SubmitView, Refusal> {
+        if self.caller.submissions.is_idle() {
+            return self.context.backend.submit(transaction).await;
+        }
+        let backend = Arc::clone(&self.context.backend);
+        let submission: Submission = Box::pin(async move { backend.submit(transaction).await });
+        self.prepare_and_submit(bytes, Box::new(|| Ok(submission))).await
+    }
+
+    /// Runs `prepare` on the recovery pool, and starts its submission after the connection's earlier
+    /// submissions. `bytes` is the size of the transaction.
+    pub(super) async fn prepare_and_submit(
+        &self,
+        bytes: usize,
+        prepare: Preparation,
+    ) -> Result<SubmitView, Refusal> {
+        let Self { context, caller } = *self;
+        context.recovery.submit(&caller.pass.client, &caller.submissions, bytes, prepare).await
     }
 
     /// Runs the backend query `read` on the thread pool that `lane` selects.

@@ -145,6 +145,10 @@ pub struct RpcLimits {
     /// The number of threads that parse large messages. All servers in a process share these threads, whose
     /// number is fixed when the first large message arrives.
     pub parsers: usize,
+    /// The number of threads that recover the senders of submitted Ethereum transactions.
+    pub recovery_threads: usize,
+    /// The maximum memory for the transactions that wait for a recovery thread, in bytes.
+    pub recovery_bytes: usize,
     /// The rate limit per non-loopback address, or per caller with an access token.
     pub rate: Rate,
     /// The rate limit for loopback addresses, if the node requires no access token.
@@ -176,6 +180,7 @@ impl RpcLimits {
             readers: self.readers.max(cores),
             executors: self.executors.max(cores / 2),
             parsers: self.parsers.max(cores / 4),
+            recovery_threads: self.recovery_threads.max(cores / 2),
             ..self
         }
     }
@@ -228,6 +233,8 @@ impl Default for RpcLimits {
             executors: 2,
             waiting_executions: 256,
             parsers: 1,
+            recovery_threads: 2,
+            recovery_bytes: 128 * MIB as usize,
             rate: Rate { per_second: 500, burst: 1_000 },
             loopback_rate: Rate { per_second: 20_000, burst: 40_000 },
             head_timeout: Duration::from_secs(30),
@@ -253,6 +260,10 @@ pub fn of_methods() -> Vec<(&'static str, String)> {
                 "{COMPLEX_CALLS} at once among calls with more than {FEW_CONTAINERS} objects and \
                  lists or {FEW_VALUES} values; further calls wait"
             ),
+        ),
+        (
+            "transactions that wait for sender recovery",
+            format!("{} MiB in all", RpcLimits::default().recovery_bytes >> 20),
         ),
         (
             "spare threads",

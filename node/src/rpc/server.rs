@@ -36,6 +36,7 @@ use super::limits::{COMPLEX_CALLS, RpcConfig, RpcLimits};
 use super::ordered::Orders;
 use super::requests::{Checked, RequestChecks, refuse};
 use super::shares::Shares;
+use super::start_order::Ticket;
 use super::stream::{GuardedStream, Outbox};
 use super::tokens::Pass;
 use super::types::{ErrorCode, Refusal};
@@ -227,6 +228,7 @@ impl Connection {
             pass,
             outbox: Arc::clone(&self.outbox),
             socket: None,
+            submissions: Arc::default(),
             is_in_batch: false,
             expects_large: false,
         }
@@ -300,8 +302,9 @@ async fn respond(request: Request<Incoming>, connection: &Arc<Connection>) -> Ht
     let origin = request.headers().get(header::ORIGIN).cloned();
     let mut response = match shared.requests.check(request, connection.address, &connection.slot).await {
         Checked::Calls(pass, body, _counted) => {
-            let answer =
-                Arc::clone(&shared.http_calls).answer(body, Arc::new(connection.caller(pass)), Ok(())).await;
+            let answer = Arc::clone(&shared.http_calls)
+                .answer(body, Arc::new(connection.caller(pass)), Ok(()), Ticket::default())
+                .await;
             response::ok_response(answer.unwrap_or_else(|| "null".to_owned()))
         }
         Checked::Upgrade(pass, request) => match shared.websockets.take_one(&pass.client) {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use alloy_primitives::{Address, B256, Bytes, eip191_hash_message, hex};
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
-use synod_types::ethereum::{EthereumKey, EthereumSignature, EthereumTransaction};
+use synod_types::ethereum::{EthereumKey, EthereumRequest, EthereumSignature};
 use synod_types::{Gas, TransactionId};
 use tokio::sync::Mutex;
 
@@ -82,7 +82,16 @@ pub(super) async fn send_transaction<B: Backend>(mut call: Call<'_, B>) -> Answe
 async fn send<B: Backend>(steps: &Steps<'_, B>, request: Unsigned) -> Result<TransactionId, Refusal> {
     let account = account(steps.context, request.sender())?;
     let _sending = account.sending.lock().await;
-    submit(&*steps.context.backend, signed(steps, request, &account.key).await?).await
+    let key = account.key.clone();
+    let transaction = complete(steps, request, key.address()).await?;
+    submit(steps, heap_bytes(&transaction), move || Ok(transaction.sign(&key))).await
+}
+
+/// Returns the memory that a transaction's fields of variable length use, in bytes.
+fn heap_bytes(transaction: &EthereumRequest) -> usize {
+    let access_list =
+        transaction.access_list.iter().map(|item| size_of_val(item) + size_of_val(&*item.slots));
+    transaction.data.len() + access_list.sum::<usize>() + size_of_val(&*transaction.authorizations)
 }
 
 /// Handles `eth_signTransaction`, which returns the encoded signed transaction.
@@ -90,19 +99,19 @@ pub(super) async fn sign_transaction<B: Backend>(mut call: Call<'_, B>) -> Answe
     let request: Unsigned = call.arguments.required()?;
     let steps = call.steps()?;
     let key = &account(steps.context, request.sender())?.key;
-    Ok(json(signed(&steps, request, key).await?.raw()))
+    Ok(json(complete(&steps, request, key.address()).await?.sign(key).raw()))
 }
 
-/// Fills in the nonce, the prices and the gas limit where they are missing, and signs.
-async fn signed<B: Backend>(
+/// Fills in the nonce, the prices and the gas limit where they are missing.
+async fn complete<B: Backend>(
     steps: &Steps<'_, B>,
     request: Unsigned,
-    key: &EthereumKey,
-) -> Result<EthereumTransaction, Refusal> {
+    sender: Address,
+) -> Result<EthereumRequest, Refusal> {
     let mut trial = request.clone().trial(None, None)?;
     let nonce = match trial.call.nonce {
         Some(nonce) => nonce,
-        None => pending_nonce(steps, key.address()).await?,
+        None => pending_nonce(steps, sender).await?,
     };
     trial.call.nonce = Some(nonce);
     let backend = &steps.context.backend;
@@ -110,7 +119,7 @@ async fn signed<B: Backend>(
     if trial.call.gas_limit.is_none() {
         transaction.gas_limit = steps.on(Lane::Executions, move |backend| gas_for(backend, &trial)).await?;
     }
-    Ok(transaction.sign(key))
+    Ok(transaction)
 }
 
 /// Returns the gas estimate plus 20 %, because the state may change before the transaction runs. A plain

@@ -1,6 +1,7 @@
 //! Implements `eth_sendRawTransaction` and `eth_sendRawTransactionSync`, and the errors for unsupported
 //! Ethereum methods.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use alloy_primitives::U64;
@@ -15,6 +16,7 @@ use super::{as_tools_know_it, beginning_with};
 use crate::rpc::backend::Backend;
 use crate::rpc::caller::Lane;
 use crate::rpc::context::{Answer, Call, Steps, json, json_within};
+use crate::rpc::submissions::Preparation;
 use crate::rpc::types::{ErrorCode, Refusal, SubmitOutcome};
 
 /// The default timeout of `eth_sendRawTransactionSync`. Callers may request up to `LONGEST_WAIT`.
@@ -23,8 +25,8 @@ pub(super) const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
 pub(super) async fn raw_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let raw = call.arguments.bytes()?;
-    let backend = &*call.context()?.backend;
-    Ok(json(&submit(backend, read(raw)?).await?))
+    let steps = call.steps()?;
+    Ok(json(&submit_raw(&steps, raw).await?))
 }
 
 /// Handles `eth_sendRawTransactionSync` (EIP-7966), which submits a transaction and waits for its receipt.
@@ -33,7 +35,7 @@ pub(super) async fn raw_transaction_sync<B: Backend>(mut call: Call<'_, B>) -> A
     let millis = call.arguments.optional::<U64>()?.filter(|millis| !millis.is_zero());
     let wait = millis.map_or(USUAL_WAIT, |millis| Duration::from_millis(millis.to())).min(LONGEST_WAIT);
     let steps = call.steps()?;
-    let id = submit(&*steps.context.backend, read(raw)?).await?;
+    let id = submit_raw(&steps, raw).await?;
     let receipt = receipt_within(&steps, id, wait).await.ok_or_else(|| {
         let sentence = format!(
             "the transaction was added to the mempool but was not included in a block within {} ms",
@@ -52,19 +54,42 @@ pub(super) async fn raw_transaction_sync<B: Backend>(mut call: Call<'_, B>) -> A
     })
 }
 
-fn read(raw: Vec<u8>) -> Result<EthereumTransaction, Refusal> {
+async fn submit_raw<B: Backend>(steps: &Steps<'_, B>, raw: Vec<u8>) -> Result<TransactionId, Refusal> {
     if raw.len() > TRANSACTION_LIMIT {
         let sentence = format!("a transaction is at most {TRANSACTION_LIMIT} bytes");
         return Err(as_tools_know_it(Refusal::new(ErrorCode::TooLarge, sentence)));
     }
-    EthereumTransaction::from_raw(raw.into()).map_err(unreadable)
+    submit(steps, raw.len(), move || EthereumTransaction::from_raw(raw.into()).map_err(unreadable)).await
 }
 
-/// Submits a transaction to the mempool. Fails with "nonce too low" if the transaction is already in a block.
+/// Runs `build` on the recovery pool, and submits its transaction of about `bytes` bytes to the mempool. Fails
+/// with "nonce too low" if the transaction is already in a block.
 pub(super) async fn submit<B: Backend>(
-    backend: &B,
-    signed: EthereumTransaction,
+    steps: &Steps<'_, B>,
+    bytes: usize,
+    build: impl FnOnce() -> Result<EthereumTransaction, Refusal> + Send + 'static,
 ) -> Result<TransactionId, Refusal> {
+    let backend = Arc::clone(&steps.context.backend);
+    let prepare: Preparation = Box::new(move || {
+        let signed = build()?;
+        check_fields(&*backend, &signed)?;
+        Ok(Box::pin(
+            async move { backend.submit(Transaction::Ethereum(signed)).await.map_err(as_tools_know_it) },
+        ))
+    });
+    let submitted = steps.prepare_and_submit(bytes, prepare).await?;
+    // A tool that reuses a nonce signs the same bytes again. Returning the hash would suggest that it has
+    // paid a second time.
+    if submitted.outcome == SubmitOutcome::Included {
+        let refusal = Refusal::new(ErrorCode::NonceTooLow, "a block holds this transaction already")
+            .hint("to pay once more, sign with the account's next nonce");
+        return Err(as_tools_know_it(refusal));
+    }
+    Ok(submitted.id)
+}
+
+/// Rejects the invalid fields for which Ethereum tools expect a specific error message.
+fn check_fields<B: Backend>(backend: &B, signed: &EthereumTransaction) -> Result<(), Refusal> {
     let request = signed.request();
     if !request.authorizations.is_empty() && !backend.chain().takes_authorizations {
         return Err(unreadable(EthereumError::SetCode));
@@ -75,15 +100,7 @@ pub(super) async fn submit<B: Backend>(
         let refusal = Refusal::from(&TransactionError::TipAboveFee { tip, fee });
         return Err(beginning_with("max priority fee per gas higher than max fee per gas", refusal));
     }
-    let submitted = backend.submit(Transaction::Ethereum(signed)).await.map_err(as_tools_know_it)?;
-    // A tool that reuses a nonce signs the same bytes again. Returning the hash would suggest that it has
-    // paid a second time.
-    if submitted.outcome == SubmitOutcome::Included {
-        let refusal = Refusal::new(ErrorCode::NonceTooLow, "a block holds this transaction already")
-            .hint("to pay once more, sign with the account's next nonce");
-        return Err(as_tools_know_it(refusal));
-    }
-    Ok(submitted.id)
+    Ok(())
 }
 
 /// Waits until the transaction is in a block, and returns its receipt, or `None` on timeout or shutdown.

@@ -26,6 +26,7 @@ use super::Connection;
 use crate::rpc::caller::{Caller, Socket};
 use crate::rpc::calls::Calls;
 use crate::rpc::requests::refuse;
+use crate::rpc::start_order::StartOrder;
 use crate::rpc::tokens::Pass;
 use crate::rpc::types::{ErrorCode, Refusal};
 use crate::rpc::{message, shape};
@@ -115,6 +116,7 @@ async fn read(
     // semaphore thus limits both the memory and the number of messages in progress.
     let share = (2 * limits.message_bytes as usize).div_ceil(limits.calls.max(1));
     let room = Arc::new(Semaphore::new(share * limits.calls.max(1)));
+    let mut start_order = StartOrder::default();
     loop {
         let mut message = Vec::new();
         let is_too_large =
@@ -134,11 +136,12 @@ async fn read(
         let calls = Arc::clone(calls);
         let caller = Arc::clone(caller);
         let answers = answers.clone();
+        let ticket = start_order.ticket(&message);
         while running.try_join_next().is_some() {}
         running.spawn(async move {
             let answer = match is_too_large {
-                true => Some(too_large(calls.limits.message_bytes)),
-                false => calls.answer(message.into(), caller, paced).await,
+                true => ticket.run(async { Some(too_large(calls.limits.message_bytes)) }).await,
+                false => calls.answer(message.into(), caller, paced, ticket).await,
             };
             if let Some(answer) = answer {
                 // The client may have left.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::mpsc::Receiver;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::thread::ThreadId;
 
 use serde_json::json;
 use synod_types::block::HEADER_LENGTH;
@@ -35,6 +36,9 @@ pub(super) struct Mock {
     base_height: Height,
     /// Calls of contracts, estimates and histories wait until the other end is dropped.
     hold: Option<Mutex<Receiver<()>>>,
+    submitted: Mutex<Vec<(u64, ThreadId)>>,
+    /// While this is true, submissions enter the mempool but get no response, as during a disk sync.
+    pub(super) holds_responses: watch::Sender<bool>,
 }
 
 #[derive(Default)]
@@ -92,12 +96,38 @@ impl Mock {
             padding: 0,
             base_height: Height(0),
             hold: None,
+            submitted: Mutex::default(),
+            holds_responses: watch::Sender::new(false),
         }
     }
 
     /// One whose calls and estimates take until the sender is dropped.
     pub(super) fn holding(hold: Receiver<()>) -> Self {
         Self { hold: Some(Mutex::new(hold)), ..Self::new() }
+    }
+
+    /// Returns the nonce of each submitted transaction, and the thread that submitted it, in order of arrival.
+    pub(super) fn submitted(&self) -> Vec<(u64, ThreadId)> {
+        self.submitted.lock().unwrap().clone()
+    }
+
+    fn insert(&self, transaction: Transaction) -> Result<SubmitView, Refusal> {
+        let verified = transaction.verify(&CHAIN).map_err(|error| Refusal::from(&error))?;
+        let id = verified.id();
+        let mut pool = self.pool.lock().unwrap();
+        let mut accounts = Accounts::rich();
+        let money = AccountState { nonce: 0, balance: U256::from(u128::MAX), has_code: false };
+        accounts.0.insert(verified.sender(), money);
+        let inserted = pool.insert(verified, Origin::Local, NOW, &accounts);
+        let replaced = match inserted.map_err(|rejection| Refusal::from(&rejection))? {
+            Insertion::Added { replaced, .. } => {
+                let _ = self.arrivals.send(id);
+                replaced
+            }
+            Insertion::Known { .. } => None,
+        };
+        let reason = pool.waiting(id, pool.base_fee()).map(|waiting| waiting.to_string());
+        Ok(SubmitView { id, outcome: SubmitOutcome::Pending, height: None, depth: None, replaced, reason })
     }
 
     fn wait(&self) {
@@ -456,22 +486,10 @@ impl Backend for Mock {
     }
 
     async fn submit(&self, transaction: Transaction) -> Result<SubmitView, Refusal> {
-        let verified = transaction.verify(&CHAIN).map_err(|error| Refusal::from(&error))?;
-        let id = verified.id();
-        let mut pool = self.pool.lock().unwrap();
-        let mut accounts = Accounts::rich();
-        let money = AccountState { nonce: 0, balance: U256::from(u128::MAX), has_code: false };
-        accounts.0.insert(verified.sender(), money);
-        let inserted = pool.insert(verified, Origin::Local, NOW, &accounts);
-        let replaced = match inserted.map_err(|rejection| Refusal::from(&rejection))? {
-            Insertion::Added { replaced, .. } => {
-                let _ = self.arrivals.send(id);
-                replaced
-            }
-            Insertion::Known { .. } => None,
-        };
-        let reason = pool.waiting(id, pool.base_fee()).map(|waiting| waiting.to_string());
-        Ok(SubmitView { id, outcome: SubmitOutcome::Pending, height: None, depth: None, replaced, reason })
+        self.submitted.lock().unwrap().push((transaction.body().nonce, std::thread::current().id()));
+        let response = self.insert(transaction);
+        self.holds_responses.subscribe().wait_for(|holds| !holds).await.unwrap();
+        response
     }
 
     async fn template(&self, reward_to: Address, wait: Option<String>) -> Result<TemplateView, Refusal> {

@@ -12,6 +12,7 @@ mod methods;
 mod mock;
 mod shares;
 mod slots;
+mod submissions;
 mod tokens;
 
 use std::net::SocketAddr;
