@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use synod_ledger::call_at_block::CODE_RELOADS;
+use synod_ledger::call_at_block::{CODE_RELOADS, IDLE_VMS};
 use synod_ledger::logs::{PAGE_BLOCKS, PAGE_LOGS};
+use synod_vm::Vm;
 
 use super::methods::HISTORY_LIMIT;
 
@@ -37,6 +38,7 @@ pub(super) fn descriptions() -> Vec<(&'static str, String)> {
             "contract code in such a call",
             format!("a cache of 32 MiB, and {CODE_RELOADS} reloads of contracts that the cache has dropped"),
         ),
+        ("idle VMs that such calls reuse", format!("{IDLE_VMS}, with {} MiB each", Vm::RECYCLED_BYTES >> 20)),
         ("a page of `synod_logs`", format!("{PAGE_LOGS} events, {PAGE_BLOCKS} blocks")),
         ("a block's events in `synod_subscribe`", format!("{EVENT_LOGS}, {data} KiB of their data")),
         (
