@@ -52,11 +52,15 @@ fn the_same_code_follows_the_fork_of_each_request() {
 }
 
 #[test]
-fn a_call_that_times_out_or_panics_leaves_nothing_behind() {
+fn a_call_that_succeeds_times_out_or_panics_leaves_nothing_behind() {
     let chain = chain_with(returning("0 SLOAD 0 TLOAD ADD MSIZE ADD 0 MLOAD ADD RETURNDATASIZE ADD"));
     let observe = || chain.reader().call(Height(1), &call(), &BOUNDS).unwrap().answer;
     let expected = observe();
-    let endless = assemble("1 0 SSTORE 1 0 TSTORE 1 0 MSTORE 0 0 LOG0 loop: @loop JUMP");
+    let writes = "1 0 SSTORE 1 0 TSTORE 1 0 MSTORE 0 0 LOG0";
+    call_with_code(&chain, returning(&format!("{writes} 1")), &BOUNDS).unwrap();
+    assert_eq!(observe(), expected);
+
+    let endless = assemble(&format!("{writes} loop: @loop JUMP"));
     for panics in [false, true] {
         let has_started = Cell::new(false);
         let is_time_up = || {
