@@ -32,10 +32,10 @@ pub(super) const ANSWER_QUEUE: usize = 4096;
 const GROUP: usize = 64;
 /// The minimum average interval at which the consensus thread publishes its status for the RPC. Building the
 /// status costs as much as handling a message, so it is rate-limited.
-const STATUS_PAUSE: Duration = Duration::from_millis(5);
+const STATUS_PAUSE: Duration = Duration::from_millis(25);
 /// The burst allowance of the rate limit on publishing the consensus status. After a quiet period,
 /// `STATUS_BURST / STATUS_PAUSE` updates may be published without delay.
-const STATUS_BURST: Duration = Duration::from_secs(1);
+const STATUS_BURST: Duration = Duration::from_secs(5);
 
 /// Performs the effects that the consensus protocol requests, such as sending messages and appending blocks.
 /// Implementations must not block.

@@ -72,7 +72,9 @@ pub trait DiskFile {
     /// The zeros are physically written, so that overwriting them needs no new space. An implementation that
     /// never syncs may create a sparse hole instead.
     fn grow_by_zeros(&self, offset: u64, length: usize) -> Result<(), DiskError> {
-        static ZEROS: LazyLock<Vec<u8>> = LazyLock::new(|| vec![0; 1 << 20]);
+        // Linux caches a large write in one large folio, and then visits all of that folio's blocks at every
+        // small append and sync.
+        static ZEROS: LazyLock<Vec<u8>> = LazyLock::new(|| vec![0; 32 << 10]);
         let mut starts = (0..length).step_by(ZEROS.len());
         starts.try_for_each(|at| self.write_at(offset + at as u64, &ZEROS[..ZEROS.len().min(length - at)]))
     }

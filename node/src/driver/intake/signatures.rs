@@ -16,6 +16,8 @@ use crate::network::{Demerit, GossipId, Network, PeerName, Verdict};
 
 /// The maximum size of a gossiped batch of transactions, in bytes.
 const BATCH_LIMIT: usize = 256 * 1024;
+/// The size up to which a single transaction from a member is verified by the thread that has received it.
+const INLINE_BYTES: usize = 1024;
 
 /// Verifies the signature of every new transaction before it enters the mempool.
 pub(in crate::driver) struct SignatureCheck {
@@ -131,6 +133,12 @@ impl SignatureCheck {
             let is_spared = is_everywhere && verdict == Verdict::Accept;
             check.network.report(id, if is_spared { Verdict::Ignore } else { verdict });
         };
+        // Waking a verification thread costs as much as one signature. Only a member's batch can be everywhere, so
+        // untrusted peers cannot occupy the calling thread.
+        if is_everywhere && transactions.len() == 1 && data.len() <= INLINE_BYTES {
+            judge(self.verifier.verify(transactions));
+            return Ok(());
+        }
         self.verifier.offer(transactions, judge).map_err(|Busy| Verdict::Ignore)
     }
 
