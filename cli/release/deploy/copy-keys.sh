@@ -15,6 +15,10 @@ genesis_checksum() {
   gzip -t "$1" && tar -xzOf "$1" genesis.json | cksum
 }
 
+validator_key_checksum() {
+  tar -xzOf "$1" validator.key | cksum
+}
+
 members=$(list_members)
 mkdir -p secrets/keys
 chmod 700 secrets
@@ -29,6 +33,12 @@ for member in $members; do
   # With the wrong kubectl context, another network's keys would replace this network's backup.
   if [ -s "$archive" ] && [ "$(genesis_checksum "$archive")" != "$checksum" ]; then
     fail "$archive is damaged, or belongs to another network than $member. Move it away if you want to replace it"
+  fi
+  # If the member was founded again by mistake, this archive has the only copy of the key that the committee lists.
+  if [ -s "$archive" ] && [ "$(validator_key_checksum "$archive")" != "$(validator_key_checksum "$download")" ]; then
+    earlier=secrets/$member.before-$(date -u +%Y%m%dT%H%M%SZ).tar.gz
+    cp "$archive" "$earlier"
+    echo "the validator key of $member has changed; its earlier archive is now $earlier"
   fi
   # Under Compose, the container's user reads this file. The mode of secrets/ keeps the machine's other users out.
   chmod 644 "$download"
