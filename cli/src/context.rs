@@ -80,7 +80,7 @@ impl Answering {
             "{url} is an address of your own test network, but another network answers there: {}",
             network.title()
         );
-        let switch = switch_command(network.genesis_hash, &url.to_string());
+        let switch = switch_command(network.genesis_hash, None);
         let hint = if LocalNode::of(network.genesis_hash).is_some() {
             format!(
                 "you have set up a node of that network; switch the wallet to it with `{switch}`, or return to the \

@@ -140,7 +140,10 @@ pub fn run() -> ExitCode {
         Err(exit) => return exit,
     };
     let mut rpc = synod.options.rpc;
-    let prefers_local_node = rpc.iter().all(String::is_empty) && synod.command.asks_local_node();
+    let names_no_node = rpc.iter().all(String::is_empty);
+    let prefers_local_node = names_no_node && synod.command.asks_local_node();
+    let may_need_local_node =
+        prefers_local_node || (names_no_node && matches!(synod.command, Command::Validator(_)));
     if prefers_local_node {
         rpc.extend(LocalNode::of_wallet().and_then(LocalNode::running_url));
     }
@@ -175,8 +178,8 @@ pub fn run() -> ExitCode {
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(mut failure) => {
-            if prefers_local_node {
-                failure = local_node::with_restart_hint(failure);
+            if may_need_local_node {
+                failure = local_node::with_own_node_hint(failure);
             }
             // If several lines were pasted at a password prompt, discard the rest so that the shell does not
             // execute them.

@@ -78,9 +78,7 @@ fn add_flags(hint: &str, line: &CommandLine) -> String {
     while let Some(start) = rest.find("synod ") {
         result.push_str(&rest[..start]);
         rest = &rest[start..];
-        let is_command =
-            result.is_empty() || ["`", ": ", "; ", "  ", "&& "].iter().any(|mark| result.ends_with(mark));
-        let length = if is_command { command_length(rest) } else { "synod ".len() };
+        let length = if may_begin_command(&result) { command_length(rest) } else { "synod ".len() };
         let (command, after) = rest.split_at(length);
         result.push_str(command);
         if queries_same_node(command, line) {
@@ -93,6 +91,14 @@ fn add_flags(hint: &str, line: &CommandLine) -> String {
         rest = after;
     }
     result + rest
+}
+
+/// Returns true if a command may follow `before`. Text in double quotes is a user's, such as the name of a run.
+fn may_begin_command(before: &str) -> bool {
+    let quotes = before.replace("\\\\", "").replace("\\\"", "").matches('"').count();
+    let is_marked =
+        before.is_empty() || ["`", ": ", "; ", "  ", "&& "].iter().any(|mark| before.ends_with(mark));
+    is_marked && quotes.is_multiple_of(2)
 }
 
 /// Returns the length of the command at the start of `text`, up to the last place where a flag may follow.
@@ -139,6 +145,7 @@ mod tests {
             "`synod wallet pay --from dev0+ -- -list.csv`",
             "`synod chain status --rpc=9000` or `synod contract deploy --help`",
             "a member must run: synod validator allow node NAME",
+            r#"run "May: synod wallet \" top-up" is unpaid; see `synod wallet payments+`"#,
             "a transaction, as synod wallet send makes them",
         ] {
             let hint = add_flags(&marked.replace('+', ""), &line);

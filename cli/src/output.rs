@@ -91,7 +91,7 @@ impl Output {
     /// Prints a note to stderr, unless `--json` was given.
     pub(crate) fn note(&self, note: impl Display) {
         if !self.json {
-            say(&shown_lines(&with_node_flags(&note.to_string())));
+            say(&shown_lines(&note.to_string()));
         }
     }
 
@@ -133,7 +133,7 @@ impl Output {
 
 impl Observer for Output {
     fn note(&self, note: &dyn Display) {
-        Self::note(self, note);
+        Self::note(self, with_node_flags(&note.to_string()));
     }
 
     fn warning(&self, warning: &dyn Display) {

@@ -44,6 +44,21 @@ impl LocalNode {
     pub(crate) fn config(&self) -> Option<PathBuf> {
         Some(self.folder.join("node.toml")).filter(|file| file.exists())
     }
+
+    /// Returns what to do after a command has not reached this node.
+    pub(crate) fn advice(&self) -> String {
+        match self.config() {
+            _ if home::is_locked(&self.folder) => format!("your node is at {0}; use --rpc {0}", self.rpc),
+            Some(config) => format!(
+                "your node of this network is not running; start it with `synod node --config {}`",
+                shell_word(config.display())
+            ),
+            None => format!(
+                "your node is no longer in {}; start it with `synod node --config FILE`, or name a node with --rpc",
+                self.folder.display()
+            ),
+        }
+    }
 }
 
 /// Returns the default data directory for a node of the network with this genesis hash.
@@ -74,26 +89,25 @@ pub(crate) fn update(genesis: B256, folder: &Path, rpc: &str) -> Outcome<()> {
     if is_outdated && !home::is_locked(&folder) { record(genesis, &folder, rpc) } else { Ok(()) }
 }
 
-/// Returns the command that switches the wallet to the network of the node at `rpc`.
-pub(crate) fn switch_command(genesis: impl std::fmt::Display, rpc: &str) -> String {
-    format!("synod wallet network --accept {genesis} --rpc {}", shell_word(rpc))
-}
-
-/// If the failure's hint is the generic advice to start a node, replaces it with the command that starts the
-/// recorded node of the wallet's network.
-pub(crate) fn with_restart_hint(failure: Failure) -> Failure {
-    if !matches!(failure.next_step(), Some(START_ANY_NODE | START_TESTNET)) {
-        return failure;
+/// Returns the command that switches the wallet to the network of the node at `rpc`. A recorded node needs no URL,
+/// so its command still works after a change of ports.
+pub(crate) fn switch_command(genesis: impl std::fmt::Display, rpc: Option<&str>) -> String {
+    match rpc {
+        Some(rpc) => format!("synod wallet network --accept {genesis} --rpc {}", shell_word(rpc)),
+        None => format!("synod wallet network --accept {genesis}"),
     }
-    with_start_hint(failure, LocalNode::of_wallet())
 }
 
-/// Replaces the failure's hint with the command that starts `node`, if that node exists and is stopped.
-pub(crate) fn with_start_hint(failure: Failure, node: Option<LocalNode>) -> Failure {
-    let stopped = node.filter(|node| !home::is_locked(&node.folder));
-    let Some(config) = stopped.and_then(|node| node.config()) else { return failure };
-    failure.hint(format!(
-        "your node of this network is not running; start it with `synod node --config {}`",
-        shell_word(config.display())
-    ))
+/// Adds advice on the recorded node of the wallet's network to the failure of a command without `--rpc`, if that
+/// command has found no node, or a node of another network.
+pub(crate) fn with_own_node_hint(failure: Failure) -> Failure {
+    let Some(node) = LocalNode::of_wallet() else { return failure };
+    let hint = match failure.next_step() {
+        Some(START_ANY_NODE | START_TESTNET) => node.advice(),
+        Some(hint) if failure.code() == "wrong_network" && hint.contains("--accept") => {
+            format!("{hint}; to keep the wallet's network instead: {}", node.advice())
+        }
+        _ => return failure,
+    };
+    failure.hint(hint)
 }

@@ -37,9 +37,12 @@ fn hints_lead_from_the_test_network_to_a_founded_one_and_back() {
     shell.run("mv 'our chain' moved");
     let mut node = Shell::with_synod(net.0.path());
     node.occupy(&format!("synod node --config moved/node.toml --rpc-listen {other_rpc}"), "the node is up");
+    shell.run(switch);
     assert!(shell.run(BALANCE).contains("of network"));
 
     let restarted = shell.run("synod testnet up");
+    drop(node);
+    assert!(shell.run_to_exit_code(BALANCE, WRONG_NETWORK).contains("moved/node.toml"));
     shell.run(printed_command(&restarted, "synod wallet network"));
     assert!(shell.run(BALANCE).contains("of test network"));
 }

@@ -232,11 +232,17 @@ impl Init {
         }
         let hash = genesis.hash();
         let local = nodes.local();
-        if let Some((folder, rpc)) = &local
-            && let Err(failure) = record_first_node(context, hash, folder, rpc)
-        {
-            warnings.push(format!("the wallet will need --rpc to find this node: {failure}"));
-        }
+        let switch_wallet = match &local {
+            None => local_node::switch_command(hash, Some("URL")),
+            Some((folder, rpc)) => match record_first_node(context, hash, folder, rpc) {
+                Ok(true) => local_node::switch_command(hash, None),
+                Ok(false) => local_node::switch_command(hash, Some(rpc)),
+                Err(failure) => {
+                    warnings.push(format!("the wallet will need --rpc to find this node: {failure}"));
+                    local_node::switch_command(hash, Some(rpc))
+                }
+            },
+        };
         let rpc = local.map(|(_, rpc)| rpc);
         for warning in &warnings {
             context.output.warning(warning);
@@ -261,7 +267,7 @@ impl Init {
             consortium: genesis.consortium.clone(),
             mines: nodes.mine(),
             nodes: made,
-            switch_wallet: local_node::switch_command(hash, rpc.as_deref().unwrap_or("URL")),
+            switch_wallet,
             rpc,
             warnings,
         });
@@ -299,14 +305,15 @@ impl Committee {
 }
 
 /// Records the new node for the wallet, unless this machine already has a node of the network. A further data
-/// directory is often meant for another machine.
-fn record_first_node(context: &Context, genesis: B256, folder: &Path, rpc: &str) -> Outcome<()> {
+/// directory is often meant for another machine. Returns true if the node was recorded.
+fn record_first_node(context: &Context, genesis: B256, folder: &Path, rpc: &str) -> Outcome<bool> {
     let has_node = LocalNode::of(genesis).is_some_and(|node| node.config().is_some());
     // A service account may have no home directory, and then has no wallet either.
     if has_node || context.home().is_err() {
-        return Ok(());
+        return Ok(false);
     }
-    local_node::record(genesis, folder, rpc)
+    local_node::record(genesis, folder, rpc)?;
+    Ok(true)
 }
 
 /// Returns the kind (native or Ethereum) of each account in the local wallet. The map is empty if the wallet

@@ -195,7 +195,7 @@ fn connect_wallet(context: &Context, config: &Config, genesis: &Genesis) -> Outc
     local_node::record(hash, &config.folder, &rpc)?;
     let network = Network { chain_id: genesis.chain_id, genesis_hash: hash, testnet: false };
     let is_other = Pin::new(&context.wallet()?).check(&network, None).is_err();
-    Ok(is_other.then(|| local_node::switch_command(hash, &rpc)))
+    Ok(is_other.then(|| local_node::switch_command(hash, Some(&rpc))))
 }
 
 /// Returns `usual` if its port is free, and otherwise the address with the next free port.

@@ -275,7 +275,7 @@ fn report(flags: &Flags, started: Started, context: &Context) {
         context.output.warning(format_args!(
             "the wallet uses {}; set another SYNOD_HOME for tests, or switch with `{}`",
             network.title(),
-            switch_command(&started.endpoints.genesis_hash, &node.rpc)
+            switch_command(&started.endpoints.genesis_hash, Some(&node.rpc))
         ));
     }
     for variable in LISTEN_VARIABLES.into_iter().chain(NODE_VARIABLES) {

@@ -9,9 +9,10 @@ use synod_types::B256;
 use super::runs::title;
 use crate::client::Settle;
 use crate::client::checks::Checking;
-use crate::client::local_node::{LocalNode, with_start_hint};
+use crate::client::local_node::LocalNode;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
+use crate::node_flags::with_node_flags;
 use crate::wallet::network::{Network, Pin, trust};
 use crate::wallet::payments::payer::Payer;
 use crate::wallet::payments::store::Store;
@@ -67,8 +68,12 @@ impl PinnedNetwork {
                 Some(url) if context.named_nodes()?.is_empty() => context.within(url).node()?,
                 _ => context.node()?,
             };
+            let with_advice = |failure: Failure| match LocalNode::of(hash) {
+                Some(recorded) => failure.hint(recorded.advice()),
+                None => failure,
+            };
             let mut status = node.status().settle().map_err(|failure| match failure.exit() {
-                Exit::Unreachable => with_start_hint(failure, LocalNode::of(hash)),
+                Exit::Unreachable => with_advice(failure),
                 _ => failure,
             })?;
             if status.genesis_hash == hash && context.checking != Checking::Off {
@@ -85,7 +90,7 @@ impl PinnedNetwork {
                     network.genesis_hash
                 );
                 let failure = Failure::new(Exit::Verification, "wrong_network", message);
-                return Err(with_start_hint(failure, LocalNode::of(hash)));
+                return Err(with_advice(failure));
             }
             pin.write(&network)?;
         }
@@ -121,7 +126,7 @@ impl PinnedNetwork {
             } else {
                 "not linked, because this network's genesis contains none of its payments"
             };
-            context.output.note(format_args!("{}: {outcome}", title(&session, sender)?));
+            context.output.note(format_args!("{}: {}", title(&session, sender)?, with_node_flags(outcome)));
         }
         Ok(())
     }
