@@ -23,8 +23,9 @@ use super::types::{ErrorCode, Refusal, SubmitView};
 use crate::serving::budget::{Budget, Claim};
 use crate::serving::client::Client;
 
-/// The number of transactions that a thread takes from one queue before other queues get their turn.
-const CHUNK: usize = 32;
+/// The number of transactions that a thread takes from one queue before other queues get their turn. Smaller
+/// chunks interleave the clients' batches, which then all finish together and leave the threads idle.
+const CHUNK: usize = 128;
 /// The memory that a queued transaction uses in addition to its encoding, in bytes.
 const ENTRY_OVERHEAD_BYTES: usize = 512;
 

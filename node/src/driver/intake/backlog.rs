@@ -51,7 +51,7 @@ const GROUP: usize = 1_024;
 /// The longest time spent collecting submissions into one batch.
 const LINGER: Duration = Duration::from_millis(25);
 /// Submissions are collected for this multiple of the time that the node needs to admit a batch.
-const LINGER_PER_ADMISSION: u32 = 6;
+const LINGER_PER_ADMISSION: u32 = 4;
 
 /// The priority class of a submission, based on its sender's recent activity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,6 +80,8 @@ pub(super) struct Backlog<T> {
     progress: Instant,
     /// The moving average of the time that verifying, inserting and syncing a batch takes.
     admission_time: Duration,
+    /// The upper bound of [`Self::linger`], which is low if the last block was small or came quickly.
+    longest_linger: Duration,
     /// The senders that submitted transactions in the current and the previous tracking period.
     senders: [HashSet<Address>; 2],
     period: Instant,
@@ -95,6 +97,7 @@ impl<T> Backlog<T> {
             taken: VecDeque::new(),
             progress: now,
             admission_time: Duration::ZERO,
+            longest_linger: Duration::ZERO,
             senders: Default::default(),
             period: now,
         }
@@ -190,15 +193,14 @@ impl<T> Backlog<T> {
     /// Handles a new chain tip: stops tracking the transactions that have left the mempool, and updates the
     /// throughput estimate. `waits` tells whether a transaction is still pending.
     pub(super) fn moved(&mut self, waits: impl Fn(TransactionId) -> bool, now: Instant) {
+        let Some((oldest, ..)) = self.entered.iter().find(|(.., id)| !waits(*id)).copied() else { return };
         let before = self.entered.len();
         self.entered.retain(|(.., id)| waits(*id));
         let count = before - self.entered.len();
-        if count == 0 {
-            return;
-        }
         self.taken.drain(..self.taken.partition_point(|(at, _)| *at + HORIZON <= now));
         self.taken.push_back((now, count));
         self.progress = now;
+        self.longest_linger = ((now - oldest) / 4).min(Duration::from_millis(count as u64 / 2)).min(LINGER);
     }
 
     /// Records how long the node has taken to verify, insert and sync a batch.
@@ -213,8 +215,7 @@ impl<T> Backlog<T> {
         if self.progress + HORIZON <= now {
             return Duration::ZERO;
         }
-        let in_last_block = self.taken.back().map_or(0, |(_, count)| *count as u64);
-        (LINGER_PER_ADMISSION * self.admission_time).min(Duration::from_millis(in_last_block / 2)).min(LINGER)
+        self.longest_linger.min(LINGER_PER_ADMISSION * self.admission_time)
     }
 }
 

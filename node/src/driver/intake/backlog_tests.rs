@@ -112,7 +112,7 @@ fn only_a_crowd_is_collected() {
     let mut node = Node::flooded(300);
     node.backlog.note_admission(Duration::from_micros(400));
     assert!(node.backlog.linger(node.now) < Duration::from_millis(3), "slow blocks alone cause no wait");
-    node.backlog.note_admission(Duration::from_millis(20));
+    node.backlog.note_admission(Duration::from_millis(25));
     assert_eq!(node.backlog.linger(node.now), LINGER);
     assert_eq!(node.backlog.linger(node.now + HORIZON), Duration::ZERO);
     node.block(1);
