@@ -158,6 +158,7 @@ mod tests {
     /// Returns the scan function of every supported kernel, including each vector width of the portable
     /// kernel.
     fn ways() -> Vec<(&'static str, Scan)> {
+        #[cfg_attr(not(target_arch = "x86_64"), expect(unused_mut))]
         let mut ways: Vec<(&'static str, Scan)> =
             vec![("portable", portable::scan), ("one by one", portable::one_by_one)];
         #[cfg(target_arch = "x86_64")]
