@@ -378,3 +378,16 @@ fn the_latency_table_delays_the_links_of_the_non_voting_node_too() {
     // A decision takes a round trip. The non-voting node adds one for the transfer and the certificate.
     assert!(median_ms("member") >= 100 && median_ms("non_voting") >= 200, "{table}");
 }
+
+/// A delayed fetch, or a transaction that no member proposes at once, would each add at least 100 ms.
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn a_non_voting_node_adds_no_fixed_wait_under_any_protocol() {
+    for protocol in ["pbft", "bpcon", "paxos", "fast-paxos", "zab", "epaxos"] {
+        let line = format!("bench latency --protocol {protocol} --rate 5 --round-trip 0 --for 2 --json");
+        measure(&Home::new(), &line.split(' ').collect::<Vec<_>>(), |table| {
+            let median_ms = |node: &str| table["rows"][0][node]["p50"].as_u64().unwrap() / 1_000;
+            median_ms("non_voting") < median_ms("member") + 70
+        });
+    }
+}
