@@ -31,7 +31,7 @@ fn a_newcomer_gets_through_the_readme() {
             match command.split(' ').collect::<Vec<_>>()[..] {
                 ["synod", "init", ..] => hash = word_after(&terminal.run(&command), "genesis "),
                 ["synod", "invite", ..] => {
-                    invitation = printed_command(&terminal.run(&command), "synod1").to_owned()
+                    invitation = printed_command(&terminal.run(&command), "synod1").to_owned();
                 }
                 ["synod", "wallet", "balance", ..] => balances.push(terminal.run(&command)),
                 ["synod", "node", ..] => run_founding_node(terminal, &command, &hash),

@@ -131,7 +131,7 @@ pub fn unwritable() -> Stdio {
 
 /// Reports that a test has left something out. The test runner would hide the output of `eprintln!`.
 pub fn report_skipped(what: &str) {
-    writeln!(std::io::stderr(), "\n*** SKIPPED: {what} ***").unwrap();
+    writeln!(std::io::stderr().lock(), "\n*** SKIPPED: {what} ***").unwrap();
 }
 
 /// Returns the path of a program on the `PATH`.
