@@ -379,6 +379,18 @@ fn the_latency_table_delays_the_links_of_the_non_voting_node_too() {
     assert!(median_ms("member") >= 100 && median_ms("non_voting") >= 200, "{table}");
 }
 
+#[test]
+fn the_latency_bench_refuses_settings_that_cannot_give_a_result() {
+    for (flags, reason) in [
+        ("--rate 1 --for 300ms", "fewer than 5 transfers"),
+        ("--block-interval 50", "50s is longer than 200ms"),
+    ] {
+        let line = format!("bench latency --round-trip 0 {flags} --json");
+        let error = Home::new().run(&line.split(' ').collect::<Vec<_>>()).error(2);
+        assert!(error.to_string().contains(reason), "{error}");
+    }
+}
+
 /// A delayed fetch, or a transaction that no member proposes at once, would each add at least 100 ms.
 #[test]
 #[ignore = "long: .ci/long runs it"]

@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde_json::json;
 use synod_api::client::Url;
 use synod_api::types::StatusView;
-use synod_node::config::Span;
+use synod_node::config::{CommitteeConfig, Span};
 use synod_types::genesis::Ordering;
 
 use super::load::connection::Connection;
@@ -28,11 +28,13 @@ const SENDERS: u32 = 500;
 const LANES: usize = 8;
 /// The time that nodes need to measure a changed round-trip time.
 const LONGEST_WARM_UP: Duration = Duration::from_secs(3);
+/// The fewest transfers that a step must time.
+const FEWEST_SAMPLES: u32 = 5;
 
 /// Measure the time to finality at several loads and distances, at a member and at a non-voting node
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod bench latency\n  synod bench latency --protocol zab --rate 50,500 --round-trip 120\n  synod bench latency --rate 100 --round-trip 0 --block-interval 50ms"
+    after_help = "The benchmark starts its own networks.\n\nExamples:\n  synod bench latency\n  synod bench latency --protocol zab --rate 50,500 --round-trip 120\n  synod bench latency --rate 100 --round-trip 0 --block-interval 50ms"
 )]
 pub(crate) struct Latency {
     /// Ordering (consensus protocol) to measure
@@ -44,8 +46,8 @@ pub(crate) struct Latency {
     /// Round-trip times between the nodes, in milliseconds; 0 is plain loopback
     #[arg(long, value_name = "MS", value_delimiter = ',', default_values_t = [0, 50], value_parser = round_trip_ms)]
     round_trip: Vec<u64>,
-    /// The members' setting committee.block_interval
-    #[arg(long, value_name = "TIME", default_value = "0s")]
+    /// The members' setting committee.block_interval, such as 50ms
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = block_interval)]
     block_interval: Span,
     /// How long to measure each step, after a short warm-up
     #[arg(long = "for", default_value = "10", value_name = "TIME", value_parser = crate::duration::of_a_bench)]
@@ -78,8 +80,9 @@ impl Latency {
     /// Runs the benchmark.
     ///
     /// # Errors
-    /// Fails if a network does not start, or does not finalise every transfer.
+    /// Fails if a step is too short, or if a network does not start or does not finalise every transfer.
     pub(super) fn measure(self, progress: &Progress) -> Outcome<Figures> {
+        self.check_length()?;
         let scratch = Scratch::new(self.folder.clone())?;
         let disk = DiskSync::measure(&scratch)?;
         let mut rows = Vec::new();
@@ -89,6 +92,14 @@ impl Latency {
         let table =
             LatencyTable { ordering: self.protocol, block_interval_ms: self.block_interval.ms(), disk, rows };
         Ok(Figures::new(&table, table.text()))
+    }
+
+    fn check_length(&self) -> Outcome<()> {
+        let too_slow = |rate: &&u32| (self.length * **rate).as_secs() < FEWEST_SAMPLES.into();
+        let Some(rate) = self.rate.iter().find(too_slow) else { return Ok(()) };
+        let message = format!("at --rate {rate}, a step would time fewer than {FEWEST_SAMPLES} transfers");
+        Err(Failure::usage("usage", message)
+            .hint(format!("give --for {} or more", FEWEST_SAMPLES.div_ceil(*rate))))
     }
 
     fn measure_distance(
@@ -154,6 +165,16 @@ impl Latency {
         agree(network, tip(&mut Connection::open(node)?)?)?;
         Ok(result)
     }
+}
+
+/// Parses an interval that members accept with their default timeout.
+fn block_interval(text: &str) -> Result<Span, String> {
+    let interval: Span = text.parse()?;
+    let longest = Span::from_ms(CommitteeConfig::default().timeout.ms() / 2);
+    if interval > longest {
+        return Err(format!("{interval} is longer than {longest}; give a time such as 50ms"));
+    }
+    Ok(interval)
 }
 
 fn round_trip_ms(text: &str) -> Result<u64, &'static str> {
