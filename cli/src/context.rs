@@ -335,7 +335,7 @@ impl Context {
     }
 
     /// Returns true if `status` is from the user's own test network, and the wallet is not bound to a real network.
-    /// That genesis hash comes from a local file, so it needs no confirmation.
+    /// The test network's genesis hash comes from a local file, so it needs no confirmation.
     fn would_adopt(&self, status: &StatusView) -> bool {
         let Ok(home) = self.home() else { return false };
         let Ok(Some(own)) = endpoints(&home) else { return false };

@@ -29,7 +29,7 @@ const SMALL_PAYLOADS: u64 = 6;
 /// After a large payload, the interval until the next proposal is this multiple of the time that the leader needs
 /// to execute and store a block. The intervals therefore shrink unless execution takes a good part of its time.
 const LINGER_PER_EXECUTION: u64 = 8;
-/// That interval is at most this multiple of the large payload's decision time, and at most `LONGEST_LINGER_MS`.
+/// The linger is at most this multiple of the large payload's decision time, and at most `LONGEST_LINGER_MS`.
 const LINGER_PER_DECISION: u64 = 2;
 const LONGEST_LINGER_MS: u64 = 150;
 

@@ -111,7 +111,7 @@ pub fn distance_alone_causes_no_linger() -> bool {
 }
 
 /// Returns how long a distant primary delays its third payload. Its first block takes `execution_ms` to execute.
-/// Its second payload has `payload_bytes`, and is decided after `decision_ms`, if at all.
+/// The second payload has `payload_bytes`, and is decided after `decision_ms`, if at all.
 fn linger_ms(
     execution_ms: u64,
     payload_bytes: usize,
