@@ -20,6 +20,7 @@
 
 mod address_text;
 pub mod attack;
+mod catalogue_file;
 pub mod config;
 pub mod discovery;
 pub mod driver;

@@ -177,6 +177,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
             return Some(self.call_precompile(precompile, &request, checkpoint));
         }
         if !self.journal.account(request.code_account).has_code() {
+            self.tracer.no_code();
             return Some(End { status: Status::Success, gas_left: request.gas });
         }
         let code = match self.journal.code(request.code_account) {

@@ -163,7 +163,7 @@ fn limits() -> String {
     let seconds = |time: std::time::Duration| format!("{} s", time.as_secs());
     let rows = [
         ("request body", over(limits.body_bytes, limits.message_bytes), ""),
-        ("answer", over(limits.response_bytes, limits.message_response_bytes), ""),
+        ("response", over(limits.response_bytes, limits.message_response_bytes), "rpc.max_response_size"),
         ("JSON", format!("{} levels deep", limits.json_depth), ""),
         (
             "batch",

@@ -26,13 +26,13 @@ const KNOWN_CYCLES: [(&str, &str); 13] = [
 
 /// The modules of `node/src/driver`, from the lowest layer up. No module imports from a higher layer.
 const DRIVER_LAYERS: [&str; 7] = [
-    "check_ahead clock error guard ordering peers recent stop tip_log views",
+    "abandoned check_ahead clock error guard ordering peers recent stop tip_log views",
     "chain storage",
     "execution intake shared",
     "committee pow",
     "answers liar maintenance",
     "start",
-    "archive bench inspect",
+    "archive bench inspect rival",
 ];
 
 #[test]

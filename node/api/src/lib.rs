@@ -1,6 +1,7 @@
 //! The client-facing API of a Synod node. Clients depend on this crate instead of on the node.
 //!
 //! - [`types`] defines the parameters and results of the JSON-RPC methods.
+//! - [`catalogue`] recognises contracts by their code, and supplies their ABIs.
 //! - [`diagnosis`] identifies problems of a node or a network, and suggests commands to fix them.
 //!
 //! The other modules are internal to this workspace:
@@ -9,6 +10,7 @@
 //! - `token` redacts access tokens from messages.
 //! - `shell` quotes the arguments of commands that appear in messages.
 
+pub mod catalogue;
 #[doc(hidden)]
 pub mod client;
 pub mod diagnosis;

@@ -164,6 +164,8 @@ impl Config {
         warnings.extend(self.storage.warnings());
         warnings.extend(self.rpc.tokens_file.as_deref().and_then(Tokens::warning));
         warnings
+            .extend(self.rpc.catalogue.as_deref().and_then(|path| crate::catalogue_file::read(path).err()));
+        warnings
     }
 }
 

@@ -53,6 +53,7 @@ keys! {
         "--rpc-host", "SYNOD_RPC_HOSTS";
     rpc.tokens_file: "the file that lists the callers with an [access token](access.md); if unset, no token is \
          required", "", "";
+    rpc.catalogue: "the file with a team's [catalogue of ABIs](catalogue.md), which the explorer and the CLI then use", "", "";
     rpc.trusted_proxies: "the IP addresses or subnets of [reverse proxies](access.md#a-proxy-on-another-machine) that \
          name their callers in `X-Forwarded-For`", "", "";
     rpc.max_connections: "the maximum number of connections that are served at once, from 8 to 2,048; a quarter may be \
@@ -65,6 +66,8 @@ keys! {
     rpc.max_calls: "the maximum number of concurrent calls per WebSocket connection; further calls are queued", "", "";
     rpc.max_subscriptions: "the maximum number of subscriptions per WebSocket connection", "", "";
     rpc.max_filter_values: "the maximum number of contract addresses in a log filter, and of values for each topic", "", "";
+    rpc.max_response_size: "the maximum size of a response, such as a block's traces, up to 1 GiB; a quarter of it over \
+         WebSocket; each running call may need several times as much memory", "", "";
     rpc.calls_per_second: "the rate limit per remote machine, or per caller if tokens are required; bursts may be twice as \
          large, and further calls are delayed; a value above 20,000 also raises the limit for the same machine", "", "";
     rpc.native_as_type_2: "present native transactions as unsigned type 2 transactions, which all Ethereum tools can parse", "", "";

@@ -49,7 +49,14 @@ impl RpcConfig {
         let rate = |per_second: u32| Rate { per_second, burst: per_second.saturating_mul(2) };
         let above_loopback = self.calls_per_second.filter(|calls| *calls > usual.loopback_rate.per_second);
         let connections = self.max_connections.map_or(usual.connections, |most| most as usize);
+        let response_bytes = self
+            .max_response_size
+            .and_then(|size| u32::try_from(size.0).ok())
+            .unwrap_or(usual.response_bytes);
         RpcLimits {
+            response_bytes,
+            message_response_bytes: response_bytes / 4,
+            output_bytes: (response_bytes as usize).saturating_mul(4),
             connections,
             connections_of_one: self
                 .max_connections_per_caller
@@ -94,6 +101,7 @@ impl Config {
         config.rpc.max_calls = u32::try_from(rpc.calls).ok();
         config.rpc.max_subscriptions = Some(rpc.subscriptions);
         config.rpc.max_filter_values = u32::try_from(rpc.filter_values).ok();
+        config.rpc.max_response_size = Some(super::Size(rpc.response_bytes.into()));
         config.rpc.calls_per_second = Some(rpc.rate.per_second);
         config.pool.max_per_account = u32::try_from(PoolLimits::default().nonces_per_sender).ok();
         config
@@ -116,6 +124,11 @@ impl Config {
         // The explorer needs a few subscriptions.
         within("rpc.max_subscriptions", self.rpc.max_subscriptions, 4..=65_536)?;
         within("rpc.max_filter_values", self.rpc.max_filter_values, 1..=20_000)?;
+        // Wallets rely on the default size, so the limit can only be raised.
+        if self.rpc.max_response_size.is_some_and(|size| !(16 << 20..=1 << 30).contains(&size.0)) {
+            let problem = "must be from 16 MiB to 1 GiB".to_owned();
+            return Err(ConfigError::Value { key: "rpc.max_response_size", problem });
+        }
         within("rpc.calls_per_second", self.rpc.calls_per_second, 1..=1_000_000)?;
         // The upper bound is low because each insertion into the mempool scans the sender's queue.
         within("pool.max_per_account", self.pool.max_per_account, COMMON_WINDOW..=8_192)

@@ -89,6 +89,7 @@ impl Config {
         let base = path.parent().unwrap_or(Path::new("."));
         // Collecting the components turns `net/.` into `net`.
         config.folder = base.join(&config.folder).components().collect();
+        config.rpc.catalogue = config.rpc.catalogue.map(|file| base.join(file));
         config.rpc.tokens_file = config.rpc.tokens_file.map(|file| base.join(file));
         config.keys.resolve(base);
         config.apply_environment(variable)?;

@@ -137,6 +137,9 @@ pub struct RpcConfig {
     /// callers are rejected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tokens_file: Option<PathBuf>,
+    /// The catalogue of ABIs that the node serves to the explorer and the CLI.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub catalogue: Option<PathBuf>,
     /// The IP addresses and subnets of the reverse proxies that may name their callers in `X-Forwarded-For`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub trusted_proxies: Vec<String>,
@@ -161,6 +164,9 @@ pub struct RpcConfig {
     /// The maximum number of contract addresses in a log filter, and of values for each topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_filter_values: Option<u32>,
+    /// The maximum size of a response over HTTP. The limit over WebSocket is a quarter of it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_response_size: Option<Size>,
     /// The rate limit per remote machine, or per caller if access tokens are required. A value above the
     /// limit for loopback clients raises that limit too.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -272,6 +278,7 @@ impl Default for RpcConfig {
             cors: Vec::new(),
             hosts: Vec::new(),
             tokens_file: None,
+            catalogue: None,
             trusted_proxies: Vec::new(),
             max_connections: None,
             max_connections_per_caller: None,
@@ -280,6 +287,7 @@ impl Default for RpcConfig {
             max_calls: None,
             max_subscriptions: None,
             max_filter_values: None,
+            max_response_size: None,
             calls_per_second: None,
             native_as_type_2: false,
             unlock_test_accounts: false,

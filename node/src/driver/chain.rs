@@ -14,6 +14,7 @@ use synod_ledger::execution::genesis_block;
 use synod_types::{Block, BlockHash, Header, Height};
 use tokio::sync::watch;
 
+use super::abandoned::AbandonedBranches;
 use super::clock::Clock;
 use super::recent::Recent;
 use super::storage::block_log::SharedBlocks;
@@ -37,6 +38,7 @@ pub(super) struct Chain {
     durable: AtomicU64,
     /// The recent leader changes and recently reverted blocks.
     pub(super) recent: Recent,
+    pub(super) abandoned: AbandonedBranches,
     /// Tracks failures of the background storage jobs.
     pub(super) jobs: Jobs,
 }
@@ -120,6 +122,7 @@ impl Chain {
             settling,
             durable: AtomicU64::new(start.height.0),
             recent: Recent::default(),
+            abandoned: AbandonedBranches::default(),
             jobs: Jobs::default(),
         };
         chain.publish();
@@ -141,6 +144,17 @@ impl Chain {
         if let Settling::Mined(mined) = &self.settling {
             mined.settlement_mut().append(header, clock.now(), clock.wall());
         }
+    }
+
+    /// Captures the logs of the blocks above `fork`. This must precede the rewind, which deletes their receipts.
+    pub(super) fn abandon_above(&self, fork: BlockHash) {
+        let head = self.reader.head();
+        let Some((fork_height, _)) = self.parent(fork) else { return };
+        // An unreadable block is skipped. A client that needs its logs then gets an error.
+        let blocks = (fork_height.0 + 1..=head.height().0).rev().map(Height).filter_map(|height| {
+            Some((self.reader.block_at(height).ok()??, self.reader.receipts(height).ok()??))
+        });
+        self.abandoned.record(Cursor { height: head.height(), hash: head.hash }, blocks);
     }
 
     /// Updates the cumulative work and the settled heights after all blocks above `height` were reverted.

@@ -14,7 +14,7 @@
 //!
 //! | layer | job |
 //! |---|---|
-//! | [`inspect`], [`archive`], [`bench`](mod@bench) | offline tools for a data directory; benchmarks |
+//! | [`inspect`], [`archive`], [`rival`], [`bench`](mod@bench) | offline tools for a data directory; benchmarks |
 //! | [`start`] | starts and stops a node; its documentation lists every thread and task |
 //! | [`answers`], [`maintenance`], [`liar`] | the RPC backend; snapshots, pruning and repair; Byzantine test members |
 //! | [`pow`], [`committee`] | the parts specific to proof of work and to committees |
@@ -22,6 +22,7 @@
 //! | [`storage`], [`chain`] | the logs on disk; read access to the chain |
 //! | [`error`], [`stop`], [`guard`], [`clock`], [`peers`], [`ordering`], [`views`] | startup errors; shutdown; the consensus thread; conversions to RPC types |
 
+mod abandoned;
 mod answers;
 mod archive;
 mod bench;
@@ -40,6 +41,7 @@ mod ordering;
 mod peers;
 mod pow;
 mod recent;
+mod rival;
 mod shared;
 mod start;
 mod stop;
@@ -76,6 +78,8 @@ pub use self::inspect::{
 #[doc(hidden)]
 pub use self::inspect::{CertifiedState, certified_state};
 pub use self::ordering::RecordJournal;
+#[doc(hidden)]
+pub use self::rival::RivalBranch;
 pub(crate) use self::start::waiting::wait_for_capacity;
 pub use self::start::{Node, Starting};
 pub use self::stop::Reason;

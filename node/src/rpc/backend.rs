@@ -16,7 +16,10 @@
 //! never contains a file path or a secret (RPC-6).
 
 use std::future::Future;
+use std::sync::Arc;
 
+use synod_api::catalogue::Catalogue;
+use synod_ledger::logs::FoundLog;
 use synod_ledger::overrides::Overrides;
 use synod_ledger::simulated_blocks::{Plan, SimulatedBlock};
 use synod_types::block::HEADER_LENGTH;
@@ -241,6 +244,16 @@ pub trait Backend: Send + Sync + 'static {
     /// EIP-1559 transactions (type 2).
     fn shows_native_as_type_2(&self) -> bool {
         false
+    }
+
+    /// Returns the number of branches that reorganisations have abandoned since the node started.
+    fn abandoned_branches(&self) -> u64 {
+        0
+    }
+
+    /// Returns all logs of a block that a reorganisation has reverted, if the node still has them.
+    fn reverted_logs(&self, _block: BlockHash) -> Option<Arc<[FoundLog]>> {
+        None
     }
 
     // Blocking methods, which run on reader threads and may read the disk.
@@ -488,6 +501,11 @@ pub trait Backend: Send + Sync + 'static {
     /// Fails with `not_found` or `pruned` if the node does not have the block's state.
     fn code(&self, address: Address, at: Option<BlockReference>) -> Result<CodeView, Refusal>;
 
+    /// Returns the node's catalogue of ABIs, which is empty by default.
+    fn catalogue(&self) -> Arc<Catalogue> {
+        Arc::default()
+    }
+
     /// Returns a storage slot at the given block, or at the chain tip by default.
     ///
     /// # Errors
@@ -506,6 +524,22 @@ pub trait Backend: Send + Sync + 'static {
     /// # Errors
     /// Fails with `cursor_too_old` if the cursor's block is unknown.
     fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, Refusal>;
+
+    /// Returns events like [`Self::changes`], but on a path that first visits each branch that was abandoned
+    /// since the client last read. The client may have learnt of that branch's logs from `eth_getLogs`, and must
+    /// see them removed. An event's `logs` says only whether its block may have matching logs.
+    ///
+    /// `visited_branches` starts at [`Self::abandoned_branches`], and this method advances it.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`Self::changes`].
+    fn changes_via_abandoned(
+        &self,
+        query: ChangesQuery,
+        _visited_branches: &mut u64,
+    ) -> Result<Vec<Event>, Refusal> {
+        self.changes(query)
+    }
 
     /// Returns the chain rules in force after a block. If `only` is set, the account allowlist is limited to
     /// that account.

@@ -3,6 +3,8 @@
 //! A subscription advances from its cursor along this path. The server queues no events for a subscriber, so
 //! nothing can overflow, and a slow subscriber simply gets its steps later.
 
+use std::collections::BTreeMap;
+
 use synod_types::{BlockHash, Height};
 
 use super::types::{Cursor, ErrorCode, Refusal};
@@ -42,13 +44,58 @@ pub fn steps(tree: &impl BlockTree, after: Cursor, end: Height, limit: usize) ->
         steps.push(Step { joins: false, block: view.hash, cursor: below });
         view = below;
     }
-    while steps.len() < limit && view.height < end && tree.best_at(view.height) == Some(view.hash) {
+    while steps.len() < limit && view.height < end {
         let Some(above) = view.height.next() else { break };
         let Some(hash) = tree.best_at(above) else { break };
+        // Checked after the read, so that a concurrent reorganisation cannot join a block of the new branch to
+        // the old branch.
+        if tree.best_at(view.height) != Some(view.hash) {
+            break;
+        }
         view = Cursor { height: above, hash };
         steps.push(Step { joins: true, block: hash, cursor: view });
     }
     Ok(steps)
+}
+
+/// Returns steps like [`steps`], but towards a `tip` that is up to `max_depth` blocks off the best chain.
+pub(crate) fn steps_to(
+    tree: &impl BlockTree,
+    after: Cursor,
+    tip: Cursor,
+    max_depth: usize,
+    limit: usize,
+) -> Result<Vec<Step>, Refusal> {
+    let mut blocks = BTreeMap::new();
+    let mut block = tip;
+    while tree.best_at(block.height) != Some(block.hash) {
+        if blocks.len() == max_depth {
+            return Err(too_old());
+        }
+        blocks.insert(block.height, block.hash);
+        block = step_down(tree, block)?;
+    }
+    let steps = steps(&SideBranch { tree, blocks }, after, tip.height, limit)?;
+    if tree.best_at(block.height) != Some(block.hash) {
+        return Err(chain_changed());
+    }
+    Ok(steps)
+}
+
+/// A block tree in which a side branch takes the place of the best chain.
+struct SideBranch<'a, T> {
+    tree: &'a T,
+    blocks: BTreeMap<Height, BlockHash>,
+}
+
+impl<T: BlockTree> BlockTree for SideBranch<'_, T> {
+    fn parent(&self, hash: BlockHash) -> Option<(Height, BlockHash)> {
+        self.tree.parent(hash)
+    }
+
+    fn best_at(&self, height: Height) -> Option<BlockHash> {
+        self.blocks.get(&height).copied().or_else(|| self.tree.best_at(height))
+    }
 }
 
 fn step_down(tree: &impl BlockTree, view: Cursor) -> Result<Cursor, Refusal> {
@@ -56,6 +103,11 @@ fn step_down(tree: &impl BlockTree, view: Cursor) -> Result<Cursor, Refusal> {
         tree.parent(view.hash).filter(|(height, _)| *height == view.height).ok_or_else(too_old)?;
     let below = height.0.checked_sub(1).ok_or_else(too_old)?;
     Ok(Cursor { height: Height(below), hash: parent })
+}
+
+/// Returns the error for a request that a concurrent reorganisation has invalidated.
+pub(crate) fn chain_changed() -> Refusal {
+    Refusal::new(ErrorCode::Busy, "the chain changed during the request").hint("try again")
 }
 
 fn too_old() -> Refusal {

@@ -84,10 +84,14 @@ pub(super) fn json_within<T: Serialize>(view: &T, most: usize) -> Answer {
     Ok(RawValue::from_string(text).expect("serde writes JSON"))
 }
 
+/// The advice in every error about a response's size. It is part of the message, because Ethereum tools show no hints.
+pub(super) const RAISE_RESPONSE_LIMIT: &str =
+    "the node's operator can raise rpc.max_response_size in node.toml";
+
 pub(super) fn too_long(most: usize) -> Refusal {
     Refusal::new(
         ErrorCode::LimitExceeded,
-        format!("Response is too big: a response has at most {most} bytes"),
+        format!("Response is too big: a response has at most {most} bytes; {RAISE_RESPONSE_LIMIT}"),
     )
     .hint("ask for less; synod_logs gives any number of events in pages")
 }
@@ -155,6 +159,11 @@ impl<'a, B: Backend> Call<'a, B> {
     /// Returns the node's backend. Only its non-blocking methods may be called directly.
     pub(super) fn backend(&self) -> &'a B {
         &self.context.backend
+    }
+
+    /// Returns the maximum response size for the caller's transport.
+    pub(super) fn max_response_bytes(&self) -> usize {
+        Steps { context: self.context, caller: self.caller }.answer_bytes()
     }
 
     pub(super) fn limits(&self) -> &'a RpcLimits {

@@ -13,7 +13,7 @@ use super::arguments::Parameter;
 use super::backend::Backend;
 use super::context::{Answer, Call, Context};
 use super::limits::RpcLimits;
-use super::{chain, committee, contracts, discover, ethereum, mining, subscriptions};
+use super::{catalogue, chain, committee, contracts, discover, ethereum, mining, subscriptions};
 
 /// The maximum number of headers that one call returns.
 pub const HEADERS_LIMIT: u32 = 2_000;
@@ -123,6 +123,11 @@ methods! {
         "the code of a contract";
     "synod_storage" [ADDRESS, SLOT, BLOCK.optional()] => contracts::storage,
         "the value of a storage slot";
+    "synod_contract" [ADDRESS, BLOCK.optional()] => catalogue::contract,
+        "the proxies and the implementation behind an address, with the names and ABIs that match their code \
+         in the node's catalogue";
+    "synod_declarations" [SELECTOR] => catalogue::declarations,
+        "the functions, errors or events with this selector in the node's catalogue, as an ABI";
     "synod_logs" [LOGS] => contracts::logs,
         "one page of matching contract events";
     "synod_trace" [ID] => contracts::trace,
@@ -200,6 +205,8 @@ const OPTIONS: Parameter = Parameter::new(
      filter (for logs)",
 );
 const REWARD_TO: Parameter = Parameter::new("reward_to", AN_ADDRESS);
+const SELECTOR: Parameter =
+    Parameter::new("selector", "0x and 8 hex digits, or the 64 hex digits of an event's topic");
 const SLOT: Parameter = Parameter::new("slot", "0x and 64 hex digits");
 const SUBSCRIPTION: Parameter = Parameter::new("subscription", "the id that synod_subscribe returned");
 const TEMPLATE_ID: Parameter = Parameter::new("template_id", "a template_id");

@@ -11,14 +11,14 @@
 use std::sync::Arc;
 
 use jsonrpsee::server::{PendingSubscriptionSink, SubscriptionSink};
-use jsonrpsee::types::Extensions;
+use jsonrpsee::types::{ErrorObjectOwned, Extensions};
 use serde::Serialize;
 use serde_json::value::to_raw_value;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::backend::{Backend, Boundary};
 use super::caller::{Caller, Lane, PAUSE};
-use super::context::Context;
+use super::context::{Context, json};
 use super::limits::SMALL_RESPONSE_BYTES;
 use super::types::{Cursor, ErrorCode, Refusal};
 
@@ -114,6 +114,21 @@ impl<B: Backend> Subscriber<B> {
             self.send(message).await;
         }
         Ok(Some(value))
+    }
+
+    /// Tells an Ethereum client why its subscription has ended. No standard covers this, so the error is both
+    /// where viem looks for it and, inside `params`, where jsonrpsee's clients do.
+    pub(super) async fn send_error(&self, refusal: Refusal) {
+        let Some(socket) = &self.caller.socket else { return };
+        let error = ErrorObjectOwned::from(refusal);
+        let notification = serde_json::json!({
+            "jsonrpc": "2.0",
+            "method": self.sink.method_name(),
+            "params": { "subscription": self.sink.subscription_id(), "error": error },
+            "error": error,
+        });
+        // The client may have left.
+        let _ = socket.sink.send(json(&notification)).await;
     }
 
     /// Sends a notification once the connection's memory budget allows it, unless the subscriber has

@@ -58,14 +58,15 @@ files! {
     SCRIPT "block.js"
     SCRIPT "bytes.js"
     SCRIPT "calls.js"
+    SCRIPT "catalogue.js"
     SCRIPT "chain.js"
-    SCRIPT "common.js"
     SCRIPT "contacts.js"
     SCRIPT "contract.js"
     SCRIPT "declarations.js"
     SCRIPT "decode.js"
     SCRIPT "dom.js"
     SCRIPT "earnings.js"
+    SCRIPT "effects.js"
     SCRIPT "encode.js"
     SCRIPT "events.js"
     SCRIPT "failure.js"
@@ -88,7 +89,6 @@ files! {
     SCRIPT "paste.js"
     SCRIPT "pay.js"
     SCRIPT "proof.js"
-    SCRIPT "proxies.js"
     SCRIPT "quotes.js"
     SCRIPT "search.js"
     SCRIPT "seats.js"
@@ -184,6 +184,7 @@ impl Page {
             (address, get(move |Path(what): Path<String>| std::future::ready(explore(view, &what))))
         });
         let others = [
+            ("/page/common.js", get(standard_declarations)),
             ("/page/settings.json", get(settings)),
             ("/page/names.json", get(names)),
             ("/page/rpc", get(calls)),
@@ -256,6 +257,12 @@ async fn guard(State(page): State<Page>, request: Request, next: Next) -> Respon
         response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
     response
+}
+
+/// Serves the built-in declarations, which the CLI uses too, as a module.
+async fn standard_declarations() -> impl IntoResponse {
+    let text = serde_json::json!(synod_api::catalogue::STANDARD_DECLARATIONS);
+    ([(header::CONTENT_TYPE, SCRIPT)], format!("export const COMMON = {text};\n"))
 }
 
 async fn settings(State(page): State<Page>, headers: HeaderMap) -> impl IntoResponse {

@@ -14,7 +14,7 @@ const CALLER: Address = Address::with_last_byte(0xa1);
 /// Destroys itself in favour of [`HEIR`].
 const DOOMED: Address = Address::with_last_byte(0xa2);
 const HEIR: Address = Address::with_last_byte(0xa3);
-/// Makes calls until it runs out of gas.
+/// Makes calls with 512 bytes of data until it runs out of gas.
 const ENDLESS: Address = Address::with_last_byte(0xa4);
 
 fn genesis() -> Genesis {
@@ -22,7 +22,7 @@ fn genesis() -> Genesis {
     for (address, code) in [
         (CALLER, format!("5f5f5f5f60045afa 5f5f5f5f600360a25af1 5f5f5f5f73{KEPT:x}5af4")),
         (DOOMED, "60a3ff".to_owned()),
-        (ENDLESS, "5b 5f5f5f5f335afa50 5f56".to_owned()),
+        (ENDLESS, "5b 5f5f6102005f335afa50 5f56".to_owned()),
     ] {
         let code = hex::decode(code.replace(' ', "")).unwrap().into();
         genesis.contracts.insert(address, Contract { nonce: 1, code, ..Contract::default() });
@@ -135,7 +135,7 @@ async fn an_incomplete_result_is_never_returned_as_a_list() {
         assert_eq!(tool.ask("trace_transaction", json!([pending])).await, Value::Null);
         assert_eq!(tool.ask("trace_block", json!(["0x9"])).await, Value::Null);
         for (method, parameters, reason) in [
-            ("trace_block", json!(["pending"]), "more calls"),
+            ("trace_block", json!(["pending"]), "rpc.max_response_size"),
             ("trace_filter", json!([{ "toBlock": "0x3e7" }]), "beyond current head"),
             ("trace_filter", json!([{ "toBlock": "0x3e8" }]), "1000 blocks"),
             ("trace_filter", json!([{ "toAdress": [KEPT] }]), "toAddress"),
@@ -148,4 +148,31 @@ async fn an_incomplete_result_is_never_returned_as_a_list() {
         assert!(replays[0]["stateDiff"].is_object(), "the limit for calls does not apply to state diffs");
     };
     with_node(genesis(), |_| (), story).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_that_exceeds_the_limit_can_be_filtered_and_paged() {
+    let story = async |tool: &Tool| {
+        send(tool, json!({ "to": ENDLESS })).await;
+        mine_call(tool).await;
+        let found = tool.ask("trace_filter", json!([{ "toAddress": [HEIR] }])).await;
+        assert_eq!(column(&found, "traceAddress"), json!([[1, 0]]));
+        let page = tool.ask("trace_filter", json!([{ "after": 12_000, "count": 2 }])).await;
+        assert_eq!(column(&page, "traceAddress"), json!([[11_999], [12_000]]));
+    };
+    with_node(genesis(), |config| config.mining.enabled = true, story).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_creation_that_halts_takes_no_place_on_a_page_for_its_address() {
+    let story = async |tool: &Tool| {
+        // The constructor calls its own address twice, and then halts.
+        let hash = send(tool, json!({ "data": "0x5f5f5f5f305afa5f5f5f5f305afafe" })).await;
+        tool.receipt(&hash).await;
+        for (after, expected) in [(0, json!([[0]])), (1, json!([[1]])), (2, json!([]))] {
+            let filter = json!([{ "toAddress": [ME.create(0)], "after": after, "count": 1 }]);
+            assert_eq!(column(&tool.ask("trace_filter", filter).await, "traceAddress"), expected);
+        }
+    };
+    with_node(genesis(), |config| config.mining.enabled = true, story).await;
 }

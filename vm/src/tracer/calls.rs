@@ -44,6 +44,8 @@ pub struct CallRecord {
     pub deployed: Bytes,
     /// The beneficiary and the amount in wei, if the frame executed `SELFDESTRUCT`.
     pub self_destruct: Option<(Address, U256)>,
+    /// True if the called account had no code, and is not a precompile.
+    pub no_code: bool,
 }
 
 /// The position of a log relative to its frame's calls and to the transaction's other logs.
@@ -166,12 +168,19 @@ impl Tracer for CallTracer {
             log_order: Vec::new(),
             deployed: Bytes::new(),
             self_destruct: None,
+            no_code: false,
         };
         if let Some(caller) = self.open.last_mut() {
             caller.calls += 1;
         }
         self.open.push(Running { record: Some(self.records.len()), calls: 0, logs_at_start: self.logs });
         self.records.push(record);
+    }
+
+    fn no_code(&mut self) {
+        if let Some(index) = self.current() {
+            self.records[index].no_code = true;
+        }
     }
 
     fn deployed(&mut self, code: &[u8]) {

@@ -9,6 +9,7 @@ trait Hooks {
     fn on_stop(&mut self, memory_bytes: usize) -> bool;
     fn on_step(&mut self, step: &Step<'_>);
     fn on_enter(&mut self, start: &CallStart<'_>);
+    fn on_no_code(&mut self);
     fn on_deployed(&mut self, code: &[u8]);
     fn on_leave(&mut self, end: &CallEnd<'_>);
     fn on_log(&mut self, log: &Log);
@@ -27,6 +28,10 @@ impl<T: Tracer> Hooks for T {
 
     fn on_enter(&mut self, start: &CallStart<'_>) {
         self.enter(start);
+    }
+
+    fn on_no_code(&mut self) {
+        self.no_code();
     }
 
     fn on_deployed(&mut self, code: &[u8]) {
@@ -76,6 +81,10 @@ impl<const WITH_STEPS: bool> Tracer for Erased<'_, WITH_STEPS> {
 
     fn enter(&mut self, start: &CallStart<'_>) {
         self.hooks.on_enter(start);
+    }
+
+    fn no_code(&mut self) {
+        self.hooks.on_no_code();
     }
 
     fn deployed(&mut self, code: &[u8]) {

@@ -57,6 +57,10 @@ impl<T: Tracer> Tracer for Limited<'_, T> {
         self.tracer.enter(start);
     }
 
+    fn no_code(&mut self) {
+        self.tracer.no_code();
+    }
+
     fn deployed(&mut self, code: &[u8]) {
         self.tracer.deployed(code);
     }

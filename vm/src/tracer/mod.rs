@@ -119,6 +119,9 @@ pub trait Tracer {
     /// Called when a call or creation starts.
     fn enter(&mut self, _start: &CallStart<'_>) {}
 
+    /// Called if the call that has just started finds neither code nor a precompile to run.
+    fn no_code(&mut self) {}
+
     /// Called with the deployed code, just before a successful creation ends.
     fn deployed(&mut self, _code: &[u8]) {}
 

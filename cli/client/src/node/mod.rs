@@ -7,6 +7,7 @@
 //! - The outcome is unknown ([`CallError::Silent`]).
 
 pub mod batch;
+mod catalogue;
 pub mod denial;
 mod several;
 
@@ -268,7 +269,9 @@ impl Node {
 
     /// Calls `synod_trace`.
     pub fn trace(&self, id: TransactionId) -> Result<TraceView, CallError> {
-        self.call("synod_trace", json!([id.to_string()]))
+        let mut trace: TraceView = self.call("synod_trace", json!([id.to_string()]))?;
+        trace.derive_effects();
+        Ok(trace)
     }
 
     /// Fetches a mining template with `synod_template`. With `wait_for_change_of`, the node responds once

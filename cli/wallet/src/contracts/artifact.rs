@@ -9,18 +9,20 @@ use std::path::Path;
 use alloy_json_abi::JsonAbi;
 use serde::de::Error;
 use serde_json::Value;
+use synod_api::catalogue::{CatalogueEntry, CodePattern};
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::read::{self as files, FileError, read_text};
 
 use super::compiler::{self, Code, Found};
 use super::library::{self, Library};
 use super::nesting::{self, DEEPEST};
+use super::runtime_code::RuntimeCode;
 use crate::text::suggest;
 use crate::text::{count, shell_word, shown};
 use synod_types::Bytes;
 
 /// The maximum size of an artifact file. A large project's build-info file, with all its sources, fits.
-const LENGTH_LIMIT: usize = 256 << 20;
+pub(super) const LENGTH_LIMIT: usize = 256 << 20;
 /// The maximum number of contracts listed in an error message.
 const LISTED: usize = 12;
 
@@ -33,6 +35,7 @@ pub struct Artifact {
     pub abi: Option<JsonAbi>,
     /// The creation bytecode. It is empty for an interface, an abstract contract or a bare ABI.
     code: Code,
+    runtime: RuntimeCode,
     /// The `file:Name` of every contract in the artifact file, used to identify library placeholders in the
     /// bytecode.
     known: Vec<String>,
@@ -64,7 +67,7 @@ impl Artifact {
             malformed(path, &format!("cannot read the interface of {}: {error}", shown(&found.name)))
         })?;
         let name = Some(found.name).filter(|name| !name.is_empty());
-        Ok(Self { name, abi, code: found.code, known })
+        Ok(Self { name, abi, code: found.code, runtime: found.runtime, known })
     }
 
     /// Returns the creation bytecode, linked with the addresses of `libraries`.
@@ -86,6 +89,16 @@ impl Artifact {
         library::link(name, &self.code, libraries, &self.known)
     }
 
+    /// Returns the contract as an entry for a catalogue, if it has a name and an ABI within the limits. If the
+    /// artifact lacks the runtime code, `deployed_code` may supply it.
+    pub fn catalogue_entry(&self, deployed_code: impl FnOnce() -> Option<Bytes>) -> Option<CatalogueEntry> {
+        Some(CatalogueEntry {
+            name: self.name.clone()?.into(),
+            abi: serde_json::to_value(self.abi.as_ref()?).ok()?.try_into().ok()?,
+            code: self.runtime.pattern().or_else(|| CodePattern::new(&deployed_code()?, Vec::new()))?,
+        })
+    }
+
     /// Parses bytecode without an ABI, as `solc --bin` writes it. Comments below the code name the library of
     /// each placeholder.
     fn raw(text: &str) -> Option<Self> {
@@ -99,7 +112,7 @@ impl Artifact {
         // The digits may contain placeholders for libraries.
         let begins = digits.split("__").next().is_some_and(|text| !text.is_empty() && is_hex(text));
         let code = Code { digits, ..Code::default() };
-        begins.then_some(Self { name: None, abi: None, code, known })
+        begins.then_some(Self { name: None, abi: None, code, runtime: RuntimeCode::default(), known })
     }
 }
 

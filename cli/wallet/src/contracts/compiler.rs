@@ -21,6 +21,8 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
 
+use super::runtime_code::RuntimeCode;
+
 /// The positions of library addresses in the bytecode, by source file and library name.
 pub(super) type Links = BTreeMap<String, BTreeMap<String, Vec<Place>>>;
 
@@ -42,6 +44,7 @@ pub(super) struct Found {
     pub(super) abi: Value,
     /// The contract's creation bytecode.
     pub(super) code: Code,
+    pub(super) runtime: RuntimeCode,
 }
 
 /// A contract's creation bytecode, before libraries are linked.
@@ -94,6 +97,9 @@ struct Document {
     /// The bytecode offsets at which library addresses must be inserted. A Hardhat artifact lists them in
     /// this top-level field, instead of inside the `bytecode` object.
     link_references: Loose<Links>,
+    deployed_bytecode: Loose<Bytecode>,
+    /// The positions of the immutables in a Hardhat 3 artifact.
+    immutable_references: Value,
     /// The bytecode in solc's standard JSON output.
     evm: Loose<Machine>,
     /// The bytecode in a Remix artifact.
@@ -113,15 +119,17 @@ struct Output {
 }
 
 #[derive(Default, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 struct Machine {
     bytecode: Loose<Bytecode>,
+    deployed_bytecode: Loose<Bytecode>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Bytecode {
     object: Value,
+    immutable_references: Value,
     link_references: Loose<Links>,
 }
 
@@ -137,6 +145,7 @@ struct Entry {
 
 impl Document {
     fn found(self, stem: &str) -> Vec<Found> {
+        let runtime = self.runtime_code();
         let Output { abi, contracts } = self.output.0;
         let files = self.contracts.0.into_iter().chain(contracts.0);
         let many: Vec<Found> = files.flat_map(|(file, entry)| entry.0.found(&file)).collect();
@@ -156,7 +165,20 @@ impl Document {
             return Vec::new();
         }
         let name = self.contract_name.as_str().unwrap_or(stem).to_owned();
-        vec![Found { source: self.source_name.as_str().map(str::to_owned), name, abi, code }]
+        vec![Found { source: self.source_name.as_str().map(str::to_owned), name, abi, code, runtime }]
+    }
+
+    fn runtime_code(&self) -> RuntimeCode {
+        for Loose(code) in
+            [&self.deployed_bytecode, &self.evm.0.deployed_bytecode, &self.data.0.deployed_bytecode]
+        {
+            if let Some(text) = code.object.as_str() {
+                let lists = [&code.immutable_references, &self.immutable_references];
+                let immutables = lists.into_iter().find_map(|list| Deserialize::deserialize(list).ok());
+                return RuntimeCode { digits: digits(text).to_owned(), immutables };
+            }
+        }
+        RuntimeCode::default()
     }
 }
 
@@ -167,7 +189,13 @@ impl Entry {
                 Some((source, name)) => (source, name.to_owned()),
                 None => (key, stem(key)),
             };
-            return vec![Found { source: Some(source.to_owned()), name, abi, code: code.into() }];
+            return vec![Found {
+                source: Some(source.to_owned()),
+                name,
+                abi,
+                code: code.into(),
+                ..Found::default()
+            }];
         }
         let of_file = |found: Found| Found { source: Some(key.to_owned()), ..found };
         let inner = self.inner.into_iter().flat_map(|(name, document)| document.found(&name));

@@ -1,6 +1,7 @@
 //! Parses user input for contracts (artifacts, functions and arguments), and formats what contracts return.
 //!
 //! - [`artifact`] loads a contract's ABI and bytecode, in the formats that [`compiler`] parses.
+//! - [`build_folder`] reads a whole build, whose contracts [`catalogue_file`] stores.
 //! - [`library`] links library addresses into bytecode.
 //! - [`interface`] selects a function and encodes its call data.
 //! - [`declaration`] parses Solidity declarations.
@@ -13,6 +14,8 @@
 
 pub mod argument;
 pub mod artifact;
+pub mod build_folder;
+pub mod catalogue_file;
 mod compiler;
 pub mod declaration;
 pub mod event;
@@ -21,8 +24,10 @@ mod examples;
 pub mod expansion;
 pub mod interface;
 pub mod library;
-pub(crate) mod nesting;
 pub mod number;
 mod quotes;
 pub mod reason;
+mod runtime_code;
 pub mod show;
+
+pub(crate) use synod_api::catalogue::nesting;

@@ -10,6 +10,7 @@ use alloy_json_abi::JsonAbi;
 use alloy_primitives::{U256, hex};
 use serde::Serialize;
 use serde_json::{Value, json};
+use synod_api::catalogue::standard_abi;
 
 use super::expansion::is_small;
 use super::show::{self, Titles};
@@ -32,6 +33,9 @@ pub struct Reason {
     arguments: Value,
     #[serde(rename = "message")]
     text: String,
+    /// True if the error was decoded with an ABI from the node's catalogue.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    abi_from_node: bool,
 }
 
 impl fmt::Display for Reason {
@@ -44,18 +48,39 @@ impl Reason {
     /// Creates the reason for a call that the virtual machine halted, for example because it ran out of gas.
     /// Such a call has no revert data.
     pub fn halted(why: &str) -> Self {
-        Self { name: None, arguments: Value::Null, text: format!("it was stopped: {}", shown(why)) }
+        Self {
+            name: None,
+            arguments: Value::Null,
+            text: format!("it was stopped: {}", shown(why)),
+            abi_from_node: false,
+        }
     }
 
     /// Creates an "unknown" reason for a failed transaction that has no revert data, and that the node cannot
     /// re-execute.
     pub fn untraced(why: &str) -> Self {
-        Self { name: None, arguments: Value::Null, text: format!("unknown: {}", shown(why)) }
+        Self {
+            name: None,
+            arguments: Value::Null,
+            text: format!("unknown: {}", shown(why)),
+            abi_from_node: false,
+        }
     }
 
     /// Returns the revert data as hex if it could not be decoded and the message shows only its beginning.
     pub fn truncated_data(&self) -> Option<&str> {
         self.arguments.as_str().filter(|data| data.len() > "0x".len() + 2 * SHOWN_BYTES)
+    }
+
+    /// Returns true if there is revert data that could not be decoded.
+    pub fn is_undecoded(&self) -> bool {
+        self.arguments.is_string()
+    }
+
+    /// Labels the reason as decoded with an ABI from the node's catalogue.
+    #[must_use]
+    pub fn with_abi_from_node(self) -> Self {
+        Self { text: self.text + show::ABI_FROM_NODE, abi_from_node: true, ..self }
     }
 
     /// Decodes the revert data of a transaction that the node executes natively instead of in a contract,
@@ -65,7 +90,8 @@ impl Reason {
     }
 
     /// Decodes the output of a reverted call. The ABIs are searched in order. Pass the called contract's ABI
-    /// first and other known ABIs after it, because errors from nested calls are propagated.
+    /// first and other known ABIs after it, because errors from nested calls are propagated. The standard
+    /// token errors are always known.
     pub fn read<'a>(
         output: &[u8],
         interfaces: impl IntoIterator<Item = &'a JsonAbi>,
@@ -73,10 +99,11 @@ impl Reason {
     ) -> Self {
         if output.is_empty() {
             let text = "the contract gives no reason".to_owned();
-            return Self { name: None, arguments: Value::Null, text };
+            return Self { name: None, arguments: Value::Null, text, abi_from_node: false };
         }
         built_in(output)
             .or_else(|| interfaces.into_iter().find_map(|abi| declared(output, abi, titles)))
+            .or_else(|| declared(output, standard_abi(), titles))
             .unwrap_or_else(|| unknown(output))
     }
 }
@@ -87,12 +114,22 @@ fn built_in(output: &[u8]) -> Option<Reason> {
         ERROR => {
             let DynSolValue::String(text) = DynSolType::String.abi_decode(data).ok()? else { return None };
             let arguments = json!([text]);
-            Some(Reason { name: Some("Error".to_owned()), arguments, text: in_quotes(&text) })
+            Some(Reason {
+                name: Some("Error".to_owned()),
+                arguments,
+                text: in_quotes(&text),
+                abi_from_node: false,
+            })
         }
         PANIC => {
             let (code, _) = DynSolType::Uint(256).abi_decode(data).ok()?.as_uint()?;
             let text = format!("panic 0x{code:02x}: {}", panic_words(code));
-            Some(Reason { name: Some("Panic".to_owned()), arguments: json!([code.to_string()]), text })
+            Some(Reason {
+                name: Some("Panic".to_owned()),
+                arguments: json!([code.to_string()]),
+                text,
+                abi_from_node: false,
+            })
         }
         _ => None,
     }
@@ -115,7 +152,8 @@ fn panic_words(code: U256) -> &'static str {
     }
 }
 
-fn declared(output: &[u8], abi: &JsonAbi, titles: &dyn Titles) -> Option<Reason> {
+/// Decodes revert data as one of the custom errors of `abi`.
+pub fn declared(output: &[u8], abi: &JsonAbi, titles: &dyn Titles) -> Option<Reason> {
     let (selector, data) = output.split_first_chunk::<4>()?;
     let fitting = abi.errors().find_map(|error| {
         (error.selector() == *selector && is_small(&error.inputs, data))
@@ -125,14 +163,19 @@ fn declared(output: &[u8], abi: &JsonAbi, titles: &dyn Titles) -> Option<Reason>
     let names = error.inputs.iter().map(|param| param.name.as_str());
     let told = show::named_texts(names, &values, titles).join(", ");
     let arguments = show::object(&error.inputs, &values);
-    Some(Reason { name: Some(error.name.clone()), arguments, text: format!("{}({told})", error.name) })
+    Some(Reason {
+        name: Some(error.name.clone()),
+        arguments,
+        text: format!("{}({told})", error.name),
+        abi_from_node: false,
+    })
 }
 
 fn unknown(output: &[u8]) -> Reason {
     let more = if output.len() > SHOWN_BYTES { "…" } else { "" };
     let shown = hex::encode_prefixed(&output[..output.len().min(SHOWN_BYTES)]);
     let text = format!("an error that no known interface declares: {shown}{more}");
-    Reason { name: None, arguments: Value::String(hex::encode_prefixed(output)), text }
+    Reason { name: None, arguments: Value::String(hex::encode_prefixed(output)), text, abi_from_node: false }
 }
 
 #[cfg(test)]

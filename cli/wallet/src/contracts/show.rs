@@ -12,6 +12,9 @@ use synod_types::address::format_address;
 use super::number;
 use crate::text::in_quotes;
 
+/// The label after a call, an event or an error that was decoded with an ABI from the node's catalogue.
+pub const ABI_FROM_NODE: &str = " [node's ABI]";
+
 /// Looks up the names of addresses.
 pub trait Titles {
     /// Returns the name of an address, if it has one.

@@ -75,6 +75,11 @@ impl Home {
         self.0.join("contracts")
     }
 
+    /// Returns the file with the catalogue of ABIs, which all networks share.
+    pub fn catalogue(&self) -> PathBuf {
+        self.0.join(synod_api::catalogue::FILE)
+    }
+
     /// Returns the parent of the data directories that `synod join` creates.
     pub fn networks(&self) -> PathBuf {
         self.0.join("networks")

@@ -99,6 +99,9 @@ mod tests {
             reason: (end == OutOfGas).then(|| "out of gas".to_owned()),
             logs: Vec::new(),
             self_destructed_to: None,
+            self_destructed_value: None,
+            undone: false,
+            no_code: false,
         }
     }
 
@@ -119,6 +122,8 @@ mod tests {
             calls,
             omitted: 0,
             cause: None,
+            lacks_data: false,
+            effects: Default::default(),
         }
     }
 

@@ -7,6 +7,7 @@ use alloy_primitives::keccak256;
 use serde::{Deserialize, Serialize};
 use synod_types::{Address, B256, BlockHash, Bytes, Height, TransactionId, U256, UnixMillis};
 
+use super::effects::TraceEffects;
 use super::text;
 use super::transaction::{AccessView, LogView};
 
@@ -225,6 +226,15 @@ pub struct TracedCall {
     /// The account that received the contract's balance, if the contract self-destructed.
     #[serde(with = "text::checksummed::option")]
     pub self_destructed_to: Option<Address>,
+    /// The balance in wei that the contract passed on, if it self-destructed.
+    #[serde(default, with = "text::option")]
+    pub self_destructed_value: Option<U256>,
+    /// True if the call has no effect, because it or one of its callers failed.
+    #[serde(default)]
+    pub undone: bool,
+    /// True for a function call to an address without code. Such a call succeeds without doing anything.
+    #[serde(default)]
+    pub no_code: bool,
 }
 
 /// The result of `synod_trace`: the call trace from re-executing a transaction on its original state.
@@ -257,6 +267,12 @@ pub struct TraceView {
     /// The index in `calls` of the call in which the failure began, as [`Self::find_cause`] selects it.
     #[serde(default)]
     pub cause: Option<u32>,
+    /// True if some inputs, outputs or events were omitted because the trace reached its size limit.
+    #[serde(default)]
+    pub lacks_data: bool,
+    /// The inner payments and the `console.log` messages, which [`Self::derive_effects`] computes from `calls`.
+    #[serde(flatten)]
+    pub effects: TraceEffects,
 }
 
 /// The maximum length of a decoded revert reason, in characters.

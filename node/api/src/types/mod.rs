@@ -13,7 +13,9 @@ mod authorization;
 mod block;
 mod cause;
 mod committee;
+mod console;
 mod contract;
+mod effects;
 mod event;
 mod inclusion;
 mod mining;
@@ -36,10 +38,12 @@ pub use committee::{
     EvidenceView, FollowerView, MemberAnswer, MemberView, ReadIndexView, ReadinessView, ReadyMemberView,
     WeakestView,
 };
+pub use console::CONSOLE_ADDRESS;
 pub use contract::{
     CallRequest, CallView, CodeView, EstimateView, LogItem, LogsFilter, LogsPage, LogsRequest, StorageView,
     TraceView, TracedCall, revert_reason,
 };
+pub use effects::{ConsoleMessage, InnerPayment, TraceEffects};
 pub use event::{Cursor, Event, EventKind, SubscribeOptions, Topic, TransactionOutcome};
 pub use inclusion::InclusionView;
 pub use mining::{SolveOutcome, SolveView, TemplateView};

@@ -6,10 +6,14 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use synod_api::catalogue::Catalogue;
+use synod_ledger::logs::FoundLog;
 use synod_ledger::simulated_blocks::{Plan, SimulatedBlock};
 use synod_types::block::HEADER_LENGTH;
 use synod_types::transaction::Chain;
-use synod_types::{Address, B256, Block, Bytes, Epoch, Height, Receipt, Transaction, TransactionId};
+use synod_types::{
+    Address, B256, Block, BlockHash, Bytes, Epoch, Height, Receipt, Transaction, TransactionId,
+};
 use synod_vm::Execution;
 use synod_vm::tracer::Tracer;
 use tokio::sync::{broadcast, watch};
@@ -116,6 +120,10 @@ impl Backend for AnyBackend {
             at: Option<BlockReference>
         ) -> Result<StorageView, Refusal>;
         fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, Refusal>;
+        fn catalogue(&self) -> Arc<Catalogue>;
+        fn abandoned_branches(&self) -> u64;
+        fn reverted_logs(&self, block: BlockHash) -> Option<Arc<[FoundLog]>>;
+        fn changes_via_abandoned(&self, query: ChangesQuery, visited_branches: &mut u64) -> Result<Vec<Event>, Refusal>;
         fn rules(&self, only: Option<Address>, at: Option<BlockReference>) -> Result<RulesView, Refusal>;
     }
 

@@ -7,9 +7,11 @@ use std::time::{Duration, Instant};
 
 use alloy_primitives::U256;
 use crossbeam_channel::{Sender, bounded};
+use synod_api::catalogue::Catalogue;
 use synod_consensus_core::Status;
 use synod_consensus_core::committee::Certificate;
 use synod_ledger::AccountProof;
+use synod_ledger::logs::FoundLog;
 use synod_ledger::simulated_blocks::{Plan, SimulatedBlock};
 use synod_ledger::state::StateRead;
 use synod_types::block::HEADER_LENGTH;
@@ -23,6 +25,7 @@ use tokio::sync::{broadcast, watch};
 
 use super::peer_history::PeerHistory;
 use super::refusals;
+use crate::catalogue_file::CatalogueFile;
 use crate::config::Config;
 use crate::driver::chain::Chain;
 use crate::driver::clock::Clock;
@@ -64,6 +67,7 @@ pub(in crate::driver) type Prove = Box<dyn Fn(Address, Sender<AccountProof>) -> 
 /// The RPC backend of a running node.
 pub(in crate::driver) struct NodeBackend {
     pub(in crate::driver) config: Config,
+    pub(in crate::driver) catalogue: CatalogueFile,
     pub(in crate::driver) chain: Arc<Chain>,
     pub(in crate::driver) intake: Intake,
     pub(in crate::driver) network: Network,
@@ -537,7 +541,7 @@ impl Backend for NodeBackend {
             }
             let block = self.read_block(step.block)?;
             let receipts =
-                if step.joins && query.transactions { self.receipts(block.height())? } else { None };
+                if step.joins && query.transactions { Some(self.receipts_of_joined(&block)?) } else { None };
             let transactions = query.transactions.then(|| {
                 views::outcomes(&block, self.genesis_hash(), receipts.as_deref().unwrap_or_default())
             });
@@ -547,6 +551,43 @@ impl Backend for NodeBackend {
             let cursor = step.cursor;
             let block = views::summary(&block);
             events.push(Event { kind, cursor, block, transactions, logs, truncated });
+        }
+        Ok(events)
+    }
+
+    fn catalogue(&self) -> Arc<Catalogue> {
+        self.catalogue.current()
+    }
+
+    fn abandoned_branches(&self) -> u64 {
+        self.chain.abandoned.count()
+    }
+
+    fn reverted_logs(&self, block: BlockHash) -> Option<Arc<[FoundLog]>> {
+        self.chain.abandoned.logs(block)
+    }
+
+    fn changes_via_abandoned(
+        &self,
+        query: ChangesQuery,
+        visited_branches: &mut u64,
+    ) -> Result<Vec<Event>, Refusal> {
+        let steps = self.chain.abandoned.detour(&*self.chain, query.after, query.limit, visited_branches)?;
+        if steps.is_empty() {
+            return self.changes(query);
+        }
+        let filter = query.logs.unwrap_or_default();
+        let mut events = Vec::new();
+        for step in steps {
+            let block = self.read_block(step.block)?;
+            events.push(Event {
+                kind: if step.joins { EventKind::Block } else { EventKind::Reverted },
+                cursor: step.cursor,
+                block: views::summary(&block),
+                transactions: None,
+                logs: self.logs_of(&block, false, &filter)?.map(|(logs, _)| logs),
+                truncated: false,
+            });
         }
         Ok(events)
     }
@@ -677,6 +718,15 @@ impl NodeBackend {
 
     pub(super) fn receipts(&self, height: Height) -> Result<Option<Vec<Receipt>>, Refusal> {
         self.chain.reader().receipts(height).map_err(refusals::internal)
+    }
+
+    /// Returns the receipts of a block that a subscriber is about to see. Fails with `busy` if the block has just
+    /// left the chain, so that the subscription computes its path again.
+    pub(super) fn receipts_of_joined(&self, block: &Block) -> Result<Vec<Receipt>, Refusal> {
+        self.block_receipts(block).map_err(|refusal| match refusal.code {
+            ErrorCode::NotFound => changes::chain_changed(),
+            _ => refusal,
+        })
     }
 
     /// Reads the block with this height and hash. Tries the faster lookup by height first, since most

@@ -204,7 +204,7 @@ impl NodeBackend {
         let kept = self.chain.reader().recent_block(&hash).filter(|kept| kept.has_receipts());
         let receipts = match &kept {
             Some(kept) => Cow::Borrowed(&kept.receipts[..]),
-            None => Cow::Owned(self.receipts(height)?.unwrap_or_default()),
+            None => Cow::Owned(self.receipts_of_joined(block)?),
         };
         let mut told = Vec::new();
         let mut bytes = 0;

@@ -7,7 +7,7 @@ use synod_vm::{Execution, Halt, Status};
 
 use super::backend::NodeBackend;
 use super::contracts::{count, log, reason};
-use crate::rpc::types::{ErrorCode, Refusal, TraceView, TracedCall};
+use crate::rpc::types::{CONSOLE_ADDRESS, ErrorCode, Refusal, TraceEffects, TraceView, TracedCall};
 use crate::rpc::{Traced, Trial};
 
 /// The maximum number of calls in one trace. `TRACE_BYTES` limits the size of their data.
@@ -33,7 +33,10 @@ impl NodeBackend {
             calls: traced_calls(watched.tracer.records()),
             omitted: count(watched.tracer.omitted()),
             cause: None,
+            lacks_data: watched.tracer.lacks_data(),
+            effects: TraceEffects::default(),
         };
+        trace.derive_effects();
         if let Some(index) = trace.find_cause() {
             trace.cause = Some(count(index));
             // A proxy passes an inner halt on as a revert without data.
@@ -128,6 +131,9 @@ fn traced(call: &CallRecord) -> TracedCall {
         reason: reason(status, &call.output),
         logs: call.logs.iter().map(log).collect(),
         self_destructed_to: call.self_destruct.map(|(beneficiary, _)| beneficiary),
+        self_destructed_value: call.self_destruct.map(|(_, balance)| balance),
+        undone: false,
+        no_code: call.no_code && call.input.len() >= 4 && call.code_address != CONSOLE_ADDRESS,
     }
 }
 

@@ -128,6 +128,7 @@ fn rewind(
     context: &mut MiningContext,
 ) -> Result<(), ExecutionError> {
     let settled = context.chain.settled_height();
+    context.chain.abandon_above(to);
     let rewound = context.ledger.rewind(&to)?;
     reorganisations.note_dropped(&rewound.blocks, &context.ledger.rules().pow, settled, context.clock.wall());
     let height = context.ledger.head().height();

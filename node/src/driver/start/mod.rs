@@ -75,6 +75,7 @@ use super::stop::{Stop, spawn_until_stop};
 use super::storage::disk::rename_durably;
 use super::storage::stores::Stores;
 use crate::attack::Attack;
+use crate::catalogue_file::CatalogueFile;
 use crate::config::Config;
 use crate::home::Home;
 use crate::identity::{KeyPaths, Password};
@@ -263,6 +264,11 @@ impl<'a> Startup<'a> {
 
     fn backend(&self, shared: &Shared, running: Running) -> NodeBackend {
         NodeBackend {
+            catalogue: CatalogueFile::new(
+                self.config.rpc.catalogue.clone(),
+                &self.config.folder,
+                self.genesis.testnet,
+            ),
             config: self.config.clone(),
             chain: Arc::clone(&shared.chain),
             intake: shared.intake.clone(),

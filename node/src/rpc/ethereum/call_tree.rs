@@ -9,12 +9,11 @@ use synod_vm::tracer::{CallKind, CallRecord, CallTracer};
 use synod_vm::{Execution, Status};
 
 use super::calls::error_of;
+use crate::rpc::context::RAISE_RESPONSE_LIMIT;
 use crate::rpc::types::{ErrorCode, Refusal, revert_reason};
 
-/// The maximum number of calls in a call trace. This limit and `BYTES`, the limit on the calls' input and
-/// output data, keep the trace within the maximum RPC response size.
-pub(super) const CALLS: usize = 10_000;
-pub(super) const BYTES: usize = 4 * 1024 * 1024;
+/// The typical size of a call's JSON without its data, from which the limit on calls follows.
+const CALL_BYTES: usize = 256;
 
 /// The `tracerConfig` options of the `callTracer`.
 #[derive(Debug, Clone, Copy, Default, Deserialize)]
@@ -66,9 +65,11 @@ struct CallLog {
     position: U64,
 }
 
-/// Creates a tracer that records the calls that these options ask for.
-pub(super) fn tracer(options: CallTreeOptions) -> CallTracer {
-    CallTracer::new(if options.only_top_call { 1 } else { CALLS }, BYTES)
+/// Creates a tracer that records the calls that these options ask for, as far as a response can hold them.
+pub(super) fn tracer(options: CallTreeOptions, response_bytes: usize) -> CallTracer {
+    let calls = if options.only_top_call { 1 } else { response_bytes / CALL_BYTES };
+    let tracer = CallTracer::new(calls, response_bytes / 4);
+    if options.with_log { tracer } else { tracer.without_logs() }
 }
 
 /// Serialises the call tree. `first_log` is the number of logs emitted by earlier transactions in the block.
@@ -83,7 +84,9 @@ pub(super) fn write(
 ) -> Result<Box<RawValue>, Refusal> {
     let lacks_calls = calls.omitted() > 0 && !options.only_top_call;
     if lacks_calls || calls.lacks_data() {
-        let sentence = "the trace has more calls, or more data, than fit in one response";
+        let sentence = format!(
+            "the trace has more calls, or more data, than fit in one response; {RAISE_RESPONSE_LIMIT}"
+        );
         return Err(Refusal::new(ErrorCode::LimitExceeded, sentence).hint("set onlyTopCall in tracerConfig"));
     }
     let mut tree = Tree::default();
@@ -231,7 +234,7 @@ mod tests {
         }
         let to = Some(Address::with_last_byte(0xc0));
         let call = Transaction { to, gas_limit: GAS, ..Transaction::default() };
-        let mut calls = tracer(options);
+        let mut calls = tracer(options, 16 << 20);
         let ran = Vm::new().call_traced(&world, &Block::default(), &call, GAS, &mut calls);
         write(&ran.unwrap(), &calls, options, 5)
     }

@@ -18,14 +18,12 @@ use super::reference::Reference;
 use super::request::Unsigned;
 use super::{as_tools_know_it, at_block, struct_logs};
 use crate::rpc::backend::{Backend, Traced};
-use crate::rpc::context::{Answer, Call, json};
+use crate::rpc::context::{Answer, Call, RAISE_RESPONSE_LIMIT, json};
 use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
 /// The maximum number of instructions in a trace. `STEPS_BYTES` limits the size of their records.
 pub(super) const STEPS: usize = 100_000;
 const STEPS_BYTES: usize = 64 * 1024 * 1024;
-/// The maximum total size of a block's traces, which must fit in a 16 MiB response.
-pub(super) const BLOCK_BYTES: usize = 15 * 1024 * 1024;
 
 /// The options of the `debug_trace*` methods. Options that do not affect the output, such as `timeout`, are
 /// ignored.
@@ -71,8 +69,9 @@ struct BlockItem {
 pub(super) async fn transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let hash: B256 = call.arguments.required()?;
     let options = call.arguments.optional()?.unwrap_or_default();
+    let max_bytes = call.limits().response_bytes as usize;
     call.execute(move |backend| {
-        trace(backend, &Subject::One(Traced::Transaction(TransactionId(hash))), &options)
+        trace(backend, &Subject::One(Traced::Transaction(TransactionId(hash))), &options, max_bytes)
     })
     .await
 }
@@ -88,22 +87,27 @@ pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
     }
     let overrides = overrides(options.state_overrides.take(), options.block_overrides.take())?;
     let trial = request.trial_at(at, overrides, call.backend())?;
-    call.execute(move |backend| trace(backend, &Subject::One(Traced::Trial(Box::new(trial))), &options)).await
+    let max_bytes = call.limits().response_bytes as usize;
+    call.execute(move |backend| {
+        trace(backend, &Subject::One(Traced::Trial(Box::new(trial))), &options, max_bytes)
+    })
+    .await
 }
 
 pub(super) async fn block<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at: Reference = call.arguments.required()?;
     let options = call.arguments.optional()?.unwrap_or_default();
-    call.execute(move |backend| trace(backend, &Subject::Block(at), &options)).await
+    let max_bytes = call.limits().response_bytes as usize;
+    call.execute(move |backend| trace(backend, &Subject::Block(at), &options, max_bytes)).await
 }
 
-fn trace<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions) -> Answer {
+fn trace<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions, max_bytes: usize) -> Answer {
     let config = options.tracer_config.unwrap_or_default();
     match options.tracer.as_deref() {
         Some("callTracer") => {
-            let tracer = || call_tree::tracer(config.calls);
+            let tracer = || call_tree::tracer(config.calls, max_bytes);
             let logs = Cell::new(if config.calls.with_log { subject.logs_before(backend)? } else { 0 });
-            subject.run(backend, tracer, |execution, calls| {
+            subject.run(backend, max_bytes, tracer, |execution, calls| {
                 call_tree::write(
                     execution,
                     calls,
@@ -112,10 +116,12 @@ fn trace<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions) -> 
                 )
             })
         }
-        Some("prestateTracer") => subject.run(backend, Accessed::default, |execution, accessed| {
-            prestate::write(execution, accessed, config.prestate)
-        }),
-        None | Some("") => steps(backend, subject, options),
+        Some("prestateTracer") => {
+            subject.run(backend, max_bytes, Accessed::default, |execution, accessed| {
+                prestate::write(execution, accessed, config.prestate)
+            })
+        }
+        None | Some("") => steps(backend, subject, options, max_bytes),
         Some(_) => {
             let sentence =
                 "this node has the callTracer, the prestateTracer and the struct logger, and no other tracer";
@@ -124,7 +130,7 @@ fn trace<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions) -> 
     }
 }
 
-fn steps<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions) -> Answer {
+fn steps<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions, max_bytes: usize) -> Answer {
     let wanted = if options.limit == 0 { usize::MAX } else { options.limit };
     let stack = !options.disable_stack;
     let return_data = options.enable_return_data;
@@ -138,7 +144,7 @@ fn steps<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions) -> 
         };
         StepTracer::new(recorded).with_return_data(return_data).with_data_limit(struct_logs::DATA_BYTES)
     };
-    subject.run(backend, tracer, |execution, steps| {
+    subject.run(backend, max_bytes, tracer, |execution, steps| {
         if steps.omitted() > 0 && steps.records().len() < wanted {
             return Err(struct_logs::too_long());
         }
@@ -160,6 +166,7 @@ impl Subject {
     fn run<B: Backend, T: Tracer>(
         &self,
         backend: &B,
+        max_bytes: usize,
         tracer: impl Fn() -> T,
         write: impl Fn(&Execution, &T) -> Answer,
     ) -> Answer {
@@ -178,7 +185,7 @@ impl Subject {
         let each = |tx_hash, execution, tracer| {
             let result = write(&execution, &tracer).and_then(|result| {
                 bytes += result.get().len();
-                if bytes > BLOCK_BYTES { Err(too_long()) } else { Ok(BlockItem { tx_hash, result }) }
+                if bytes > max_bytes { Err(too_long()) } else { Ok(BlockItem { tx_hash, result }) }
             });
             items.push(result);
             items.last().is_some_and(Result::is_ok)
@@ -189,6 +196,9 @@ impl Subject {
 }
 
 fn too_long() -> Refusal {
-    Refusal::new(ErrorCode::LimitExceeded, "the block's traces do not fit in one response")
-        .hint("trace its transactions one by one with debug_traceTransaction")
+    Refusal::new(
+        ErrorCode::LimitExceeded,
+        format!("the block's traces do not fit in one response; {RAISE_RESPONSE_LIMIT}"),
+    )
+    .hint("trace its transactions one by one with debug_traceTransaction")
 }

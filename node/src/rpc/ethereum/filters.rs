@@ -60,13 +60,15 @@ enum Follows {
 #[derive(Debug, Clone, PartialEq)]
 struct Seen {
     cursor: Cursor,
+    /// The number of abandoned branches that the filter has passed, or that are older than the filter.
+    visited_branches: u64,
     /// The block whose logs did not all fit in the last response, and the number of its logs that were sent.
     unfinished: Option<(Box<Event>, usize)>,
 }
 
 impl From<Cursor> for Seen {
     fn from(cursor: Cursor) -> Self {
-        Self { cursor, unfinished: None }
+        Self { cursor, visited_branches: 0, unfinished: None }
     }
 }
 
@@ -96,7 +98,10 @@ pub(super) async fn of_arrivals<B: Backend>(call: Call<'_, B>) -> Answer {
 pub(super) async fn of_events<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let filter: EventFilter = call.arguments.required()?;
     let search = filter.read(call.limits().filter_values)?;
-    add(call, |backend| Follows::Events(search, backend.tips().borrow().head.into()))
+    add(call, |backend| {
+        let head = backend.tips().borrow().head;
+        Follows::Events(search, Seen { visited_branches: backend.abandoned_branches(), ..head.into() })
+    })
 }
 
 fn add<B: Backend>(call: Call<'_, B>, follows: impl FnOnce(&B) -> Follows) -> Answer {
@@ -132,11 +137,21 @@ pub(super) async fn changes<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let read = move |backend: &B| {
         let most = available_bytes();
         let news = match followers.filters.place(&name)? {
-            Place::Arrivals => News::Arrivals(followers.filters.take_arrivals(&name, most / HASH_JSON_BYTES)),
-            Place::Blocks(from) => followers.news(backend, &name, &from, None, most)?,
-            Place::Events(filter, from) => followers.news(backend, &name, &from, Some(&filter), most)?,
+            Place::Arrivals => {
+                Ok(News::Arrivals(followers.filters.take_arrivals(&name, most / HASH_JSON_BYTES)))
+            }
+            Place::Blocks(from) => followers.news(backend, &name, &from, None, most),
+            Place::Events(filter, from) => followers.news(backend, &name, &from, Some(&filter), most),
         };
-        json_within(&news, most)
+        match news {
+            // The filter cannot continue without a gap. Clients recognise its end by this code and prefix.
+            Err(refusal) if refusal.code == ErrorCode::CursorTooOld => {
+                followers.filters.table().remove(&name);
+                Err(Refusal::new(ErrorCode::FilterNotFound, format!("filter not found: {}", refusal.message))
+                    .hint("create a new filter, and read the past events again with eth_getLogs"))
+            }
+            news => json_within(&news?, most),
+        }
     };
     steps.on(Lane::Reads, read).await
 }
@@ -162,7 +177,7 @@ impl Followers {
         let mut events = Vec::new();
         loop {
             if steps.is_empty() {
-                steps.extend(steps_after(backend, seen.cursor, search)?.into_iter().map(|step| (step, 0)));
+                steps.extend(steps_after(backend, &mut seen, search)?.into_iter().map(|step| (step, 0)));
             }
             let Some((step, sent)) = steps.pop_front() else { break };
             seen.cursor = step.cursor;
@@ -201,16 +216,17 @@ impl Followers {
 
 fn steps_after<B: Backend>(
     backend: &B,
-    after: Cursor,
+    seen: &mut Seen,
     search: Option<&Search>,
 ) -> Result<Vec<Event>, Refusal> {
     // Read fewer blocks at a time for a log filter, because each step carries its block's logs.
     let (logs, limit) = search.map_or((None, STEPS), |search| (Some(search.events.clone()), STEPS / 8));
-    let query = ChangesQuery { boundary: Boundary::Head, after, limit, transactions: false, logs };
-    backend.changes(query).map_err(|refusal| match refusal.code {
-        ErrorCode::CursorTooOld => not_found(),
-        _ => refusal,
-    })
+    let query =
+        ChangesQuery { boundary: Boundary::Head, after: seen.cursor, limit, transactions: false, logs };
+    match search {
+        Some(_) => backend.changes_via_abandoned(query, &mut seen.visited_branches),
+        None => backend.changes(query),
+    }
 }
 
 impl Filter {

@@ -55,6 +55,7 @@ use jsonrpsee::types::ErrorObjectOwned;
 use super::backend::Backend;
 use super::context::Context;
 use super::limits::RpcLimits;
+use super::log_cache;
 use super::methods::Method;
 use super::types::{ErrorCode, Refusal};
 use events::RecentEvents;
@@ -90,6 +91,10 @@ pub(super) fn limits() -> Vec<(&'static str, String)> {
                 mib(logs::MOST_BYTES)
             ),
         ),
+        (
+            "reverted events that can be reported as removed",
+            format!("those of {} blocks, {} MiB", log_cache::MAX_BLOCKS, mib(log_cache::MAX_BYTES)),
+        ),
         ("lifetime of a filter that is not polled", format!("{} s", filters::KEPT.as_secs())),
         ("`eth_feeHistory`", format!("{} blocks, {} percentiles", fees::MOST_BLOCKS, fees::MOST_PERCENTILES)),
         ("`txpool_content`", format!("{} transactions, {} MiB in total", pool::MOST, mib(pool::MOST_BYTES))),
@@ -107,20 +112,15 @@ pub(super) fn limits() -> Vec<(&'static str, String)> {
                 submit::LONGEST_WAIT.as_secs()
             ),
         ),
-        (
-            "a trace",
-            format!(
-                "{} steps; {} calls, {} MiB of their data",
-                debug::STEPS,
-                call_tree::CALLS,
-                mib(call_tree::BYTES)
-            ),
-        ),
+        ("a trace of instructions", format!("{} steps", debug::STEPS)),
         (
             "`trace_filter`",
             format!("{} blocks, {} s", parity::FILTER_BLOCKS, parity::FILTER_TIMEOUT.as_secs()),
         ),
-        ("the traces in one response", format!("{} MiB", mib(debug::BLOCK_BYTES))),
+        (
+            "the traces in one response",
+            "`rpc.max_response_size`; a quarter of it for the data of a `callTracer`".to_owned(),
+        ),
     ]
 }
 

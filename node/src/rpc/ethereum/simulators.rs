@@ -24,6 +24,9 @@ pub(in crate::rpc) fn no_method(method: &str) -> Refusal {
     let command = match action {
         "snapshot" | "revert" => "; `synod testnet snapshot` and `restore` roll a whole test network back",
         "mine" => "; `synod testnet mine` makes blocks on a test network",
+        "reorg" | "rollback" => {
+            "; `synod testnet reorg --depth N` replaces the last blocks of a mined test network"
+        }
         "setBalance" => "; `synod testnet faucet` pays an account on a test network",
         "increaseTime" | "setTime" | "setNextBlockTimestamp" | "setBlockTimestampInterval" => {
             "; `synod testnet time +7d` moves a test network's time forward"

@@ -29,8 +29,13 @@ use crate::rpc::types::{BlockReference, Cursor, ErrorCode, Event, EventKind, Log
 /// The maximum number of one block's logs that are buffered for a subscriber at a time.
 const PART: usize = 4_000;
 
-/// The block whose logs are being sent, and the number of logs sent so far.
-type Unfinished = Option<(Event, usize)>;
+/// The part of a subscription's position that its cursor does not cover.
+struct LogProgress {
+    /// The block whose logs are being sent, and the number of logs sent so far.
+    unfinished: Option<(Event, usize)>,
+    /// The number of abandoned branches that the subscription has passed, or that are older than it.
+    visited_branches: u64,
+}
 
 /// The topic of a subscription.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -78,6 +83,7 @@ async fn serve<B: Backend>(
     extensions: Extensions,
 ) {
     let opened = open(params, &context);
+    let visited_branches = context.backend.abandoned_branches();
     let followers = Arc::clone(&context.followers);
     let bytes = match &opened {
         Ok(Subscription::Chain(_, Some(filter))) => Ok(filter_bytes(filter)),
@@ -88,18 +94,17 @@ async fn serve<B: Backend>(
     let (Some(subscriber), Ok(subscription)) = (accepted, opened) else { return };
     let ended = match subscription {
         Subscription::Chain(cursor, filter) => {
-            let unfinished = Mutex::new(None);
+            let progress = Mutex::new(LogProgress { unfinished: None, visited_branches });
             let steps = move |backend: &B, after| {
-                let mut unfinished = unfinished.lock().unwrap_or_else(PoisonError::into_inner);
-                step(backend, &followers, after, filter.as_ref(), &mut unfinished)
+                let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
+                step(backend, &followers, after, filter.as_ref(), &mut progress)
             };
             subscriber.follow(Boundary::Head, cursor, steps).await
         }
         Subscription::Arrivals(arrivals, whole) => follow_pool(&subscriber, arrivals, whole).await,
     };
     if let Err(refusal) = ended {
-        // Ethereum subscriptions have no notification that reports their end, so only log the reason.
-        tracing::debug!(%refusal, "an eth_subscribe ended");
+        subscriber.send_error(refusal).await;
     }
 }
 
@@ -133,8 +138,9 @@ fn step<B: Backend>(
     followers: &Followers,
     after: Cursor,
     filter: Option<&LogsFilter>,
-    unfinished: &mut Unfinished,
+    progress: &mut LogProgress,
 ) -> Steps<News> {
+    let LogProgress { unfinished, visited_branches } = progress;
     let query = ChangesQuery {
         boundary: Boundary::Head,
         after,
@@ -143,7 +149,11 @@ fn step<B: Backend>(
         logs: filter.cloned(),
     };
     if unfinished.is_none() {
-        *unfinished = backend.changes(query)?.pop().map(|step| (step, 0));
+        let mut steps = match filter {
+            Some(_) => backend.changes_via_abandoned(query, visited_branches)?,
+            None => backend.changes(query)?,
+        };
+        *unfinished = steps.pop().map(|step| (step, 0));
     }
     let Some((step, sent)) = unfinished else { return Ok(None) };
     let news: Vec<News> = match filter {

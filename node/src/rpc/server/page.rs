@@ -19,7 +19,7 @@ use crate::serving::budget::Budget;
 use crate::serving::slots::Slot;
 
 /// The read-only RPC methods that the explorer may call.
-const READING: [&str; 22] = [
+const READING: [&str; 24] = [
     "synod_status",
     "synod_fees",
     "synod_account",
@@ -31,6 +31,8 @@ const READING: [&str; 22] = [
     "synod_call",
     "synod_estimate_gas",
     "synod_code",
+    "synod_contract",
+    "synod_declarations",
     "synod_logs",
     "synod_trace",
     "synod_storage",

@@ -108,6 +108,22 @@ async fn pow_9_subscribers_hear_of_events_that_a_reorganisation_takes_back() {
 }
 
 #[tokio::test]
+async fn filters_and_subscriptions_end_if_reverted_events_are_unavailable() {
+    let (_server, mock, address) = serve().await;
+    mock.extend(0, 1, 1, &[outcome(1, 2)]);
+    let mut http = Http::connect(address).await;
+    let filter = http.result("eth_newFilter", json!([{}])).await;
+    let mut socket = Socket::connect(address).await;
+    subscribe(&mut socket, json!(["logs"])).await;
+    mock.extend(0, 2, 2, &[]);
+
+    let ended = refusal(&http.call("eth_getFilterChanges", json!([filter])).await);
+    assert!(ended.message.contains("dropped block 1"), "{ended}");
+    assert_eq!(http.result("eth_uninstallFilter", json!([filter])).await, false);
+    assert_eq!(refusal(&socket.receive().await.unwrap()).code, ErrorCode::CursorTooOld);
+}
+
+#[tokio::test]
 async fn filters_give_what_happened_since_the_last_question() {
     let (_server, mock, address) = serve().await;
     let mut http = Http::connect(address).await;

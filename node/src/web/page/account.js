@@ -1,16 +1,14 @@
 // The view of an address: an ordinary account, a delegated account, a contract or a token.
 
-import { codeSections, contractSummary, transferSection } from "./contract.js";
+import { codeAt, codeSections, contractSummary, transferSection } from "./contract.js";
 import { copyable, download, facts, make, problem, refill, write } from "./dom.js";
 import { earnings } from "./earnings.js";
 import { counted, exact, grouped } from "./format.js";
 import { historyParts } from "./history.js";
-import { setImplementation } from "./interfaces.js";
 import { chain, node } from "./live.js";
-import { money, nameOf, wholeAccount } from "./names.js";
+import { codeMatch, money, nameOf, wholeAccount } from "./names.js";
 import { nameForm } from "./naming.js";
 import { balanceIn, check } from "./proof.js";
-import { codeAt } from "./proxies.js";
 import { plain, quoted } from "./text.js";
 import { describeToken, tokenSummary } from "./token.js";
 import { inTurns } from "./turns.js";
@@ -20,7 +18,6 @@ export async function show(view, typedAddress, signal) {
   const first = await node.call("synod_account", typedAddress);
   const { address } = first;
   const target = await codeAt(address);
-  setImplementation(address, target.implementation ?? target.delegate);
   const isContract = target.code !== "0x" && !target.delegate;
   const balance = make("div");
   const layout = isContract ? contractLayout : accountLayout;
@@ -52,11 +49,11 @@ async function contractLayout(address, target, balance, signal) {
   const [holdings, history] = await historyParts(address, signal);
   const claimedName = token?.name || token?.symbol;
   const kind = token ? "Token" : "Contract";
-  const title = claimedName ? ["Token ", make("bdi", null, quoted(claimedName))] : kind;
+  const title = claimedName ? ["Token ", make("bdi", null, quoted(claimedName))] : [kind, codeMatch(address)];
   return [
     heading(address, title, [
       nameOf(address) ? kind.toLowerCase() : claimedName && "unverified name",
-      target.implementation && "proxy (EIP-1967)",
+      { proxy: "proxy (EIP-1967)", clone: "clone (EIP-1167)" }[target.forwarding],
     ]),
     facts([
       ...(token ? tokenSummary(token, signal) : []),

@@ -1,5 +1,6 @@
 // The parts of the account view for an address with code: its origin, functions, events, ABI and bytecode.
 
+import { identify } from "./catalogue.js";
 import { folded, make, rawBytes, refill } from "./dom.js";
 import { event, eventList } from "./events.js";
 import { functions } from "./functions.js";
@@ -13,12 +14,29 @@ import { standardReads } from "./token.js";
 import { TRANSFER } from "./tokens.js";
 import { isTransfer, transfer } from "./transfers.js";
 
+/** An address's code, its match in the catalogue, and the contract to which it forwards calls. */
+export async function codeAt(address) {
+  const [{ code, code_hash: codeHash }, contract] = await Promise.all([
+    node.call("synod_code", address),
+    identify(address),
+  ]);
+  const [{ forwarding, beacon } = {}, next] = contract?.layers ?? [];
+  if (next) await identify(next.address);
+  const target = forwarding === "delegation" ? { delegate: next.address } : { implementation: next?.address };
+  return { code, codeHash, label: contract?.label, forwarding, beacon, ...target };
+}
+
 /** The summary rows that name a contract's creator and, for a proxy, its implementation. */
-export function contractSummary(address, { implementation, beacon }) {
+export function contractSummary(address, { label, implementation, beacon }) {
   // The node executes the creation's block again, so the view does not wait for the response.
   const origin = make("span", null, make("span", { class: "loading" }, "Loading…"));
   creator(address).then((text) => refill(origin, text));
   return [
+    label && [
+      "Code matches",
+      make("bdi", null, plain(label, 240)),
+      make("span", { class: "quiet" }, " (in the node's catalogue; anyone can deploy the same code)"),
+    ],
     ["Creator", origin],
     implementation && ["Implementation", wholeAccount(implementation)],
     beacon && ["Beacon", wholeAccount(beacon)],
@@ -45,7 +63,7 @@ export function transferSection(address, signal) {
 }
 
 /** The sections that follow the history. `token` is `null` for other contracts. */
-export function codeSections(address, { code, delegate, implementation }, token, signal) {
+export function codeSections(address, { code, codeHash, delegate, implementation }, token, signal) {
   const filter = { addresses: [address], topics: [] };
   const events = eventList(
     { filter, describe: event, empty: "This address has not emitted any events yet." },
@@ -59,7 +77,7 @@ export function codeSections(address, { code, delegate, implementation }, token,
       "section",
       null,
       make("h2", null, "Code"),
-      interfaceForm(address),
+      interfaceForm(address, codeHash),
       !delegate && rawBytes("Bytecode", code),
     ),
   ];
@@ -74,7 +92,7 @@ function functionSection(address, implementation, token, signal) {
   let note = null;
   if (entriesOf(address).length === 0) {
     const place = implementation ? ["below or on the page of ", account(implementation)] : "below";
-    note = [`To call ${token ? "other " : ""}functions, add the ABI `, place, "."];
+    note = [`To call ${token ? "other " : ""}functions, add the ABI `, place, ". ", importAdvice()];
   } else if (implementation && entriesOf(implementation).length > 0) {
     note = ["This address uses the ABI of ", account(implementation), "."];
   }
@@ -85,4 +103,8 @@ function functionSection(address, implementation, token, signal) {
     note && make("p", { class: "quiet" }, note),
     functions(address, [...bySignature.values()], token, signal),
   );
+}
+
+function importAdvice() {
+  return ["On a local test network, ", make("code", null, "synod contract import"), " adds all ABIs of a build."];
 }

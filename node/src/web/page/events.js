@@ -1,5 +1,6 @@
 // Displays contract events: a single event, and a contract's paged list that follows the chain.
 
+import { prepareDecoding } from "./catalogue.js";
 import { folded, make, problem, refill } from "./dom.js";
 import { grouped, short } from "./format.js";
 import { readEvent } from "./interfaces.js";
@@ -47,6 +48,7 @@ export function eventList({ filter, describe, empty }, signal) {
   }
 
   async function row(log) {
+    await prepareDecoding([log]);
     const place = make(
       "div",
       { class: "quiet place" },

@@ -1,25 +1,23 @@
 // Explains why a transaction or a call failed. The node selects the call in which the failure began (`cause` in
 // `synod_trace`), with the same function as `synod chain tx`.
 
+import { prepareDecoding } from "./catalogue.js";
 import { make } from "./dom.js";
 import { readError } from "./interfaces.js";
-import { node } from "./live.js";
 import { account, reading } from "./names.js";
 import { plain } from "./text.js";
 
 /** How many hex digits of an unknown error's data are shown. A receipt holds no more. */
 const MAX_DIGITS = 2048;
 
-/** The summary rows that explain a failed transaction. */
-export async function failureFacts({ id, transaction, receipt }) {
+/** The summary rows that explain a failed transaction. `trace` is an error if the node could not trace it. */
+export async function failureFacts({ transaction, receipt, height }, trace) {
   const reasonRow = (...reason) => ["Reason", make("span", { class: "bad" }, reason)];
   const hasRevertData = receipt.output !== "0x";
-  let trace;
-  try {
-    trace = await node.call("synod_trace", id);
-  } catch (error) {
+  await prepareDecoding([{ address: transaction.to, data: receipt.output }], height);
+  if (trace instanceof Error) {
     return [
-      reasonRow(hasRevertData ? failureReason(transaction.to, receipt) : `unknown: ${plain(error.message)}`),
+      reasonRow(hasRevertData ? failureReason(transaction.to, receipt) : `unknown: ${plain(trace.message)}`),
     ];
   }
   const cause = trace.calls[trace.cause];
@@ -29,6 +27,7 @@ export async function failureFacts({ id, transaction, receipt }) {
   // A call that used none of its gas never started, for example because its caller lacked the funds.
   const neverStarted = Number(cause.gas) > 0 && Number(cause.gas_used) === 0;
   const origin = neverStarted ? trace.calls[cause.parent] : cause;
+  await prepareDecoding([{ address: origin.code_address, data: cause.output }], height);
   const innerReason = failureReason(cause.code_address, cause);
   // A receipt holds only the beginning of long revert data.
   if (cause.output.startsWith(receipt.output))

@@ -4,6 +4,7 @@
 import { toHex } from "./bytes.js";
 import { liveWarnings, make, problem } from "./dom.js";
 import { encode } from "./encode.js";
+import { prepareDecoding } from "./catalogue.js";
 import { failureReason } from "./failure.js";
 import { readOutput, selector, signature } from "./interfaces.js";
 import { node } from "./live.js";
@@ -91,18 +92,20 @@ function form(address, entry, token, signal) {
       const { value, data } = typed(() => {});
       answer.replaceChildren(...(from ? await send(value, data) : await read(data)));
     } catch (error) {
-      answer.replaceChildren(problem(error));
+      const hasRevertData = error.estimate && error.estimate.output !== "0x";
+      answer.replaceChildren(...(hasRevertData ? await failed(error.estimate) : [problem(error)]));
     }
     button.disabled = false;
   }
 
+  async function failed(result) {
+    await prepareDecoding([{ address, data: result.output }]);
+    return [make("span", { class: "bad" }, "The call failed: "), failureReason(address, result)];
+  }
+
   async function read(data) {
     const { succeeded, output, reason } = await node.call("synod_call", { to: address, data });
-    if (!succeeded)
-      return [
-        make("span", { class: "bad" }, "The call failed: "),
-        failureReason(address, { reason, output }),
-      ];
+    if (!succeeded) return failed({ reason, output });
     const isAmount = token?.hasDecimals && AMOUNT_FUNCTIONS.includes(signature(entry));
     const values = readOutput(entry, output);
     return values.length === 0

@@ -1,24 +1,28 @@
 // Stores contract ABIs, and uses them to decode calls, events and errors.
 //
-// The user pastes ABIs, and the browser stores them. An ABI also decodes other contracts with the same selectors.
-// `common.js` provides the standard declarations.
+// ABIs come from three sources: the user pastes some, which the browser stores; the node has a catalogue; and the
+// standard declarations are built in. An ABI also decodes other contracts with the same selectors. A pasted ABI names
+// its contract, and offers its functions, only while the address has the code for which it was saved.
 
 import { fromHex, fromText, toHex } from "./bytes.js";
+import { contractAt, declarationsOf } from "./catalogue.js";
 import { COMMON } from "./common.js";
 import { readInterface } from "./declarations.js";
 import { decode } from "./decode.js";
 import { keccak256 } from "./keccak.js";
+import { node } from "./live.js";
 import { isDynamic, shapeOf, typeName } from "./shape.js";
 
 const STORE = "synod.interfaces";
 
 const common = readInterface(COMMON);
-/** The stored ABIs as `{ name, entries }`, by lowercase address. */
+/** The stored ABIs as `{ name, entries, codeHash }`, by lowercase address. Older releases stored no `codeHash`. */
 let kept = load();
 /** All entries by kind and selector. Entries from pasted ABIs come before the built-in ones. */
 let index = null;
-/** The implementation or delegate of each proxy that the user has viewed, by the proxy's lowercase address. */
-const implementations = new Map();
+/** The current code hash of each address that has a stored ABI. */
+let codeHashes = new Map();
+const selectors = new WeakMap();
 
 function load() {
   try {
@@ -28,21 +32,39 @@ function load() {
   }
 }
 
-/** The ABI that the user saved for this contract. */
-export function interfaceOf(address) {
+/** Reloads the stored ABIs, and the code hashes that decide whether they still belong to their addresses. */
+export async function refreshInterfaces() {
+  const stored = load();
+  if (JSON.stringify(stored) !== JSON.stringify(kept)) {
+    kept = stored;
+    index = null;
+  }
+  const withHash = async (address) => {
+    const account = await node.call("synod_account", address).catch(() => null);
+    return [address, account?.code_hash];
+  };
+  codeHashes = new Map(await Promise.all(Object.keys(kept).map(withHash)));
+}
+
+/** The ABI that the user saved for this address, whatever its code is now. */
+export function storedInterface(address) {
   return kept[address.toLowerCase()];
 }
 
-/** Records which contract's code an address runs, so that the address uses that contract's ABI. */
-export function setImplementation(address, implementation) {
-  if (implementation) implementations.set(address.toLowerCase(), implementation);
-  else implementations.delete(address.toLowerCase());
+/** The ABI that the user saved for the code that this address has now. */
+export function interfaceOf(address) {
+  const stored = storedInterface(address);
+  return stored?.codeHash && stored.codeHash === codeHashes.get(address.toLowerCase()) ? stored : undefined;
 }
 
-/** The entries of an address's own ABI, followed by those of its implementation. */
+/** The entries of an address's own ABI, followed by those of its implementation. Ambiguous matches add none. */
 export function entriesOf(address) {
-  const sources = [address, implementations.get(address.toLowerCase())].filter(Boolean);
-  return sources.flatMap((source) => interfaceOf(source)?.entries ?? []);
+  const layers = contractAt(address)?.layers ?? [{ address, matches: [] }];
+  return layers.flatMap((layer) => {
+    const abis = new Set(layer.matches.map(({ abi }) => JSON.stringify(abi)));
+    const matched = abis.size === 1 ? layer.matches[0].entries : [];
+    return [...(interfaceOf(layer.address)?.entries ?? []), ...matched];
+  });
 }
 
 /** The built-in declarations of the functions with these names. */
@@ -51,9 +73,14 @@ export function commonFunctions(names) {
 }
 
 /** Parses and stores a pasted ABI. Throws an error with a message for the user. */
-export function keepInterface(address, name, text) {
+export function keepInterface(address, codeHash, name, text) {
   const entries = readInterface(text);
-  save({ ...kept, [address.toLowerCase()]: { name: name.trim().slice(0, 64), entries } });
+  save({ ...kept, [address.toLowerCase()]: { name: name.trim().slice(0, 64), entries, codeHash } });
+}
+
+/** Binds a stored ABI to the code that its address has now. */
+export function confirmInterface(address, codeHash) {
+  save({ ...kept, [address.toLowerCase()]: { ...storedInterface(address), codeHash } });
 }
 
 export function dropInterface(address) {
@@ -73,7 +100,7 @@ function save(next) {
 
 /** The contract with this name. */
 export function contractNamed(name) {
-  return Object.keys(kept).find((address) => kept[address].name.toLowerCase() === name.toLowerCase());
+  return Object.keys(kept).find((address) => interfaceOf(address)?.name.toLowerCase() === name.toLowerCase());
 }
 
 export function signature(entry) {
@@ -82,7 +109,8 @@ export function signature(entry) {
 
 /** An event's topic, or the 4-byte selector of a function or an error. */
 export function selector(entry) {
-  const hash = toHex(keccak256(fromText(signature(entry))));
+  if (!selectors.has(entry)) selectors.set(entry, toHex(keccak256(fromText(signature(entry)))));
+  const hash = selectors.get(entry);
   return entry.kind === "event" ? hash : hash.slice(0, 10);
 }
 
@@ -97,7 +125,9 @@ function candidates(kind, name, address) {
   }
   const found = index.get(`${kind} ${name}`) ?? [];
   const own = address ? entriesOf(address) : [];
-  return [...found.filter((entry) => own.includes(entry)), ...found];
+  return [...own, ...found, ...declarationsOf(name)].filter(
+    (entry) => entry.kind === kind && selector(entry) === name,
+  );
 }
 
 /** Decodes with the first matching entry. Returns `{ name, values: [{ name, shape, value }] }` or `null`. */

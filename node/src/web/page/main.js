@@ -1,12 +1,15 @@
 // The explorer's entry point: routing, search, notices, the header and the footer.
 
+import { forgetLookups } from "./catalogue.js";
 import { refreshNames } from "./contacts.js";
 import { copyable, make, problem, prose, sentence, write } from "./dom.js";
 import { orderingName, short } from "./format.js";
+import { refreshInterfaces } from "./interfaces.js";
 import { chain, node } from "./live.js";
 import { mayPay } from "./pay.js";
 import { find } from "./search.js";
 import { plain } from "./text.js";
+import { forgetTokens } from "./tokens.js";
 import { wallets } from "./wallets.js";
 
 const VIEWS = {
@@ -48,7 +51,9 @@ async function go() {
   const page = make("div", { class: `page ${name || "chain"}` });
   const loading = setTimeout(() => view.replaceChildren(make("p", { class: "loading" }, "Loading…")), 200);
   try {
-    const [{ show }] = await Promise.all([load(), refreshNames()]);
+    forgetLookups();
+    forgetTokens();
+    const [{ show }] = await Promise.all([load(), refreshNames(), refreshInterfaces()]);
     await show(page, argument, signal);
   } catch (error) {
     page.replaceChildren(make("h1", null, title), problem(error));

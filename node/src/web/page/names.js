@@ -1,6 +1,7 @@
 // Names of accounts, and how accounts, blocks, transactions and values are shown.
 
 import { DEV, HARDHAT } from "./accounts.js";
+import { contractAt } from "./catalogue.js";
 import { givenNames, localNames } from "./contacts.js";
 import { copyable, make } from "./dom.js";
 import { brief, exact, grouped, short } from "./format.js";
@@ -39,7 +40,15 @@ export function account(address) {
   const text = name
     ? make("bdi", { class: "name" }, plain(name, 40))
     : make("span", { class: "code" }, short(address));
-  return make("a", { href: `#/account/${address}`, title: address }, text);
+  return make("a", { href: `#/account/${address}`, title: address }, text, !name && codeMatch(address));
+}
+
+/** The match of an address's code in the node's catalogue. A match is not a name, and always follows the address. */
+export function codeMatch(address) {
+  const label = contractAt(address)?.label;
+  if (!label) return null;
+  const title = "The code matches the node's catalogue. Anyone can deploy the same code, so check the address.";
+  return make("span", { class: "quiet match", title }, " [", make("bdi", null, plain(label, 240)), "]");
 }
 
 /** A link to an account with its whole address, and a button that copies it. */
@@ -50,6 +59,7 @@ export function wholeAccount(address) {
     { class: "whole" },
     name && [account(address), " "],
     copyable(address, "the address", name ? address : make("a", { href: `#/account/${address}` }, address)),
+    codeMatch(address),
   );
 }
 

@@ -2,14 +2,15 @@
 
 import { make, problem } from "./dom.js";
 import { counted } from "./format.js";
-import { dropInterface, interfaceOf, keepInterface } from "./interfaces.js";
-import { plain } from "./text.js";
+import { confirmInterface, dropInterface, interfaceOf, keepInterface, storedInterface } from "./interfaces.js";
+import { plain, quoted } from "./text.js";
 
 /** The maximum file size. Compiler artifacts are at most a few megabytes. */
 const MAX_BYTES = 16 * 1024 * 1024;
 
-export function interfaceForm(address) {
+export function interfaceForm(address, codeHash) {
   const own = interfaceOf(address);
+  const unconfirmed = !own && storedInterface(address);
   const answer = make("div", { role: "status" });
   const text = make("textarea", {
     name: "text",
@@ -48,13 +49,28 @@ export function interfaceForm(address) {
   const summary = own
     ? `${own.name ? `ABI of ${plain(own.name, 64)}` : "ABI"}: ${counted(own.entries.length, "declaration")}`
     : "Add an ABI";
-  return make(
-    "details",
-    null,
-    make("summary", null, summary),
-    form,
-    own && make("button", { type: "button", onclick: forget }, "Remove the ABI"),
-  );
+  const removeButton = make("button", { type: "button", onclick: forget }, "Remove the ABI");
+  return [
+    unconfirmed && confirmation(),
+    make("details", null, make("summary", null, summary), form, own && removeButton),
+  ];
+
+  function confirmation() {
+    const confirm = () => change(() => confirmInterface(address, codeHash));
+    const origin = unconfirmed.codeHash
+      ? "An ABI was saved for different code at this address."
+      : `An ABI named ${quoted(unconfirmed.name)} was saved for this address, possibly on another network.`;
+    return [
+      make("p", { class: "quiet" }, `${origin} Confirm it only if it belongs to this contract.`),
+      make(
+        "p",
+        { class: "buttons" },
+        make("button", { type: "button", onclick: confirm }, "Confirm the ABI"),
+        removeButton,
+      ),
+    ];
+  }
+
   async function take(source) {
     if (!source) return;
     if (source.size > MAX_BYTES)
@@ -73,7 +89,7 @@ export function interfaceForm(address) {
 
   function save(event) {
     event?.preventDefault();
-    change(() => keepInterface(address, name.value, text.value));
+    change(() => keepInterface(address, codeHash, name.value, text.value));
   }
 
   function forget() {

@@ -22,6 +22,11 @@ export const TRANSFER = "0xddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55
 /** Promises of `{ address, symbol, decimals, hasDecimals }`, by address. */
 const tokens = new Map();
 
+/** Each view reads tokens again, because an upgrade or a reset can change their symbols and decimals. */
+export function forgetTokens() {
+  tokens.clear();
+}
+
 /** The symbol and decimals that a token reports. Without decimals, amounts are in the smallest unit. */
 export function tokenAt(address) {
   if (!tokens.has(address)) {

@@ -1,14 +1,15 @@
 // The transaction view: the outcome first, then the parties, token movements, fees, input, events and calls.
 
-import { callTree } from "./calls.js";
+import { callTree, noCodeWarning } from "./calls.js";
+import { contractAt, forgetLookups, prepareDecoding } from "./catalogue.js";
 import { copyable, facts, make, rawBytes, refill } from "./dom.js";
+import { effectFacts } from "./effects.js";
 import { event } from "./events.js";
 import { failureFacts } from "./failure.js";
 import { exact, grouped, gwei } from "./format.js";
-import { readCall, setImplementation } from "./interfaces.js";
+import { readCall } from "./interfaces.js";
 import { chain, node } from "./live.js";
 import { account, block, money, reading, transaction, wholeAccount } from "./names.js";
-import { codeAt } from "./proxies.js";
 import { hasLeftChain, stateOf } from "./states.js";
 import { date, since } from "./time.js";
 import { shortfall } from "./tokens.js";
@@ -70,15 +71,20 @@ function missing({ id, replaced_by: replacement }) {
 async function content(found) {
   const { id, transaction: sent, receipt, height, block_time: time, reason } = found;
   const { sender, to, value, data, nonce, kind } = sent;
-  // The state of an old block may be pruned. The rest of the view does not depend on it.
-  const target = to ? await codeAt(to, height ?? "latest").catch(() => ({})) : {};
-  if (to) setImplementation(to, target.implementation ?? target.delegate);
+  // The transaction may have just entered a block, and created or upgraded contracts.
+  forgetLookups();
+  const call = { address: to ?? receipt?.created, data: to && data };
+  await prepareDecoding([call, ...(receipt?.logs ?? [])], height ?? "latest");
+  const [target, next] = (to && contractAt(to)?.layers) ?? [];
+  const hasRunCode = receipt && (data !== "0x" || target?.code_hash || !receipt.succeeded);
+  const trace = hasRunCode ? await node.call("synod_trace", id).catch((error) => error) : null;
   const hasFailed = receipt?.succeeded === false;
   const warning = receipt && (await shortfall(sent, receipt));
   const rows = [
-    ...(hasFailed ? await failureFacts(found) : []),
+    ...(hasFailed ? await failureFacts(found, trace) : []),
     reason && ["Pending because", reason],
     warning && ["Warning", make("span", { class: "bad" }, warning)],
+    trace?.calls?.[0]?.no_code && readCall(to, data) && ["Warning", noCodeWarning()],
     ["Hash", copyable(id, "the hash")],
     time && ["Time", date(time), " · ", since(time)],
     height !== null && [
@@ -90,12 +96,13 @@ async function content(found) {
     to
       ? ["To", wholeAccount(to)]
       : ["Creates", receipt?.created ? wholeAccount(receipt.created) : "a contract"],
-    target.delegate && ["Delegate", wholeAccount(target.delegate)],
+    target?.forwarding === "delegation" && ["Delegate", wholeAccount(next.address)],
     [
       "Amount",
       money(value, exact),
       hasFailed && value !== "0" && make("span", { class: "quiet" }, ", not transferred"),
     ],
+    ...(trace ? effectFacts(trace) : []),
     ...(await tokenFacts(receipt?.logs ?? [])),
     kind === "ethereum" && (await authorizations(id)),
     ...costs(sent, receipt),
@@ -105,12 +112,11 @@ async function content(found) {
       kind === "ethereum" && make("span", { class: "quiet" }, ", signed by an Ethereum account"),
     ],
   ];
-  const hasRunCode = data !== "0x" || target.code?.length > 2;
   return [
     facts(rows),
     data !== "0x" && input(to, data),
     receipt?.logs.length > 0 && events(receipt.logs),
-    receipt && hasRunCode && callTree(id),
+    trace && callTree(trace),
   ];
 }
 

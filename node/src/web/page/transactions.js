@@ -1,5 +1,6 @@
 // Lists of transactions. Each row has two lines, and fits a phone.
 
+import { prepareDecoding } from "./catalogue.js";
 import { make, sentence } from "./dom.js";
 import { short } from "./format.js";
 import { readCall } from "./interfaces.js";
@@ -19,8 +20,13 @@ const SOURCES = {
 };
 
 /** Fetches the transactions and their receipts, in the order of `ids`. */
-export function look(ids) {
-  return Promise.all(ids.map(lookUp));
+export async function look(ids) {
+  const found = await Promise.all(ids.map(lookUp));
+  const calls = found.filter(({ transaction }) => transaction?.data.length > 2);
+  await prepareDecoding(
+    calls.map(({ transaction: { to, data }, receipt }) => ({ address: to ?? receipt?.created, data: to && data })),
+  );
+  return found;
 }
 
 /** Converts a result of `synod_transaction` to the record that `row` displays. */

@@ -6,13 +6,12 @@ use std::ops::Range;
 use alloy_primitives::{Address, U64};
 use serde::Deserialize;
 
-use super::flat_trace::FlatTrace;
 use crate::rpc::ethereum::reference::Reference;
 use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The parameter of `trace_filter`. As in anvil, an unknown field is an error, because ignoring a misspelt
 /// `fromAddress` or `toAddress` would match every trace.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct TraceFilter {
     pub(super) from_block: Option<Reference>,
@@ -54,11 +53,11 @@ impl TraceFilter {
         start.to()..end.to()
     }
 
-    /// Returns true if the sender and recipient of `trace` satisfy the filter's `fromAddress` and `toAddress`
-    /// lists.
-    pub(super) fn matches(&self, trace: &FlatTrace<'_>) -> bool {
-        let from = is_listed(self.from_address.as_ref(), Some(trace.sender()));
-        let to = is_listed(self.to_address.as_ref(), trace.recipient());
+    /// Returns true if a trace's parties satisfy `fromAddress` and `toAddress`. The recipient is the called
+    /// account, the new contract, or the beneficiary of a self-destruct. A creation that halted has none.
+    pub(super) fn matches(&self, sender: Address, recipient: Option<Address>) -> bool {
+        let from = is_listed(self.from_address.as_ref(), Some(sender));
+        let to = is_listed(self.to_address.as_ref(), recipient);
         match (from, to) {
             (None, None) => true,
             (Some(listed), None) | (None, Some(listed)) => listed,

@@ -3,28 +3,35 @@
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-use crate::rpc::context::json_within;
-use crate::rpc::ethereum::debug::BLOCK_BYTES;
-use crate::rpc::types::{ErrorCode, Refusal};
+use crate::rpc::context::{json_within, too_long};
+use crate::rpc::types::Refusal;
 
-/// A JSON array of already serialised items, whose total size is limited to [`BLOCK_BYTES`].
-#[derive(Default, Serialize)]
+/// A JSON array of already serialised items.
+#[derive(Serialize)]
 #[serde(transparent)]
 pub(super) struct JsonList {
     items: Vec<Box<RawValue>>,
     #[serde(skip)]
     bytes: usize,
+    #[serde(skip)]
+    max_bytes: usize,
 }
 
 impl JsonList {
+    pub(super) fn new(max_bytes: usize) -> Self {
+        Self { items: Vec::new(), bytes: 0, max_bytes }
+    }
+
     /// Appends an item, or fails if the list would exceed its limit.
     pub(super) fn push(&mut self, item: &impl Serialize) -> Result<(), Refusal> {
-        let item = json_within(item, BLOCK_BYTES - self.bytes).map_err(|_| {
-            Refusal::new(ErrorCode::LimitExceeded, "Response is too big: the traces exceed the size limit")
-                .hint("request them in pages, with `after` and `count` of trace_filter")
-        })?;
+        let item =
+            json_within(item, self.max_bytes - self.bytes).map_err(|_| too_many_traces(self.max_bytes))?;
         self.bytes += item.get().len();
         self.items.push(item);
         Ok(())
     }
+}
+
+pub(super) fn too_many_traces(max_bytes: usize) -> Refusal {
+    too_long(max_bytes).hint("request the traces in pages, with `after` and `count` of trace_filter")
 }

@@ -1,29 +1,31 @@
 //! The Parity-style `trace_*` methods, which indexers use. The results have the same format as anvil's.
 //!
-//! The node stores no traces, so each request executes its transactions again under the call tracer. A result is either
+//! The node stores no traces, so each request executes its transactions again under a tracer. A result is either
 //! complete or an error, because an indexer would mistake a shortened list for the whole.
 
 mod filter;
 mod flat_trace;
+mod flat_tracer;
 mod json_list;
 mod state_diff;
 
+use std::cell::Cell;
 use std::time::{Duration, Instant};
 
 use alloy_primitives::{Address, B256, Bytes};
 use serde::{Deserialize, Serialize};
 use synod_types::{Block, Height, TransactionId};
 use synod_vm::Execution;
-use synod_vm::tracer::CallTracer;
 
 use self::filter::TraceFilter;
-use self::flat_trace::{FlatTrace, Precompiles};
+use self::flat_trace::FlatTrace;
+use self::flat_tracer::{FlatTracer, TraceSelection};
 use self::json_list::JsonList;
 use self::state_diff::StateDiff;
-use super::call_tree::{self, CallTreeOptions};
 use super::reference::Reference;
 use super::{at_block, if_found, logs};
 use crate::rpc::backend::{Backend, Traced};
+use crate::rpc::changes::chain_changed;
 use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
@@ -45,9 +47,9 @@ struct Location {
 }
 
 #[derive(Serialize)]
-struct LocatedTrace<'a> {
+struct LocatedTrace {
     #[serde(flatten)]
-    trace: FlatTrace<'a>,
+    trace: FlatTrace,
     #[serde(flatten)]
     location: Location,
 }
@@ -76,20 +78,23 @@ struct Replay<'a> {
 /// Handles `trace_transaction`, which returns the call traces of one transaction.
 pub(super) async fn transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let id = TransactionId(call.arguments.required()?);
-    call.execute(move |backend| if_found(trace_transaction(backend, id)).map_err(at_block)).await
+    let max_bytes = call.max_response_bytes();
+    call.execute(move |backend| if_found(trace_transaction(backend, id, max_bytes)).map_err(at_block)).await
 }
 
 /// Handles `trace_block`, which returns the call traces of all transactions in a block.
 pub(super) async fn block<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at = call.arguments.required()?;
-    call.execute(move |backend| if_found(trace_block(backend, at)).map_err(at_block)).await
+    let max_bytes = call.max_response_bytes();
+    call.execute(move |backend| if_found(trace_block(backend, at, max_bytes)).map_err(at_block)).await
 }
 
 /// Handles `trace_filter`, which searches a range of blocks for call traces by sender or recipient.
 pub(super) async fn filter<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let filter: TraceFilter = call.arguments.required()?;
     filter.check_size(call.limits().filter_values)?;
-    call.execute(move |backend| search(backend, &filter).map_err(at_block)).await
+    let max_bytes = call.max_response_bytes();
+    call.execute(move |backend| search(backend, &filter, max_bytes).map_err(at_block)).await
 }
 
 /// Handles `trace_replayBlockTransactions`, which re-executes a block and returns each transaction's call
@@ -101,12 +106,19 @@ pub(super) async fn replay<B: Backend>(mut call: Call<'_, B>) -> Answer {
         return Err(Refusal::new(ErrorCode::Unavailable, "vmTrace is not supported")
             .hint("debug_traceBlockByNumber returns the executed instructions"));
     }
-    call.execute(move |backend| if_found(replay_block(backend, at, &types)).map_err(at_block)).await
+    let max_bytes = call.max_response_bytes();
+    call.execute(move |backend| if_found(replay_block(backend, at, &types, max_bytes)).map_err(at_block))
+        .await
 }
 
-fn trace_transaction<B: Backend>(backend: &B, id: TransactionId) -> Result<JsonList, Refusal> {
+fn trace_transaction<B: Backend>(
+    backend: &B,
+    id: TransactionId,
+    max_bytes: usize,
+) -> Result<JsonList, Refusal> {
     let view = backend.transaction(id)?;
-    let (_, calls) = backend.watch(&Traced::Transaction(id), call_tracer())?;
+    let selection = TraceSelection { filter: &TraceFilter::default(), hidden_precompiles: None, max_bytes };
+    let (_, tracer) = backend.watch(&Traced::Transaction(id), FlatTracer::new(selection, 0))?;
     let (Some(block_hash), Some(height), Some(index)) = (view.block_hash, view.height, view.index) else {
         return Err(chain_changed());
     };
@@ -119,23 +131,24 @@ fn trace_transaction<B: Backend>(backend: &B, id: TransactionId) -> Result<JsonL
         transaction_hash: id,
         transaction_position: index,
     };
-    let mut traces = JsonList::default();
-    flat_trace::for_each(&calls, Precompiles::All, |trace| traces.push(&LocatedTrace { trace, location }))?;
+    let mut traces = JsonList::new(max_bytes);
+    append(&mut traces, tracer, location)?;
     Ok(traces)
 }
 
-fn trace_block<B: Backend>(backend: &B, at: Reference) -> Result<JsonList, Refusal> {
-    let mut traces = JsonList::default();
-    for_each_transaction(backend, &load_block(backend, at)?, |mut location, _, calls| {
+fn trace_block<B: Backend>(backend: &B, at: Reference, max_bytes: usize) -> Result<JsonList, Refusal> {
+    let mut traces = JsonList::new(max_bytes);
+    let selection = TraceSelection { filter: &TraceFilter::default(), hidden_precompiles: None, max_bytes };
+    for_each_transaction(backend, &load_block(backend, at)?, selection, 0, |mut location, _, tracer| {
         if at == Reference::Pending {
             location.block_hash = B256::ZERO;
         }
-        flat_trace::for_each(calls, Precompiles::All, |trace| traces.push(&LocatedTrace { trace, location }))
+        append(&mut traces, tracer, location)
     })?;
     Ok(traces)
 }
 
-fn search<B: Backend>(backend: &B, filter: &TraceFilter) -> Result<JsonList, Refusal> {
+fn search<B: Backend>(backend: &B, filter: &TraceFilter, max_bytes: usize) -> Result<JsonList, Refusal> {
     let from = filter.from_block.unwrap_or(Reference::Earliest);
     let (from, to) = logs::resolve_range(backend, from, filter.to_block.unwrap_or_default())?;
     if to.0 - from.0 >= FILTER_BLOCKS {
@@ -146,12 +159,12 @@ fn search<B: Backend>(backend: &B, filter: &TraceFilter) -> Result<JsonList, Ref
         return Err(logs::beyond_head(logs::BEYOND, to, head));
     }
     let started = Instant::now();
-    let page = filter.page();
-    let mut traces = JsonList::default();
+    let selection = TraceSelection { filter, hidden_precompiles: None, max_bytes };
+    let mut traces = JsonList::new(max_bytes);
     let mut match_count = 0;
     let mut previous_hash = None;
     for height in from.0..=to.0 {
-        if match_count >= page.end {
+        if match_count >= filter.page().end {
             break;
         }
         if started.elapsed() > FILTER_TIMEOUT {
@@ -163,36 +176,36 @@ fn search<B: Backend>(backend: &B, filter: &TraceFilter) -> Result<JsonList, Ref
             return Err(chain_changed());
         }
         previous_hash = Some(block.hash());
-        for_each_transaction(backend, &block, |location, _, calls| {
-            flat_trace::for_each(calls, Precompiles::All, |trace| {
-                if filter.matches(&trace) {
-                    if page.contains(&match_count) {
-                        traces.push(&LocatedTrace { trace, location })?;
-                    }
-                    match_count += 1;
-                }
-                Ok(())
-            })
-        })?;
+        match_count =
+            for_each_transaction(backend, &block, selection, match_count, |location, _, tracer| {
+                append(&mut traces, tracer, location)
+            })?;
     }
     Ok(traces)
 }
 
-fn replay_block<B: Backend>(backend: &B, at: Reference, types: &[TraceType]) -> Result<JsonList, Refusal> {
+fn replay_block<B: Backend>(
+    backend: &B,
+    at: Reference,
+    types: &[TraceType],
+    max_bytes: usize,
+) -> Result<JsonList, Refusal> {
     let wants_trace = types.contains(&TraceType::Trace);
     let wants_state_diff = types.contains(&TraceType::StateDiff);
     let block = load_block(backend, at)?;
-    let mut replays = JsonList::default();
+    let mut replays = JsonList::new(max_bytes);
     if block.transactions.is_empty() {
         return Ok(replays);
     }
     // The fork decides which addresses are precompiles. Naming an account keeps the whole allowlist from being read.
     let parent = BlockReference::Hash(block.header.parent);
     let fork = backend.rules(Some(Address::ZERO), Some(parent))?.settings.fork;
-    for_each_transaction(backend, &block, |location, execution, calls| {
-        let mut traces = JsonList::default();
+    let selection =
+        TraceSelection { filter: &TraceFilter::default(), hidden_precompiles: Some(fork), max_bytes };
+    for_each_transaction(backend, &block, selection, 0, |location, execution, tracer| {
+        let mut traces = JsonList::new(max_bytes);
         if wants_trace {
-            flat_trace::for_each(calls, Precompiles::OnlyWithValue(fork), |trace| traces.push(&trace))?;
+            tracer.into_traces()?.try_for_each(|trace| traces.push(&trace))?;
         }
         replays.push(&Replay {
             output: &execution.output,
@@ -213,28 +226,30 @@ fn load_block<B: Backend>(backend: &B, at: Reference) -> Result<Block, Refusal> 
 }
 
 /// Executes the transactions of a block in order, and passes each result to `visit`. Stops at the first error.
+/// Returns the number of matching traces, including the `earlier_matches` of previous blocks.
 fn for_each_transaction<B: Backend>(
     backend: &B,
     block: &Block,
-    mut visit: impl FnMut(Location, &Execution, &CallTracer) -> Result<(), Refusal>,
-) -> Result<(), Refusal> {
+    selection: TraceSelection<'_>,
+    earlier_matches: u64,
+    mut visit: impl FnMut(Location, &Execution, FlatTracer<'_>) -> Result<(), Refusal>,
+) -> Result<u64, Refusal> {
     let block_hash = block.hash().0;
     let block_number = block.height().0;
+    let match_count = Cell::new(earlier_matches);
     let mut transaction_position = 0;
     let mut outcome = Ok(());
-    backend.watch_block(block, call_tracer, |transaction_hash, execution, calls| {
+    let new_tracer = || FlatTracer::new(selection, match_count.get());
+    backend.watch_block(block, new_tracer, |transaction_hash, execution, tracer| {
         let location = Location { block_hash, block_number, transaction_hash, transaction_position };
         transaction_position += 1;
-        outcome = visit(location, &execution, &calls);
-        outcome.is_ok()
+        match_count.set(tracer.match_count());
+        outcome = visit(location, &execution, tracer);
+        outcome.is_ok() && match_count.get() < selection.filter.page().end
     })?;
-    outcome
+    outcome.map(|()| match_count.get())
 }
 
-fn call_tracer() -> CallTracer {
-    call_tree::tracer(CallTreeOptions::default()).without_logs()
-}
-
-fn chain_changed() -> Refusal {
-    Refusal::new(ErrorCode::Busy, "the chain changed while the node was tracing it").hint("try again")
+fn append(traces: &mut JsonList, tracer: FlatTracer<'_>, location: Location) -> Result<(), Refusal> {
+    tracer.into_traces()?.try_for_each(|trace| traces.push(&LocatedTrace { trace, location }))
 }

@@ -4,10 +4,10 @@
 use serde_json::Value;
 
 /// The maximum nesting depth of arrays and structs in an ABI type.
-pub(crate) const DEEPEST: usize = 64;
+pub const DEEPEST: usize = 64;
 
 /// Returns the greatest nesting depth of the types in a JSON ABI.
-pub(crate) fn of_json(abi: &Value) -> usize {
+pub fn of_json(abi: &Value) -> usize {
     match abi {
         Value::String(text) => of_text(text),
         Value::Array(items) => items.iter().map(of_json).max().unwrap_or(0),
@@ -23,7 +23,7 @@ pub(crate) fn of_json(abi: &Value) -> usize {
 
 /// Returns the nesting depth of a type or declaration given as text. Counting stops once the limit is
 /// exceeded.
-pub(crate) fn of_text(text: &str) -> usize {
+pub fn of_text(text: &str) -> usize {
     // For each open parenthesis, `open` holds the greatest depth among the members before the current one.
     let mut open = Vec::new();
     let mut current = 0;
