@@ -7,12 +7,14 @@ mod choice;
 mod client;
 mod commands;
 mod context;
+mod decoder;
 mod dropped_payments;
 mod duration;
 mod genesis;
 mod help;
 #[cfg(test)]
 mod hint_tests;
+mod mining;
 mod node_flags;
 mod notices;
 mod output;

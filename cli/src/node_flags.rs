@@ -15,7 +15,8 @@ use synod_wallet::text::shell_word;
 /// The commands and command groups that query a node.
 const QUERYING: [&str; 5] = ["wallet", "chain", "contract", "doctor", "mine"];
 /// The commands of those groups that need no node, or take their nodes as arguments.
-const LOCAL: [&str; 17] = [
+const LOCAL: [&str; 18] = [
+    "contract import",
     "wallet contact",
     "wallet export",
     "wallet import",

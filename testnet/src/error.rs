@@ -157,6 +157,9 @@ pub enum TestnetError {
     /// The user interrupted the command.
     #[error("interrupted; nothing was changed")]
     Interrupted,
+    /// The temporary node of a reorganisation failed.
+    #[error("cannot build the competing branch: {0}")]
+    Rival(String),
     /// A `synod` command that was run against the network failed.
     #[error("synod {command}: {problem}")]
     Command {

@@ -9,6 +9,7 @@
 //! - [`listen`] lets the nodes serve clients on all interfaces.
 //! - [`proxy`] is the process that injects faults into links and nodes.
 //! - [`snapshots`] saves and restores whole networks, using `copying` and `exchange`.
+//! - `rival` runs the temporary node that causes a reorganisation.
 //! - [`accounts`] defines the accounts that every test network funds.
 //! - [`simulation`] runs the real ledger in the simulator, on simulated disks.
 //! - [`client`], [`load`] and [`soak`] send transfers over RPC, kill nodes under load, and check that nothing
@@ -28,6 +29,8 @@ pub mod ports;
 pub mod process;
 mod process_table;
 pub mod proxy;
+#[doc(hidden)]
+pub mod rival;
 pub mod simulation;
 pub mod snapshots;
 pub mod soak;

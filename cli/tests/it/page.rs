@@ -1,7 +1,10 @@
 //! Tests the explorer against a network of real nodes, both through its WebSocket feed and by clicking
 //! through it in a browser.
 
+mod catalogue;
+mod effects;
 mod explanations;
+mod fixture;
 
 use serde_json::{Value, json};
 use synod_testnet::accounts;

@@ -7,6 +7,7 @@ mod contracts;
 mod init;
 mod mining;
 mod priority;
+mod reorg;
 #[path = "../support/mod.rs"]
 mod support;
 mod testnet;

@@ -1,5 +1,6 @@
 //! `synod chain tx` shows a transaction's status and receipt.
 
+mod activity;
 mod cause;
 mod delegations;
 mod token_events;
@@ -15,17 +16,21 @@ use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{TransactionId, U256};
 
+use self::activity::ContractActivity;
 use self::cause::Explanation;
 use self::delegations::Delegations;
 use self::token_events::TokenEvents;
-use crate::client::Node;
 use crate::client::checks::{CheckFlags, or_not_checked, remark};
+use crate::client::{Node, Settle};
 use crate::commands::wallet::payment::{finality_words, parse_id};
 use crate::context::{Context, Reading, has_committee};
 use crate::date;
+use crate::decoder::{CodeMatch, Decoder};
 use crate::failure::{Failure, Outcome};
 use crate::output::row;
+use crate::wallet::fees::TRANSFER_GAS;
 use crate::wallet::names::Names;
+use crate::wallet::names::directory::Directory;
 use crate::wallet::network::Network;
 use crate::wallet::payments::alerts::replacement;
 use crate::wallet::payments::store::Store;
@@ -56,6 +61,12 @@ struct Shown {
     failure: Option<Explanation>,
     #[serde(flatten)]
     delegations: Delegations,
+    #[serde(flatten)]
+    activity: ContractActivity,
+    code_matches: Vec<CodeMatch>,
+    /// The recipient or the created contract, with the match of its code.
+    #[serde(skip)]
+    target: Option<String>,
     #[serde(skip)]
     token_events: TokenEvents,
     #[serde(skip)]
@@ -73,7 +84,19 @@ impl Tx {
         context.checking.admit(&check)?;
         let warnings = node.take_warnings();
         let names = Names::on(context.home()?, &Network::from(&status));
-        let failure = Explanation::of(&view, &node, &names);
+        let decoder =
+            Decoder::new(context, &node, Directory { names: &names, book: names.book() }, view.height);
+        let may_have_run_code = view
+            .receipt
+            .as_ref()
+            .is_some_and(|receipt| !receipt.succeeded || receipt.gas_used.0 != TRANSFER_GAS);
+        let trace = may_have_run_code.then(|| node.trace(view.id).settle());
+        let failure = trace.as_ref().and_then(|trace| Explanation::of(&view, trace, &decoder));
+        let activity = ContractActivity::of(&view, trace, &decoder);
+        let target = view.transaction.as_ref().and_then(|transaction| {
+            transaction.to.or(view.receipt.as_ref().and_then(|receipt| receipt.created))
+        });
+        let target = target.map(|address| decoder.labelled_address(address));
         let delegations = Delegations::of(&view, &node);
         let logs = view.receipt.as_ref().map_or(&[][..], |receipt| &receipt.logs);
         let token_events = TokenEvents::of(logs, &node, &names, &context.home()?);
@@ -83,6 +106,9 @@ impl Tx {
             warnings,
             failure,
             delegations,
+            activity,
+            code_matches: decoder.code_matches(),
+            target,
             token_events,
             has_committee: has_committee(&status),
         });
@@ -169,14 +195,14 @@ impl fmt::Display for Shown {
             row!(formatter, "  time     {}", date::exact(time))?;
         }
         if let Some(transaction) = &view.transaction {
-            let to = transaction.to.map_or_else(|| "a new contract".to_owned(), |to| format_address(&to));
+            let to = transaction.to.and(self.target.as_deref()).unwrap_or("a new contract");
             row!(formatter, "  amount   {} SYN", format_syn(transaction.value))?;
             row!(formatter, "  from     {}", format_address(&transaction.sender))?;
             row!(formatter, "  to       {to}")?;
-            if let Some(contract) = view.receipt.as_ref().and_then(|receipt| receipt.created) {
-                row!(formatter, "  created  {}", format_address(&contract))?;
+            if let (None, Some(contract)) = (transaction.to, &self.target) {
+                row!(formatter, "  created  {contract}")?;
             }
-            write!(formatter, "{}{}", self.delegations, self.token_events)?;
+            write!(formatter, "{}{}{}", self.delegations, self.activity, self.token_events)?;
             row!(formatter, "  nonce    {}", transaction.nonce)?;
             let limit = transaction.gas_limit;
             match &view.receipt {

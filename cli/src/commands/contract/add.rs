@@ -9,6 +9,7 @@ use synod_types::address::format_address;
 use super::{ContractSession, interface_of};
 use crate::client::Settle;
 use crate::context::Context;
+use crate::contract::artifact::Artifact;
 use crate::failure::{Failure, Outcome};
 use crate::wallet::names::Name;
 use crate::wallet::names::book::Entry;
@@ -49,6 +50,10 @@ impl Add {
         }
         let added = Added { name: name.to_string(), address: format_address(&address) };
         contracts.book.remember(Entry { name, address, abi, transaction: None })?;
+        if let Some(artifact) = self.artifact.and_then(|artifact| Artifact::load(&artifact).ok()) {
+            // The address may be a proxy, so its code says nothing about the artifact.
+            super::import::remember(context, artifact.catalogue_entry(|| None));
+        }
         context.output.result(&added);
         Ok(())
     }

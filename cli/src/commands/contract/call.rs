@@ -15,6 +15,7 @@ use crate::commands::wallet::dry_run::{no_code, runs_code};
 use crate::context::Context;
 use crate::contract::interface::functions;
 use crate::contract::show;
+use crate::decoder::Decoder;
 use crate::failure::{Exit, Failure, Outcome};
 
 /// Call a contract function without sending a transaction
@@ -59,7 +60,7 @@ struct Answer {
 impl CallCommand {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let contracts = ContractSession::about(context, &self.target)?;
-        let found = self.target.find(&contracts)?;
+        let found = self.target.find(context, &contracts)?;
         let from = self.from.as_deref().map(|from| contracts.session.names.account(from)).transpose()?;
         let Some(function) = &self.function else {
             let name = found.account.short();
@@ -78,7 +79,7 @@ impl CallCommand {
         };
         let view = contracts.session.node.call_contract(&request).settle()?;
         if !view.succeeded {
-            return Err(undone(&view, &found, &contracts));
+            return Err(undone(&view, &found, contracts.decoder(context, None)));
         }
         if view.output.is_empty() {
             demand_code(&found, &contracts)?;
@@ -93,10 +94,10 @@ impl CallCommand {
     }
 }
 
-fn undone(view: &CallView, found: &Found, contracts: &ContractSession) -> Failure {
+fn undone(view: &CallView, found: &Found, decoder: Decoder<'_>) -> Failure {
     let stopped = view.reason.as_deref();
     let address = Some(found.account.address);
-    let reason = contracts.directory().reason(&view.output, stopped, address, found.abi.as_ref());
+    let reason = decoder.with_abis(&found.abi).reason(&view.output, stopped, address);
     Failure::new(Exit::Refused, "call_failed", format!("the contract reverted the call: {reason}"))
         .details(serde_json::json!({"reason": reason, "output": view.output}))
 }

@@ -8,7 +8,6 @@ use synod_types::Address;
 use synod_types::address::format_address;
 
 use super::ContractSession;
-use super::line::EventLine;
 use super::transact::{Transact, TransactOptions};
 use crate::commands::wallet::payment::Paid;
 use crate::context::Context;
@@ -16,6 +15,7 @@ use crate::contract::artifact::Artifact;
 use crate::contract::interface::creation;
 use crate::contract::library::Library;
 use crate::contract::reason::Reason;
+use crate::decoder::EventLine;
 use crate::failure::{Failure, Outcome};
 use crate::output::briefly;
 use crate::wallet::names::book::{Book, Entry};
@@ -115,6 +115,8 @@ impl Deploy {
         if done.reason.is_some() {
             Book::open(&home, &network)?.forget(&known)?;
         }
+        let deployed_code = || Some(contracts.session.node.code(address).ok()?.code);
+        super::import::remember(context, artifact.catalogue_entry(deployed_code));
         let verdict = done.verdict();
         done.reporter.report(&Deployed {
             contract: done.reason.is_none().then(|| format_address(&address)),

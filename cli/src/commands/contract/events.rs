@@ -3,21 +3,20 @@
 //! A reorganisation invalidates the events of the blocks that it replaces. With `--follow`, each such event
 //! is printed again and marked as removed.
 
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 use std::fmt;
 use std::time::Duration;
 
-use alloy_json_abi::JsonAbi;
 use clap::Args;
 use serde::Serialize;
-use synod_api::types::{LogItem, LogsFilter, LogsRequest};
-use synod_types::{B256, BlockHash, Height};
+use synod_api::types::{BlockReference, Cursor, ErrorCode, LogItem, LogsFilter, LogsRequest};
+use synod_types::{B256, Height};
 
-use super::line::EventLine;
 use super::{ContractSession, Found, Target};
 use crate::client::{CallError, Settle, interrupt};
-use crate::context::Context;
+use crate::context::{Context, Session};
 use crate::contract::event::selectors;
+use crate::decoder::{Decoder, EventLine};
 use crate::failure::{Failure, Outcome};
 use crate::reader::end_with_reader;
 
@@ -26,9 +25,8 @@ use crate::reader::end_with_reader;
 const RECENT: u64 = 1_000;
 /// The interval at which `--follow` polls the node for new events.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// The number of recent blocks that `--follow` reads again on each poll, to detect events removed by a chain
-/// reorganisation.
-const AGAIN: u64 = 24;
+/// The number of printed events that `--follow` remembers, to report them as removed after a reorganisation.
+const REMEMBERED_EVENTS: usize = 100_000;
 /// The number of consecutive failed polls that `--follow` tolerates before it exits.
 const RETRY_LIMIT: u32 = 120;
 
@@ -68,22 +66,30 @@ struct Line {
     event: EventLine,
 }
 
-/// An event's block height, log index and block hash. These tuples sort in chain order.
-type Place = (Height, u32, BlockHash);
-
 impl Events {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let contracts = ContractSession::about(context, &self.target)?;
-        let found = self.target.find(&contracts)?;
-        let watch = Watch { context, contracts: &contracts, found: &found, filter: self.filter(&found)? };
+        let found = self.target.find(context, &contracts)?;
         let tip = contracts.session.status.head.height.0;
         let from = self.from_block.unwrap_or(tip.saturating_sub(RECENT - 1));
         if let Some(to) = self.to_block.filter(|to| *to < from) {
             return Err(Failure::usage("bad_range", format!("block {to} is before block {from}")));
         }
-        let mut shown = BTreeMap::new();
-        watch.show(from, self.to_block, &mut shown).settle()?;
-        if self.follow { watch.follow(from, shown) } else { Ok(()) }
+        let mut printer = EventPrinter {
+            context,
+            session: &contracts.session,
+            decoder: contracts.decoder(context, None).with_abis(&found.abi),
+            filter: self.filter(&found)?,
+            first_height: Height(from),
+            read_up_to: None,
+            printed: VecDeque::new(),
+            has_forgotten: false,
+        };
+        if self.follow {
+            return printer.follow();
+        }
+        // The node caps the range at its tip.
+        printer.print_new(Height(self.to_block.unwrap_or(u64::MAX))).settle()
     }
 
     fn filter(&self, found: &Found) -> Outcome<LogsFilter> {
@@ -95,89 +101,144 @@ impl Events {
     }
 }
 
-struct Watch<'a> {
+struct EventPrinter<'a> {
     context: &'a Context,
-    contracts: &'a ContractSession,
-    found: &'a Found,
+    session: &'a Session,
+    decoder: Decoder<'a>,
     filter: LogsFilter,
+    first_height: Height,
+    /// The block up to which all events have been printed.
+    read_up_to: Option<Cursor>,
+    /// The latest printed events that have not been reported as removed, oldest first.
+    printed: VecDeque<LogItem>,
+    /// True if older events have been dropped from `printed`.
+    has_forgotten: bool,
 }
 
-impl Watch<'_> {
-    /// Prints the events at or above height `from` that were added or removed since the last call. Returns
-    /// the height of the node's tip.
-    fn show(&self, from: u64, to: Option<u64>, shown: &mut BTreeMap<Place, Line>) -> Result<u64, CallError> {
-        let mut request = LogsRequest {
-            filter: self.filter.clone(),
-            from_height: Some(Height(from)),
-            // The node caps the range at its tip.
-            to_height: Some(Height(to.unwrap_or(u64::MAX))),
-            ..LogsRequest::default()
-        };
-        let mut seen = BTreeMap::new();
-        let tip = loop {
-            let page = self.contracts.session.node.logs(&request)?;
-            for item in &page.logs {
-                let place = (item.height, item.index, item.block_hash);
-                let line = self.line(item);
-                // Print each line immediately, so that output starts before a long history is fully read.
-                if !shown.contains_key(&place) {
-                    self.print(&line);
-                }
-                seen.insert(place, line);
-            }
-            match page.next_cursor {
-                Some(cursor) => request.cursor = Some(cursor),
-                None => break page.height.0,
-            }
-        };
-        // A printed event that the node no longer returns was removed by a reorganisation.
-        let gone = shown.range((Height(from), 0, BlockHash::default())..);
-        for (_, line) in gone.filter(|(place, _)| !seen.contains_key(*place)) {
-            self.print(&Line { removed: true, ..line.clone() });
-        }
-        *shown = seen;
-        Ok(tip)
-    }
-
-    fn follow(&self, begin: u64, mut shown: BTreeMap<Place, Line>) -> Outcome<()> {
+impl EventPrinter<'_> {
+    fn follow(&mut self) -> Outcome<()> {
+        self.poll().settle()?;
         interrupt::arm();
         end_with_reader();
-        let node = &self.contracts.session.node;
-        let mut tip = self.contracts.session.status.head.height.0;
-        let mut silent = 0;
+        let mut failures = 0;
         loop {
-            if matches!(node.pause(LOOK_EVERY), Err(CallError::Interrupted)) {
-                return Ok(());
-            }
-            let from = tip.saturating_sub(AGAIN).max(begin);
-            shown.retain(|(height, ..), _| height.0 >= from);
-            match self.show(from, None, &mut shown) {
-                Ok(now) => (tip, silent) = (now, 0),
+            match self.session.node.pause(LOOK_EVERY).and_then(|()| self.poll()) {
+                Ok(()) => failures = 0,
                 Err(CallError::Interrupted) => return Ok(()),
-                Err(error) if silent == RETRY_LIMIT => return Err(error.into()),
-                Err(_) => silent += 1,
+                Err(CallError::Denied(failure)) => return Err(failure),
+                Err(error) if failures == RETRY_LIMIT => return Err(error.into()),
+                Err(_) => failures += 1,
             }
         }
     }
 
-    fn line(&self, item: &LogItem) -> Line {
-        let log = &item.log;
-        let own: Option<&JsonAbi> = self.found.abi.as_ref();
-        let interfaces = own.into_iter().chain(self.contracts.book.interfaces(None));
-        let directory = self.contracts.directory();
-        Line {
+    fn poll(&mut self) -> Result<(), CallError> {
+        let head = self.session.node.status()?.head;
+        // A committee's blocks are final, so a node that lacks one is only behind.
+        if !self.session.network_has_committee() {
+            self.print_removed()?;
+        }
+        self.print_new(head.height)?;
+        self.read_up_to = Some(Cursor { height: head.height, hash: head.hash });
+        Ok(())
+    }
+
+    /// Reports the printed events whose blocks have left the chain, newest first.
+    fn print_removed(&mut self) -> Result<(), CallError> {
+        if let Some(block) = self.read_up_to
+            && !self.is_in_chain(block)?
+        {
+            self.read_up_to = None;
+        }
+        while let Some(last) = self.printed.back() {
+            let block = Cursor { height: last.height, hash: last.block_hash };
+            if self.is_in_chain(block)? {
+                return Ok(());
+            }
+            self.read_up_to = None;
+            let first_in_block = self.printed.partition_point(|item| item.height < block.height);
+            for item in self.printed.split_off(first_in_block.min(self.printed.len() - 1)).iter().rev() {
+                self.print(item, true);
+            }
+        }
+        if self.has_forgotten {
+            let message = format!(
+                "a reorganisation removed at least {REMEMBERED_EVENTS} events, and older ones may be gone too"
+            );
+            return Err(CallError::Denied(
+                Failure::failed("too_deep", message).hint("run the command again"),
+            ));
+        }
+        Ok(())
+    }
+
+    /// Prints the events up to height `to` that follow the printed ones.
+    fn print_new(&mut self, to: Height) -> Result<(), CallError> {
+        let last = self.printed.back().map(|item| (item.height, item.index));
+        let unread = self.read_up_to.map(|block| Height(block.height.0.saturating_add(1)));
+        let from = unread.max(last.map(|(height, _)| height)).unwrap_or_default().max(self.first_height);
+        if from > to {
+            return Ok(());
+        }
+        let mut request = LogsRequest {
+            filter: self.filter.clone(),
+            from_height: Some(from),
+            to_height: Some(to),
+            ..LogsRequest::default()
+        };
+        loop {
+            let page = self.session.node.logs(&request)?;
+            self.demand_same_branch()?;
+            for item in page.logs.into_iter().filter(|item| Some((item.height, item.index)) > last) {
+                self.print(&item, false);
+                self.printed.push_back(item);
+                if self.printed.len() > REMEMBERED_EVENTS {
+                    self.printed.pop_front();
+                    self.has_forgotten = true;
+                }
+            }
+            request.cursor = page.next_cursor;
+            if request.cursor.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Fails if the last printed event has just left the chain. Events of the new branch would otherwise hide it
+    /// from [`Self::print_removed`].
+    fn demand_same_branch(&self) -> Result<(), CallError> {
+        let Some(last) = self.printed.back() else { return Ok(()) };
+        if self.session.network_has_committee()
+            || self.is_in_chain(Cursor { height: last.height, hash: last.block_hash })?
+        {
+            return Ok(());
+        }
+        Err(CallError::Silent(
+            Failure::failed("busy", "the chain changed while its events were read").hint("try again"),
+        ))
+    }
+
+    fn is_in_chain(&self, block: Cursor) -> Result<bool, CallError> {
+        match self.session.node.block(BlockReference::Height(block.height), false) {
+            Ok(current) => Ok(current.hash == block.hash),
+            Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::NotFound => Ok(false),
+            // A node prunes only settled blocks.
+            Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Pruned => Ok(true),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn print(&self, item: &LogItem, removed: bool) {
+        let line = Line {
             height: item.height.0,
             block_hash: item.block_hash.to_string(),
             transaction: item.transaction.to_string(),
             index: item.index,
-            removed: false,
-            event: EventLine::new(log.address, &log.topics, &log.data, interfaces, &directory),
-        }
-    }
-
-    fn print(&self, line: &Line) {
+            removed,
+            event: self.decoder.event(&item.log),
+        };
         match self.context.output.is_json() {
-            true => self.context.output.line(line),
+            true => self.context.output.line(&line),
             false => self.context.output.text(&line.to_string()),
         }
     }

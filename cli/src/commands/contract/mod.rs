@@ -4,7 +4,7 @@ mod add;
 mod call;
 mod deploy;
 mod events;
-mod line;
+mod import;
 mod list;
 mod remove;
 mod send;
@@ -15,13 +15,17 @@ use std::path::Path;
 
 use alloy_json_abi::JsonAbi;
 use clap::{Args, Subcommand};
-use synod_types::Bytes;
+use synod_api::catalogue::ContractView;
+use synod_api::types::BlockReference;
+use synod_types::{Address, Bytes, Height};
 
 use crate::context::{Context, Session};
 use crate::contract::artifact::Artifact;
 use crate::contract::declaration::Declaration;
 use crate::contract::interface::Call;
+use crate::decoder::{Decoder, own_catalogue};
 use crate::failure::{Failure, Outcome};
+use crate::output::shown;
 use crate::wallet::names::Account;
 use crate::wallet::names::book::Book;
 use crate::wallet::names::directory::Directory;
@@ -39,6 +43,7 @@ pub(crate) enum Contract {
     Trace(trace::Trace),
     List(list::List),
     Add(add::Add),
+    Import(import::Import),
     Remove(remove::Remove),
 }
 
@@ -53,6 +58,7 @@ impl Contract {
             Self::Trace(command) => context.at_any_node(|context| command.run(context)),
             Self::List(command) => command.run(context),
             Self::Add(command) => command.run(context),
+            Self::Import(command) => command.run(context),
             Self::Remove(command) => command.run(context),
         }
     }
@@ -82,6 +88,20 @@ impl ContractSession {
     fn directory(&self) -> Directory<'_> {
         Directory { names: &self.session.names, book: &self.book }
     }
+
+    fn decoder<'a>(&'a self, context: &'a Context, height: Option<Height>) -> Decoder<'a> {
+        Decoder::new(context, &self.session.node, self.directory(), height)
+    }
+
+    /// Looks a contract up in the user's own catalogue. The node's catalogue must never be used here, because the
+    /// result encodes calls: with a false ABI, the user would sign something other than what they typed.
+    fn identify(&self, context: &Context, address: Address) -> ContractView {
+        let catalogue = own_catalogue(context);
+        if catalogue.contracts().is_empty() {
+            return ContractView::default();
+        }
+        self.session.node.identify(&catalogue, address, BlockReference::Latest).unwrap_or_default()
+    }
 }
 
 /// The command-line arguments that select a contract and its ABI.
@@ -98,17 +118,45 @@ struct Target {
 struct Found {
     account: Account,
     abi: Option<JsonAbi>,
+    /// True if the user named or saved an ABI for this address. A catalogue's match may cover only a proxy.
+    has_chosen_abi: bool,
+    /// The description of the matches in the user's catalogue.
+    code_match: Option<String>,
 }
 
 impl Target {
-    fn find(&self, contracts: &ContractSession) -> Outcome<Found> {
+    fn find(&self, context: &Context, contracts: &ContractSession) -> Outcome<Found> {
         let (address, entry) = contracts.directory().contract(&self.contract)?;
-        let name = entry.map(|entry| entry.name.clone());
-        let abi = match &self.abi {
-            Some(artifact) => Some(interface_of(artifact)?),
-            None => entry.and_then(|entry| entry.abi.clone()),
-        };
-        Ok(Found { account: Account { name, address }, abi })
+        let account = Account { name: entry.map(|entry| entry.name.clone()), address };
+        if let Some(artifact) = &self.abi {
+            return Ok(Found {
+                account,
+                abi: Some(interface_of(artifact)?),
+                has_chosen_abi: true,
+                code_match: None,
+            });
+        }
+        let mut abi = entry.and_then(|entry| entry.abi.clone());
+        let has_chosen_abi = abi.is_some();
+        let contract = contracts.identify(context, address);
+        for layer in &contract.layers {
+            if let [first, others @ ..] = &layer.matches[..]
+                && others.iter().all(|other| other.abi == first.abi)
+            {
+                add_missing_names(abi.get_or_insert_default(), &first.abi);
+            }
+        }
+        Ok(Found { account, abi, has_chosen_abi, code_match: contract.describe() })
+    }
+}
+
+/// Adds the functions and events whose names `abi` lacks. A new overload could change the meaning of a command.
+fn add_missing_names(abi: &mut JsonAbi, other: &JsonAbi) {
+    for (name, functions) in &other.functions {
+        abi.functions.entry(name.clone()).or_insert_with(|| functions.clone());
+    }
+    for (name, events) in &other.events {
+        abi.events.entry(name.clone()).or_insert_with(|| events.clone());
     }
 }
 
@@ -117,10 +165,12 @@ impl Found {
     fn interface(&self) -> Outcome<&JsonAbi> {
         self.abi.as_ref().ok_or_else(|| {
             let message = format!("the interface of {} is not known", self.account.short());
-            Failure::usage("no_interface", message).hint(
-                "pass the interface with --abi ARTIFACT, or save it: synod contract add NAME ADDRESS \
-                     ARTIFACT",
-            )
+            let hint = "pass the interface with --abi ARTIFACT, or save it: synod contract add NAME ADDRESS ARTIFACT";
+            match &self.code_match {
+                Some(ambiguous) => Failure::usage("no_interface", format!("{message}; its code is {}", shown(ambiguous))).hint(hint),
+                None => Failure::usage("no_interface", message)
+                    .hint(format!("`synod contract import FOLDER` reads a Foundry or Hardhat build; otherwise {hint}")),
+            }
         })
     }
 
@@ -141,8 +191,12 @@ impl Found {
                 )),
             };
         }
-        // Without an ABI, a full declaration on the command line is enough to encode the call.
-        let written = self.abi.is_none().then(|| Declaration::read(function)?.function()).flatten();
+        // Unless the user has chosen an ABI, a full declaration on the command line is enough to encode the call.
+        let written = if self.has_chosen_abi {
+            None
+        } else {
+            Declaration::read(function).and_then(|declared| declared.function())
+        };
         let call = match written {
             Some(written) => {
                 let name = written.name.clone();

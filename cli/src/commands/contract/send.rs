@@ -6,13 +6,13 @@ use clap::Args;
 use serde::Serialize;
 use synod_types::U256;
 
-use super::line::EventLine;
 use super::transact::{Transact, TransactOptions};
 use super::{ContractSession, Target};
 use crate::commands::wallet::payment::Paid;
 use crate::context::Context;
 use crate::contract::interface::{Call, functions};
 use crate::contract::reason::Reason;
+use crate::decoder::EventLine;
 use crate::failure::Outcome;
 use crate::wallet::names::Account;
 use crate::wallet::tokens::Token;
@@ -59,7 +59,7 @@ impl SendCommand {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let contracts = ContractSession::about(context, &self.target)?;
         let signer = contracts.session.names.signer(&self.options.from)?;
-        let found = self.target.find(&contracts)?;
+        let found = self.target.find(context, &contracts)?;
         let asked = found.asked(self.function.as_deref(), &self.arguments, &contracts)?;
         asked.warn(context);
         if let Some(remark) =

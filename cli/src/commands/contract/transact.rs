@@ -8,12 +8,12 @@ use synod_types::amount::format_syn;
 use synod_types::{Bytes, U256};
 
 use super::ContractSession;
-use super::line::EventLine;
 use crate::commands::wallet::dry_run::Trial;
 use crate::commands::wallet::intent::{Intent, Reference, SendOptions};
 use crate::commands::wallet::payment::{Paid, Payment, Sent};
 use crate::context::Context;
 use crate::contract::reason::Reason;
+use crate::decoder::EventLine;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::draft::both;
 use crate::wallet::names::{Account, Signer};
@@ -161,15 +161,16 @@ impl<'a> Transact<'a> {
             false => None,
         };
         let contract = self.to.map(|to| to.address);
-        self.contracts.directory().reason(&receipt.output, stopped.as_deref(), contract, self.abi)
+        let decoder = self.contracts.decoder(self.context, view.height).with_abis(self.abi);
+        decoder.reason(&receipt.output, stopped.as_deref(), contract)
     }
 
     fn events(&self, receipt: &ReceiptView) -> Vec<EventLine> {
-        let directory = self.contracts.directory();
+        let for_target = self.contracts.decoder(self.context, None).with_abis(self.abi);
+        let for_others = self.contracts.decoder(self.context, None);
         let line = |log: &LogView| {
-            let own = self.abi.filter(|_| self.to.is_none_or(|to| to.address == log.address));
-            let interfaces = own.into_iter().chain(self.contracts.book.interfaces(Some(log.address)));
-            EventLine::new(log.address, &log.topics, &log.data, interfaces, &directory)
+            let is_target = self.to.is_none_or(|to| to.address == log.address);
+            if is_target { for_target.event(log) } else { for_others.event(log) }
         };
         receipt.logs.iter().map(line).collect()
     }

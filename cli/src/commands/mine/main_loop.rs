@@ -1,17 +1,14 @@
 //! The main loop of `synod mine` searches the latest block template, and submits each solution to the node
 //! that provided the template.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use synod_api::types::{ErrorCode, SolveOutcome, StatusView, TemplateView};
 use synod_consensus::pow::Target;
-use synod_node::miner::{HashRate, Job, JobId, Miner, NONCES, Report, Snapshot, Solution};
+use synod_node::miner::{HashRate, JobId, Miner, Report, Snapshot, Solution};
 use synod_types::address::format_address;
-use synod_types::block::HEADER_LENGTH;
-use synod_types::hash::sha256;
 use synod_types::{Address, U256, UnixMillis};
 
 use super::earnings::Earnings;
@@ -20,6 +17,7 @@ use super::report::{self, Found, Mined, MiningProgress, NodeChanged, Stale};
 use crate::client::{CallError, Node, interrupt, is_passing};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::mining::job::{self, EXTRA_NONCES};
 use crate::notices::{MINING_WARNINGS, Notices};
 use crate::progress::Progress;
 use crate::wallet::draft::Wei;
@@ -28,9 +26,6 @@ use crate::wallet::draft::Wei;
 const TICK: Duration = Duration::from_millis(500);
 /// The interval between progress objects in the `--json` output.
 const LINES: Duration = Duration::from_secs(5);
-/// The number of extra-nonce values reserved for each mining job. Each value gives a new block header with
-/// 2^32 nonces to try, so no machine exhausts the range.
-const EXTRA_NONCES: u64 = 1 << 32;
 
 /// The state of the miner's main loop: the current block template and the statistics of the run.
 pub(super) struct MiningLoop<'a> {
@@ -120,7 +115,7 @@ impl<'a> MiningLoop<'a> {
         self.reported[node].clear();
         // If a template is searched again after a stale solution, the search continues with new extra nonces.
         let first = self.first_extra_nonce + self.jobs * EXTRA_NONCES;
-        self.miner.search(job(&template, JobId(self.jobs), first)?);
+        self.miner.search(job::of_template(&template, JobId(self.jobs), first)?);
         self.template = Some((node, template));
         if self.node.replace(node) != Some(node) && self.nodes.len() > 1 {
             self.tell_node(Some(node), None);
@@ -316,41 +311,6 @@ impl<'a> MiningLoop<'a> {
             earnings: self.earnings,
         }
     }
-}
-
-/// Builds a mining job from a node's block template.
-fn job(template: &TemplateView, id: JobId, first_extra_nonce: u64) -> Outcome<Job> {
-    let strange = |problem: String| {
-        Failure::failed("bad_template", format!("the node sent an invalid template: {problem}"))
-    };
-    let target = Target::from_compact(template.bits).map_err(|error| strange(error.to_string()))?;
-    let header: [u8; HEADER_LENGTH] = template
-        .header
-        .as_ref()
-        .try_into()
-        .map_err(|_| strange(format!("its header has {} bytes", template.header.len())))?;
-    let (rest, _extra_nonce) = template
-        .commitment
-        .split_last_chunk::<8>()
-        .ok_or_else(|| strange("its commitment is too short".to_owned()))?;
-    let rest = rest.to_vec();
-    let time = u32::from_le_bytes([header[68], header[69], header[70], header[71]]);
-    // The extra nonce is the last 8 bytes of the commitment, whose hash occupies bytes 36 to 67 of the
-    // header.
-    let header_of = move |extra_nonce: u64| {
-        let mut header = header;
-        header[36..68].copy_from_slice(sha256(&[&rest, &extra_nonce.to_be_bytes()]).as_slice());
-        header
-    };
-    Ok(Job {
-        id,
-        template: Arc::new(header_of),
-        target: target.to_number(),
-        nonces: 0..NONCES,
-        extra_nonces: first_extra_nonce..first_extra_nonce + EXTRA_NONCES,
-        time_roll_s: template.max_time.saturating_sub(time),
-        search_on: false,
-    })
 }
 
 fn expected_seconds(template: &TemplateView, rate: u64) -> Option<u64> {

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
-use synod_api::types::{AccountView, StatusView, TransactionStatus};
+use synod_api::types::{AccountView, TransactionStatus};
 use synod_node::keyfile::AccountKey;
 use synod_testnet::accounts::{DEV_ACCOUNTS, dev_key};
 use synod_types::U256;
@@ -20,6 +20,7 @@ use super::payer::payer;
 use crate::client::{Settle, interrupt};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
+use crate::mining::on_demand;
 use crate::output::{count, shown};
 use crate::wallet::draft::Unsigned;
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
@@ -43,7 +44,8 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 ///
 /// An idle committee produces no blocks, so a tool that waits for several confirmations would wait forever.
 /// Under a committee, each new block contains a zero-value payment from a dev account to itself. Under proof
-/// of work, this command waits until the miners have found the requested number of blocks.
+/// of work, this command waits until the miners have found the requested number of blocks. If no node mines
+/// (`--mine 0`), the command mines the blocks itself.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet mine 5")]
 pub(crate) struct Mine {
@@ -111,16 +113,11 @@ fn included(session: &Session, record: &Signed) -> Outcome<u64> {
     }
 }
 
-/// Waits until the miners have extended the chain by `blocks`. Returns the new height.
+/// Waits until the chain has grown by `blocks`, and mines them if no node does. Returns the new height.
 fn wait(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
     let begin = session.status.head.height.0;
     let nodes = context.own_nodes(&session.status)?;
-    let mines = |status: &StatusView| {
-        status.has_external_miner() || status.mining.as_ref().is_some_and(|one| one.enabled)
-    };
-    if !nodes.is_empty() && !nodes.iter().any(mines) {
-        context.output.warning("no node of this network mines; start a miner with `synod mine`");
-    }
+    let is_on_demand = !nodes.is_empty() && nodes.iter().all(|node| node.mining.is_none());
     let progress = context.output.progress(bar(0, blocks, "block"));
     loop {
         let status = session.node.status().settle()?;
@@ -132,7 +129,11 @@ fn wait(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
             return Ok(height);
         }
         progress.say(bar(height.saturating_sub(begin), blocks, "block"));
-        session.node.pause(MINED_LOOK).settle()?;
+        if is_on_demand {
+            on_demand::extend(&session.node)?;
+        } else {
+            session.node.pause(MINED_LOOK).settle()?;
+        }
     }
 }
 

@@ -9,6 +9,7 @@
 //! - [`soak`] kills nodes under load.
 //! - [`snapshot`] saves and restores the network.
 //! - [`blocks`] produces blocks and [`faucet`] sends test coins, both from an account that [`payer`] selects.
+//! - [`reorg`] replaces the last blocks of a mined chain.
 //! - [`browser`] describes the network to browser wallets.
 //! - [`names`] publishes the wallet's account names to the explorer.
 
@@ -23,6 +24,7 @@ mod logs;
 pub(crate) mod names;
 mod nodes;
 mod payer;
+mod reorg;
 mod snapshot;
 mod soak;
 mod time;
@@ -59,6 +61,7 @@ pub(crate) enum TestnetCommand {
     Snapshot(snapshot::Snapshot),
     Restore(snapshot::Restore),
     Mine(blocks::Mine),
+    Reorg(reorg::Reorg),
     Time(time::Time),
     Faucet(faucet::Faucet),
     /// Inject faults into links and nodes, for a fixed time or until healed
@@ -98,6 +101,7 @@ impl TestnetCommand {
             Self::Snapshot(snapshot) => snapshot.run(&testnet, context),
             Self::Restore(restore) => restore.run(&testnet, context),
             Self::Mine(mine) => mine.run(context),
+            Self::Reorg(reorg) => reorg.run(&testnet, context),
             Self::Time(time) => time.run(&testnet, context),
             Self::Faucet(faucet) => faucet.run(context),
             Self::Fault(fault) => fault.run(&testnet, context),

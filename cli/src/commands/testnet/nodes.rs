@@ -187,7 +187,7 @@ pub(super) fn client(node: &Endpoint) -> Outcome<Node> {
     located(node).map(Node::new)
 }
 
-fn located(node: &Endpoint) -> Outcome<Located> {
+pub(super) fn located(node: &Endpoint) -> Outcome<Located> {
     let url = node.with_token(&node.rpc).map_err(|problem| Failure::failed("endpoints_damaged", problem))?;
     Ok(Located { url, how_to_start: format!("start it with `synod testnet start {}`", node.name) })
 }

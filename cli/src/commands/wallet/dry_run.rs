@@ -15,6 +15,7 @@ use super::payment::Payment;
 use crate::client::{Settle, refused_locally};
 use crate::context::{Context, Session};
 use crate::contract::reason::Reason;
+use crate::decoder::Decoder;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::asset;
 use crate::wallet::asset::Transfer;
@@ -85,7 +86,8 @@ impl Trial<'_> {
             return Err(refused_locally(&(&Rejection::MayNotDeploy(sender)).into()));
         }
         let directory = Directory { names: &self.session.names, book: self.book };
-        let reason = directory.reason(&view.output, view.reason.as_deref(), request.to, self.abi);
+        let decoder = Decoder::new(self.context, &self.session.node, directory, None).with_abis(self.abi);
+        let reason = decoder.reason(&view.output, view.reason.as_deref(), request.to);
         if !self.force {
             return Err(would_fail(&reason, request.gas_limit.is_some() && view.output.is_empty()));
         }

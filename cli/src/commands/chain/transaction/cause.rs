@@ -3,15 +3,14 @@
 use std::fmt;
 
 use serde::Serialize;
-use synod_api::types::{TransactionStatusView, text};
+use synod_api::types::{TraceView, TransactionStatusView, text};
 use synod_types::Address;
 use synod_types::address::format_address;
 
-use crate::client::{Node, Settle};
 use crate::contract::reason::Reason;
+use crate::decoder::Decoder;
+use crate::failure::Outcome;
 use crate::output::row;
-use crate::wallet::names::Names;
-use crate::wallet::names::directory::Directory;
 
 /// The maximum number of characters of revert data to print: `0x` followed by 1 KiB in hex. A receipt holds
 /// at most 1 KiB of revert data.
@@ -34,17 +33,22 @@ struct InnerCall {
     address: Address,
     #[serde(with = "text::checksummed")]
     code_address: Address,
+    #[serde(skip)]
+    code_title: String,
     failure: Reason,
 }
 
 impl Explanation {
     /// Determines why the transaction failed. Returns `None` if it succeeded or is not in a block yet.
-    pub(super) fn of(view: &TransactionStatusView, node: &Node, names: &Names) -> Option<Self> {
+    pub(super) fn of(
+        view: &TransactionStatusView,
+        trace: &Outcome<TraceView>,
+        decoder: &Decoder<'_>,
+    ) -> Option<Self> {
         let output = &view.receipt.as_ref().filter(|receipt| !receipt.succeeded)?.output;
-        let directory = Directory { names, book: names.book() };
         let contract = view.transaction.as_ref().and_then(|transaction| transaction.to);
-        let outer_reason = |halt: Option<&str>| directory.reason(output, halt, contract, None);
-        let trace = match node.trace(view.id).settle() {
+        let outer_reason = |halt: Option<&str>| decoder.reason(output, halt, contract);
+        let trace = match trace {
             Ok(trace) => trace,
             Err(error) if output.is_empty() => {
                 return Some(Self { failure: Reason::untraced(&error.to_string()), cause: None });
@@ -56,7 +60,7 @@ impl Explanation {
             return Some(Self { failure: outer_reason(trace.reason.as_deref()), cause: None });
         };
         let call = &trace.calls[index];
-        let inner_reason = directory.reason(&call.output, call.halt_reason(), Some(call.code_address), None);
+        let inner_reason = decoder.reason(&call.output, call.halt_reason(), Some(call.code_address));
         // The receipt can be proven and the trace cannot, so the trace never replaces the receipt's revert data.
         let failure = if output.is_empty() || *output == call.output {
             inner_reason.clone()
@@ -69,8 +73,12 @@ impl Explanation {
             Some(parent) if never_started => trace.calls.get(parent as usize).unwrap_or(call),
             _ => call,
         };
-        let cause =
-            InnerCall { address: origin.address, code_address: origin.code_address, failure: inner_reason };
+        let cause = InnerCall {
+            address: origin.address,
+            code_address: origin.code_address,
+            code_title: decoder.labelled_address(origin.code_address),
+            failure: inner_reason,
+        };
         Some(Self { failure, cause: Some(cause) })
     }
 }
@@ -83,7 +91,7 @@ impl fmt::Display for Explanation {
                 row!(formatter, "           after an inner call failed: {}", cause.failure)?;
                 write_data(formatter, "", &cause.failure)?;
             }
-            let code = format_address(&cause.code_address);
+            let code = &cause.code_title;
             if cause.code_address == cause.address {
                 row!(formatter, "           in {code}")?;
             } else {

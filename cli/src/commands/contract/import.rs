@@ -1,0 +1,118 @@
+//! `synod contract import` adds the contracts of a Foundry or Hardhat build to a catalogue of ABIs.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use clap::Args;
+use serde::Serialize;
+use synod_api::catalogue::CatalogueEntry;
+use synod_files::write::Existing;
+
+use crate::context::Context;
+use crate::contract::build_folder::BuildFolder;
+use crate::contract::catalogue_file;
+use crate::failure::{Failure, Outcome};
+use crate::home::private_folder;
+use crate::output::{count, row, shown};
+
+/// The maximum number of new contracts that are printed by name. `--json` lists all.
+const MAX_LISTED: usize = 12;
+
+/// Read the ABIs of a Foundry or Hardhat build
+///
+/// The contracts are then recognised by their code, on every network and whoever deployed them. `synod chain tx`,
+/// the contract commands and the explorer of the local test network decode their calls, events and errors. Run
+/// this command again after each build.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  synod contract import\n  synod contract import ../shop/artifacts\n  synod contract import out --output team.json"
+)]
+pub(crate) struct Import {
+    /// A project's folder, its build folder (out, artifacts), or one artifact
+    #[arg(default_value = ".")]
+    folder: PathBuf,
+    /// Add the contracts to this file instead of your own catalogue, for a node's rpc.catalogue
+    #[arg(long, value_name = "FILE")]
+    output: Option<PathBuf>,
+    /// Discard all contracts that the catalogue has so far
+    #[arg(long)]
+    replace: bool,
+}
+
+/// The output of `synod contract import`.
+#[derive(Serialize)]
+struct ImportReport {
+    catalogue: String,
+    /// The number of contracts in the build.
+    found: usize,
+    added: Vec<String>,
+    /// The number of contracts in the catalogue.
+    total: usize,
+    skipped: Vec<String>,
+}
+
+impl Import {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        let progress = context.output.progress("reading the artifacts");
+        let BuildFolder { contracts, problems } = BuildFolder::read(&self.folder)?;
+        drop(progress);
+        for problem in &problems {
+            context.output.warning(format_args!("skipped {}", shown(problem)));
+        }
+        if contracts.is_empty() {
+            let message = format!(
+                "{} has no artifact with runtime code",
+                std::path::absolute(&self.folder).unwrap_or(self.folder).display()
+            );
+            return Err(Failure::usage("no_contract", message)
+                .hint("build the project with `forge build` or `npx hardhat compile`, and name its folder"));
+        }
+        let found = contracts.len();
+        let path = self.output.map_or_else(|| own_file(context), Ok)?;
+        let existing = if self.replace { Existing::Replace } else { Existing::Keep };
+        let update = catalogue_file::update(&path, contracts, existing)?;
+        context.output.result(&ImportReport {
+            catalogue: path.display().to_string(),
+            found,
+            added: update.added,
+            total: update.total,
+            skipped: problems,
+        });
+        Ok(())
+    }
+}
+
+/// Adds a deployed or saved contract to the user's catalogue, so that the explorer knows it too. A failure is only
+/// a warning, because the command's own work is done.
+pub(super) fn remember(context: &Context, contract: Option<CatalogueEntry>) {
+    let Some(contract) = contract else { return };
+    if let Err(failure) =
+        own_file(context).and_then(|path| catalogue_file::update(&path, vec![contract], Existing::Keep))
+    {
+        context.output.warning(format_args!("the ABI was not added to the catalogue: {failure}"));
+    }
+}
+
+/// Returns the path of the user's catalogue, and creates the home directory if needed.
+fn own_file(context: &Context) -> Outcome<PathBuf> {
+    let home = context.home()?;
+    private_folder(&home.contracts())?;
+    Ok(home.catalogue())
+}
+
+impl fmt::Display for ImportReport {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        row!(formatter, "✓ read {}, {} new", count(self.found as u64, "contract"), self.added.len())?;
+        if !self.added.is_empty() {
+            let names: Vec<_> = self.added.iter().take(MAX_LISTED).map(|name| shown(name)).collect();
+            let more = if self.added.len() > MAX_LISTED { ", …" } else { "" };
+            row!(formatter, "  new        {}{more}", names.join(", "))?;
+        }
+        write!(
+            formatter,
+            "  catalogue  {}, with {}",
+            shown(&self.catalogue),
+            count(self.total as u64, "contract")
+        )
+    }
+}

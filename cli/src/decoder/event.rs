@@ -1,0 +1,56 @@
+//! Formats a contract event as one line, decoding its arguments if a known ABI declares the event.
+
+use std::fmt;
+
+use serde::Serialize;
+use serde_json::Value;
+use synod_api::types::LogView;
+use synod_types::address::format_address;
+use synod_types::{B256, Bytes};
+
+use super::{Decoder, Owner};
+use crate::contract::{event, show};
+
+/// A contract event, decoded for display where possible.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub(crate) struct EventLine {
+    contract: String,
+    /// The event's name, or `null` if no known ABI declares the event.
+    event: Option<String>,
+    arguments: Option<Value>,
+    topics: Vec<B256>,
+    data: Bytes,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    abi_from_node: bool,
+    #[serde(skip)]
+    text: String,
+}
+
+impl Decoder<'_> {
+    /// Decodes a log with the first ABI that declares its event.
+    pub(crate) fn event(&self, log: &LogView) -> EventLine {
+        let LogView { address, topics, data } = log;
+        let attempt = |abi: &_| event::tell(topics, data, [abi], &self.directory);
+        let (decoded, owner) =
+            topics.first().and_then(|topic| self.decode(Some(*address), &topic.0, attempt)).unzip();
+        let text = decoded.as_ref().map_or_else(|| event::raw_text(topics, data), |event| event.text.clone());
+        let abi_from_node = owner == Some(Owner::Node);
+        let source = if abi_from_node { show::ABI_FROM_NODE } else { "" };
+        let (event, arguments) = decoded.map(|event| (event.name, event.arguments)).unzip();
+        EventLine {
+            contract: format_address(address),
+            event,
+            arguments,
+            topics: topics.clone(),
+            data: data.clone(),
+            abi_from_node,
+            text: format!("{} {text}{source}", self.title(*address)),
+        }
+    }
+}
+
+impl fmt::Display for EventLine {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.text)
+    }
+}

@@ -1,0 +1,119 @@
+//! Caches and limits the catalogue lookups of one command. A failed lookup only leaves data undecoded.
+
+use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+use alloy_json_abi::JsonAbi;
+use synod_api::catalogue::{Catalogue, ContractView};
+use synod_api::types::{BlockReference, ErrorCode};
+use synod_types::Address;
+
+use crate::client::{CallError, Node};
+use crate::context::Context;
+use crate::contract::catalogue_file;
+
+/// The maximum number of lookups that query the node. One transaction can call thousands of addresses.
+const MAX_QUERIES: usize = 400;
+/// The total time after which no further lookup queries the node.
+const MAX_QUERY_TIME: Duration = Duration::from_secs(10);
+
+/// The party that supplied an ABI.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Owner {
+    User,
+    Node,
+}
+
+pub(super) struct CatalogueLookups<'a> {
+    context: &'a Context,
+    node: &'a Node,
+    at: BlockReference,
+    own: OnceCell<Catalogue>,
+    contracts: RefCell<BTreeMap<(Address, Owner), Rc<ContractView>>>,
+    node_declarations: RefCell<BTreeMap<Vec<u8>, JsonAbi>>,
+    queries: Cell<usize>,
+    query_time: Cell<Duration>,
+}
+
+/// Reads the catalogue of the home directory. If that fails, prints a warning and returns an empty catalogue.
+pub(crate) fn own_catalogue(context: &Context) -> Catalogue {
+    context.home().and_then(|home| catalogue_file::read(&home.catalogue())).unwrap_or_else(|failure| {
+        context.output.warning(format_args!(
+            "{failure}; `synod contract import FOLDER --replace` writes a new catalogue"
+        ));
+        Catalogue::default()
+    })
+}
+
+impl<'a> CatalogueLookups<'a> {
+    pub(super) fn new(context: &'a Context, node: &'a Node, at: BlockReference) -> Self {
+        Self {
+            context,
+            node,
+            at,
+            own: OnceCell::new(),
+            contracts: RefCell::default(),
+            node_declarations: RefCell::default(),
+            queries: Cell::default(),
+            query_time: Cell::default(),
+        }
+    }
+
+    /// Looks up the code at an address.
+    pub(super) fn contract(&self, owner: Owner, address: Address) -> Rc<ContractView> {
+        if owner == Owner::User && self.own().contracts().is_empty() {
+            return Rc::default();
+        }
+        let look_up = |at| match owner {
+            Owner::User => self.node.identify(self.own(), address, at),
+            Owner::Node => self.node.contract(address, at),
+        };
+        self.cached(&self.contracts, (address, owner), || match look_up(self.at) {
+            Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Pruned => {
+                look_up(BlockReference::Latest).map(Rc::new)
+            }
+            found => found.map(Rc::new),
+        })
+    }
+
+    /// Looks up a selector or an event's topic.
+    pub(super) fn declarations(&self, owner: Owner, selector: &[u8]) -> JsonAbi {
+        match owner {
+            Owner::User => self.own().declarations(selector),
+            Owner::Node => self.cached(&self.node_declarations, selector.to_vec(), || {
+                self.node.declarations(selector).map(|abi| JsonAbi::clone(&abi))
+            }),
+        }
+    }
+
+    /// Returns the addresses that have been looked up.
+    pub(super) fn addresses(&self) -> BTreeSet<Address> {
+        self.contracts.borrow().keys().map(|(address, _)| *address).collect()
+    }
+
+    fn own(&self) -> &Catalogue {
+        self.own.get_or_init(|| own_catalogue(self.context))
+    }
+
+    fn cached<K: Ord, V: Clone + Default>(
+        &self,
+        cache: &RefCell<BTreeMap<K, V>>,
+        key: K,
+        query: impl FnOnce() -> Result<V, CallError>,
+    ) -> V {
+        if let Some(value) = cache.borrow().get(&key) {
+            return value.clone();
+        }
+        if self.queries.get() == MAX_QUERIES || self.query_time.get() > MAX_QUERY_TIME {
+            return V::default();
+        }
+        let started = Instant::now();
+        let value = query().unwrap_or_default();
+        self.queries.update(|count| count + 1);
+        self.query_time.update(|time| time + started.elapsed());
+        cache.borrow_mut().insert(key, value.clone());
+        value
+    }
+}

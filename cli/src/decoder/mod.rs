@@ -1,0 +1,134 @@
+//! Decodes calls, events and errors for display. Nothing here is used to encode or confirm a transaction.
+//!
+//! The user's own ABIs are tried first: those on the command line, in the address book and in the catalogue. The
+//! standard declarations follow. The node's catalogue comes last, and whatever it decodes is labelled as the node's.
+
+mod call;
+mod event;
+mod lookups;
+
+use alloy_json_abi::JsonAbi;
+use serde::Serialize;
+use synod_api::catalogue::standard_abi;
+use synod_api::types::{BlockReference, text};
+use synod_types::address::format_address;
+use synod_types::{Address, Height};
+
+pub(crate) use self::call::DecodedCall;
+pub(crate) use self::event::EventLine;
+pub(crate) use self::lookups::own_catalogue;
+use self::lookups::{CatalogueLookups, Owner};
+use crate::client::Node;
+use crate::context::Context;
+use crate::contract::reason::{self, Reason};
+use crate::contract::show::Titles;
+use crate::output::shown;
+use crate::wallet::names::directory::Directory;
+
+/// Decodes with all ABIs that are available to one command.
+pub(crate) struct Decoder<'a> {
+    directory: Directory<'a>,
+    explicit: Vec<&'a JsonAbi>,
+    lookups: CatalogueLookups<'a>,
+}
+
+/// A contract whose code matches an entry of a catalogue.
+#[derive(Debug, Serialize)]
+pub(crate) struct CodeMatch {
+    #[serde(with = "text::checksummed")]
+    address: Address,
+    label: String,
+    ambiguous: bool,
+    abi_from_node: bool,
+}
+
+impl<'a> Decoder<'a> {
+    /// Creates a decoder for the contracts as they are after the block at `height`, by default the latest.
+    pub(crate) fn new(
+        context: &'a Context,
+        node: &'a Node,
+        directory: Directory<'a>,
+        height: Option<Height>,
+    ) -> Self {
+        let at = height.map_or(BlockReference::Latest, BlockReference::Height);
+        Self { directory, explicit: Vec::new(), lookups: CatalogueLookups::new(context, node, at) }
+    }
+
+    /// Adds ABIs that take precedence over all others.
+    pub(crate) fn with_abis(self, abis: impl IntoIterator<Item = &'a JsonAbi>) -> Self {
+        Self { explicit: abis.into_iter().collect(), ..self }
+    }
+
+    /// Decodes why a call to `contract` failed. Without revert data, the reason is the VM's `halt`.
+    pub(crate) fn reason(&self, output: &[u8], halt: Option<&str>, contract: Option<Address>) -> Reason {
+        let fallback = || self.directory.reason(output, halt, contract, None);
+        let Some(selector) = output.get(..4) else { return fallback() };
+        // No ABI may reinterpret Solidity's own `Error` and `Panic`.
+        if !Reason::of_ledger(output).is_undecoded() {
+            return fallback();
+        }
+        match self.decode(contract, selector, |abi| reason::declared(output, abi, &self.directory)) {
+            Some((reason, Owner::Node)) => reason.with_abi_from_node(),
+            Some((reason, Owner::User)) => reason,
+            None => fallback(),
+        }
+    }
+
+    /// Returns the wallet's name for an address, or else [`Self::labelled_address`].
+    pub(crate) fn title(&self, address: Address) -> String {
+        self.directory.title(address).unwrap_or_else(|| self.labelled_address(address))
+    }
+
+    /// Formats an address with the match of its code, as in `0x… [Vault]`. The square brackets set a match, which
+    /// anyone can cause, apart from a name that the user has assigned.
+    pub(crate) fn labelled_address(&self, address: Address) -> String {
+        let text = format_address(&address);
+        match self.code_match(address) {
+            Some(found) if found.abi_from_node => {
+                format!("{text} [node's catalogue: {}]", shown(&found.label))
+            }
+            Some(found) => format!("{text} [{}]", shown(&found.label)),
+            None => text,
+        }
+    }
+
+    /// Returns the matches among all addresses that have been looked up.
+    pub(crate) fn code_matches(&self) -> Vec<CodeMatch> {
+        self.lookups.addresses().into_iter().filter_map(|address| self.code_match(address)).collect()
+    }
+
+    fn code_match(&self, address: Address) -> Option<CodeMatch> {
+        [Owner::User, Owner::Node].into_iter().find_map(|owner| {
+            let contract = self.lookups.contract(owner, address);
+            let ambiguous = contract.layers.iter().any(|layer| layer.matches.len() > 1);
+            Some(CodeMatch {
+                address,
+                label: contract.describe()?,
+                ambiguous,
+                abi_from_node: owner == Owner::Node,
+            })
+        })
+    }
+
+    /// Returns the result of the first ABI with which `attempt` succeeds.
+    fn decode<T>(
+        &self,
+        contract: Option<Address>,
+        selector: &[u8],
+        attempt: impl Fn(&JsonAbi) -> Option<T>,
+    ) -> Option<(T, Owner)> {
+        let book = self.directory.book;
+        let saved = contract.and_then(|address| book.at(address)?.abi.as_ref());
+        let by_code =
+            |owner| self.lookups.contract(owner, contract?).matches().find_map(|found| attempt(&found.abi));
+        let by_selector = |owner| attempt(&self.lookups.declarations(owner, selector));
+        let own = (self.explicit.iter().copied().chain(saved).find_map(&attempt))
+            .or_else(|| by_code(Owner::User))
+            .or_else(|| book.interfaces(contract).chain([standard_abi()]).find_map(&attempt))
+            .or_else(|| by_selector(Owner::User));
+        match own {
+            Some(decoded) => Some((decoded, Owner::User)),
+            None => Some((by_code(Owner::Node).or_else(|| by_selector(Owner::Node))?, Owner::Node)),
+        }
+    }
+}

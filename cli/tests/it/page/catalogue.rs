@@ -1,0 +1,135 @@
+//! The terminal and the explorer recognise contracts by their code. `testnet/clients/projects.sh` repeats this with
+//! real builds of Foundry and Hardhat.
+
+use alloy_json_abi::JsonAbi;
+use alloy_primitives::keccak256;
+use serde_json::{Value, json};
+use synod_vm::bench::assembler::assemble;
+
+use super::fixture::{Fixture, store_selector};
+use crate::support::Home;
+
+/// A contract that always reverts with `Closed(7)`, and has an immutable in its bytes 1 to 32.
+fn vault_source(immutable: &str) -> String {
+    format!("0x{} POP  {}  7 4 MSTORE  36 0 REVERT", immutable.repeat(32), store_selector("Closed(uint256)"))
+}
+
+/// Writes the vault as a Foundry artifact with one function, and imports the project.
+fn import(fixture: &Fixture, name: &str, function: &str, flags: &[&str]) -> Value {
+    let project = fixture.net.0.path().join("project");
+    let folder = project.join("out/Vault.sol");
+    std::fs::create_dir_all(&folder).unwrap();
+    let artifact = json!({
+        "abi": JsonAbi::parse([&format!("function {function}()"), "error Closed(uint256 until)"]).unwrap(),
+        "deployedBytecode": {
+            "object": assemble(&vault_source("ff")),
+            "immutableReferences": { "3": [{ "start": 1, "length": 32 }] },
+        },
+        "metadata": { "sources": { "src/Vault.sol": {} } },
+    });
+    std::fs::write(folder.join(format!("{name}.json")), artifact.to_string()).unwrap();
+    fixture.net.json(&[&["contract", "import", project.to_str().unwrap()], flags].concat())
+}
+
+fn call_open(fixture: &Fixture, contract: &str) -> String {
+    fixture.send(json!({ "to": contract, "data": &keccak256("open()").to_string()[..10] }))
+}
+
+#[test]
+fn an_imported_contract_is_recognised_directly_and_behind_proxies() {
+    let mut fixture = Fixture::new();
+    let vault = fixture.deploy(&vault_source("11"));
+    let [proxy, _] = fixture.deploy_example("Proxy", &[&vault, "dev9"]);
+    let init_code =
+        format!("0x602d8060095f395ff3363d3d373d3d3d363d73{}5af43d82803e903d91602b57fd5bf3", &vault[2..]);
+    let creation = fixture.send(json!({ "data": init_code }));
+    let clone =
+        fixture.net.json(&["chain", "tx", &creation])["receipt"]["created"].as_str().unwrap().to_owned();
+    assert_eq!(import(&fixture, "Vault", "open", &[])["added"], json!(["Vault"]));
+    assert_eq!(import(&fixture, "Vault", "open", &[])["added"], json!([]));
+
+    for (address, label) in [(&vault, "[Vault]"), (&proxy, "[proxy of Vault]"), (&clone, "[clone of Vault]")]
+    {
+        let hash = call_open(&fixture, address);
+        fixture.both_show(&hash, &[address, label, "open()", "Closed(until"]);
+        fixture.explorer_shows("account", address, &["Code matches", "open()"]);
+        fixture.net.refuses(&["contract", "call", address, "open"], "Closed(until: 7)");
+    }
+    // A failed constructor leaves no code to recognise.
+    let hash = fixture.send(json!({ "data": assemble(&vault_source("11")) }));
+    fixture.both_show(&hash, &["Closed(until"]);
+
+    assert_eq!(fixture.net.error(&["contract", "call", "Vault", "open"])["code"], "unknown_contract");
+    assert!(!fixture.rpc("synod_contract", json!([vault])).to_string().contains(".sol"));
+}
+
+#[test]
+fn an_ambiguous_match_says_so_and_encodes_nothing() {
+    let mut fixture = Fixture::new();
+    let vault = fixture.deploy(&vault_source("11"));
+    import(&fixture, "Vault", "open", &[]);
+    import(&fixture, "<i>\u{202e}", "close", &[]);
+    let hash = call_open(&fixture, &vault);
+    fixture.both_show(&hash, &["[ambiguous: <i>\\u{202e} or Vault]"]);
+    fixture.net.refuses(&["contract", "call", &vault, "open"], "ambiguous");
+}
+
+#[test]
+fn a_nodes_catalogue_is_labelled_and_never_encodes() {
+    let fixture = Fixture::new();
+    let vault = fixture.deploy(&vault_source("11"));
+    let hash = call_open(&fixture, &vault);
+    let folder = fixture.net.folder(0);
+    import(&fixture, "Vault", "open", &["--output", folder.join("team.json").to_str().unwrap()]);
+    let config = std::fs::read_to_string(folder.join("node.toml")).unwrap();
+    std::fs::write(folder.join("node.toml"), config.replace("[rpc]", "[rpc]\ncatalogue = \"team.json\""))
+        .unwrap();
+    fixture.net.json(&["testnet", "stop", "0"]);
+    fixture.net.json(&["testnet", "start", "0"]);
+
+    let colleague = Home::new();
+    let run = |command: &[&str]| colleague.run(&[command, &["--rpc", &fixture.net.rpc(0)]].concat());
+    for command in [["chain", "tx", &hash], ["contract", "trace", &hash]] {
+        let printed = run(&command).stdout;
+        for text in ["[node's catalogue: Vault]", "open() [node's ABI]", "Closed(until: 7) [node's ABI]"] {
+            assert!(printed.contains(text), "{text}: {printed}");
+        }
+    }
+    assert_eq!(run(&["chain", "tx", &hash, "--json"]).json()["failure"]["abi_from_node"], true);
+    assert_eq!(
+        run(&["contract", "send", &vault, "open", "--from", "dev0", "--json"]).error_code(2),
+        "no_interface"
+    );
+}
+
+#[test]
+fn a_standard_token_error_needs_no_abi() {
+    let mut fixture = Fixture::new();
+    let token =
+        fixture.deploy(&format!("{}  36 0 REVERT", store_selector("ERC1155InvalidReceiver(address)")));
+    let hash = call_open(&fixture, &token);
+    fixture.both_show(&hash, &["ERC1155InvalidReceiver(receiver"]);
+}
+
+#[test]
+fn an_abi_in_the_browser_names_only_the_code_for_which_it_was_confirmed() {
+    let mut fixture = Fixture::new();
+    let contract = fixture.deploy("STOP");
+    let hash = call_open(&fixture, &contract);
+    // An older release stored no code hash.
+    for code_hash in [Value::Null, json!(keccak256("other code"))] {
+        let entries = json!([{ "kind": "function", "name": "open", "inputs": [], "outputs": [] }]);
+        let stored = json!({ contract.to_lowercase(): { "name": "Treasury", "entries": entries, "codeHash": code_hash } });
+        let Some(browser) = &mut fixture.browser else { return };
+        browser.look(&format!("localStorage.setItem('synod.interfaces', JSON.stringify({stored}))"));
+        fixture.explorer_shows("tx", &hash, &["open()"]);
+        fixture.explorer_shows("account", &contract, &["Confirm the ABI"]);
+        let browser = fixture.browser.as_mut().unwrap();
+        assert_eq!(browser.look("document.querySelector('h1').innerText"), "Contract");
+        assert_eq!(browser.look("document.querySelectorAll('.function').length"), 0);
+        browser.click("button", "Confirm the ABI");
+        browser.until(
+            "document.querySelector('h1')?.innerText === 'Treasury' && !!document.querySelector('.function')",
+        );
+    }
+}
