@@ -1,0 +1,13 @@
+#!/bin/sh
+# viem clients follow events through `synod testnet reorg` at depths 1, 5 and 50. Needs Node.js with npm, and Python 3.
+set -eu
+root="$(cd "$(dirname "$0")/../.." && pwd)"
+unset RPC
+set -- --ordering pow --mine 0 --nodes 3 --no-sync
+# shellcheck source=testnet/clients/network.sh
+. "$root/testnet/clients/network.sh"
+
+cp "$root/testnet/clients/deep_reorganisations.mjs" "$folder"
+cd "$folder"
+npm install --silent --no-audit --no-fund --prefix . viem@2
+node deep_reorganisations.mjs
