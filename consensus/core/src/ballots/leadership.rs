@@ -434,7 +434,8 @@ impl<V> Leadership<V> {
                 Some(format!("a leader ({} of {quorum} members would follow ballot {ballot})", willing.len()))
             }
             Role::Preparing { ballot, phase1 } => {
-                Some(format!("promises for ballot {ballot} ({} of {quorum} have begun)", phase1.began()))
+                let count = phase1.began().min(quorum);
+                Some(format!("promises for ballot {ballot} ({count} of {quorum} have begun)"))
             }
             Role::Following | Role::Leading { .. } => None,
         }

@@ -107,7 +107,10 @@ impl Bpcon {
                 None => "transactions".to_owned(),
             };
         };
-        let count = |votes: &Votes<Phase>| votes.values().filter(|vote| vote.choice.view == ballot).count();
+        let proposed = state.in_ballot(ballot).map(|vote| vote.choice);
+        let count = |votes: &Votes<Phase>| {
+            votes.values().filter(|vote| Some(vote.choice) == proposed).count().min(quorum)
+        };
         let is_proven = state.proof_in(ballot).is_some();
         match (self.common.me() == Some(primary), is_proven) {
             (true, false) => format!("echoes of slot {slot}: {} of {quorum}", count(&state.echoes)),

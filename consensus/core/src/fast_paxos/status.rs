@@ -68,7 +68,12 @@ impl FastPaxos {
     fn waits_for(&self) -> String {
         let slot = Slot(self.common.executed.0 + 1);
         if let Some(state) = self.slots.get(&slot) {
-            return format!("votes for slot {slot}: {} of {}", state.votes.len(), self.quorums.fast);
+            // Only votes for one value in one round add up to a quorum. Report the newest round's best value.
+            let support = |vote: &Vote| state.votes.values().filter(|other| *other == vote).count();
+            let best = state.votes.values().map(|vote| (vote.round, support(vote))).max();
+            let needed = best.map_or(self.quorums.fast, |(round, _)| self.quorums.of_round(round));
+            let count = best.map_or(0, |(_, count)| count.min(needed));
+            return format!("votes for slot {slot}: {count} of {needed}");
         }
         match self.leader() {
             Some(_) => "transactions".to_owned(),

@@ -109,9 +109,9 @@ impl Pbft {
             |votes: &Votes<Phase>| votes.values().filter(|vote| Some(vote.choice) == proposed).count();
         format!(
             "votes for slot {slot} ({} of {} prepares, {} of {quorum} commits)",
-            count(&state.prepares),
+            count(&state.prepares).min(quorum - 1),
             quorum - 1,
-            count(&state.commits)
+            count(&state.commits).min(quorum)
         )
     }
 }

@@ -112,18 +112,19 @@ impl Zab {
         let is_discovery = phase == "discovery";
         Some(match &self.role {
             Role::Looking(looking) => {
-                format!("a leader ({} of {quorum} members look for one)", looking.votes.len() + 1)
+                let have = (looking.votes.len() + 1).min(quorum);
+                format!("a leader ({have} of {quorum} members look for one)")
             }
             Role::Following(Following { leader, .. }) if is_discovery => {
                 format!("member {leader} to begin an epoch")
             }
             Role::Following(Following { leader, .. }) => format!("the history of member {leader}"),
             Role::Leading(leading) if is_discovery => {
-                let have = leading.followers.values().filter(|it| it.joined.is_some()).count();
+                let have = leading.followers.values().filter(|it| it.joined.is_some()).count().min(quorum);
                 format!("promises for its epoch ({have} of {quorum} have come)")
             }
             Role::Leading(leading) => {
-                let have = leading.followers.values().filter(|it| it.acked.is_some()).count();
+                let have = leading.followers.values().filter(|it| it.acked.is_some()).count().min(quorum);
                 format!("{quorum} members to take over its history ({have} have)")
             }
         })
