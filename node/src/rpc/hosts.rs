@@ -29,7 +29,7 @@ impl RpcConfig {
 }
 
 /// Returns true if a `Host` header is one of the `listed` names, `localhost`, or an IP address.
-pub(crate) fn is_ours(host: &str, listed: &[String]) -> bool {
+pub fn is_ours(host: &str, listed: &[String]) -> bool {
     let name = name_of(host);
     name.eq_ignore_ascii_case("localhost") || name.parse::<IpAddr>().is_ok() || is_listed(name, listed)
 }
@@ -62,7 +62,7 @@ fn is_extension(origin: &[u8]) -> bool {
 }
 
 /// Returns true if `origin` has the same host and port as `host`.
-pub(crate) fn is_origin_of(origin: &[u8], host: &str) -> bool {
+pub fn is_origin_of(origin: &[u8], host: &str) -> bool {
     let Ok(origin) = str::from_utf8(origin) else { return false };
     [("http://", ":80"), ("https://", ":443")].into_iter().any(|(scheme, port)| {
         let plain = |text: &str| text.strip_suffix(port).unwrap_or(text).to_ascii_lowercase();

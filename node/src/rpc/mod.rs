@@ -23,7 +23,8 @@ mod discover;
 pub mod ethereum;
 #[doc(hidden)]
 pub mod fuzzing;
-pub(crate) mod hosts;
+#[doc(hidden)]
+pub mod hosts;
 mod large;
 pub mod limits;
 pub(crate) mod log_cache;
