@@ -129,16 +129,34 @@ pub fn figures<P: Simulated>(members: usize, blocks: u64) -> Figures {
     decide(&mut world, blocks);
     let decisions = world.processes[0].node.length().max(1);
     let Meter { kinds, received, .. } = world.meter.take().unwrap_or_default();
-    let sum = |of: fn(&(u64, u64)) -> u64| kinds.values().map(of).sum::<u64>() / decisions;
+    let messages = rounded_averages(kinds.values().map(|sums| sums.0).collect(), decisions);
+    let bytes = rounded_averages(kinds.values().map(|sums| sums.1).collect(), decisions);
     Figures {
         members,
         quorum: world.committee.quorum(),
         decisions,
-        messages: sum(|kind| kind.0),
-        bytes: sum(|kind| kind.1),
-        received: received.into_values().max().unwrap_or(0) / decisions,
-        kinds: kinds.iter().map(|(kind, sums)| (*kind, (sums.0 / decisions, sums.1 / decisions))).collect(),
+        messages: messages.iter().sum(),
+        bytes: bytes.iter().sum(),
+        received: rounded_average(received.into_values().max().unwrap_or(0), decisions),
+        kinds: kinds.into_keys().zip(messages.into_iter().zip(bytes)).collect(),
     }
+}
+
+fn rounded_average(sum: u64, count: u64) -> u64 {
+    (sum + count / 2) / count
+}
+
+/// Divides each sum by `count`, so that the results add up to the rounded average of the total. The sums with the
+/// largest remainders are rounded up, and the others down.
+fn rounded_averages(sums: Vec<u64>, count: u64) -> Vec<u64> {
+    let mut averages: Vec<u64> = sums.iter().map(|sum| sum / count).collect();
+    let missing = rounded_average(sums.iter().sum(), count) - averages.iter().sum::<u64>();
+    let mut by_remainder: Vec<usize> = (0..sums.len()).collect();
+    by_remainder.sort_by_key(|index| std::cmp::Reverse(sums[*index] % count));
+    for index in by_remainder.into_iter().take(missing as usize) {
+        averages[index] += 1;
+    }
+    averages
 }
 
 /// Creates a fault-free simulation that counts messages.
@@ -163,5 +181,17 @@ fn decide<P: Simulated>(world: &mut World<ModelChain<P>>, blocks: u64) {
         && let Some(event) = world.scheduler.take()
     {
         world.handle(event);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::rounded_averages;
+
+    #[test]
+    fn averages_add_up_to_the_rounded_total() {
+        assert_eq!(rounded_averages(vec![19, 19, 21], 10), [2, 2, 2]);
+        assert_eq!(rounded_averages(vec![3, 4, 3], 10), [0, 1, 0]);
+        assert_eq!(rounded_averages(vec![16, 15, 17], 10), [2, 1, 2]);
     }
 }
