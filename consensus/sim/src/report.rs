@@ -236,6 +236,9 @@ pub struct Report {
     pub command: String,
     /// The readable trace, if it was asked for.
     pub trace: Vec<String>,
+    /// The events behind the lines of `trace`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub trace_events: Vec<crate::trace::TraceEvent>,
 }
 
 impl Report {

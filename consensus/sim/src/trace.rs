@@ -6,9 +6,12 @@
 //! process.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use synod_consensus_core::committee;
 use synod_consensus_core::time::Time;
 
 use crate::words::{Names, Words, list};
@@ -18,10 +21,91 @@ use crate::words::{Names, Words, list};
 pub struct Trace {
     hasher: Sha256,
     batch: Vec<u8>,
-    lines: Option<Vec<String>>,
+    lines: Option<Vec<TraceEvent>>,
     events: u64,
     names: Names,
     liars: BTreeSet<usize>,
+}
+
+/// One line of a readable trace, as a value from which diagrams are drawn.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TraceEvent {
+    /// The virtual time, in microseconds.
+    pub at_us: u64,
+    /// The process that acts, or that sent the message. `None` for a change of the network.
+    pub process: Option<TracedProcess>,
+    /// What kind of event this is.
+    pub kind: TraceKind,
+    /// The message, or a phrase that follows the process's name.
+    pub text: String,
+}
+
+/// A process that a trace mentions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TracedProcess {
+    /// The process's number.
+    pub index: usize,
+    /// True if the process is Byzantine.
+    pub is_byzantine: bool,
+}
+
+/// The kind of an event in a trace.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum TraceKind {
+    /// A message is delivered.
+    Message {
+        /// The receiver.
+        to: TracedProcess,
+        /// The message's type, such as `COMMIT`.
+        name: String,
+    },
+    /// The process decides a value, or moves its tip.
+    Decision,
+    /// The process learns that a block is final.
+    Finality,
+    /// The process learns of a new leader.
+    NewLeader,
+    /// The process detects a fault, or undoes blocks.
+    Objection,
+    /// The process goes down.
+    Stop,
+    /// The process starts again.
+    Restart,
+    /// A Byzantine process changes its attack.
+    NewAttack,
+    /// Any other event.
+    Other,
+}
+
+impl TraceKind {
+    pub(crate) fn of_committee_event(event: &committee::Event) -> Self {
+        match event {
+            committee::Event::Certified(_) => Self::Finality,
+            committee::Event::LeaderChanged { .. } => Self::NewLeader,
+            committee::Event::Caught(_) | committee::Event::Diverged { .. } => Self::Objection,
+            _ => Self::Other,
+        }
+    }
+}
+
+impl fmt::Display for TraceEvent {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{} ", Time(self.at_us))?;
+        if let Some(process) = self.process {
+            write!(formatter, "{process} ")?;
+        }
+        if let TraceKind::Message { to, .. } = self.kind {
+            write!(formatter, "-> {to}: ")?;
+        }
+        formatter.write_str(&self.text)
+    }
+}
+
+impl fmt::Display for TracedProcess {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}{}", self.index, if self.is_byzantine { "*" } else { "" })
+    }
 }
 
 /// The number of event bytes that are buffered before they are hashed.
@@ -55,10 +139,10 @@ impl Trace {
         }
     }
 
-    /// Adds a readable line. `line` is called only if the trace keeps text.
+    /// Adds a readable line about the network. `line` is called only if the trace keeps text.
     pub fn line(&mut self, at: Time, line: impl FnOnce() -> String) {
         if let Some(lines) = self.lines.as_mut().filter(|lines| lines.len() < LINES) {
-            lines.push(format!("{at:>12} {}", line()));
+            lines.push(TraceEvent { at_us: at.0, process: None, kind: TraceKind::Other, text: line() });
         }
     }
 
@@ -70,23 +154,32 @@ impl Trace {
         to: usize,
         words: impl FnOnce(&mut Names) -> Words,
     ) {
-        let star = self.star(to);
-        self.deed(at, from, |names| format!("-> {to}{star}: {}", words(names)));
+        if self.lines.is_some() {
+            let words = words(&mut self.names);
+            let to = TracedProcess { index: to, is_byzantine: self.liars.contains(&to) };
+            let kind = TraceKind::Message { to, name: words.name.to_owned() };
+            self.deed(at, from, kind, |_| words.to_string());
+        }
     }
 
     /// Adds a line of text that describes an action of a process.
-    pub(crate) fn deed(&mut self, at: Time, process: usize, clause: impl FnOnce(&mut Names) -> String) {
-        if self.lines.is_some() {
-            let star = self.star(process);
-            let clause = clause(&mut self.names);
-            self.line(at, || format!("{process}{star} {clause}"));
+    pub(crate) fn deed(
+        &mut self,
+        at: Time,
+        process: usize,
+        kind: TraceKind,
+        clause: impl FnOnce(&mut Names) -> String,
+    ) {
+        if let Some(lines) = self.lines.as_mut().filter(|lines| lines.len() < LINES) {
+            let process = Some(TracedProcess { index: process, is_byzantine: self.liars.contains(&process) });
+            lines.push(TraceEvent { at_us: at.0, process, kind, text: clause(&mut self.names) });
         }
     }
 
     /// Marks a process as Byzantine in this and all later lines of the trace.
     pub(crate) fn liar(&mut self, at: Time, process: usize, clause: &str) {
         self.liars.insert(process);
-        self.deed(at, process, |_| clause.to_owned());
+        self.deed(at, process, TraceKind::Other, |_| clause.to_owned());
     }
 
     /// Adds a line of text for cut links, which are given as pairs of a sender and a receiver.
@@ -106,17 +199,19 @@ impl Trace {
         });
     }
 
-    fn star(&self, process: usize) -> &'static str {
-        if self.liars.contains(&process) { "*" } else { "" }
-    }
-
     /// Returns the number of recorded events.
     pub fn events(&self) -> u64 {
         self.events
     }
 
     /// Returns the hash of all events, and the lines of text.
-    pub fn finish(mut self) -> (String, Vec<String>) {
+    pub fn finish(self) -> (String, Vec<String>) {
+        let (hash, events) = self.into_events();
+        (hash, events.iter().map(TraceEvent::to_string).collect())
+    }
+
+    /// Returns the hash of all events, and the events that have a line of text.
+    pub(crate) fn into_events(mut self) -> (String, Vec<TraceEvent>) {
         self.hasher.update(&self.batch);
         let hash: [u8; 32] = self.hasher.finalize().into();
         (alloy_primitives::hex::encode(hash), self.lines.unwrap_or_default())

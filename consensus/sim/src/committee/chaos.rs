@@ -5,6 +5,7 @@ use super::ordering::{Lies, Simulated};
 use super::{DELTA_MS, Event, World};
 use crate::report::Timing;
 use crate::swarm::Fault;
+use crate::trace::TraceKind;
 use synod_consensus_core::committee::MemberIndex;
 
 /// The minimum and maximum time between two attempts to inject a fault, in milliseconds.
@@ -50,7 +51,8 @@ impl<C: Chain> World<C> {
             Fault::SlowDisk if self.seed >= FIRST_SEED_WITH_HANGS => {
                 let hang_ms = self.random.between(500, 12_000);
                 self.processes[at].hangs_until = now.plus_ms(hang_ms);
-                self.trace.deed(now, at, |_| format!("has a ledger that hangs for {hang_ms} ms"));
+                self.trace
+                    .deed(now, at, TraceKind::Other, |_| format!("has a ledger that hangs for {hang_ms} ms"));
                 self.count("ledger hangs");
             }
             Fault::Clock => self.draw_clock(at),
@@ -128,7 +130,7 @@ impl<C: Chain> World<C> {
             return;
         }
         self.count("crash");
-        self.trace.deed(self.scheduler.now(), at, |_| "loses power".to_owned());
+        self.trace.deed(self.scheduler.now(), at, TraceKind::Stop, |_| "loses power".to_owned());
         self.processes[at].power_cut(&mut self.random);
         let down = self.random.between(20, 5_000);
         self.scheduler.schedule(self.scheduler.now().plus_ms(down), Event::Restart { process: at as u8 });
@@ -227,8 +229,9 @@ impl<C: Chain> World<C> {
                 liar.conspire(lie, victims);
             }
             let said = liar.volunteer(view.map_or(0, |((view, _), _)| view), &mut self.random);
-            self.trace
-                .deed(now, at, |_| format!("lies now: {}", liar.lie().map_or("not at all", Fault::name)));
+            self.trace.deed(now, at, TraceKind::NewAttack, |_| {
+                format!("lies now: {}", liar.lie().map_or("not at all", Fault::name))
+            });
             if let Some(lie) = liar.lie() {
                 self.coverage.entry(lie.name()).and_modify(|count| *count += 1).or_insert(1);
             }

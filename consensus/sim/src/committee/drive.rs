@@ -11,6 +11,7 @@ use super::ordering::{Lies, Simulated};
 use super::{BASE_TIMEOUT_MS, Envelope, Event, FaultOf, MessageOf, Packet, World};
 use crate::ledger::Complaint;
 use crate::swarm::Fault;
+use crate::trace::TraceKind;
 use crate::words::{Spoken as _, Words, committee_event, short};
 use synod_consensus_core::committee::{CommitteeMessage as _, Event as Told, Job, MemberIndex, Outcome};
 use synod_consensus_core::effects::Effect;
@@ -63,7 +64,9 @@ impl<C: Chain> World<C> {
         self.trace.event(self.scheduler.now(), 6, at, 0);
         let is_left_broken = self.healed_at.is_some() && !self.core.contains(&at);
         if self.processes[at].replica.is_none() && (!is_left_broken || !self.processes[at].is_honest()) {
-            self.trace.deed(self.scheduler.now(), at, |_| "starts again from its disk".to_owned());
+            self.trace.deed(self.scheduler.now(), at, TraceKind::Restart, |_| {
+                "starts again from its disk".to_owned()
+            });
             self.start(at);
         }
     }
@@ -400,7 +403,7 @@ impl<C: Chain> World<C> {
         };
         self.ask_node(at);
         self.trace.event(now, 7, at, position.slot.0);
-        self.trace.deed(now, at, |names| {
+        self.trace.deed(now, at, TraceKind::Decision, |names| {
             format!("decides {} for slot {}: block {}", names.body(body), position.slot, short(hash))
         });
         if body.is_empty() {
@@ -478,7 +481,9 @@ impl<C: Chain> World<C> {
     }
 
     fn told(&mut self, at: usize, event: Told) {
-        self.trace.deed(self.scheduler.now(), at, |names| committee_event(&event, names));
+        self.trace.deed(self.scheduler.now(), at, TraceKind::of_committee_event(&event), |names| {
+            committee_event(&event, names)
+        });
         match event {
             Told::Certified(certificate) => {
                 self.check_certificate(at, &certificate);
@@ -515,7 +520,8 @@ impl<C: Chain> World<C> {
 
     /// Records an accusation, and checks that an honest member never accuses another honest member (A9).
     fn accused(&mut self, at: usize, peer: Peer, fault: &FaultOf<C>) {
-        self.trace.deed(self.scheduler.now(), at, |_| format!("accuses {peer}: it {fault}"));
+        self.trace
+            .deed(self.scheduler.now(), at, TraceKind::Objection, |_| format!("accuses {peer}: it {fault}"));
         let Some(member) = self.committee.member(peer) else { return };
         // A Byzantine member's accusations need not be true.
         if self.processes[at].is_honest() && self.is_honest(member) {

@@ -555,7 +555,7 @@ impl<C: Chain> World<C> {
         let events = self.trace.events();
         let virtual_ms = self.scheduler.now().0 / 1000;
         let has_liars = self.liars() > 0;
-        let (trace_hash, trace) = self.trace.finish();
+        let (trace_hash, trace_events) = self.trace.into_events();
         Report {
             options: options.clone(),
             nodes: self.committee.len(),
@@ -568,7 +568,8 @@ impl<C: Chain> World<C> {
             coverage: self.coverage.into_iter().map(|(name, count)| (name.to_owned(), count)).collect(),
             violation: self.violation,
             command: options.command(),
-            trace,
+            trace: trace_events.iter().map(ToString::to_string).collect(),
+            trace_events,
         }
     }
 }

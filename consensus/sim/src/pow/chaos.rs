@@ -5,6 +5,7 @@ use super::node::Clock;
 use super::{Event, World};
 use crate::ledger::Ledger;
 use crate::swarm::Fault;
+use crate::trace::TraceKind;
 use synod_consensus_core::{Input, Peer};
 
 /// The minimum and maximum time between two attempts to inject a fault, in milliseconds.
@@ -129,7 +130,7 @@ impl<L: Ledger> World<'_, L> {
             self.count("crash with unsynced blocks");
         }
         self.count("crash");
-        self.trace.line(self.scheduler.now(), || format!("{node} loses power"));
+        self.trace.deed(self.scheduler.now(), node, TraceKind::Stop, |_| "loses power".to_owned());
         self.nodes[node].power_cut(&mut self.random);
         let down = self.random.between(50, 8_000);
         self.scheduler.schedule(self.scheduler.now().plus_ms(down), Event::Restart { node: node as u8 });

@@ -9,6 +9,7 @@ use super::chaos::Heal;
 use super::{Event, World};
 use crate::ledger::{DiskState, Ledger, SyncError};
 use crate::swarm::Fault;
+use crate::trace::TraceKind;
 
 /// Milliseconds between two attempts to sync a full disk.
 const RETRY_MS: u64 = 250;
@@ -57,7 +58,7 @@ impl<L: Ledger> World<'_, L> {
             return;
         }
         self.count("disk full");
-        self.trace.line(self.scheduler.now(), || format!("{node} has a full disk"));
+        self.trace.deed(self.scheduler.now(), node, TraceKind::Other, |_| "has a full disk".to_owned());
         self.nodes[node].is_full = true;
         self.nodes[node].ledger.set_disk(DiskState::Full);
         let lasts = self.random.between(FULL_MS.0, FULL_MS.1);

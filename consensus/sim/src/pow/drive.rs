@@ -8,6 +8,7 @@ use synod_types::{BlockHash, UnixMillis, mutant};
 use super::node::NodeInput;
 use super::{EPOCH_MS, Event, World, grind, recipient, short};
 use crate::ledger::{Ledger, Template};
+use crate::trace::TraceKind;
 use crate::words::{Spoken as _, mining_event};
 use synod_consensus_core::effects::Effect;
 use synod_consensus_core::pow::{Body, Event as Told, Fault, Job, Message, Outcome, ProofOfWork};
@@ -28,7 +29,7 @@ impl<L: Ledger> World<'_, L> {
         let now = self.scheduler.now();
         let wall = self.wall(node);
         if self.nodes[node].run > 0 {
-            self.trace.deed(now, node, |_| "starts again from its disk".to_owned());
+            self.trace.deed(now, node, TraceKind::Restart, |_| "starts again from its disk".to_owned());
         }
         let config = self.config.clone();
         self.nodes[node].start(config, seed, now, wall);
@@ -108,7 +109,7 @@ impl<L: Ledger> World<'_, L> {
         if let Some(body) = solved {
             state.search = None;
             self.facts.add(&body, true);
-            self.trace.deed(now, index, |names| {
+            self.trace.deed(now, index, TraceKind::Other, |names| {
                 format!("finds block {}", names.block_at(body.hash(), body.height()))
             });
             self.attacker_sees(&body);
@@ -265,7 +266,9 @@ impl<L: Ledger> World<'_, L> {
         body: &alloy_primitives::Bytes,
     ) {
         self.trace.event(self.scheduler.now(), 7, node, short(hash));
-        self.trace.deed(self.scheduler.now(), node, |names| format!("makes {} its tip", names.block(hash)));
+        self.trace.deed(self.scheduler.now(), node, TraceKind::Decision, |names| {
+            format!("makes {} its tip", names.block(hash))
+        });
         let parent = self.facts.parent(hash);
         if parent != self.nodes[node].ledger.tip() {
             if self.facts.get(parent).is_none_or(|fact| fact.valid) {
@@ -349,7 +352,7 @@ impl<L: Ledger> World<'_, L> {
     }
 
     fn told(&mut self, node: usize, event: &Told) {
-        self.trace.deed(self.scheduler.now(), node, |names| mining_event(event, names));
+        self.trace.deed(self.scheduler.now(), node, TraceKind::Objection, |names| mining_event(event, names));
         match event {
             Told::Reorganised { depth, .. } => {
                 self.count("reorg");
@@ -369,7 +372,9 @@ impl<L: Ledger> World<'_, L> {
     }
 
     pub(super) fn accused(&mut self, node: usize, peer: Peer, fault: &Fault) {
-        self.trace.deed(self.scheduler.now(), node, |_| format!("accuses {peer}: it {fault}"));
+        self.trace.deed(self.scheduler.now(), node, TraceKind::Objection, |_| {
+            format!("accuses {peer}: it {fault}")
+        });
         let is_soft = matches!(fault, Fault::TimedOut(_) | Fault::EmptyPromise);
         if (peer.0 as usize) < self.nodes.len() && !is_soft {
             self.violate("A9", || format!("node {node} accuses the honest node {peer}: {fault}"));

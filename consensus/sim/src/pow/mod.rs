@@ -268,7 +268,7 @@ impl<'a, L: Ledger> World<'a, L> {
     fn report(self, options: &Options, blocks: u64) -> Report {
         let events = self.trace.events();
         let virtual_ms = self.scheduler.now().0 / 1000;
-        let (trace_hash, trace) = self.trace.finish();
+        let (trace_hash, trace_events) = self.trace.into_events();
         Report {
             options: options.clone(),
             nodes: self.nodes.len(),
@@ -281,7 +281,8 @@ impl<'a, L: Ledger> World<'a, L> {
             coverage: self.coverage.into_iter().map(|(name, count)| (name.to_owned(), count)).collect(),
             violation: self.violation,
             command: options.command(),
-            trace,
+            trace: trace_events.iter().map(ToString::to_string).collect(),
+            trace_events,
         }
     }
 }

@@ -18,6 +18,7 @@ use super::{EPOCH_MS, GENESIS_BITS, POWER, Setting, World, genesis, recipient};
 use crate::ledger::{Ledger, ModelLedger, SharedArchive};
 use crate::report::{Options, Report, Timing};
 use crate::swarm::Fault;
+use crate::trace::TraceKind;
 use synod_consensus_core::pow::Limits;
 use synod_consensus_core::time::Time;
 
@@ -166,7 +167,7 @@ impl<L: Ledger> World<'_, L> {
         let mut running: Vec<usize> = (0..self.nodes.len()).filter(is_running).collect();
         while running.len() > self.nodes.len().saturating_sub(stopped) {
             let node = running.swap_remove(self.random.below(running.len() as u64) as usize);
-            self.trace.line(now, || format!("{node} stops for good"));
+            self.trace.deed(now, node, TraceKind::Stop, |_| "stops for good".to_owned());
             self.nodes[node].power_cut(&mut self.random);
         }
         let is_served = |node: &usize| self.trial.as_ref().is_some_and(|trial| trial.served[*node]);
