@@ -34,6 +34,8 @@ mod strategy;
 mod switching;
 mod sync;
 pub mod twins;
+#[doc(hidden)]
+pub mod view_based;
 pub(crate) mod zab;
 
 #[cfg(feature = "mutants")]

@@ -6,12 +6,12 @@ use std::rc::Rc;
 use synod_consensus::committee::{
     Attestation, CommitteeMessage, Event, Evidence, History, MemberIndex, Outcome, SignedStatement,
 };
+use synod_consensus::sim::committee::view_based::{Content, ViewBased};
 use synod_consensus::views::messages::{View, Vote};
 use synod_consensus::{Durable, Effect, FrameNumber, Input, Replica, Time};
 use synod_types::codec;
 
 use super::messages::{Kind, Meaning, MessageId, MessageSet, Messages, Variant, only};
-use super::protocols::{Content, ViewBased};
 use super::setting::{Map, SLOT, Setting, Value};
 use crate::explore::member::{Synced, WALL};
 

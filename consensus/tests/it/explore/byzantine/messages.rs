@@ -7,9 +7,9 @@ use std::fmt;
 use alloy_primitives::U256;
 use synod_consensus::Verified;
 use synod_consensus::committee::{Attested, MemberIndex};
+use synod_consensus::sim::committee::view_based::{Content, ViewBased};
 use synod_consensus::views::messages::{Carried, Choice, Phase, View};
 
-use super::protocols::{Content, ViewBased};
 use super::setting::{Map, Setting, Value};
 
 pub(super) type MessageId = u8;

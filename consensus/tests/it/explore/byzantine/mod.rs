@@ -54,18 +54,17 @@ mod adversary;
 mod honest;
 mod messages;
 mod moves;
-mod protocols;
 mod search;
 mod setting;
 
 use synod_consensus::bpcon::Bpcon;
 use synod_consensus::pbft::Pbft;
+use synod_consensus::sim::committee::view_based::ViewBased;
 use synod_consensus::views::View;
 use synod_types::mutant;
 
 use honest::Rule::{self, Agreement, Durability, NoFalseAccusation};
 use messages::{Kind, Meaning};
-use protocols::ViewBased;
 use search::Search;
 use setting::{Bounds, Value};
 

@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 
 use synod_consensus::committee::MemberIndex;
+use synod_consensus::sim::committee::view_based::ViewBased;
 
 use super::honest::{Honest, Shared, Step, Summary, Violation};
 use super::messages::{Kind, MessageId, MessageSet, ids, only};
-use super::protocols::ViewBased;
 use super::setting::{Map, Value};
 
 /// The number of a state of one member.

@@ -6,13 +6,13 @@
 use std::collections::VecDeque;
 
 use synod_consensus::Random;
+use synod_consensus::sim::committee::view_based::ViewBased;
 use synod_consensus::views::View;
 
 use super::adversary::Adversary;
 use super::honest::{Honest, Rule, Shared, Step, Summary, Violation};
 use super::messages::{Kind, Meaning, MessageSet, ids};
 use super::moves::{LocalId, Moves};
-use super::protocols::ViewBased;
 use super::setting::{Bounds, Map, Setting, Value};
 
 /// The number of steps that a random run attempts.

@@ -1,21 +1,34 @@
-//! Gives PBFT and BPCon one interface for the search. BPCon's ballots are called views here.
+//! Gives PBFT and BPCon one interface for code that builds Byzantine messages: the traitors of scenes, and the
+//! exhaustive search in the tests. BPCon's ballots are called views here.
 
-use synod_consensus::bpcon::{self, Bpcon};
-use synod_consensus::committee::{Attestation, Certificate, Config, Payload, Signatures};
-use synod_consensus::pbft::{self, Pbft};
-use synod_consensus::sim::committee::ordering::Simulated;
-use synod_consensus::views::messages::{Carried, Choice, Decision, NewView, Phase, View, ViewChange, Vote};
+use synod_consensus_core::bpcon::{self, Bpcon};
+use synod_consensus_core::committee::{Attestation, Certificate, Config, Payload, Signatures};
+use synod_consensus_core::pbft::{self, Pbft};
+use synod_consensus_core::views::messages::{
+    Carried, Choice, Decision, NewView, Phase, View, ViewChange, Vote,
+};
+
+use super::ordering::Simulated;
 
 /// A protocol with views, in which a proposal is followed by two rounds of votes.
-pub(super) trait ViewBased: Simulated<Config = Config> + Clone {
+pub trait ViewBased: Simulated<Config = Config> + Clone {
     type Phase: Phase;
     type Carried: Carried;
+    /// True if the primary collects the first round of votes, and casts one itself. Otherwise the other members
+    /// broadcast their votes, and the proposal counts as the primary's vote.
+    const PRIMARY_COLLECTS: bool;
+
+    /// Returns the view that this member is in, or is changing to.
+    fn current_view(&self) -> View;
 
     /// Builds the message with this content, if the protocol has such a message.
     fn message(content: Content<Self>) -> Option<Self::Message>;
 
     /// Returns the content of a vote, attestation, VIEW-CHANGE or NEW-VIEW.
     fn statement(message: Self::Message) -> Option<Content<Self>>;
+
+    /// Returns the content of a proof or a commit certificate.
+    fn quorum_content(message: Self::Message) -> Option<Content<Self>>;
 
     fn complaint(view: View) -> Self::Message;
 
@@ -32,7 +45,7 @@ pub(super) trait ViewBased: Simulated<Config = Config> + Clone {
 
 /// The content of a message that carries signatures.
 #[derive(Clone)]
-pub(super) enum Content<P: ViewBased> {
+pub enum Content<P: ViewBased> {
     Vote(Vote<P::Phase>, Option<Payload>),
     Proof(Vote<P::Phase>, Signatures),
     Decision(Decision),
@@ -44,7 +57,7 @@ pub(super) enum Content<P: ViewBased> {
 
 /// The state of the slot, as a VIEW-CHANGE reports it.
 #[derive(Clone)]
-pub(super) enum Report<P: ViewBased> {
+pub enum Report<P: ViewBased> {
     Nothing,
     Echoed(Vote<P::Phase>),
     Proven(Vote<P::Phase>, Signatures),
@@ -54,6 +67,11 @@ pub(super) enum Report<P: ViewBased> {
 impl ViewBased for Pbft {
     type Phase = pbft::messages::Phase;
     type Carried = pbft::messages::CarriedOver;
+    const PRIMARY_COLLECTS: bool = false;
+
+    fn current_view(&self) -> View {
+        self.view().0
+    }
 
     fn message(content: Content<Self>) -> Option<pbft::Message> {
         use pbft::messages::{Message, Phase};
@@ -84,6 +102,13 @@ impl ViewBased for Pbft {
         }
     }
 
+    fn quorum_content(message: pbft::Message) -> Option<Content<Self>> {
+        match message {
+            pbft::Message::Decided(decision) => Some(Content::Decision(decision)),
+            _ => None,
+        }
+    }
+
     fn complaint(view: View) -> pbft::Message {
         pbft::Message::Complaint(view)
     }
@@ -110,6 +135,11 @@ impl ViewBased for Pbft {
 impl ViewBased for Bpcon {
     type Phase = bpcon::messages::Phase;
     type Carried = bpcon::messages::CarriedOver;
+    const PRIMARY_COLLECTS: bool = true;
+
+    fn current_view(&self) -> View {
+        self.ballot().0
+    }
 
     fn message(content: Content<Self>) -> Option<bpcon::Message> {
         use bpcon::messages::{Message, Phase, Proof};
@@ -136,6 +166,14 @@ impl ViewBased for Bpcon {
             Message::Promise(promise) => Some(Content::ViewChange(promise)),
             Message::NewBallot(new_ballot) => Some(Content::NewView(new_ballot)),
             Message::Attestation(attestation) => Some(Content::Attestation(attestation)),
+            _ => None,
+        }
+    }
+
+    fn quorum_content(message: bpcon::Message) -> Option<Content<Self>> {
+        match message {
+            bpcon::Message::Prepare(proof) => Some(Content::Proof(proof.pre_prepare, proof.echoes)),
+            bpcon::Message::Committed(decision) => Some(Content::Decision(decision)),
             _ => None,
         }
     }
