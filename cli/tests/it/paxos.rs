@@ -20,3 +20,19 @@ fn members_under_paxos_survive_a_soak() {
 fn a_member_that_was_away_comes_through_an_epoch_that_is_over() {
     majority::comes_through_an_epoch_that_is_over("paxos");
 }
+
+#[test]
+fn the_word_leader_follows_each_election() {
+    let (net, _) = Net::up(&["--ordering", "paxos"]);
+    net.pay(0);
+    let first = net.number(0, "leader") as usize;
+    assert_eq!(net.json(&["testnet", "stop", "leader", "--kill"])["nodes"][0], format!("node{first}"));
+    let survivor = (first + 1) % 3;
+    net.pay(survivor);
+    let second = net.number(survivor, "leader") as usize;
+    assert_eq!(net.json(&["testnet", "logs", "leader"])["nodes"][0]["name"], format!("node{second}"));
+    net.json(&["testnet", "fault", "crash", "leader"]);
+    net.until("the second leader to stop", || {
+        net.json(&["testnet", "status"])["nodes"][second]["state"] == "stopped"
+    });
+}

@@ -17,6 +17,7 @@ use synod_testnet::network::Testnet;
 use synod_testnet::process::{last_lines, log_file};
 
 use super::failure;
+use super::leader::find_node;
 use crate::client::interrupt;
 use crate::context::Context;
 use crate::failure::Outcome;
@@ -33,7 +34,7 @@ const READ_LIMIT: u64 = 256 * 1024;
     after_help = "Examples:\n  synod testnet logs node1 --lines 50\n  synod testnet logs --follow\n  synod testnet logs | grep WARN"
 )]
 pub(crate) struct Logs {
-    /// Node whose log to show, such as node2 or just 2 [default: all nodes]
+    /// Node whose log to show: a name such as node2, a number, or `leader` [default: all nodes]
     node: Option<String>,
     /// Number of lines to show from each log
     #[arg(long, short = 'n', default_value_t = 20)]
@@ -46,7 +47,7 @@ pub(crate) struct Logs {
 impl Logs {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let nodes = match &self.node {
-            Some(name) => vec![testnet.find(name).map_err(failure)?],
+            Some(name) => vec![find_node(name, testnet, context)?],
             None => read_endpoints(testnet.root()).map_err(failure)?.nodes,
         };
         if self.follow {

@@ -20,6 +20,7 @@ mod container;
 mod faucet;
 mod fault;
 mod flags;
+mod leader;
 mod logs;
 pub(crate) mod names;
 mod nodes;

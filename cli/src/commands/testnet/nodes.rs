@@ -14,6 +14,7 @@ use synod_testnet::process::{self, ANSWER};
 use super::browser::AddedChain;
 use super::failure;
 use super::fault::name_ended;
+use super::leader::{LEADER, find_node};
 use crate::client::locate::Located;
 use crate::client::{CallError, Node};
 use crate::commands::validator::admit_local_node;
@@ -32,9 +33,11 @@ pub(crate) struct Status {}
 
 /// Stop one node
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  synod testnet stop 2\n  synod testnet stop node2 --kill")]
+#[command(
+    after_help = "Examples:\n  synod testnet stop 2\n  synod testnet stop node2 --kill\n  synod testnet stop leader --kill"
+)]
 pub(crate) struct Stop {
-    /// Node to stop, such as node2 or just 2
+    /// Node to stop: a name such as node2, a number, or `leader`
     node: String,
     /// Kill the node with SIGKILL instead of shutting it down cleanly
     #[arg(long)]
@@ -88,8 +91,8 @@ impl Status {
 
 impl Stop {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
-        let ran = testnet.stop(&self.node, self.kill).map_err(failure)?;
-        let name = testnet.find(&self.node).map_err(failure)?.name;
+        let name = find_node(&self.node, testnet, context)?.name;
+        let ran = testnet.stop(&name, self.kill).map_err(failure)?;
         context.output.result(&Done::new(&[name], if ran { "stopped" } else { "was not running" }));
         Ok(())
     }
@@ -97,8 +100,14 @@ impl Stop {
 
 impl Start {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
+        let name = find_node(&self.node, testnet, context)?.name;
+        if self.node == LEADER {
+            context
+                .output
+                .warning("the current leader is already running; start a former leader by its number");
+        }
         let progress = context.output.progress("starting");
-        let started = testnet.start(&self.node).map_err(failure)?;
+        let started = testnet.start(&name).map_err(failure)?;
         drop(progress);
         context.output.result(&Done::new(&[started.name], "ready"));
         Ok(())

@@ -26,6 +26,7 @@ use synod_testnet::network::Testnet;
 
 use self::witness::{Seen, Witness};
 use super::failure;
+use super::leader::find_node;
 use super::nodes::client;
 use crate::choice::{Choice, one_of};
 use crate::client::{CallError, Settle, interrupt};
@@ -46,7 +47,7 @@ const EACH: Duration = Duration::from_secs(5);
     after_help = "Examples:\n  synod testnet attack 3 equivocate\n  synod testnet attack 3 silent --for 60s\n  synod testnet attack --all\n  synod testnet attack --split --force"
 )]
 pub(crate) struct AttackCommand {
-    /// Node to make Byzantine, such as node3 or just 3
+    /// Node to make Byzantine: a name such as node3, a number, or `leader`
     #[arg(required_unless_present_any = ["all", "split"], conflicts_with_all = ["all", "split"])]
     node: Option<String>,
     /// Kind of attack
@@ -85,7 +86,7 @@ impl AttackCommand {
             let kinds = if self.only.is_empty() { Attack::ALL.to_vec() } else { self.only };
             return drill::run(testnet, context, &kinds, self.length.unwrap_or(EACH), self.force);
         };
-        let liar = testnet.find(node).map_err(failure)?;
+        let liar = find_node(node, testnet, context)?;
         guard::check(testnet, &liar, self.force)?;
         let witness = Witness::new(testnet, &liar)?;
         let progress = context.output.progress(format!("restarting {}", liar.name));

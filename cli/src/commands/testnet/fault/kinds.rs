@@ -35,7 +35,7 @@ pub(crate) struct Lasting {
 /// The argument that selects the network links affected by a fault.
 #[derive(Debug, Args)]
 pub(crate) struct Where {
-    /// All links of a node (2), one link (0-1), or one direction of a link (0:1) [default: all links]
+    /// All links of a node (2 or `leader`), one link (0-1), or one direction of a link (0:1) [default: all links]
     #[arg(value_name = "WHERE")]
     pub(super) places: Vec<String>,
 }
@@ -70,7 +70,7 @@ pub(crate) struct Partition {
     after_help = "Examples:\n  synod testnet fault cut 0-1 2-3\n  synod testnet fault cut 0:1 --for 30s"
 )]
 pub(crate) struct Cut {
-    /// A link (0-1), one direction of it (0:1, from node0 to node1), or all links of a node (2)
+    /// A link (0-1), one direction of it (0:1, from node0 to node1), or all links of a node (2 or `leader`)
     #[arg(required = true, value_name = "WHERE")]
     pub(super) places: Vec<String>,
     /// Hold all data back instead of closing the connections
@@ -178,7 +178,7 @@ pub(crate) struct Reorder {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet fault pause 2 --for 30s")]
 pub(crate) struct Pause {
-    /// Nodes to suspend, such as node2 or just 2
+    /// Nodes to suspend, such as node2, 2 or `leader`
     #[arg(required = true)]
     pub(super) nodes: Vec<String>,
     #[command(flatten)]
@@ -189,7 +189,7 @@ pub(crate) struct Pause {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet fault crash 2 --for 30s")]
 pub(crate) struct Crash {
-    /// Nodes to kill, such as node2 or just 2
+    /// Nodes to kill, such as node2, 2 or `leader`
     #[arg(required = true)]
     pub(super) nodes: Vec<String>,
     #[command(flatten)]
@@ -207,7 +207,7 @@ pub(crate) struct Clock {
     /// How far the clock is ahead (+1h) or behind (-90s)
     #[arg(allow_hyphen_values = true, value_parser = offset)]
     pub(super) offset: i64,
-    /// Nodes whose clocks to skew, such as node2 or just 2
+    /// Nodes whose clocks to skew, such as node2, 2 or `leader`
     #[arg(required = true)]
     pub(super) nodes: Vec<String>,
     #[command(flatten)]
@@ -221,7 +221,7 @@ pub(crate) struct Clock {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet fault disk 2 --for 30s")]
 pub(crate) struct Disk {
-    /// Nodes whose disks appear full, such as node2 or just 2
+    /// Nodes whose disks appear full, such as node2, 2 or `leader`
     #[arg(required = true)]
     pub(super) nodes: Vec<String>,
     #[command(flatten)]

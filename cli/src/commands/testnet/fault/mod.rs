@@ -34,6 +34,7 @@ use self::kinds::{
 use self::place::Places;
 use self::show::Shown;
 use super::failure;
+use super::leader::{LEADER, leader_number};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
@@ -68,7 +69,10 @@ impl Fault {
         let root = testnet.root();
         let endpoints = read_endpoints(root).map_err(failure)?.nodes;
         let network = Folder::read_network(root).map_err(failure)?;
-        let places = Places::new(endpoints.len(), &network.links);
+        let mut places = Places::new(endpoints.len(), &network.links);
+        if self.node_arguments().iter().any(|argument| argument.contains(LEADER)) {
+            places.leader = Some(leader_number(testnet, context)?);
+        }
         let replaced = self.replaced();
         let order = self.order(&places, &endpoints, network.options.ordering.has_committee())?;
         let control = testnet.fault_control().map_err(failure)?;
@@ -87,6 +91,25 @@ impl Fault {
         wait_for(&healed.filter_map(|node| endpoints.get(*node)).collect::<Vec<_>>());
         context.output.result(&Shown::new(answer, &places));
         Ok(())
+    }
+
+    /// Returns the arguments that name nodes, links or groups of nodes.
+    fn node_arguments(&self) -> &[String] {
+        match self {
+            Self::Partition(Partition { groups, .. }) => groups,
+            Self::Cut(Cut { places, .. }) => places,
+            Self::Delay(Delay { places, .. })
+            | Self::Loss(Loss { places, .. })
+            | Self::Corrupt(Corrupt { places, .. })
+            | Self::Bandwidth(Bandwidth { places, .. }) => &places.places,
+            Self::Duplicate(Duplicate { nodes, .. })
+            | Self::Reorder(Reorder { nodes, .. })
+            | Self::Pause(Pause { nodes, .. })
+            | Self::Crash(Crash { nodes, .. })
+            | Self::Clock(Clock { nodes, .. })
+            | Self::Disk(Disk { nodes, .. }) => nodes,
+            Self::Heal(_) | Self::Show(_) => &[],
+        }
     }
 
     /// Returns the kinds of active network fault that end when this fault is injected. A partition without a

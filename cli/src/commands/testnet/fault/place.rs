@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use synod_testnet::plan::Link;
 
-use super::no_proxy;
+use super::{LEADER, no_proxy};
 use crate::duration;
 use crate::failure::{Failure, Outcome};
 
@@ -12,13 +12,15 @@ use crate::failure::{Failure, Outcome};
 #[derive(Debug)]
 pub(super) struct Places {
     nodes: usize,
+    /// The number of the node that `leader` stands for, if an argument uses that word.
+    pub(super) leader: Option<usize>,
     /// The directed links that pass through the fault proxy, as `(from, to)` node numbers.
     links: BTreeSet<(usize, usize)>,
 }
 
 impl Places {
     pub(super) fn new(nodes: usize, links: &[Link]) -> Self {
-        Self { nodes, links: links.iter().map(|link| (link.from, link.to)).collect() }
+        Self { nodes, leader: None, links: links.iter().map(|link| (link.from, link.to)).collect() }
     }
 
     /// Returns true if `links` covers every link of the network.
@@ -108,6 +110,9 @@ impl Places {
 
     fn node(&self, text: &str) -> Outcome<usize> {
         let number = text.trim();
+        if let (LEADER, Some(leader)) = (number, self.leader) {
+            return Ok(leader);
+        }
         let number = number.strip_prefix("node").unwrap_or(number);
         let node: usize = number.parse().map_err(|_| wrong(format!("{text:?} is not a node's number")))?;
         if node < self.nodes {
