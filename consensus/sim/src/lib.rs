@@ -56,6 +56,9 @@ pub use swarm::{Fault, Swarm};
 use std::cell::RefCell;
 use std::rc::Rc;
 
+/// True if this build contains the mutants (deliberate bugs). A shipped build never does.
+pub const HAS_MUTANTS: bool = cfg!(feature = "mutants");
+
 /// Runs the simulation for one seed, using the model ledger.
 pub fn run(options: &Options) -> Report {
     if options.subject != Subject::Pow {

@@ -267,8 +267,18 @@ pub(super) fn known_committee<P: Simulated>(
     members: usize,
     seed: u64,
 ) -> (Committee, Vec<Signer>) {
-    let keys = known_keys(members);
     let (ordering, model) = P::in_epoch(seed, Epoch(0));
+    known_committee_with_model(genesis, members, ordering, model)
+}
+
+/// Like [`known_committee`], but with the quorums of any fault model.
+pub(super) fn known_committee_with_model(
+    genesis: B256,
+    members: usize,
+    ordering: &str,
+    model: FaultModel,
+) -> (Committee, Vec<Signer>) {
+    let keys = known_keys(members);
     let record = EpochRecord {
         epoch: Epoch(0),
         ordering: ordering.to_owned(),

@@ -70,16 +70,79 @@ const BATTLE: u64 = 2;
 /// Runs the signed messages algorithm SM(m). `choices` determines what the traitors send, and `tell` is
 /// called for every message.
 pub fn run(army: &Army, m: u8, choices: &mut Choices, tell: &mut dyn FnMut(Message<'_>)) -> Decisions {
+    run_rounds(
+        army,
+        m,
+        &mut |seen, traitors, round| lies(seen, traitors, round, loyal_lieutenants(army), choices),
+        &mut |delivery| tell(delivery.message),
+    )
+}
+
+/// A message, with the round in which it arrives and the result of checking its signatures.
+pub(crate) struct CheckedMessage<'a> {
+    pub(crate) message: Message<'a>,
+    pub(crate) round: usize,
+    pub(crate) is_valid: bool,
+}
+
+/// Runs SM(m) with traitors who follow a script. Given a round, a traitor and a loyal lieutenant, `script` returns the
+/// order that the traitor sends.
+pub(crate) fn run_scripted(
+    army: &Army,
+    m: u8,
+    script: &dyn Fn(usize, General, General) -> Option<Order>,
+    tell: &mut dyn FnMut(CheckedMessage<'_>),
+) -> Decisions {
+    let mut scripted_lies = |seen: &BTreeSet<Signed>, traitors: &[&Seal], round| {
+        let mut sent = Vec::new();
+        for sender in traitors {
+            for to in loyal_lieutenants(army) {
+                if let Some(order) = script(round, sender.0, to) {
+                    sent.push((to, most_credible(order, sender, seen, traitors, round)));
+                }
+            }
+        }
+        sent
+    };
+    run_rounds(army, m, &mut scripted_lies, tell)
+}
+
+/// Returns `order` with a valid chain of signatures that ends with the sender's. If the traitors cannot build such a
+/// chain, the order has only the sender's signature.
+fn most_credible(
+    order: Order,
+    sender: &Seal,
+    seen: &BTreeSet<Signed>,
+    traitors: &[&Seal],
+    round: usize,
+) -> Signed {
+    let accomplices: Vec<&Seal> = traitors.iter().copied().filter(|seal| seal.0 != sender.0).collect();
+    let chains = possible(seen, &accomplices, round - 1);
+    let mut extended = seen.iter().chain(&chains).map(|chain| sender.countersign(chain));
+    let valid = extended.find(|lie| lie.order == order && lie.is_valid(BATTLE, round));
+    valid.unwrap_or_else(|| sender.sign(BATTLE, order))
+}
+
+fn loyal_lieutenants(army: &Army) -> impl Iterator<Item = General> {
+    army.lieutenants().filter(|general| army.is_loyal(*general))
+}
+
+/// Chooses the traitors' messages, given the orders that they have seen, their seals and the round.
+type TraitorStrategy<'a> = dyn FnMut(&BTreeSet<Signed>, &[&Seal], usize) -> Vec<(General, Signed)> + 'a;
+
+fn run_rounds(
+    army: &Army,
+    m: u8,
+    strategy: &mut TraitorStrategy<'_>,
+    tell: &mut dyn FnMut(CheckedMessage<'_>),
+) -> Decisions {
     let seals = Seal::all(army);
     let traitors: Vec<&Seal> = seals.iter().filter(|seal| !army.is_loyal(seal.0)).collect();
     // The orders that any traitor has seen: traitors tell each other everything.
     let mut seen: BTreeSet<Signed> = ORDERS.map(|order| seals[0].sign(BATTLE - 1, order)).into();
     // The paper's V: the orders that each loyal lieutenant has accepted.
-    let mut accepted: BTreeMap<General, BTreeSet<Order>> = army
-        .lieutenants()
-        .filter(|general| army.is_loyal(*general))
-        .map(|one| (one, BTreeSet::new()))
-        .collect();
+    let mut accepted: BTreeMap<General, BTreeSet<Order>> =
+        loyal_lieutenants(army).map(|one| (one, BTreeSet::new())).collect();
 
     // (1) The commander signs his order and sends it to every lieutenant.
     let mut sent: Vec<(General, Signed)> = Vec::new();
@@ -87,16 +150,18 @@ pub fn run(army: &Army, m: u8, choices: &mut Choices, tell: &mut dyn FnMut(Messa
         sent.extend(army.lieutenants().map(|to| (to, seals[0].sign(BATTLE, army.order))));
     }
     for round in 1..=usize::from(m) + 1 {
-        sent.extend(lies(&seen, &traitors, round, accepted.keys(), choices));
+        sent.extend(strategy(&seen, &traitors, round));
         // (2) A lieutenant accepts a new order, signs it, and sends it to all who have not signed it.
         let mut next = Vec::new();
         for (to, signed) in sent {
-            tell(Message { path: &signed.signers, to, order: Some(signed.order) });
+            let message = Message { path: &signed.signers, to, order: Some(signed.order) };
+            let is_valid = signed.is_valid(BATTLE, round);
+            tell(CheckedMessage { message, round, is_valid });
             let Some(orders) = accepted.get_mut(&to) else {
                 seen.insert(signed);
                 continue;
             };
-            if !signed.is_valid(BATTLE, round) {
+            if !is_valid {
                 continue;
             }
             let is_new = orders.insert(signed.order) || mutant!("lsp-2-known-again");
@@ -124,11 +189,11 @@ fn choice(orders: &BTreeSet<Order>) -> Order {
 ///
 /// Only one chain of signatures is tried for each order. Other chains would have the same effect: the
 /// lieutenant relays the order to everyone who has not signed it, and the signers already know it.
-fn lies<'a>(
+fn lies(
     seen: &BTreeSet<Signed>,
     traitors: &[&Seal],
     round: usize,
-    loyal: impl Iterator<Item = &'a General>,
+    loyal: impl Iterator<Item = General>,
     choices: &mut Choices,
 ) -> Vec<(General, Signed)> {
     let possible = possible(seen, traitors, round);
@@ -141,7 +206,7 @@ fn lies<'a>(
     for to in loyal {
         for lie in &believed {
             if choices.one_of(2) == 1 {
-                told.push((*to, (*lie).clone()));
+                told.push((to, (*lie).clone()));
             }
         }
     }

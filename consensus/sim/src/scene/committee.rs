@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use alloy_primitives::{Address, B256, Bytes};
+use alloy_primitives::{Address, B256};
 use synod_consensus_core::committee::{
     self, Certificate, Committee, Event, FaultModel, Footprint, History, Job, Limits, MemberIndex, Outcome,
     Payload, Quorums, Signer, Validity,
@@ -13,22 +13,24 @@ use synod_consensus_core::{Effect, Input, Random, Time};
 use synod_types::hash::sha256;
 use synod_types::{BlockHash, Slot};
 
-use super::Stage;
+use super::moves::{Lie, Move};
 use super::network::{Config, Host, Network};
-use super::script::{self, Line};
+use super::offers;
+use super::stage::Stage;
 use super::story::{Kind, Log, State};
-use crate::committee::known_committee;
+use super::traitors::{Adversary, Conspiracy};
+use crate::committee::known_committee_with_model;
 use crate::committee::ordering::{Lies, Simulated};
 use crate::pow::EPOCH_MS;
 use crate::swarm::{Fault, Swarm};
 use crate::words::{Names, Written, committee_event, list};
 
-/// The Byzantine behaviours that a script's `lie` line can select, as (name in the script, simulator fault,
+/// The Byzantine behaviours that a script's `lie` line can select, as (lie in the script, simulator fault,
 /// text shown to the reader). Protocols that tolerate only crashes support only `equivocate`.
-const LIES: [(&str, Fault, &str); 3] = [
-    ("equivocate", Fault::Equivocate, "will tell another story to"),
-    ("silence", Fault::Silence, "will say nothing to"),
-    ("forge", Fault::BadCertificate, "will send forged proofs to"),
+const LIES: [(Lie, Fault, &str); 3] = [
+    (Lie::Equivocate, Fault::Equivocate, "will tell another story to"),
+    (Lie::Silence, Fault::Silence, "will say nothing to"),
+    (Lie::Forge, Fault::BadCertificate, "will send forged proofs to"),
 ];
 /// The random seed for the `forge` attack. It is chosen so that the Byzantine validator replaces or omits
 /// previously accepted values in its messages. Other kinds of forgery would teach nothing, because they
@@ -38,18 +40,36 @@ const FORGERY: u64 = 2;
 pub(super) struct Members<P: Simulated> {
     committee: Committee,
     nodes: Vec<Node<P>>,
+    /// The payloads that clients have submitted, by their letters.
     payloads: BTreeMap<u8, Payload>,
+    /// Builds the traitors' messages. `None` if a script cannot control this protocol's members by hand.
+    adversary: Option<Box<dyn Adversary<P>>>,
 }
 
 struct Node<P: Simulated> {
     signer: Signer,
-    /// The validator's mempool: the values that wait to be decided, each with whether it has been proposed
-    /// and when it arrived.
-    pool: Vec<(Payload, bool, Time)>,
-    chain: Vec<(String, BlockHash)>,
+    pool: Vec<PendingPayload>,
+    chain: Vec<DecidedBlock>,
     certificate: Option<Certificate>,
     /// The adversary that makes this member Byzantine, and the members that it attacks.
     liar: Option<(P::Liar, Vec<usize>)>,
+    is_traitor: bool,
+}
+
+/// A value in a member's mempool.
+struct PendingPayload {
+    payload: Payload,
+    since: Time,
+    is_proposed: bool,
+    /// The value that an equivocating member has proposed to its victims in place of this one.
+    substitute: Option<B256>,
+}
+
+#[derive(Clone, PartialEq)]
+struct DecidedBlock {
+    name: String,
+    digest: Option<B256>,
+    hash: BlockHash,
 }
 
 /// Builds a dummy value for validators to agree on in a scripted scenario. It consists of a timestamp, the
@@ -59,14 +79,15 @@ fn payload(letter: u8, account: &[u8]) -> Payload {
     Payload::new(bytes.into()).expect("it has a time")
 }
 
-/// Returns the second, conflicting value that an equivocating validator proposes. Values are named by
-/// letters, and the conflicting value gets the next letter: B for A.
-fn another(first: &Payload) -> Payload {
-    payload(b'A' + (first.bytes()[8] - b'A' + 1) % 26, b"liar's")
+/// Returns the value that `submit` creates for a letter if the line names no account.
+fn plain_payload(letter: u8) -> Payload {
+    payload(letter, &[letter])
 }
 
-fn name(bytes: &Bytes) -> String {
-    bytes.get(8).map_or("no-op".to_owned(), |letter| char::from(*letter).to_string())
+/// Returns the second, conflicting value that an equivocating validator proposes: B for A, C for B, and so on. The
+/// value is identical to a client's value with that letter.
+fn another(first: &Payload) -> Payload {
+    plain_payload(b'A' + (first.bytes()[8] - b'A' + 1) % 26)
 }
 
 #[derive(Debug)]
@@ -84,62 +105,115 @@ impl Validity for OneAccount {
 }
 
 impl<P: Simulated<Record: Written>> Members<P> {
-    pub(super) fn open(count: usize, log: &mut Log) -> Result<Box<dyn Stage>, String> {
-        Quorums::new(count, P::MODEL).map_err(|error| error.to_string())?;
-        let (committee, signers) = known_committee::<P>(B256::ZERO, count, 0);
-        let node =
-            |signer| Node { signer, pool: Vec::new(), chain: Vec::new(), certificate: None, liar: None };
+    /// Starts `count` members, whose quorums follow from `model`.
+    pub(super) fn open(
+        count: usize,
+        model: FaultModel,
+        adversary: Option<Box<dyn Adversary<P>>>,
+        log: &mut Log,
+    ) -> Result<Box<dyn Stage>, String> {
+        Quorums::new(count, model).map_err(|error| error.to_string())?;
+        let (committee, signers) = known_committee_with_model(B256::ZERO, count, P::NAME, model);
+        let node = |signer| Node {
+            signer,
+            pool: Vec::new(),
+            chain: Vec::new(),
+            certificate: None,
+            liar: None,
+            is_traitor: false,
+        };
         let nodes = signers.into_iter().map(node).collect();
         let mut names = Names::default();
-        for lie in (b'A'..=b'Z').map(|letter| another(&payload(letter, &[]))) {
-            names.call(lie.digest(), name(lie.bytes()));
+        for letter in b'A'..=b'Z' {
+            names.prefer(plain_payload(letter).digest(), letter.into());
         }
-        Network::open(Self { committee, nodes, payloads: BTreeMap::new() }, names, count, log)
+        Network::open(Self { committee, nodes, payloads: BTreeMap::new(), adversary }, names, count, log)
+    }
+
+    /// Returns the value that a letter stands for if the line names `account`, or no account.
+    fn value(&self, letter: u8, account: Option<&str>) -> Payload {
+        match account {
+            Some(account) => payload(letter, account.as_bytes()),
+            None => self.payloads.get(&letter).cloned().unwrap_or_else(|| plain_payload(letter)),
+        }
+    }
+
+    fn supported_lies() -> &'static [(Lie, Fault, &'static str)] {
+        if P::MODEL == FaultModel::Byzantine { &LIES } else { &LIES[..1] }
     }
 }
 
 impl<P: Simulated<Record: Written>> Network<Members<P>> {
     /// Executes a script line such as `submit A to 0 touching x`, which adds a payload to members' mempools.
-    fn submit(&mut self, line: &Line, log: &mut Log) -> Result<(), String> {
-        let (letter, [to, touching]) = line.parts(["to", "touching"]);
-        let letter = script::letter(&letter)?;
-        let to = self.running(&to.unwrap_or_default())?;
-        let account = touching.as_ref().map_or(vec![letter], |account| account.join(" ").into_bytes());
-        let new = payload(letter, &account);
-        let known = self.host.payloads.entry(letter).or_insert(new.clone()).clone();
-        let name = name(known.bytes());
-        if touching.is_some() && known != new {
-            return Err(format!("{name} was submitted before, and touches another account"));
+    fn submit(
+        &mut self,
+        letter: u8,
+        to: &[usize],
+        account: Option<&str>,
+        log: &mut Log,
+    ) -> Result<(), String> {
+        // A traitor has no mempool, so `all` stands for the other members.
+        let mut to = to.to_vec();
+        if to.len() == self.count() {
+            to.retain(|at| !self.host.is_traitor(*at));
         }
-        self.names.call(known.digest(), name.clone());
-        let touches = touching.map(|account| format!(", which touches account {}", account.join(" ")));
+        self.check_running(&to)?;
+        let payload = self.host.value(letter, account);
+        if *self.host.payloads.entry(letter).or_insert(payload.clone()) != payload {
+            return Err(format!("{} was submitted before, and touches another account", char::from(letter)));
+        }
+        self.names.prefer(payload.digest(), letter.into());
+        let name = self.names.payload(payload.digest());
+        let touches = account.map(|account| format!(", which touches account {account}")).unwrap_or_default();
         for at in to {
             let node = &mut self.host.nodes[at];
-            if node.pool.iter().any(|it| it.0 == known) || node.chain.iter().any(|it| it.0 == name) {
+            if node.has(&payload) {
                 return Err(format!("member {at} has {name} already"));
             }
-            node.pool.push((known.clone(), false, self.now));
-            log.note(Kind::Act, at, format!("gets {name} from a client{}", touches.as_deref().unwrap_or("")));
+            node.pool.push(PendingPayload {
+                payload: payload.clone(),
+                since: self.now,
+                is_proposed: false,
+                substitute: None,
+            });
+            log.note(Kind::Act, at, format!("gets {name} from a client{touches}"));
+            if name.len() > 1 {
+                log.because("a liar has invented another value with this letter, so the letter is doubled");
+            }
             self.pool_changed(at);
         }
         Ok(())
     }
 
-    /// Executes a script line such as `lie 0 equivocate to 3`, which makes a member Byzantine.
-    fn lie(&mut self, line: &Line, log: &mut Log) -> Result<(), String> {
-        let lies = &LIES[..if P::MODEL == FaultModel::Byzantine { LIES.len() } else { 1 }];
+    /// Executes a script line such as `traitor 0`, which hands a member and its key over to the script.
+    fn make_traitors(&mut self, members: &[usize], log: &mut Log) -> Result<(), String> {
+        if self.host.adversary.is_none() {
+            return Err(format!(
+                "{} has no traitors to control by hand; write `lie 0 equivocate to 1`",
+                P::NAME
+            ));
+        }
+        self.check_running(members)?;
+        for &at in members {
+            self.host.nodes[at].is_traitor = true;
+            log.note(Kind::Act, at, "is a traitor");
+        }
+        self.deliver_to_traitors();
+        Ok(())
+    }
+
+    /// Executes a script line such as `lie 0 equivocate to 3`, which makes a member follow a Byzantine strategy.
+    fn lie(&mut self, liars: &[usize], lie: Lie, to: &[usize], log: &mut Log) -> Result<(), String> {
+        let lies = Members::<P>::supported_lies();
         let usage =
             || format!("write `lie 0 equivocate to 1`; the lies are {}", list(lies.iter().map(|it| it.0)));
-        let (mut who, [to]) = line.parts(["to"]);
-        let how = who.pop().unwrap_or_default();
-        let (_, lie, told) = lies.iter().find(|(name, ..)| *name == how).ok_or_else(usage)?;
-        let liars = self.running(&who)?;
-        let mut to = script::members(&to.unwrap_or(vec!["all"]), self.count())?;
-        to.retain(|victim| !liars.contains(victim));
+        let (_, lie, told) = lies.iter().find(|(known, ..)| *known == lie).ok_or_else(usage)?;
+        self.check_running(liars)?;
+        let to: Vec<usize> = to.iter().copied().filter(|victim| !liars.contains(victim)).collect();
         if to.is_empty() {
             return Err(usage());
         }
-        for at in liars {
+        for &at in liars {
             let node = &mut self.host.nodes[at];
             let committee = self.host.committee.clone();
             let mut liar = P::Liar::new(node.signer.clone(), committee, &Swarm::only(&[]), another);
@@ -152,9 +226,9 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
 
     fn pool_changed(&mut self, at: usize) {
         let pool = &self.host.nodes[at].pool;
-        let free = pool.iter().filter(|(_, is_proposed, _)| !is_proposed);
-        let bytes = free.map(|(payload, ..)| payload.bytes().len() as u64).sum();
-        let since = pool.first().map(|(.., since)| *since);
+        let free = pool.iter().filter(|pending| !pending.is_proposed);
+        let bytes = free.map(|pending| pending.payload.bytes().len() as u64).sum();
+        let since = pool.first().map(|pending| pending.since);
         self.feed(at, Input::Demand { oldest_since: since, turn_since: since, bytes });
     }
 
@@ -166,12 +240,12 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
         let height = goal.height.0 as usize;
         let leads_there = |peer: &usize| {
             let chain = &self.host.nodes[*peer].chain;
-            chain.get(height.wrapping_sub(1)).is_some_and(|(_, hash)| *hash == goal.block_hash)
+            chain.get(height.wrapping_sub(1)).is_some_and(|block| block.hash == goal.block_hash)
                 && chain.starts_with(&self.host.nodes[at].chain)
         };
         if let Some(peer) = self.peers(at).into_iter().find(leads_there).filter(|_| has < height) {
             let blocks = self.host.nodes[peer].chain[has..height].to_vec();
-            let names = list(blocks.iter().map(|(name, _)| name));
+            let names = list(blocks.iter().map(|block| &block.name));
             log.note(Kind::Decide, at, format!("fetches {names} from {peer}, with a certificate"));
             blocks.into_iter().for_each(|block| self.host.nodes[at].append(block));
             self.pool_changed(at);
@@ -192,7 +266,9 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
         match event {
             Event::Certified(certificate) => node.certificate = Some(certificate),
             Event::Abandoned { digest } => {
-                node.pool.iter_mut().filter(|it| it.0.digest() == digest).for_each(|it| it.1 = false);
+                for pending in node.pool.iter_mut().filter(|pending| pending.payload.digest() == digest) {
+                    pending.is_proposed = false;
+                }
                 self.pool_changed(at);
             }
             _ => {}
@@ -202,11 +278,31 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
 
 impl<P: Simulated> Node<P> {
     fn tip(&self) -> BlockHash {
-        self.chain.last().map_or_else(BlockHash::default, |(_, hash)| *hash)
+        self.chain.last().map_or_else(BlockHash::default, |block| block.hash)
     }
 
-    fn append(&mut self, block: (String, BlockHash)) {
-        self.pool.retain(|(payload, ..)| name(payload.bytes()) != block.0);
+    fn has(&self, payload: &Payload) -> bool {
+        self.pool.iter().any(|pending| pending.payload == *payload)
+            || self.chain.iter().any(|block| block.digest == Some(payload.digest()))
+    }
+
+    /// Returns the oldest pending value that is not being proposed, and marks it as proposed.
+    fn next_proposal(&mut self) -> Option<Payload> {
+        let pending = self.pool.iter_mut().find(|pending| !pending.is_proposed)?;
+        pending.is_proposed = true;
+        if self.liar.as_ref().is_some_and(|(liar, _)| liar.lie() == Some(Fault::Equivocate)) {
+            pending.substitute = Some(another(&pending.payload).digest());
+        }
+        Some(pending.payload.clone())
+    }
+
+    fn append(&mut self, block: DecidedBlock) {
+        // A liar whose substitute is decided has reached its aim. If it kept the original, it would propose both
+        // again in every later slot.
+        if let Some(digest) = block.digest {
+            self.pool
+                .retain(|pending| pending.payload.digest() != digest && pending.substitute != Some(digest));
+        }
         self.chain.push(block);
     }
 }
@@ -230,7 +326,7 @@ impl<P: Simulated<Record: Written>> Host for Members<P> {
             executed: Slot(node.chain.len() as u64),
             block_hash: node.tip(),
             certificate: node.certificate.clone(),
-            uncertified: node.chain.iter().skip(certified).map(|(_, hash)| *hash).collect(),
+            uncertified: node.chain.iter().skip(certified).map(|block| block.hash).collect(),
             has_ended: false,
         };
         (config, history)
@@ -241,20 +337,18 @@ impl<P: Simulated<Record: Written>> Host for Members<P> {
         match effect {
             Effect::Append { position, body, .. } => {
                 let block_hash = BlockHash(sha256(&[node.tip().0.as_slice(), &body]));
-                node.append((name(&body), block_hash));
+                let digest = Payload::new(body).ok().map(|payload| payload.digest());
+                let name = network.names.payload(digest);
+                node.append(DecidedBlock { name: name.clone(), digest, hash: block_hash });
                 if node.liar.is_none() {
-                    log.note(Kind::Decide, at, format!("decides {} for slot {}", name(&body), position.slot));
+                    log.note(Kind::Decide, at, format!("decides {name} for slot {}", position.slot));
                     log.because(network.reasons[at].for_decision(P::NAME, position.slot, network.count()));
                 }
                 network.pool_changed(at);
                 network.feed(at, Input::Executed { position, block_hash });
             }
             Effect::Start(Job::Assemble { .. } | Job::Heartbeat) => {
-                let free = node.pool.iter_mut().find(|(_, is_proposed, _)| !is_proposed);
-                let offer = free.map(|(payload, is_proposed, _)| {
-                    *is_proposed = true;
-                    payload.clone()
-                });
+                let offer = node.next_proposal();
                 network.pool_changed(at);
                 network.feed(at, Input::Done(Outcome::Assembled(offer)));
             }
@@ -264,26 +358,61 @@ impl<P: Simulated<Record: Written>> Host for Members<P> {
         }
     }
 
-    fn perform(network: &mut Network<Self>, line: &Line, log: &mut Log) -> Result<(), String> {
-        match line.verb.as_str() {
-            "submit" => network.submit(line, log),
-            "lie" => network.lie(line, log),
-            _ => Err(line.unknown()),
+    fn perform(network: &mut Network<Self>, action: &Move, log: &mut Log) -> Result<(), String> {
+        match action {
+            Move::Submit { letter, to, account } => network.submit(*letter, to, account.as_deref(), log),
+            Move::Traitor(members) => network.make_traitors(members, log),
+            Move::Lie { liars, lie, to } => network.lie(liars, *lie, to, log),
+            _ => Err(action.unsupported()),
         }
     }
 
-    fn possible(&self, at: usize) -> Vec<String> {
-        let letter = ('A'..='Z').find(|letter| !self.payloads.contains_key(&(*letter as u8)));
-        let submit = letter.map(|letter| format!("submit {letter} to {at}"));
-        submit.into_iter().chain([format!("lie {at} equivocate to {}", usize::from(at == 0))]).collect()
+    fn moves(&self, at: usize) -> Vec<Move> {
+        let used_letters: Vec<u8> = self.payloads.keys().copied().collect();
+        let mut moves =
+            offers::submissions(&used_letters, at, &|letter| self.nodes[at].has(&self.value(letter, None)));
+        if self.adversary.is_some() {
+            moves.push(Move::Traitor(vec![at]));
+        }
+        for (lie, ..) in Self::supported_lies() {
+            let victims = (0..self.nodes.len()).filter(|victim| *victim != at);
+            moves.extend(victims.map(|victim| Move::Lie { liars: vec![at], lie: *lie, to: vec![victim] }));
+        }
+        moves
+    }
+
+    fn wipe(&mut self, at: usize) {
+        self.nodes[at].chain.clear();
+        self.nodes[at].certificate = None;
     }
 
     fn describe(&self, at: usize, state: &mut State) {
-        state.decided = Some(self.nodes[at].chain.iter().map(|(name, _)| name.clone()).collect());
+        state.decided = Some(self.nodes[at].chain.iter().map(|block| block.name.clone()).collect());
     }
 
     fn lies(&self, at: usize) -> bool {
-        self.nodes[at].liar.is_some()
+        self.nodes[at].liar.is_some() || self.is_traitor(at)
+    }
+
+    fn is_traitor(&self, at: usize) -> bool {
+        self.nodes[at].is_traitor
+    }
+
+    fn overhear(&mut self, message: &P::Message) {
+        if let Some(adversary) = &mut self.adversary {
+            adversary.overhear(message);
+        }
+    }
+
+    fn traitor_messages(&self, from: usize, to: usize, receiver: &P) -> Vec<P::Message> {
+        let Some(adversary) = &self.adversary else { return Vec::new() };
+        let conspiracy = Conspiracy {
+            committee: &self.committee,
+            traitors: self.nodes.iter().filter(|node| node.is_traitor).map(|node| &node.signer).collect(),
+            sender: &self.nodes[from].signer,
+            values: [self.value(b'A', None), self.value(b'B', None)],
+        };
+        adversary.messages(&conspiracy, MemberIndex(to as u8), receiver)
     }
 
     fn alter(&mut self, at: usize, to: usize, message: P::Message) -> Vec<P::Message> {

@@ -1,55 +1,128 @@
-//! Plays the Byzantine generals' oral messages algorithm as a scene, round by round. General 0 orders an
-//! attack.
+//! Plays the Byzantine generals' algorithms as scenes, round by round. General 0 orders an attack.
 
 use std::collections::BTreeMap;
 
-use super::Stage;
-use super::script::{self, Line};
+use super::moves::{Lie, Move};
+use super::stage::Stage;
 use super::story::{Kind, Log, State};
 use crate::choices::Choices;
-use crate::generals::{Army, Decisions, General, Order, oral};
+use crate::generals::{Army, COMMANDER, Decisions, General, Message, Order, oral, signed};
 use crate::words::list;
 
 /// The three things that a traitor can send. Their positions in this array match the choice numbers that the
 /// `oral` module uses.
-const ORDERS: [&str; 3] = ["attack", "retreat", "nothing"];
+const ORDERS: [Option<Order>; 3] = [Some(Order::Attack), Some(Order::Retreat), None];
+
+/// The algorithm: OM(m) with oral messages, or SM(m) with signed messages.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Messengers {
+    Oral,
+    Signed,
+}
 
 pub(super) struct Generals {
+    messengers: Messengers,
     army: Army,
     round: usize,
     /// The message that each traitor sends, by round, sender and receiver. The default is "attack".
-    lies: BTreeMap<(usize, u8, u8), usize>,
+    lies: BTreeMap<(usize, General, General), Option<Order>>,
     heard: Vec<Vec<(String, String)>>,
     decisions: Decisions,
 }
 
-struct Passed {
-    path: Vec<u8>,
-    from: u8,
-    to: u8,
+struct RelayedOrder {
+    round: usize,
+    path: Vec<General>,
+    from: General,
+    to: General,
     order: Option<Order>,
+    is_valid: bool,
+}
+
+impl RelayedOrder {
+    fn new(message: Message<'_>, round: usize, is_valid: bool) -> Self {
+        let Message { path, to, order } = message;
+        Self { round, path: path.to_vec(), from: path[path.len() - 1], to, order, is_valid }
+    }
+
+    fn text(&self, messengers: Messengers) -> String {
+        let said = self.order.map_or("nothing, so retreat".to_owned(), |order| order.to_string());
+        match messengers {
+            Messengers::Signed => format!("{said}, signed by {}", list(&self.path)),
+            Messengers::Oral => {
+                let sources = self.path.iter().rev().skip(1).map(|general| format!("{general} said "));
+                sources.chain([said]).collect()
+            }
+        }
+    }
 }
 
 impl Generals {
-    pub(super) fn open(count: usize) -> Result<Box<dyn Stage>, String> {
+    pub(super) fn open(messengers: Messengers, count: usize) -> Result<Box<dyn Stage>, String> {
         let army = Army { generals: count as u8, traitors: [].into(), order: Order::Attack };
         let lies = BTreeMap::new();
         let heard = vec![Vec::new(); count];
-        Ok(Box::new(Self { army, round: 0, lies, heard, decisions: Decisions::new() }))
+        Ok(Box::new(Self { messengers, army, round: 0, lies, heard, decisions: Decisions::new() }))
     }
 
-    /// Returns the number of rounds, which is m + 1 for OM(m).
+    /// Returns the number of rounds, which is m + 1 for m traitors.
     fn rounds(&self) -> usize {
         self.army.traitors.len().min(self.heard.len() - 2) + 1
     }
 
-    fn run(&self, choices: &mut Choices) -> (Vec<Passed>, Decisions) {
-        let mut passed = Vec::new();
-        let decisions = oral::run(&self.army, self.rounds() as u8 - 1, choices, &mut |message| {
-            let path: Vec<u8> = message.path.iter().map(|general| general.0).collect();
-            passed.push(Passed { from: path[path.len() - 1], path, to: message.to.0, order: message.order });
+    /// True if a general sends messages in a round: the commander in the first, and the lieutenants afterwards.
+    fn speaks_in(&self, round: usize, general: General) -> bool {
+        round <= self.rounds() && (general == COMMANDER) == (round == 1)
+    }
+
+    fn traitor_order(&self, round: usize, from: General, to: General) -> Option<Order> {
+        if !self.speaks_in(round, from) {
+            return None;
+        }
+        self.lies.get(&(round, from, to)).copied().unwrap_or(Some(Order::Attack))
+    }
+
+    /// Returns each traitor who speaks in the next round, paired with each loyal lieutenant.
+    fn next_traitor_links(&self) -> Vec<(General, General)> {
+        let mut links = Vec::new();
+        for &from in self.army.traitors.iter().filter(|from| self.speaks_in(self.round + 1, **from)) {
+            links.extend(self.army.lieutenants().filter(|to| self.army.is_loyal(*to)).map(|to| (from, to)));
+        }
+        links
+    }
+
+    /// Runs all rounds, with the lies that the script has chosen so far.
+    fn run(&self) -> (Vec<RelayedOrder>, Decisions) {
+        let m = self.rounds() as u8 - 1;
+        let mut relayed = Vec::new();
+        let decisions = match self.messengers {
+            Messengers::Oral => oral::run(&self.army, m, &mut self.oral_choices(m), &mut |message| {
+                relayed.push(RelayedOrder::new(message, message.path.len(), true));
+            }),
+            Messengers::Signed => {
+                let script = |round, from, to| self.traitor_order(round, from, to);
+                signed::run_scripted(&self.army, m, &script, &mut |checked| {
+                    relayed.push(RelayedOrder::new(checked.message, checked.round, checked.is_valid));
+                })
+            }
+        };
+        (relayed, decisions)
+    }
+
+    /// Translates the script's lies into the choices of OM(m). A trial run finds the messages in which a traitor
+    /// has a choice, which are the same in every run.
+    fn oral_choices(&self, m: u8) -> Choices {
+        let mut choices = Vec::new();
+        oral::run(&self.army, m, &mut Choices::seeded(0), &mut |Message { path, to, .. }| {
+            let from = path[path.len() - 1];
+            if !self.army.is_loyal(from) && self.army.is_loyal(to) {
+                let order = self.traitor_order(path.len(), from, to);
+                choices.extend(
+                    ORDERS.iter().position(|known| *known == order).map(|choice| (choice, ORDERS.len())),
+                );
+            }
         });
-        (passed, decisions)
+        Choices::given(choices)
     }
 
     fn next_round(&mut self, log: &mut Log) -> Result<(), String> {
@@ -57,54 +130,62 @@ impl Generals {
             return Err("the last round is over".to_owned());
         }
         self.round += 1;
-        // A first run finds the messages in which a traitor has a choice. They are the same in every run.
-        let is_loyal = |general| self.army.is_loyal(General(general));
-        let free = self
-            .run(&mut Choices::seeded(0))
-            .0
-            .into_iter()
-            .filter(|it| !is_loyal(it.from) && is_loyal(it.to));
-        let answer =
-            |it: Passed| (*self.lies.get(&(it.path.len(), it.from, it.to)).unwrap_or(&0), ORDERS.len());
-        let (passed, decisions) = self.run(&mut Choices::given(free.map(answer).collect()));
-        let mut tickets = Vec::new();
-        for Passed { path, from, to, order } in passed.into_iter().filter(|it| it.path.len() == self.round) {
-            let sources: String =
-                path.iter().rev().skip(1).map(|general| format!("{general} said ")).collect();
-            let said = order.map_or("nothing, so retreat".to_owned(), |order| order.to_string());
-            self.heard[usize::from(to)].push((format!("from {from}"), format!("{sources}{said}")));
-            tickets
-                .extend(order.map(|_| log.send(from.into(), to.into(), format!("ORDER({sources}{said})"))));
+        let (relayed, decisions) = self.run();
+        let mut arrivals = Vec::new();
+        for message in relayed.iter().filter(|message| message.round == self.round) {
+            let RelayedOrder { from, to, .. } = *message;
+            let text = message.text(self.messengers);
+            if message.order.is_some() {
+                arrivals.push((log.send(from.0.into(), to.0.into(), format!("ORDER({text})")), message));
+            }
+            let subject = if message.is_valid { "from" } else { "rejected from" };
+            self.heard[usize::from(to.0)].push((format!("{subject} {from}"), text));
         }
-        tickets.iter().for_each(|ticket| log.mark(Kind::Receive, ticket));
+        for (ticket, RelayedOrder { from, to, is_valid, .. }) in arrivals {
+            log.mark(Kind::Receive, &ticket);
+            if !is_valid {
+                log.note(Kind::Object, to.0.into(), format!("rejects the order from {from}"));
+                log.because("an order needs the commander's signature, and one more for each later round");
+            }
+        }
         if self.round == self.rounds() {
             self.decisions = decisions;
-        }
-        for (general, order) in &self.decisions {
-            let heard = self.heard[usize::from(general.0)].iter().filter_map(|it| it.1.rsplit(' ').next());
-            let heard =
-                if self.round == 2 { format!(", after hearing {}", list(heard)) } else { String::new() };
-            log.note(Kind::Decide, general.0.into(), format!("decides to {order}{heard}"));
-            log.because("he follows the majority, and retreats if there is none");
+            self.tell_decisions(&relayed, log);
         }
         Ok(())
     }
 
+    fn tell_decisions(&self, relayed: &[RelayedOrder], log: &mut Log) {
+        for (general, order) in &self.decisions {
+            let accepted = relayed.iter().filter(|message| message.to == *general && message.is_valid);
+            let heard = list(accepted.map(|message| message.order.unwrap_or_default()));
+            let heard = if self.round == 2 { format!(", after hearing {heard}") } else { String::new() };
+            log.note(Kind::Decide, general.0.into(), format!("decides to {order}{heard}"));
+            log.because(match self.messengers {
+                Messengers::Oral => "he follows the majority, and retreats if there is none",
+                Messengers::Signed => {
+                    "he obeys if the commander has signed exactly one order, and otherwise retreats"
+                }
+            });
+        }
+    }
+
     /// Executes a script line such as `lie 3 retreat to 1 2`, which sets a traitor's messages for the next
     /// round.
-    fn lie(&mut self, line: &Line) -> Result<(), String> {
-        let (mut who, [to]) = line.parts(["to"]);
-        let said = who.pop().and_then(|said| ORDERS.iter().position(|order| *order == said));
-        let said = said.ok_or("write `lie 3 retreat to 1`; he may say attack, retreat or nothing")?;
-        let from = script::member(&who, self.heard.len())? as u8;
-        if self.army.is_loyal(General(from)) {
+    fn lie(&mut self, from: General, order: Option<Order>, receivers: &[usize]) -> Result<(), String> {
+        if self.army.is_loyal(from) {
             return Err(format!("general {from} is loyal"));
         }
-        if (from == 0) != (self.round == 0) || self.round == self.rounds() {
+        if !self.speaks_in(self.round + 1, from) {
             return Err(format!("general {from} sends nothing in the next round"));
         }
-        for to in script::members(&to.unwrap_or(vec!["all"]), self.heard.len())? {
-            self.lies.insert((self.round + 1, from, to as u8), said);
+        let mut links = self.next_traitor_links();
+        links.retain(|(sender, to)| *sender == from && receivers.contains(&to.0.into()));
+        if links.is_empty() {
+            return Err("a lie needs a loyal lieutenant as its receiver".to_owned());
+        }
+        for (_, to) in links {
+            self.lies.insert((self.round + 1, from, to), order);
         }
         Ok(())
     }
@@ -115,27 +196,69 @@ impl Stage for Generals {
         (0..self.army.generals).map(|at| format!("general {at}")).collect()
     }
 
-    fn perform(&mut self, line: &Line, log: &mut Log) -> Result<bool, String> {
-        match line.verb.as_str() {
-            "traitor" if self.round > 0 => return Err("traitors are named before the first round".to_owned()),
-            "traitor" => {
-                for at in script::members(&line.words(), self.heard.len())? {
+    fn perform(&mut self, action: &Move, log: &mut Log) -> Result<bool, String> {
+        match action {
+            Move::Traitor(_) if self.round > 0 => {
+                return Err("traitors are named before the first round".to_owned());
+            }
+            Move::Traitor(members) => {
+                for &at in members {
                     self.army.traitors.insert(General(at as u8));
                     log.note(Kind::Act, at, "is a traitor");
                 }
             }
-            "lie" => self.lie(line)?,
-            "round" => self.next_round(log)?,
-            _ => return Err(line.unknown()),
+            Move::Lie { liars, lie: Lie::Order(order), to } => {
+                liars.iter().try_for_each(|from| self.lie(General(*from as u8), *order, to))?;
+            }
+            Move::Lie { .. } => {
+                return Err("write `lie 3 retreat to 1`; he may say attack, retreat or nothing".to_owned());
+            }
+            Move::Round => self.next_round(log)?,
+            _ => return Err(action.unsupported()),
         }
         Ok(false)
     }
 
-    fn possible(&self) -> Vec<String> {
-        let speaks = |traitor: &&General| (traitor.0 == 0) == (self.round == 0);
-        let lies = self.army.traitors.iter().filter(speaks).map(|it| format!("lie {it} retreat to all"));
-        let traitor = (self.round == 0).then(|| "traitor 1".to_owned());
-        lies.chain(traitor).chain(["round".to_owned()]).filter(|_| self.round < self.rounds()).collect()
+    fn moves(&mut self) -> Vec<Move> {
+        let mut moves = Vec::new();
+        for (from, to) in self.next_traitor_links() {
+            let planned = self.traitor_order(self.round + 1, from, to);
+            for order in ORDERS.into_iter().filter(|order| *order != planned) {
+                moves.push(Move::Lie {
+                    liars: vec![from.0.into()],
+                    lie: Lie::Order(order),
+                    to: vec![to.0.into()],
+                });
+            }
+        }
+        if self.round == 0 {
+            let loyal = (0..self.army.generals).filter(|at| self.army.is_loyal(General(*at)));
+            moves.extend(loyal.map(|at| Move::Traitor(vec![at.into()])));
+        }
+        if self.round < self.rounds() {
+            moves.push(Move::Round);
+        }
+        moves
+    }
+
+    fn next_round_plan(&self) -> Option<String> {
+        let round = self.round + 1;
+        if round > self.rounds() {
+            return None;
+        }
+        let purpose = if round == 1 {
+            "the commander sends his order"
+        } else {
+            "the lieutenants relay what they heard"
+        };
+        let mut plan = format!("In round {round} of {}, {purpose}.", self.rounds());
+        for (from, to) in self.next_traitor_links() {
+            plan += &format!(
+                " Traitor {from} will say {} to {to}.",
+                Lie::Order(self.traitor_order(round, from, to))
+            );
+        }
+        Some(plan)
     }
 
     fn states(&self) -> Vec<State> {

@@ -4,15 +4,18 @@
 use std::collections::BTreeMap;
 
 use alloy_primitives::{Address, B256, Bytes, U256};
-use synod_consensus_core::pow::{self, Body, History, Job, Outcome, ProofOfWork, Rules};
+use synod_consensus_core::pow::{
+    self, Body, History, Job, Message, Outcome, Parent, ProofOfWork, Rules, Target,
+};
 use synod_consensus_core::{Effect, Input};
 use synod_types::block::transactions_root;
 use synod_types::transaction::NativeTransaction;
-use synod_types::{Block, BlockHash, Gas, SecretKey, Transaction, UnixMillis};
+use synod_types::{Block, BlockHash, Gas, Height, SecretKey, Transaction, UnixMillis};
 
-use super::Stage;
+use super::moves::Move;
 use super::network::{Host, Network};
-use super::script::{self, Line};
+use super::offers;
+use super::stage::Stage;
 use super::story::{Kind, Log, State};
 use crate::ledger::{Ledger as _, ModelLedger, SharedArchive, Template};
 use crate::pow::{genesis, grind, parameters, recipient};
@@ -26,6 +29,8 @@ pub(super) struct Miners {
     nodes: Vec<Node>,
     /// All mined blocks, with their names, in the order of their mining.
     blocks: Vec<(String, Block)>,
+    /// The payments that clients have submitted, by their letters.
+    payments: BTreeMap<u8, Transaction>,
 }
 
 struct Node {
@@ -62,14 +67,37 @@ fn label((name, block): &(String, Block)) -> String {
     if letters.is_empty() { name.clone() } else { format!("{name} with {letters}") }
 }
 
+fn empty_ledger() -> ModelLedger {
+    ModelLedger::new(genesis(), SharedArchive::default())
+}
+
+fn rules() -> Rules {
+    Rules::new(&parameters(), &genesis()).expect("the simulation's parameters are valid")
+}
+
+/// Replaces a block's payments, and updates the hashes that commit to them.
+fn set_payments(block: &mut Block, payments: Vec<Transaction>) {
+    block.transactions = payments;
+    block.commitment.transactions_root = transactions_root(&block.transactions);
+    block.header.commitment = block.commitment.digest();
+}
+
+/// Returns the expected number of hashes that it takes to mine a block.
+fn work(block: &Block) -> u64 {
+    Target::from_compact(block.header.bits).map_or(0, |target| target.work().0.saturating_to())
+}
+
 impl Miners {
     pub(super) fn open(count: usize, log: &mut Log) -> Result<Box<dyn Stage>, String> {
-        let archive = SharedArchive::default();
-        let node =
-            |_| Node { ledger: ModelLedger::new(genesis(), archive.clone()), job: None, pool: [].into() };
+        let node = |_| Node { ledger: empty_ledger(), job: None, pool: [].into() };
         let mut names = Names::default();
         names.call(genesis().hash().0, "genesis".to_owned());
-        Network::open(Self { nodes: (0..count).map(node).collect(), blocks: Vec::new() }, names, count, log)
+        Network::open(
+            Self { nodes: (0..count).map(node).collect(), blocks: Vec::new(), payments: BTreeMap::new() },
+            names,
+            count,
+            log,
+        )
     }
 
     fn block(&self, hash: BlockHash) -> Option<&(String, Block)> {
@@ -80,56 +108,113 @@ impl Miners {
         self.nodes[at].ledger.history().chain.iter().filter_map(|header| self.block(header.hash())).collect()
     }
 
-    /// Returns the first payment in a miner's mempool whose nonce is unused on the miner's chain.
-    fn next_payment(&self, at: usize) -> Option<Transaction> {
-        let spent: Vec<Address> = self
-            .chain(at)
-            .iter()
-            .flat_map(|(_, block)| &block.transactions)
-            .map(Transaction::sender)
-            .collect();
-        self.nodes[at].pool.values().find(|payment| !spent.contains(&payment.sender())).cloned()
+    /// Returns the blocks from height 1 up to `tip`.
+    fn branch(&self, mut tip: BlockHash) -> Vec<&Block> {
+        let mut branch = Vec::new();
+        for (_, block) in self.blocks.iter().rev() {
+            if block.header.hash() == tip {
+                branch.push(block);
+                tip = block.header.parent;
+            }
+        }
+        branch.reverse();
+        branch
+    }
+
+    /// Returns the names and hashes of the blocks on which a miner can build: the blocks that it has mined, or
+    /// that have ever been on its chain.
+    fn parents(&self, at: usize) -> Vec<(&str, BlockHash)> {
+        let mut parents = vec![("genesis", genesis().hash())];
+        for (name, block) in &self.blocks {
+            let hash = block.header.hash();
+            if block.commitment.fee_recipient == recipient(at) || self.nodes[at].ledger.load(hash).is_some() {
+                parents.push((name, hash));
+            }
+        }
+        parents
+    }
+
+    /// Builds an unsolved block on any parent. It contains the first payment in the miner's mempool whose coin is
+    /// unspent on that branch.
+    fn assemble(&self, at: usize, parent: BlockHash, time: UnixMillis) -> Result<Block, String> {
+        let branch = self.branch(parent);
+        let mut ledger = empty_ledger();
+        for block in &branch {
+            ledger.execute(block.header.hash(), Body::from_block(block).bytes())?;
+        }
+        let height = branch.len() as u64;
+        let parent_time = branch.last().map_or(genesis().time, |block| block.header.time);
+        // The target does not depend on the median time, and the scene's network forgives no pauses.
+        let target =
+            rules().next_target(&Parent { height, time: parent_time, median_time: 0, forgiven_seconds: 0 });
+        let template = Template {
+            parent,
+            height: Height(height + 1),
+            bits: target.to_compact(),
+            time,
+            recipient: recipient(at),
+        };
+        let mut block = ledger.assemble(&template).ok_or("the parent is not a mined block")?;
+        let spent: Vec<Address> =
+            branch.iter().flat_map(|block| &block.transactions).map(Transaction::sender).collect();
+        let payment = self.nodes[at].pool.values().find(|payment| !spent.contains(&payment.sender()));
+        set_payments(&mut block, Vec::from_iter(payment.cloned()));
+        Ok(block)
     }
 }
 
 impl Network<Miners> {
-    fn mine(&mut self, at: usize, log: &mut Log) -> Result<(), String> {
+    fn mine(&mut self, at: usize, parent_name: Option<&str>, log: &mut Log) -> Result<(), String> {
         if self.host.blocks.len() == BLOCKS {
             return Err(format!("a scene has at most {BLOCKS} blocks"));
         }
         self.now = self.now.plus_ms(u64::from(parameters().spacing_seconds) * 1000);
         self.feed(at, Input::Wake);
         self.settle(log)?;
-        let busy = || format!("miner {at} does not mine while it fetches a heavier branch");
-        let Some(Job::Assemble { parent, height, bits, earliest }) = self.host.nodes[at].job else {
-            return Err(busy());
+        let parent = match (parent_name, &self.host.nodes[at].job) {
+            (Some(wanted), _) => {
+                let found = self.host.parents(at).into_iter().find(|(name, _)| *name == wanted);
+                found.ok_or_else(|| format!("miner {at} has neither mined nor followed a block {wanted}"))?.1
+            }
+            (None, Some(Job::Assemble { parent, .. })) => *parent,
+            // The node hands out no template while it fetches a heavier branch, but a miner can keep its old one.
+            (None, _) => self.host.nodes[at].ledger.tip(),
         };
-        let time = UnixMillis(self.wall().0.max(u64::from(earliest) * 1000));
-        let template = Template { parent, height, bits, time, recipient: recipient(at) };
-        let mut block = self.host.nodes[at].ledger.assemble(&template).ok_or_else(busy)?;
-        block.transactions.extend(self.host.next_payment(at));
-        block.commitment.transactions_root = transactions_root(&block.transactions);
-        block.header.commitment = block.commitment.digest();
+        let mut block = self.host.assemble(at, parent, self.wall())?;
         let body: Body = grind(&mut block, 0, 1 << 20).ok_or("a million hashes find no block")?;
-        let mined = (self.names.block_at(body.hash(), height), block);
+        let mined = (self.names.block_at(body.hash(), body.height()), block);
         log.note(
             Kind::Act,
             at,
             format!("finds block {}, on top of {}", label(&mined), self.names.block(parent)),
         );
         self.host.blocks.push(mined);
-        self.feed(at, Input::Done(Outcome::Solved(body)));
+        // A node may forget the blocks of a lighter branch, so a miner that extends one submits them again.
+        let ancestors = self.host.branch(parent).into_iter().map(Body::from_block);
+        let unstored: Vec<Body> =
+            ancestors.filter(|body| self.host.nodes[at].ledger.load(body.hash()).is_none()).collect();
+        for body in unstored.into_iter().chain([body]) {
+            self.feed(at, Input::Done(Outcome::Solved(body)));
+        }
         self.settle(log)
     }
 
-    fn submit(&mut self, line: &Line, log: &mut Log) -> Result<(), String> {
-        let (letter, [to, touching]) = line.parts(["to", "touching"]);
-        let letter = script::letter(&letter)?;
-        let account = touching.map(|account| account.join(" "));
-        let payment = payment(letter, account.as_ref().map_or(&[letter][..], |account| account.as_bytes()));
+    fn submit(
+        &mut self,
+        letter: u8,
+        to: &[usize],
+        account: Option<&str>,
+        log: &mut Log,
+    ) -> Result<(), String> {
+        self.check_running(to)?;
+        let new = payment(letter, account.map_or(&[letter][..], str::as_bytes));
+        let payment = self.host.payments.entry(letter).or_insert(new.clone()).clone();
+        if account.is_some() && payment != new {
+            return Err(format!("{} was submitted before, and touches another account", char::from(letter)));
+        }
         let spends =
             account.map(|account| format!(", which spends the coin of {account}")).unwrap_or_default();
-        for at in self.running(&to.unwrap_or_default())? {
+        for &at in to {
             self.host.nodes[at].pool.insert(letter, payment.clone());
             log.note(Kind::Act, at, format!("gets payment {}{spends}", char::from(letter)));
         }
@@ -143,8 +228,10 @@ impl Host for Miners {
     const TELLS_WAITS: bool = false;
 
     fn start(&mut self, at: usize) -> (pow::Config, History) {
-        let rules = Rules::new(&parameters(), &genesis()).expect("the simulation's parameters are valid");
-        (pow::Config { rules, limits: pow::Limits::default(), mines: true }, self.nodes[at].ledger.history())
+        (
+            pow::Config { rules: rules(), limits: pow::Limits::default(), mines: true },
+            self.nodes[at].ledger.history(),
+        )
     }
 
     fn carry_out(network: &mut Network<Self>, at: usize, effect: Effect<ProofOfWork>, log: &mut Log) {
@@ -181,18 +268,47 @@ impl Host for Miners {
         }
     }
 
-    fn perform(network: &mut Network<Self>, line: &Line, log: &mut Log) -> Result<(), String> {
-        match line.verb.as_str() {
-            "mine" => network.running(&line.words())?.into_iter().try_for_each(|at| network.mine(at, log)),
-            "submit" => network.submit(line, log),
-            _ => Err(line.unknown()),
+    fn perform(network: &mut Network<Self>, action: &Move, log: &mut Log) -> Result<(), String> {
+        match action {
+            Move::Mine { miners, parent } => {
+                network.check_running(miners)?;
+                miners.iter().try_for_each(|at| network.mine(*at, parent.as_deref(), log))
+            }
+            Move::Submit { letter, to, account } => network.submit(*letter, to, account.as_deref(), log),
+            _ => Err(action.unsupported()),
         }
     }
 
-    fn possible(&self, at: usize) -> Vec<String> {
-        let mine =
-            self.nodes[at].job.as_ref().filter(|_| self.blocks.len() < BLOCKS).map(|_| format!("mine {at}"));
-        mine.into_iter().chain([format!("submit A to {at}")]).collect()
+    fn moves(&self, at: usize) -> Vec<Move> {
+        let node = &self.nodes[at];
+        let mut moves = Vec::new();
+        if self.blocks.len() < BLOCKS {
+            moves.push(Move::Mine { miners: vec![at], parent: None });
+            for (name, _) in self.parents(at).into_iter().filter(|(_, hash)| *hash != node.ledger.tip()) {
+                moves.push(Move::Mine { miners: vec![at], parent: Some(name.to_owned()) });
+            }
+        }
+        let used_letters: Vec<u8> = self.payments.keys().copied().collect();
+        moves.extend(offers::submissions(&used_letters, at, &|letter| node.pool.contains_key(&letter)));
+        moves
+    }
+
+    fn wipe(&mut self, at: usize) {
+        self.nodes[at] = Node { ledger: empty_ledger(), job: None, pool: BTreeMap::new() };
+    }
+
+    fn tampered(message: &Message, names: &mut Names) -> Option<Message> {
+        let Message::NewBlock(body) = message else { return None };
+        let mut block =
+            Block::from_bytes(body.bytes()).ok().filter(|block| !block.transactions.is_empty())?;
+        set_payments(&mut block, Vec::new());
+        // A scene's target is so easy that the old nonce may meet it by chance, which a real target rules out.
+        let target = Target::from_compact(block.header.bits).ok()?;
+        while target.is_met_by(block.header.hash()) {
+            block.header.nonce += 1;
+        }
+        names.call(block.header.hash().0, format!("{}-altered", names.block(body.hash())));
+        Some(Message::NewBlock(Body::from_block(&block)))
     }
 
     fn describe(&self, at: usize, state: &mut State) {
@@ -209,6 +325,7 @@ impl Host for Miners {
             row,
             after,
             is_firm,
+            work: None,
         };
         let mut tree = vec![vertex("genesis", "genesis".to_owned(), 0, 0, Vec::new(), true)];
         let chains: Vec<_> =
@@ -219,7 +336,12 @@ impl Host for Miners {
             let branch = tree.iter().find(|known| is_first && known.id == parent).map(|known| known.row);
             let row = branch.unwrap_or_else(|| tree.iter().map(|known| known.row + 1).max().unwrap_or(0));
             let after = vec![parent.to_owned()];
-            tree.push(vertex(name, label(mined), block.height().0, row, after, chains.contains(&name)));
+            let work = Some(self.branch(block.header.hash()).into_iter().map(work).sum());
+            let is_on_a_chain = chains.contains(&name);
+            tree.push(Vertex {
+                work,
+                ..vertex(name, label(mined), block.height().0, row, after, is_on_a_chain)
+            });
         }
         tree
     }

@@ -2,46 +2,61 @@
 //! step.
 //!
 //! A script controls the network and the faults, with commands to deliver, drop or delay messages, and to
-//! make members crash, time out or misbehave. It contains no protocol messages. The members generate those,
+//! make members crash, time out or misbehave. The honest members generate their own messages,
 //! so a scene always shows the current code, and its `expect` lines test that code.
 //!
-//! - `script`: parses the lines of a script.
-//! - `story`: the record of what happened.
-//! - `teller`: turns the record into sentences.
+//! - `script`, `moves`, `filter`, `condition`: parse the lines of a script.
+//! - `interpreter`: executes the lines on a `stage`, which is one of the `protocols`.
+//! - `story`: the record of what happened. `teller` turns the record into sentences.
+//! - `position`, `offers`: what can happen next, for the playground.
+//! - `puzzle`, `referee`, `budget`: scenes with goals and a limit on faults.
 //! - `network`: replicas and the messages between them, hosted by `committee` or `miners`.
+//! - `traitors`: the messages that a script can send for a Byzantine committee member.
 //! - `registers`, `generals`, `rounds`: the teaching algorithms.
 //! - `run`: builds the same kind of record from a simulation run.
 //!
-//! `docs/course.md` describes the script language.
+//! `docs/scripts.md` describes the script language, and `docs/puzzles.md` the puzzle files.
 
+mod budget;
 mod committee;
+mod condition;
+mod filter;
+#[cfg(test)]
+mod game_tests;
 mod generals;
+mod interpreter;
 mod miners;
+mod moves;
 mod network;
+mod offers;
+mod position;
+mod protocols;
+mod puzzle;
+#[cfg(test)]
+mod puzzle_tests;
+mod referee;
 mod registers;
 mod rounds;
 mod run;
 mod script;
+mod stage;
 mod story;
 mod teller;
 #[cfg(test)]
 mod tests;
+mod traitors;
 
-use synod_consensus_core::bpcon::Bpcon;
-use synod_consensus_core::epaxos::EPaxos;
-use synod_consensus_core::fast_paxos::FastPaxos;
-use synod_consensus_core::paxos::Paxos;
-use synod_consensus_core::pbft::Pbft;
-use synod_consensus_core::zab::Zab;
-
+pub use self::budget::Allowance;
+pub use self::filter::WaitingMessage;
+pub use self::offers::OfferedMove;
+pub use self::position::{GamePosition, GoalStatus, Verdict};
+pub use self::protocols::protocol_names;
+pub use self::puzzle::Puzzle;
 pub use self::script::Refusal;
 pub use self::story::{Act, Event, Kind, Paragraph, State, Step, Story};
 
-use self::committee::Members;
-use self::registers::{Algorithm, Registers};
-use self::script::Line;
+use self::interpreter::{Interpreter, replay};
 use self::story::Log;
-use crate::words::Vertex;
 
 /// A built-in scene: a scripted scenario that demonstrates a protocol.
 #[derive(Debug, Clone, Copy)]
@@ -55,25 +70,39 @@ pub struct Scene {
 }
 
 macro_rules! scenes {
-    ($($subject:literal: $($name:literal),+;)+) => {
+    ($folder:literal, $extension:literal; $($subject:literal: $($name:literal),+;)+) => {
         &[$($(Scene {
             subject: $subject,
             name: $name,
-            script: include_str!(concat!("scripts/", $name, ".scene")),
+            script: include_str!(concat!($folder, $name, $extension)),
         }),+),+]
     };
 }
 
 /// All built-in scenes (scripted protocol scenarios), in the order in which `docs/course.md` teaches them.
 pub const SCENES: &[Scene] = scenes! {
+    "scripts/", ".scene";
     "one machine": "lock", "cas", "versions";
     "models": "flp", "late-message", "too-few";
     "Paxos": "paxos", "paxos-duel", "paxos-leader-dies";
     "Fast Paxos": "fast-paxos", "fast-paxos-collision";
     "EPaxos": "epaxos", "epaxos-conflict";
     "Zab": "zab", "zab-recovery";
-    "lies": "generals", "pbft", "pbft-equivocation", "bpcon", "bpcon-wrong-value";
-    "mining": "pow-fork", "pow-double-spend";
+    "lies": "generals", "signed-generals", "pbft", "pbft-equivocation", "bpcon", "bpcon-wrong-value";
+    "mining": "pow-fork", "pow-double-spend", "pow-tampered-block";
+};
+
+/// The files of all built-in puzzles, in the order of the course. [`Puzzle::parse`] reads their scripts.
+pub const PUZZLES: &[Scene] = scenes! {
+    "puzzles/", ".puzzle";
+    "one machine": "torn-write";
+    "models": "endless-election", "late-vote";
+    "Paxos": "lost-disk", "overruled-majority";
+    "Fast Paxos": "three-of-five";
+    "EPaxos": "dependency-cycle";
+    "Zab": "truncated-leader";
+    "lies": "three-generals", "lying-leader", "small-quorums", "two-traitors", "hidden-votes";
+    "mining": "double-spend";
 };
 
 impl Scene {
@@ -83,166 +112,16 @@ impl Scene {
     }
 }
 
-/// A running protocol or algorithm that executes the lines of a scene's script.
-trait Stage {
-    /// Returns the names of all participants that send or receive messages.
-    fn cast(&self) -> Vec<String>;
-    /// Executes one line of the scenario's script. Some lines, such as `run`, take several steps; the method
-    /// returns true if it must be called again with the same line.
-    fn perform(&mut self, line: &Line, log: &mut Log) -> Result<bool, String>;
-    /// Returns examples of script lines that are valid in the current state, to suggest after an invalid
-    /// line.
-    fn possible(&self) -> Vec<String>;
-    fn states(&self) -> Vec<State>;
-    fn graph(&self) -> Vec<Vertex> {
-        Vec::new()
-    }
-}
-
-type Open = fn(usize, &mut Log) -> Result<Box<dyn Stage>, String>;
-
-/// The protocols that a script can name, each with its default number of members and its constructor.
-const PROTOCOLS: [(&str, usize, Open); 13] = [
-    ("paxos", 3, Members::<Paxos>::open),
-    ("fast-paxos", 4, Members::<FastPaxos>::open),
-    ("epaxos", 3, Members::<EPaxos>::open),
-    ("zab", 3, Members::<Zab>::open),
-    ("pbft", 4, Members::<Pbft>::open),
-    ("bpcon", 4, Members::<Bpcon>::open),
-    ("pow", 3, miners::Miners::open),
-    ("lock", 2, |count, _| Registers::open(Algorithm::Lock, count)),
-    ("cas", 2, |count, _| Registers::open(Algorithm::CompareAndSwap, count)),
-    ("torn-versions", 2, |count, _| Registers::open(Algorithm::Torn, count)),
-    ("versions", 2, |count, _| Registers::open(Algorithm::Versions, count)),
-    ("generals", 4, |count, _| generals::Generals::open(count)),
-    ("synchronous", 3, |count, _| rounds::Rounds::open(count)),
-];
-
-/// The maximum number of validators in a scripted scenario. More would not fit into its sequence diagram.
-const MEMBERS: usize = 7;
-/// The maximum number of steps in a scripted scenario. A step is a group of events that are shown together.
-const STEPS: usize = 500;
-const EVENTS: usize = 50_000;
-
 /// Runs a script, and returns the record of what happened. If `all` is true, the record includes housekeeping
 /// messages such as heartbeats. If a line is rejected, the record ends before that line.
 pub fn play(name: &str, script: &str, all: bool) -> (Story, Option<Refusal>) {
-    let story = Story { name: name.to_owned(), title: name.to_owned(), ..Story::default() };
-    let mut play = Play { story, stage: None, log: Log::new(all), note: Vec::new(), steps: 0, events: 0 };
-    let mut last = 1;
-    for line in script::lines(script) {
-        last = line.number;
-        if let Err(reason) = play.take(&line) {
-            let refusal = Refusal { line: last, reason, possible: play.possible() };
-            return (play.end(), Some(refusal));
-        }
-    }
-    let reason = "the scene names no protocol".to_owned();
-    let refusal = play.stage.is_none().then(|| Refusal { line: last, reason, possible: play.possible() });
-    (play.end(), refusal)
+    let (interpreter, refusal) = replay(&|| Interpreter::new(name, Log::new(all)), &script::lines(script));
+    (interpreter.into_story(), refusal)
 }
 
-/// The state of the interpreter that executes a scenario's script: the running protocol, and the events
-/// recorded so far.
-struct Play {
-    story: Story,
-    stage: Option<Box<dyn Stage>>,
-    log: Log,
-    /// The commentary from the script's latest `say` lines, which will be shown with the scenario's next
-    /// step.
-    note: Vec<String>,
-    steps: usize,
-    events: usize,
-}
-
-impl Play {
-    fn take(&mut self, line: &Line) -> Result<(), String> {
-        match line.verb.as_str() {
-            "title" => self.story.title.clone_from(&line.text),
-            "say" => self.note.push(line.text.clone()),
-            "shows" => self.story.shows = format!("{} {}", self.story.shows, line.text).trim().to_owned(),
-            "protocol" => self.begin(line)?,
-            "expect" => self.expect(line)?,
-            _ => loop {
-                let stage = self.stage.as_mut().ok_or("a scene begins with its protocol")?;
-                let keep_running = stage.perform(line, &mut self.log)?;
-                self.end_step(line)?;
-                if !keep_running {
-                    break;
-                }
-            },
-        }
-        Ok(())
-    }
-
-    /// Executes a script line such as `protocol paxos with 5 members`, which starts a new act (section) with
-    /// fresh members.
-    fn begin(&mut self, line: &Line) -> Result<(), String> {
-        self.stage = None;
-        let words = line.words();
-        let name = words.first().copied().unwrap_or_default();
-        let known = PROTOCOLS.iter().find(|(known, ..)| *known == name);
-        let (name, usual, open) = known.ok_or_else(|| format!("there is no protocol \"{name}\""))?;
-        let count = match words[1..] {
-            [] => Some(*usual),
-            ["with", count] | ["with", count, "members"] => count.parse().ok(),
-            _ => None,
-        };
-        let count = count
-            .filter(|count| (2..=MEMBERS).contains(count))
-            .ok_or_else(|| format!("write `protocol {name} with {usual} members`, with 2 to {MEMBERS}"))?;
-        self.log.forget_reasons();
-        let stage = open(count, &mut self.log)?;
-        self.story.acts.push(Act { protocol: (*name).to_owned(), cast: stage.cast(), ..Act::default() });
-        self.stage = Some(stage);
-        self.end_step(line)
-    }
-
-    /// Groups the newly logged events into one step of the scenario's output, together with each
-    /// participant's current state. A script line that caused no events adds no step.
-    fn end_step(&mut self, line: &Line) -> Result<(), String> {
-        let (Some(stage), Some(act)) = (&self.stage, self.story.acts.last_mut()) else { return Ok(()) };
-        let events = self.log.take();
-        if events.is_empty() && !act.steps.is_empty() {
-            return Ok(());
-        }
-        self.steps += 1;
-        self.events += events.len();
-        if self.steps > STEPS || self.events > EVENTS {
-            return Err(format!("a scene has at most {STEPS} steps and {EVENTS} events"));
-        }
-        act.steps.push(Step {
-            line: line.number,
-            note: std::mem::take(&mut self.note).join(" "),
-            told: teller::tell(&act.cast, &events, self.log.is_all()),
-            events,
-            states: stage.states(),
-            graph: stage.graph(),
-        });
-        Ok(())
-    }
-
-    fn expect(&mut self, line: &Line) -> Result<(), String> {
-        let act = self.story.acts.last().ok_or("a scene begins with its protocol")?;
-        if let Some(instead) = script::unmet(line, act)? {
-            self.story.unmet.push(format!("line {} expects \"{}\", but {instead}", line.number, line.text));
-        }
-        Ok(())
-    }
-
-    fn possible(&self) -> Vec<String> {
-        match &self.stage {
-            Some(stage) => stage.possible(),
-            None => PROTOCOLS.iter().map(|(name, ..)| format!("protocol {name}")).collect(),
-        }
-    }
-
-    fn end(mut self) -> Story {
-        self.note.push(self.story.shows);
-        self.story.shows = self.note.join(" ").trim().to_owned();
-        for act in &mut self.story.acts {
-            act.result = teller::result(act);
-        }
-        self.story
-    }
+/// Runs a script, and returns the members' states, the waiting messages, all possible moves and a verdict. The
+/// result depends only on the arguments, and the work is limited for interactive use.
+pub fn position(name: &str, script: &str) -> GamePosition {
+    let (interpreter, refusal) = replay(&|| Interpreter::for_game(name), &script::lines(script));
+    interpreter.into_position(refusal)
 }

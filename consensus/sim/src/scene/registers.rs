@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::Stage;
-use super::script::{self, Line};
+use super::moves::Move;
+use super::stage::Stage;
 use super::story::{Kind, Log, State};
 use crate::register::step::Step;
 use crate::register::{Answer, Memory, Operation, compare_and_swap, lock, versioned};
-use crate::words::list;
 
 /// The maximum number of memory operations that one process may perform.
 const OPERATIONS: usize = 200;
@@ -87,6 +86,38 @@ impl Registers {
         Ok(Box::new(Self { algorithm, words: BTreeMap::new(), processes: vec![Process::default(); count] }))
     }
 
+    /// Describes a process's next operation, by running that operation on a copy of the memory.
+    fn next_operation(&self, at: usize) -> Option<String> {
+        let mut process = self.processes[at].clone();
+        if process.is_down || process.ended.is_some() {
+            return None;
+        }
+        let mut words = self.words.clone();
+        let mut memory = Watched { step: Step::new(&mut words, &mut process.answers), last: None };
+        // Only the operation matters here, and not whether the process would finish with it.
+        let _ = self.algorithm.run(&mut memory, at, self.processes.len(), process.proposal?);
+        let (word, operation, held) = memory.last?;
+        let verb = match operation {
+            Operation::CompareAndSwap { .. } => "CAS",
+            Operation::Write(_) => "WRITE",
+            _ => "READ",
+        };
+        Some(format!("{verb}({})", self.algorithm.word(word, held).0))
+    }
+
+    fn process_state(&self, at: usize) -> State {
+        let process = &self.processes[at];
+        let wants = process.proposal.map(|letter| ("wants".to_owned(), value(letter.into())));
+        let waits_for = self
+            .next_operation(at)
+            .map(|operation| ("waits for".to_owned(), format!("its turn to run {operation}")));
+        State {
+            role: if process.is_down { "down" } else { "" },
+            facts: wants.into_iter().chain(waits_for).collect(),
+            decided: Some(process.ended.filter(|it| *it != 0).map(value).into_iter().collect()),
+        }
+    }
+
     fn step(&mut self, at: usize, log: &mut Log) -> Result<(), String> {
         let count = self.processes.len();
         let algorithm = self.algorithm;
@@ -128,52 +159,57 @@ impl Stage for Registers {
         (0..self.processes.len()).map(|at| format!("process {at}")).chain(["memory".to_owned()]).collect()
     }
 
-    fn perform(&mut self, line: &Line, log: &mut Log) -> Result<bool, String> {
-        let count = self.processes.len();
-        match line.verb.as_str() {
-            "submit" => {
-                let (letter, to) = line.submitted(count)?;
-                for at in to {
-                    if self.processes[at].proposal.replace(letter).is_some() {
+    fn member_count(&self) -> usize {
+        self.processes.len()
+    }
+
+    fn perform(&mut self, action: &Move, log: &mut Log) -> Result<bool, String> {
+        match action {
+            Move::Submit { letter, to, account: None } => {
+                for &at in to {
+                    if self.processes[at].proposal.replace(*letter).is_some() {
                         return Err(format!("process {at} has a proposal already"));
                     }
-                    log.note(Kind::Act, at, format!("wants {}", value(letter.into())));
+                    log.note(Kind::Act, at, format!("wants {}", value((*letter).into())));
                 }
             }
-            "step" => self.step(script::member(&line.words(), count)?, log)?,
-            "crash" => {
-                for at in script::members(&line.words(), count)? {
+            Move::Submit { .. } => {
+                return Err("this protocol has no accounts: leave out `touching`".to_owned());
+            }
+            Move::Step(at) => self.step(*at, log)?,
+            Move::Crash(members) => {
+                for &at in members {
                     if std::mem::replace(&mut self.processes[at].is_down, true) {
                         return Err(format!("process {at} has crashed"));
                     }
                     log.note(Kind::Act, at, "crashes");
                 }
             }
-            _ => return Err(line.unknown()),
+            _ => return Err(action.unsupported()),
         }
         Ok(false)
     }
 
-    fn possible(&self) -> Vec<String> {
-        let alive = self.processes.iter().enumerate().filter(|(_, it)| !it.is_down && it.ended.is_none());
-        let next = |(at, process): (usize, &Process)| match process.proposal {
-            Some(_) => format!("step {at}"),
-            None => format!("submit A to {at}"),
-        };
-        let crash = alive.clone().next().map(|_| format!("crash {}", list(alive.clone().map(|it| it.0))));
-        alive.map(next).chain(crash).collect()
+    fn moves(&mut self) -> Vec<Move> {
+        let mut moves = Vec::new();
+        for (at, process) in self.processes.iter().enumerate() {
+            if process.is_down || process.ended.is_some() {
+                continue;
+            }
+            if process.proposal.is_none() {
+                moves.extend([b'A', b'B'].map(|letter| Move::Submit { letter, to: vec![at], account: None }));
+            } else if process.answers.len() < OPERATIONS {
+                moves.push(Move::Step(at));
+            }
+            moves.push(Move::Crash(vec![at]));
+        }
+        moves
     }
 
     fn states(&self) -> Vec<State> {
-        let process = |process: &Process| State {
-            role: if process.is_down { "down" } else { "" },
-            facts: process.proposal.map(|it| ("wants".to_owned(), value(it.into()))).into_iter().collect(),
-            decided: Some(process.ended.filter(|it| *it != 0).map(value).into_iter().collect()),
-        };
         let words = self.words.iter().map(|(word, held)| self.algorithm.word(*word, *held));
-        self.processes
-            .iter()
-            .map(process)
+        (0..self.processes.len())
+            .map(|at| self.process_state(at))
             .chain([State { facts: words.collect(), ..State::default() }])
             .collect()
     }

@@ -6,13 +6,15 @@
 
 use std::collections::BTreeSet;
 
-use super::Stage;
-use super::script::{self, Line};
+use super::filter::MessageFilter;
+use super::moves::{Lie, Move};
+use super::stage::Stage;
 use super::story::{Kind, Log, State};
 use crate::choices::Choices;
 use crate::synchronous::member::Phase;
 use crate::synchronous::messages::{Message, Name, Value};
 use crate::synchronous::network::{Network, Sent};
+use crate::words::list;
 
 const LIAR: usize = 2;
 const ITERATION: [Phase; 4] = [Phase::Status, Phase::Propose, Phase::Vote, Phase::Notify];
@@ -23,20 +25,60 @@ pub(super) struct Rounds {
     network: Option<Network>,
     round: usize,
     leader: u8,
-    /// The script lines that specify the Byzantine messages and the delay for the next round.
-    wishes: BTreeSet<String>,
+    /// The Byzantine messages and the delay that the script has chosen for the next round.
+    faults: BTreeSet<RoundFault>,
 }
 
-/// Returns the `lie` or `delay` line that a script must contain for this message to be sent as given. Returns
-/// `None` for an honest message that arrives on time, which needs no script line.
-fn wish(sent: &Sent) -> Option<String> {
-    let Sent { from: Name(from), to: Name(to), message, is_late } = sent;
-    if *is_late {
-        return Some(format!("delay from {from} to {to}"));
+/// A message that departs from a round in which all honest messages arrive and the liar is silent.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum RoundFault {
+    Late { from: usize, to: usize },
+    Lie { value: Value, to: usize },
+}
+
+impl RoundFault {
+    fn of(sent: &Sent) -> Option<Self> {
+        let from = usize::from(sent.from.0);
+        let to = usize::from(sent.to.0);
+        if sent.is_late {
+            Some(Self::Late { from, to })
+        } else if from == LIAR {
+            Some(Self::Lie { value: sent.message.value(), to })
+        } else {
+            None
+        }
     }
-    let said = message.to_string();
-    let value = said.split(' ').nth(1)?;
-    (usize::from(*from) == LIAR).then(|| format!("lie {LIAR} {value} to {to}"))
+
+    fn to_move(self) -> Move {
+        match self {
+            Self::Late { from, to } => Move::Delay(MessageFilter {
+                pattern: String::new(),
+                is_quotation: false,
+                from: vec![from],
+                to: vec![to],
+            }),
+            Self::Lie { value, to } => {
+                Move::Lie { liars: vec![LIAR], lie: Lie::Value(b'A' + value.0), to: vec![to] }
+            }
+        }
+    }
+}
+
+fn faults_in(sent: &[Sent]) -> BTreeSet<RoundFault> {
+    sent.iter().filter_map(RoundFault::of).collect()
+}
+
+/// Returns the receivers that a line names, where `all` stands for the honest members.
+fn honest_receivers(members: &[usize]) -> Result<&[usize], String> {
+    match members {
+        [0, 1, LIAR] => Ok(&members[..LIAR]),
+        _ if members.contains(&LIAR) => Err(format!("member {LIAR} is the liar: name 0 or 1")),
+        _ => Ok(members),
+    }
+}
+
+fn text(message: &Message) -> String {
+    message.to_string().replacen(' ', "(", 1).replace(" by ", ", certificate for ") + ")"
 }
 
 fn why(message: &Message) -> &'static str {
@@ -78,18 +120,32 @@ impl Rounds {
         ways
     }
 
-    fn wish(&mut self, wanted: String) -> Result<(), String> {
-        self.wishes.insert(wanted.clone());
+    fn add_fault(&mut self, fault: RoundFault) -> Result<(), String> {
+        self.faults.insert(fault);
         if self.way().is_none() {
-            self.wishes.remove(&wanted);
-            return Err(format!("`{wanted}` cannot happen in the next round"));
+            return Err(format!("`{}` cannot happen in the next round", fault.to_move()));
+        }
+        Ok(())
+    }
+
+    fn delay(&mut self, filter: &MessageFilter) -> Result<(), String> {
+        let (&[from], &[to]) = (&filter.from[..], &filter.to[..]) else {
+            return Err("only one message can be late in a round: write `delay from 0 to 1`".to_owned());
+        };
+        self.add_fault(RoundFault::Late { from, to })?;
+        let mut messages = self.way().into_iter().flat_map(|(_, sent)| sent);
+        if !messages.any(|sent| sent.is_late && filter.matches(from, to, &text(&sent.message))) {
+            return Err("no such message is sent in the next round".to_owned());
         }
         Ok(())
     }
 
     fn way(&self) -> Option<(Network, Vec<Sent>)> {
-        let mut ways = self.ways().into_iter();
-        ways.find(|(_, sent)| sent.iter().filter_map(wish).collect::<BTreeSet<_>>() == self.wishes)
+        self.ways().into_iter().find(|(_, sent)| faults_in(sent) == self.faults)
+    }
+
+    fn may_choose_leader(&self) -> bool {
+        self.phase() == Phase::Status && self.faults.is_empty()
     }
 
     fn next_round(&mut self, log: &mut Log) -> Result<(), String> {
@@ -100,8 +156,7 @@ impl Rounds {
         }
         let mut tickets = Vec::new();
         for Sent { from, to, message, is_late } in sent {
-            let text = message.to_string().replacen(' ', "(", 1).replace(" by ", ", certificate for ") + ")";
-            tickets.push((log.send(from.0.into(), to.0.into(), text), is_late));
+            tickets.push((log.send(from.0.into(), to.0.into(), text(&message)), is_late));
             log.because(if usize::from(from.0) == LIAR { "" } else { why(&message) });
         }
         for (ticket, is_late) in tickets {
@@ -109,7 +164,7 @@ impl Rounds {
         }
         self.network = Some(network);
         self.round += 1;
-        self.wishes.clear();
+        self.faults.clear();
         for (at, (now, before)) in self.states().iter().zip(before).enumerate() {
             if let Some(value) = now.decided.iter().flatten().next().filter(|_| now.decided != before.decided)
             {
@@ -120,12 +175,11 @@ impl Rounds {
         Ok(())
     }
 
-    fn submit(&mut self, line: &Line, log: &mut Log) -> Result<(), String> {
-        let (letter, to) = line.submitted(LIAR)?;
+    fn submit(&mut self, letter: u8, to: &[usize], log: &mut Log) -> Result<(), String> {
         if letter > b'B' || self.round > 0 {
             return Err("an input is A or B, and comes before the first round".to_owned());
         }
-        for at in to {
+        for &at in honest_receivers(to)? {
             self.inputs[at] = Some(Value(letter - b'A'));
             log.note(Kind::Act, at, format!("has the input {}", char::from(letter)));
         }
@@ -141,41 +195,62 @@ impl Stage for Rounds {
         (0..=LIAR).map(|at| format!("member {at}")).collect()
     }
 
-    fn perform(&mut self, line: &Line, log: &mut Log) -> Result<bool, String> {
-        let (first, [from, to]) = line.parts(["from", "to"]);
-        match line.verb.as_str() {
-            "submit" => self.submit(line, log)?,
-            "leader" if self.phase() == Phase::Status && self.wishes.is_empty() => {
-                self.leader = script::member(&first, LIAR + 1)? as u8;
+    fn perform(&mut self, action: &Move, log: &mut Log) -> Result<bool, String> {
+        match action {
+            Move::Submit { letter, to, account: None } => self.submit(*letter, to, log)?,
+            Move::Submit { .. } => {
+                return Err("this protocol has no accounts: leave out `touching`".to_owned());
             }
-            "leader" => return Err("a leader is named first in an iteration".to_owned()),
-            "lie" => {
-                let (who, value) = first.split_at(first.len().min(1));
-                let who = script::member(who, LIAR + 1)?;
-                let value = char::from(script::letter(value)?);
-                for to in script::members(&to.unwrap_or(vec!["all"]), LIAR)? {
-                    self.wish(format!("lie {who} {value} to {to}"))?;
+            Move::Leader(leader) if self.may_choose_leader() => self.leader = *leader as u8,
+            Move::Leader(_) => return Err("a leader is named first in an iteration".to_owned()),
+            Move::Lie { liars, lie: Lie::Value(letter), to } if *liars == [LIAR] => {
+                for &to in honest_receivers(to)? {
+                    self.add_fault(RoundFault::Lie { value: Value(letter - b'A'), to })?;
                 }
             }
-            "delay" => {
-                let [from, to] = [from, to].map(|end| script::member(&end.unwrap_or_default(), LIAR + 1));
-                self.wish(format!("delay from {} to {}", from?, to?))?;
-            }
-            "round" => self.next_round(log)?,
-            _ => return Err(line.unknown()),
+            Move::Lie { .. } => return Err(format!("write `lie {LIAR} B to 1`; only member {LIAR} lies")),
+            Move::Delay(filter) => self.delay(filter)?,
+            Move::Round => self.next_round(log)?,
+            _ => return Err(action.unsupported()),
         }
         Ok(false)
     }
 
-    fn possible(&self) -> Vec<String> {
+    fn moves(&mut self) -> Vec<Move> {
         if self.network.is_none() {
-            return vec!["submit A to 0".to_owned(), "submit B to 1".to_owned()];
+            let inputs = |at| [b'A', b'B'].map(|letter| Move::Submit { letter, to: vec![at], account: None });
+            return (0..LIAR).filter(|at| self.inputs[*at].is_none()).flat_map(inputs).collect();
         }
-        let ways =
-            self.ways().into_iter().map(|(_, sent)| sent.iter().filter_map(wish).collect::<BTreeSet<_>>());
-        let wishes: BTreeSet<String> = ways.filter(|way| way.is_superset(&self.wishes)).flatten().collect();
-        let leader = (self.phase() == Phase::Status && self.wishes.is_empty()).then(|| "leader 0".to_owned());
-        wishes.into_iter().chain(leader).chain(["round".to_owned()]).collect()
+        let ways = self.ways().into_iter().map(|(_, sent)| faults_in(&sent));
+        let faults: BTreeSet<RoundFault> =
+            ways.filter(|way| way.is_superset(&self.faults)).flatten().collect();
+        let mut moves: Vec<Move> = faults.difference(&self.faults).map(|fault| fault.to_move()).collect();
+        if self.may_choose_leader() {
+            moves.extend((0..=LIAR).filter(|at| *at != usize::from(self.leader)).map(Move::Leader));
+        }
+        moves.push(Move::Round);
+        moves
+    }
+
+    fn is_synchronous(&self) -> bool {
+        true
+    }
+
+    fn next_round_plan(&self) -> Option<String> {
+        let (_, messages) = self.way()?;
+        let phase = match self.phase() {
+            Phase::Input => "INPUT",
+            Phase::Status => "STATUS",
+            Phase::Propose => "PROPOSE",
+            Phase::Vote => "VOTE",
+            Phase::Notify => "NOTIFY",
+        };
+        let leader = if self.round == 0 { String::new() } else { format!(", led by member {}", self.leader) };
+        let describe = |sent: &Sent| {
+            let late = if sent.is_late { " (late)" } else { "" };
+            format!("{} from {} to {}{late}", text(&sent.message), sent.from.0, sent.to.0)
+        };
+        Some(format!("Next round: {phase}{leader}. To be sent: {}.", list(messages.iter().map(describe))))
     }
 
     fn states(&self) -> Vec<State> {
@@ -183,10 +258,12 @@ impl Stage for Rounds {
             let member = self.network.as_ref().map(|network| &network.honest()[at]);
             let input = self.inputs[at].map(|input| ("input".to_owned(), input.to_string()));
             let lock = member.and_then(|it| it.lock()).map(|it| ("certificate".to_owned(), it.to_string()));
+            let proposals = member.map(|it| it.proposed_values()).filter(|values| !values.is_empty());
+            let proposals = proposals.map(|values| ("proposals seen".to_owned(), list(values)));
             let decided = member.and_then(|it| it.decided()).map(|value| value.to_string());
             State {
                 role: "",
-                facts: input.into_iter().chain(lock).collect(),
+                facts: input.into_iter().chain(lock).chain(proposals).collect(),
                 decided: Some(Vec::from_iter(decided)),
             }
         };

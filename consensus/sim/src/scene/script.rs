@@ -3,9 +3,6 @@
 
 use serde::Serialize;
 
-use super::story::{Act, Kind};
-use crate::words::list;
-
 /// The error for a script line that cannot be executed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, thiserror::Error)]
 #[error("line {line}: {reason}")]
@@ -19,7 +16,7 @@ pub struct Refusal {
 }
 
 /// A parsed line of a scenario script: a command (verb), such as `deliver`, and its arguments.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Line {
     pub(super) number: usize,
     pub(super) verb: String,
@@ -47,49 +44,44 @@ impl Line {
         words(&self.lowered)
     }
 
-    /// Splits the line at the given keywords. Returns the words before the first keyword, and the words after
-    /// each keyword.
-    pub(super) fn parts<const N: usize>(&self, keywords: [&str; N]) -> (Vec<&str>, [Option<Vec<&str>>; N]) {
-        let mut first = Vec::new();
-        let mut parts = [const { None }; N];
-        let mut at = None;
-        for word in self.words() {
-            match (keywords.iter().position(|keyword| *keyword == word), at) {
-                (Some(found), _) => {
-                    parts[found].get_or_insert_with(Vec::new);
-                    at = Some(found);
-                }
-                (None, Some(at)) => parts[at].get_or_insert_with(Vec::new).push(word),
-                (None, None) => first.push(word),
-            }
-        }
-        (first, parts)
+    /// True if the line's arguments contain a message in the notation of the output, as in `PREPARE(ballot 1.0)`.
+    pub(super) fn quotes_message(&self) -> bool {
+        self.lowered.contains('(')
     }
 
-    /// Parses a script line such as `submit A to 0 1`. Returns the letter that names the submitted value, and
-    /// the indexes of the participants that receive it.
-    pub(super) fn submitted(&self, count: usize) -> Result<(u8, Vec<usize>), String> {
-        let (name, [to]) = self.parts(["to"]);
-        Ok((letter(&name)?, members(&to.unwrap_or_default(), count)?))
-    }
-
-    pub(super) fn unknown(&self) -> String {
-        format!("\"{}\" is no step of this protocol", self.verb)
+    /// Returns the error that rejects this line, without suggestions.
+    pub(super) fn rejected(&self, reason: impl Into<String>) -> Refusal {
+        Refusal { line: self.number, reason: reason.into(), possible: Vec::new() }
     }
 }
 
-fn words(text: &str) -> Vec<&str> {
+/// Splits words at the given keywords. Returns the words before the first keyword, and the words after each
+/// keyword.
+pub(super) fn parts<'a, const N: usize>(
+    words: &[&'a str],
+    keywords: [&str; N],
+) -> (Vec<&'a str>, [Option<Vec<&'a str>>; N]) {
+    let mut first = Vec::new();
+    let mut parts = [const { None }; N];
+    let mut current = None;
+    for (index, word) in words.iter().enumerate() {
+        // Some messages contain the keywords, as in `ACK(epoch 1, up to slot 1)`.
+        let is_message_text = matches!(words[index..], ["from" | "to", "slot" | "zxid", ..]);
+        match (keywords.iter().position(|keyword| keyword == word), current) {
+            (Some(found), _) if !is_message_text => {
+                parts[found].get_or_insert_with(Vec::new);
+                current = Some(found);
+            }
+            (_, Some(current)) => parts[current].get_or_insert_with(Vec::new).push(*word),
+            (_, None) => first.push(*word),
+        }
+    }
+    (first, parts)
+}
+
+pub(super) fn words(text: &str) -> Vec<&str> {
     let words = text.split(|letter: char| letter.is_whitespace() || "(),".contains(letter));
     words.filter(|word| !word.is_empty() && *word != "and").collect()
-}
-
-/// True if a message matches a filter from a script line. The first word of `wanted` must be the message's
-/// type, and all further words must occur in the message's text.
-pub(super) fn fits(message: &str, wanted: &[&str]) -> bool {
-    let message = message.to_lowercase();
-    let has = words(&message);
-    wanted.first().is_none_or(|name| has.first() == Some(name))
-        && wanted.iter().all(|word| has.contains(word))
 }
 
 /// Parses one or more member numbers, or the word `all`.
@@ -123,35 +115,4 @@ pub(super) fn letter(words: &[&str]) -> Result<u8, String> {
         [letter] if letter.is_ascii_alphabetic() => Ok(letter.to_ascii_uppercase()),
         _ => Err("a payload's name is one letter, A to Z".to_owned()),
     }
-}
-
-/// Checks an `expect` line against the events so far. If the expectation is not met, returns what happened
-/// instead.
-pub(super) fn unmet(line: &Line, act: &Act) -> Result<Option<String>, String> {
-    let usage = || "write `expect 0 1 decided A`, `expect 0 sent ACCEPT A` or `expect 0 never sent COMMIT`";
-    let (who, [decided, never, sent]) = line.parts(["decided", "never", "sent"]);
-    if decided.is_some() == sent.is_some() || (never.is_some() && sent.is_none()) {
-        return Err(usage().to_owned());
-    }
-    for member in members(&who, act.cast.len())? {
-        let name = &act.cast[member];
-        if let Some(wanted) = &decided {
-            let state = act.steps.last().and_then(|step| step.states[member].decided.clone());
-            let is = list(state.unwrap_or_default());
-            if words(&is.to_lowercase()) != *wanted {
-                return Ok(Some(format!("{name} has decided {is}")));
-            }
-        }
-        if let Some(wanted) = &sent {
-            let mut events = act.steps.iter().flat_map(|step| &step.events);
-            let found =
-                events.find(|it| it.kind == Kind::Send && it.member == member && fits(&it.text, wanted));
-            match (found, &never) {
-                (Some(found), Some(_)) => return Ok(Some(format!("{name} sent {}", found.text))),
-                (None, None) => return Ok(Some(format!("{name} sent no such message"))),
-                _ => {}
-            }
-        }
-    }
-    Ok(None)
 }

@@ -59,6 +59,13 @@ pub struct Step {
     /// The EPaxos dependency graph or the proof-of-work block tree after the step.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub graph: Vec<Vertex>,
+    /// The receipts of background messages, such as heartbeats, that changed a member's state and are not among
+    /// `events`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub background: Vec<Event>,
+    /// True if the script marks this step as the one in which the protocol stops an attack.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_defence: bool,
 }
 
 /// A paragraph of a scenario's text output, which describes a protocol event and its effects.
@@ -135,11 +142,32 @@ pub(super) struct Log {
     events: Vec<Event>,
     messages: usize,
     reasons: BTreeSet<&'static str>,
+    background: Vec<Event>,
+    /// The work that the rest of the script may take, counted in inputs to replicas.
+    work_left: usize,
 }
 
 impl Log {
     pub(super) fn new(all: bool) -> Self {
-        Self { all, events: Vec::new(), messages: 0, reasons: BTreeSet::new() }
+        Self {
+            all,
+            events: Vec::new(),
+            messages: 0,
+            reasons: BTreeSet::new(),
+            background: Vec::new(),
+            work_left: usize::MAX,
+        }
+    }
+
+    pub(super) fn with_work_limit(work_left: usize) -> Self {
+        Self { work_left, ..Self::new(false) }
+    }
+
+    pub(super) fn spend_work(&mut self, work: usize) -> Result<(), String> {
+        let left = self.work_left.checked_sub(work);
+        self.work_left =
+            left.ok_or("the game has become too long to replay; remove some moves, such as idle timeouts")?;
+        Ok(())
     }
 
     /// True if the log includes housekeeping messages such as heartbeats.
@@ -183,9 +211,9 @@ impl Log {
         self.mark(Kind::Receive, &ticket);
     }
 
-    /// Adds the receipt of a normally hidden message, such as a heartbeat, to the event log. The receipt is
-    /// added only if it triggered the events from index `first` onwards, and the reader would otherwise see
-    /// no cause for them.
+    /// Records that a normally hidden message, such as a heartbeat, has changed its receiver's state. The receipt
+    /// becomes an event if it triggered the events from index `first` onwards, and the reader would otherwise see
+    /// no cause for them. Any other receipt is listed in the step's background.
     pub(super) fn reveal(&mut self, first: usize, from: usize, to: usize, text: String) {
         let (before, effects) = self.events.split_at(first);
         let has_cause = |event: &Event| event.member == to && matches!(event.kind, Kind::Act | Kind::Receive);
@@ -193,6 +221,12 @@ impl Log {
             self.messages += 1;
             self.mark(Kind::Receive, &Ticket { number: self.messages, from, to, text });
             self.events[first..].rotate_right(1);
+            return;
+        }
+        let receipt =
+            Event { kind: Kind::Receive, member: to, text, peer: Some(from), message: None, why: None };
+        if !self.background.contains(&receipt) {
+            self.background.push(receipt);
         }
     }
 
@@ -211,6 +245,10 @@ impl Log {
 
     pub(super) fn events(&self) -> &[Event] {
         &self.events
+    }
+
+    pub(super) fn take_background(&mut self) -> Vec<Event> {
+        std::mem::take(&mut self.background)
     }
 
     pub(super) fn take(&mut self) -> Vec<Event> {

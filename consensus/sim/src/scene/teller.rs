@@ -60,9 +60,10 @@ fn by_member<'a>(events: &[&'a Event], in_order: bool) -> Vec<Group<'a>> {
     let mut groups: Vec<Group<'a>> = Vec::new();
     for event in events {
         let first = if in_order { groups.len().saturating_sub(1) } else { 0 };
-        // In lock-step rounds all members send first, and then decide.
-        let is_over =
-            |group: &Group<'_>| event.kind == Kind::Decide && group.clauses[0].event.kind == Kind::Send;
+        // In lock-step rounds all members send first, and then object or decide.
+        let is_over = |group: &Group<'_>| {
+            matches!(event.kind, Kind::Decide | Kind::Object) && group.clauses[0].event.kind == Kind::Send
+        };
         let known =
             groups[first..].iter().position(|group| group.members == [event.member] && !is_over(group));
         let at = known.map_or(groups.len(), |at| first + at);

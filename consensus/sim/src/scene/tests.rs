@@ -37,6 +37,7 @@ fn a_mutant_fails_the_scene_about_its_rule() {
         ("versions", "versioned-own-value"),
         ("late-message", "add-1-small-quorum"),
         ("generals", "lsp-1-tie-is-mine"),
+        ("signed-generals", "lsp-2-no-relay"),
         ("paxos", "mpx-2-greater"),
         ("paxos-duel", "mpx-2-greater"),
         ("paxos-leader-dies", "mpx-2-greater"),
@@ -103,6 +104,69 @@ fn a_step_that_cannot_happen_is_refused_with_those_that_can() {
     assert_eq!(story.acts[0].steps.len(), 2);
     for wrong in ["", "run", "protocol raft", "protocol pbft with 3 members", "protocol zab\ncrash 3"] {
         assert!(play("", wrong, false).1.is_some(), "{wrong}");
+    }
+}
+
+#[test]
+fn a_line_is_rejected_if_a_part_of_it_would_be_ignored() {
+    let synchronous = "protocol synchronous\nsubmit A to all";
+    for (start, valid, invalid) in [
+        ("protocol pbft\nsubmit A to 0", "drop PRE-PREPARE slot 1", "drop PRE-PREPARE view 1"),
+        ("protocol paxos\ncut 0 from 1", "heal 1 from 0", "heal 0 from 2"),
+        ("protocol generals", "round", "round 2"),
+        ("protocol generals\ntraitor 3\nround", "lie 3 retreat to 1", "lie 3 retreat to 0"),
+        (synchronous, "delay INPUT from 0 to 1", "delay VOTE from 0 to 1"),
+        (synchronous, "lie 2 A to 1", "lie 2 A from 0 to 1"),
+        ("protocol pow\nsubmit A to 0 touching x", "submit A to 1", "submit A to 1 touching y"),
+    ] {
+        assert_eq!(failures(&format!("{start}\n{valid}"), false), [""; 0]);
+        assert!(play("", &format!("{start}\n{invalid}"), false).1.is_some(), "{invalid}");
+    }
+}
+
+#[test]
+fn healing_one_link_leaves_the_other_cut() {
+    let script = "protocol paxos\ncut 0\nheal 0 from 1\ntimeout 0\n\
+                  expect 0 sent PREPARE to 1\nexpect 0 never sent PREPARE to 2";
+    assert_eq!(failures(script, false), [""; 0]);
+}
+
+#[test]
+fn a_liar_does_not_propose_again_after_its_substitute_is_decided() {
+    let script =
+        "protocol pbft with 7\nlie 0 equivocate to 2 3 4 5 6\nsubmit A to 0\nrun\nexpect 2 decided B";
+    assert_eq!(failures(script, false), [""; 0]);
+}
+
+#[test]
+fn a_liars_value_and_a_clients_value_share_a_name_only_if_they_are_equal() {
+    let start = "protocol fast-paxos\ntimeout 0\nrun\nlie 1 equivocate to 0 3";
+    for rest in [
+        "submit B to 2\nsubmit A to 1\ndeliver PROPOSE from 2 to 0\ndeliver VOTED to 0\nexpect 0 decided B",
+        "submit B to 2 touching x\nsubmit A to 1\nexpect 1 sent VOTED BB",
+        "submit A to 1\nsubmit B to 2 touching x\nexpect 2 sent PROPOSE BB",
+    ] {
+        assert_eq!(failures(&format!("{start}\n{rest}"), false), [""; 0]);
+    }
+}
+
+#[test]
+fn a_member_never_waits_with_more_votes_than_it_needs() {
+    for (script, waits_for) in [
+        (script("fast-paxos-collision"), "votes for slot 1: 1 of 3"),
+        (
+            "protocol pbft\nsubmit A to 0\ndeliver\ndeliver",
+            "votes for slot 1 (2 of 2 prepares, 1 of 3 commits)",
+        ),
+    ] {
+        let (story, _) = play("", script, false);
+        let facts = story.acts[0].steps.iter().flat_map(|step| &step.states).flat_map(|state| &state.facts);
+        let values: Vec<&str> = facts.map(|(_, value)| value.as_str()).collect();
+        assert!(values.contains(&waits_for), "{values:?}");
+        assert!(
+            !values.iter().any(|value| value.contains("4 of 3") || value.contains("3 of 2")),
+            "{values:?}"
+        );
     }
 }
 

@@ -88,6 +88,11 @@ impl Member {
         self.lock.map(|lock| *lock.what())
     }
 
+    /// Returns the values that this member has seen the current leader propose.
+    pub(crate) fn proposed_values(&self) -> Vec<Value> {
+        self.proposals.keys().copied().collect()
+    }
+
     /// Returns the member's input value.
     pub fn input(&self) -> Value {
         self.input

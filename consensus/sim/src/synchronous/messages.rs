@@ -70,6 +70,19 @@ pub enum Message {
     Decided(Quorum<Notice>),
 }
 
+impl Message {
+    /// Returns the value that the message supports.
+    pub(crate) fn value(&self) -> Value {
+        match self {
+            Self::Input(vote) | Self::Vote(vote, _) => vote.what.value,
+            Self::Status(certificate) => certificate.0.value,
+            Self::Propose(proposal) => proposal.what.value,
+            Self::Notify(notice, _) => notice.what.0,
+            Self::Decided(decision) => decision.0.0,
+        }
+    }
+}
+
 impl Key {
     /// Creates a key for each of `members` members.
     pub(super) fn all(members: u8) -> Vec<Self> {

@@ -127,6 +127,7 @@ impl Written for Record {
                     row: id.at.member.0.into(),
                     after: covered(&known.deps),
                     is_firm: state.phase == Phase::Committed,
+                    work: None,
                 };
                 let value = format!("{} {}", phase(state.phase), value(known, names));
                 Some(Fact { subject: format!("instance {}", vertex.id), value, vertex: Some(vertex) })

@@ -108,6 +108,9 @@ pub struct Vertex {
     /// True if the vertex is a committed EPaxos instance, or a mined block that is on some miner's best
     /// chain.
     pub is_firm: bool,
+    /// For a mined block, the work of the branch that ends with it: the expected number of hashes since the genesis.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub work: Option<u64>,
 }
 
 /// A protocol message that can be described in readable text.
@@ -127,6 +130,8 @@ pub trait Written {
 #[derive(Debug, Default)]
 pub struct Names {
     known: BTreeMap<B256, String>,
+    /// The letters that values get when they first appear.
+    preferred: BTreeMap<B256, char>,
     blocks_at: BTreeMap<Height, usize>,
 }
 
@@ -135,12 +140,26 @@ impl Names {
         self.known.insert(digest, name);
     }
 
+    /// Chooses the letter for a value that may appear later. If another value has that letter by then, the letter
+    /// is doubled, so that two values never share a name.
+    pub(crate) fn prefer(&mut self, digest: B256, letter: char) {
+        self.preferred.insert(digest, letter);
+    }
+
     /// Returns the short display name of the proposed value with this digest. A new value gets the next
     /// unused letter, and an empty proposal is named "no-op".
     pub(crate) fn payload(&mut self, digest: impl Into<Option<B256>>) -> String {
         let Some(digest) = digest.into() else { return "no-op".to_owned() };
-        let next = self.known.len();
-        self.known.entry(digest).or_insert_with(|| letters(next)).clone()
+        if let Some(name) = self.known.get(&digest) {
+            return name.clone();
+        }
+        let name = match self.preferred.get(&digest).map(char::to_string) {
+            Some(letter) if self.known.values().any(|name| *name == letter) => letter.repeat(2),
+            Some(letter) => letter,
+            None => letters(self.known.len()),
+        };
+        self.known.insert(digest, name.clone());
+        name
     }
 
     /// Returns the short display name, such as `A`, of the proposed value with these bytes.

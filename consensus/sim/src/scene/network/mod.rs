@@ -5,17 +5,19 @@
 //! clock, but a member's timers fire only in its `timeout` and `repeat` steps. Retransmissions are dropped if
 //! they are redundant, or during a `timeout` step. The asynchronous model allows all of this.
 
+mod injection;
+mod possible;
 mod reasons;
 mod steps;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use synod_consensus_core::{Durable, Effect, Input, Peer, Protocol, Replica, Time};
+use synod_consensus_core::{Durable, Effect, Input, Peer, Protocol, Replica, Status, Time};
 use synod_types::UnixMillis;
 
 use self::reasons::Reasons;
-use super::Stage;
-use super::script::{self, Line};
+use super::moves::Move;
+use super::stage::Stage;
 use super::story::{Kind, Log, State, Ticket};
 use crate::journal::ModelJournal;
 use crate::pow::EPOCH_MS;
@@ -42,11 +44,12 @@ pub(super) trait Host: Sized {
     /// Performs an action that replica `at` has requested, such as appending a block. Requests to send
     /// messages are handled by the network instead.
     fn carry_out(network: &mut Network<Self>, at: usize, effect: Effect<Self::Ordering>, log: &mut Log);
-    /// Executes a script line that does not concern the network, such as `submit`.
-    fn perform(network: &mut Network<Self>, line: &Line, log: &mut Log) -> Result<(), String>;
-    /// Returns examples of valid script lines for running replica `at`, to suggest after an invalid line.
-    /// Covers only the commands that this environment executes, such as `submit`.
-    fn possible(&self, at: usize) -> Vec<String>;
+    /// Plays a move that does not concern the network, such as `submit`.
+    fn perform(network: &mut Network<Self>, action: &Move, log: &mut Log) -> Result<(), String>;
+    /// Returns the moves of this environment, such as `submit`, that are possible for running replica `at`.
+    fn moves(&self, at: usize) -> Vec<Move>;
+    /// Erases the blocks of replica `at`.
+    fn wipe(&mut self, at: usize);
     /// Completes the displayed state of replica `at` with details that its journal on disk does not contain,
     /// such as its chain of blocks.
     fn describe(&self, at: usize, state: &mut State);
@@ -55,6 +58,20 @@ pub(super) trait Host: Sized {
     }
     fn lies(&self, _at: usize) -> bool {
         false
+    }
+    /// True if the script chooses this member's messages. The member's replica then takes no more inputs.
+    fn is_traitor(&self, _at: usize) -> bool {
+        false
+    }
+    /// Shows a replica's message to the traitors, who may reuse its signatures.
+    fn overhear(&mut self, _message: &MessageOf<Self>) {}
+    /// Returns the messages that traitor `from` can send to member `to`, whose state is `receiver`.
+    fn traitor_messages(&self, _from: usize, _to: usize, _receiver: &Self::Ordering) -> Vec<MessageOf<Self>> {
+        Vec::new()
+    }
+    /// Returns the message with its block altered, or `None` if the message has no block with a payment.
+    fn tampered(_message: &MessageOf<Self>, _names: &mut Names) -> Option<MessageOf<Self>> {
+        None
     }
     /// Returns the messages that are actually sent instead of `message`. They differ only if the sender is
     /// Byzantine.
@@ -152,13 +169,23 @@ impl<H: Host> Network<H> {
         UnixMillis(EPOCH_MS + self.now.0 / 1000)
     }
 
-    /// Parses a list of members from a script line. Fails if any of them is down.
-    pub(super) fn running(&self, words: &[&str]) -> Result<Vec<usize>, String> {
-        let members = script::members(words, self.count())?;
-        match members.iter().find(|at| self.members[**at].running.is_none()) {
-            Some(down) => Err(format!("{} {down} is down", H::MEMBER)),
-            None => Ok(members),
+    /// Fails unless all of these members run their own replicas.
+    pub(super) fn check_running(&self, members: &[usize]) -> Result<(), String> {
+        for at in members {
+            if self.members[*at].running.is_none() {
+                return Err(format!("{} {at} is down", H::MEMBER));
+            }
+            if self.host.is_traitor(*at) {
+                return Err(format!("{} {at} is a traitor, and acts only through `send`", H::MEMBER));
+            }
         }
+        Ok(())
+    }
+
+    /// Delivers the messages that wait for traitors, who read every message at once.
+    pub(super) fn deliver_to_traitors(&mut self) {
+        let flights = self.flights.extract_if(.., |flight| self.host.is_traitor(flight.to));
+        self.work.extend(flights.map(Work::Deliver));
     }
 
     /// Returns the running members to which member `at` is connected.
@@ -176,9 +203,12 @@ impl<H: Host> Network<H> {
     /// idle.
     pub(super) fn settle(&mut self, log: &mut Log) -> Result<(), String> {
         for _ in 0..INPUTS {
+            log.spend_work(1)?;
             match self.work.pop_front() {
                 None => return Ok(()),
-                Some(Work::Input(at, input)) => self.step(at, input, log),
+                Some(Work::Input(at, input)) => {
+                    self.step(at, input, log);
+                }
                 Some(Work::Deliver(flight)) => self.receive(flight, log),
             }
         }
@@ -205,16 +235,21 @@ impl<H: Host> Network<H> {
         self.feed(other, input(Peer(one as u64)));
     }
 
-    fn step(&mut self, at: usize, input: Input<H::Ordering>, log: &mut Log) {
+    /// Passes one input to a replica. Returns true if the input changes what the replica is shown to wait for.
+    fn step(&mut self, at: usize, input: Input<H::Ordering>, log: &mut Log) -> bool {
         let wall = self.wall();
-        if let Some((replica, _)) = &mut self.members[at].running {
-            let led = leads(replica);
-            replica.step(input, self.now, wall);
-            if leads(replica) != led {
-                log.note(Kind::Know, at, if led { "leads no more" } else { "leads now" });
-            }
-            self.carry_out(at, log);
+        let Some((replica, _)) = &mut self.members[at].running else { return false };
+        if self.host.is_traitor(at) {
+            return false;
         }
+        let before = replica.status();
+        replica.step(input, self.now, wall);
+        let after = replica.status();
+        if leads(&before) != leads(&after) {
+            log.note(Kind::Know, at, if leads(&after) { "leads now" } else { "leads no more" });
+        }
+        self.carry_out(at, log);
+        H::TELLS_WAITS && before.waits_for != after.waits_for
     }
 
     fn carry_out(&mut self, at: usize, log: &mut Log) {
@@ -248,6 +283,7 @@ impl<H: Host> Network<H> {
     }
 
     fn say(&mut self, from: usize, to: usize, message: MessageOf<H>, log: &mut Log) {
+        self.host.overhear(&message);
         if !self.host.lies(from) {
             let words = message.words(&mut self.names);
             self.reasons[from].note_made(&words, self.members.len());
@@ -287,6 +323,7 @@ impl<H: Host> Network<H> {
             self.has_news = true;
             self.sent.insert((from, to, flight.text.clone()), false);
             self.flights.push(flight);
+            self.deliver_to_traitors();
         }
     }
 
@@ -294,7 +331,11 @@ impl<H: Host> Network<H> {
         flight.mark(Kind::Receive, log);
         let InFlight { from, to, message, text, ticket, .. } = flight;
         self.sent.entry((from, to, text.clone())).and_modify(|has_arrived| *has_arrived = true);
+        if self.host.is_traitor(to) {
+            return;
+        }
         let before = log.events().len();
+        let mut has_new_status = false;
         let Some((_, config)) = &self.members[to].running else { return };
         let echoes = self.host.echo(to, &message);
         let peer = Peer(from as u64);
@@ -302,7 +343,7 @@ impl<H: Host> Network<H> {
             match H::Ordering::check(config, peer, message) {
                 Ok(message) => {
                     self.reasons[to].note_received(from, &text);
-                    self.step(to, Input::Message { from: peer, message }, log);
+                    has_new_status = self.step(to, Input::Message { from: peer, message }, log);
                 }
                 Err(fault) => log.note(Kind::Object, to, format!("refuses it: {from} {fault}")),
             }
@@ -310,7 +351,7 @@ impl<H: Host> Network<H> {
         for echo in echoes {
             self.post(to, from, echo, log);
         }
-        if ticket.is_none() {
+        if ticket.is_none() && (has_new_status || log.events().len() > before) {
             log.reveal(before, from, to, text);
         }
     }
@@ -318,8 +359,8 @@ impl<H: Host> Network<H> {
 
 /// Returns true if the replica reports that it is the leader, and that its view or ballot is established
 /// rather than still being set up.
-fn leads<P: Protocol>(replica: &Replica<P>) -> bool {
-    let facts = replica.status().facts;
+fn leads(status: &Status) -> bool {
+    let facts = &status.facts;
     let says = |names: [&str; 2], value| facts.iter().any(|(name, is)| names.contains(name) && is == value);
     says(["is_leader", "is_primary"], "true") && !says(["view_active", "ballot_active"], "false")
 }

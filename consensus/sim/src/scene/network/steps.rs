@@ -5,9 +5,11 @@ use std::collections::BTreeSet;
 
 use synod_consensus_core::{Input, Peer};
 
-use super::{Host, INPUTS, InFlight, Lost, Member, MessageOf, Network, Work, leads};
-use crate::scene::Stage;
-use crate::scene::script::{self, Line};
+use super::{Host, INPUTS, InFlight, Lost, Member, MessageOf, Network, Work, leads, possible};
+use crate::journal::ModelJournal;
+use crate::scene::filter::{MessageFilter, WaitingMessage};
+use crate::scene::moves::{Links, Move};
+use crate::scene::stage::Stage;
 use crate::scene::story::{Kind, Log, State};
 use crate::words::{Vertex, list};
 
@@ -18,28 +20,28 @@ const WAIT_LIMIT: u64 = 30;
 impl<H: Host> Network<H> {
     /// Returns the indexes of the in-flight messages that a script line selects. Delayed messages are
     /// selected only if the line names them explicitly.
-    fn chosen(&self, line: &Line) -> Result<Vec<usize>, String> {
-        let (wanted, [from, to]) = line.parts(["from", "to"]);
-        let among = |words: Option<Vec<&str>>| script::members(&words.unwrap_or(vec!["all"]), self.count());
-        let from = among(from)?;
-        let to = among(to)?;
-        let fits = |it: &InFlight<_>| {
-            let is_named = if wanted.is_empty() { !it.is_delayed } else { script::fits(&it.text, &wanted) };
-            is_named && from.contains(&it.from) && to.contains(&it.to)
-        };
-        let chosen: Vec<usize> = (0..self.flights.len()).filter(|at| fits(&self.flights[*at])).collect();
+    pub(super) fn chosen(&self, filter: &MessageFilter) -> Result<Vec<usize>, String> {
+        let chosen = filter.select(&self.waiting());
         if chosen.is_empty() {
-            return Err(format!("cannot {} {}: no such message is on its way", line.verb, line.text));
+            return Err("no such message is on its way".to_owned());
         }
         Ok(chosen)
     }
 
-    fn take_flights(&mut self, chosen: &[usize]) -> Vec<InFlight<MessageOf<H>>> {
+    pub(super) fn take_flights(&mut self, chosen: &[usize]) -> Vec<InFlight<MessageOf<H>>> {
         chosen.iter().enumerate().map(|(removed, at)| self.flights.remove(at - removed)).collect()
     }
 
     fn deliver(&mut self, chosen: &[usize], log: &mut Log) -> Result<(), String> {
         let flights = self.take_flights(chosen);
+        self.deliver_flights(flights, log)
+    }
+
+    pub(super) fn deliver_flights(
+        &mut self,
+        flights: Vec<InFlight<MessageOf<H>>>,
+        log: &mut Log,
+    ) -> Result<(), String> {
         let receivers: BTreeSet<usize> = flights.iter().map(|flight| flight.to).collect();
         self.work.extend(flights.into_iter().map(Work::Deliver));
         self.settle(log)?;
@@ -68,6 +70,7 @@ impl<H: Host> Network<H> {
     /// Advances simulated time until one of the given validators sends a protocol message or decides a value.
     /// Timers that expire at the same instant all fire.
     fn wait(&mut self, members: &[usize], is_timeout: bool, log: &mut Log) -> Result<(), String> {
+        self.check_running(members)?;
         for at in members {
             log.note(Kind::Act, *at, if is_timeout { "waits for a timeout" } else { "tries again" });
         }
@@ -118,37 +121,54 @@ impl<H: Host> Network<H> {
         Ok(())
     }
 
-    fn cut(&mut self, line: &Line, log: &mut Log) -> Result<(), String> {
-        let (side, [others]) = line.parts(["from"]);
-        let side = script::members(&side, self.count())?;
-        let mut others = script::members(&others.unwrap_or(vec!["all"]), self.count())?;
-        others.retain(|other| !side.contains(other));
-        if others.is_empty() {
-            return Err("a cut needs two sides: `cut 0 from 1 2`".to_owned());
+    /// Restarts a member with an empty disk. A real node would refuse to vote without its journal (GEN-3), but
+    /// that check is outside the protocol, so the replica votes as if it had never promised anything.
+    fn wipe(&mut self, at: usize, log: &mut Log) -> Result<(), String> {
+        if self.members[at].running.is_some() {
+            self.check_running(&[at])?;
+            self.crash(at, log);
+            self.settle(log)?;
         }
-        for at in &side {
-            log.note(Kind::Act, *at, format!("is cut off from {}", list(&others)));
-            for other in &others {
+        log.note(Kind::Act, at, "loses its disk, and starts again with an empty one");
+        self.members[at].journal = ModelJournal::default();
+        self.members[at].facts.clear();
+        self.host.wipe(at);
+        self.start(at, log);
+        self.settle(log)
+    }
+
+    fn cut(&mut self, Links { side, others }: &Links, log: &mut Log) {
+        for at in side {
+            log.note(Kind::Act, *at, format!("is cut off from {}", list(others)));
+            for other in others {
                 self.cuts.extend([(*at, *other), (*other, *at)]);
                 self.link(*at, *other, Input::Disconnected);
             }
         }
         let cuts = self.cuts.clone();
         self.lose(|from, to| cuts.contains(&(from, to)), log);
-        Ok(())
     }
 
-    fn heal(&mut self, log: &mut Log) -> Result<(), String> {
-        let cuts = std::mem::take(&mut self.cuts);
-        if cuts.is_empty() {
-            return Err("no link is cut".to_owned());
+    fn heal(&mut self, links: Option<&Links>, log: &mut Log) -> Result<(), String> {
+        let is_named = |(one, other): &(usize, usize)| links.is_none_or(|links| links.connect(*one, *other));
+        let healed: Vec<(usize, usize)> = self.cuts.iter().copied().filter(is_named).collect();
+        if healed.is_empty() {
+            return Err("no such link is cut".to_owned());
         }
-        for at in cuts.iter().map(|(at, _)| *at).collect::<BTreeSet<_>>() {
-            if self.members[at].running.is_some() {
+        self.cuts.retain(|link| !is_named(link));
+        for own_links in healed.chunk_by(|one, next| one.0 == next.0) {
+            let at = own_links[0].0;
+            if links.is_some() {
+                log.note(
+                    Kind::Act,
+                    at,
+                    format!("is no longer cut off from {}", list(own_links.iter().map(|link| link.1))),
+                );
+            } else if self.members[at].running.is_some() {
                 log.note(Kind::Act, at, "has its links back");
             }
         }
-        for (at, other) in cuts {
+        for (at, other) in healed {
             if self.peers(at).contains(&other) {
                 self.feed(at, Input::Connected(Peer(other as u64)));
             }
@@ -162,59 +182,80 @@ impl<H: Host> Stage for Network<H> {
         (0..self.count()).map(|at| format!("{} {at}", H::MEMBER)).collect()
     }
 
-    fn perform(&mut self, line: &Line, log: &mut Log) -> Result<bool, String> {
+    fn perform(&mut self, action: &Move, log: &mut Log) -> Result<bool, String> {
         self.has_news = false;
         self.lost_repeats = Lost::Needless;
-        match line.verb.as_str() {
-            "deliver" => self.deliver(&self.chosen(line)?, log)?,
-            "run" if line.words().is_empty() => {
+        match action {
+            Move::Deliver(filter) => self.deliver(&self.chosen(filter)?, log)?,
+            Move::Run => {
                 let free = (0..self.flights.len()).filter(|at| !self.flights[*at].is_delayed);
                 self.deliver(&free.collect::<Vec<_>>(), log)?;
                 return Ok(self.flights.iter().any(|flight| !flight.is_delayed));
             }
-            "run" => return Err("`run` stands alone: it delivers all that is not delayed".to_owned()),
-            "drop" => self.take_flights(&self.chosen(line)?).iter().for_each(|it| it.mark(Kind::Lose, log)),
-            "delay" => {
-                for at in self.chosen(line)? {
+            Move::Drop(filter) => {
+                for flight in self.take_flights(&self.chosen(filter)?) {
+                    flight.mark(Kind::Lose, log);
+                }
+            }
+            Move::Delay(filter) => {
+                for at in self.chosen(filter)? {
                     self.flights[at].is_delayed = true;
                     self.flights[at].mark(Kind::Delay, log);
                 }
             }
-            "timeout" | "repeat" => self.wait(&self.running(&line.words())?, line.verb == "timeout", log)?,
-            "crash" => self.running(&line.words())?.into_iter().for_each(|at| self.crash(at, log)),
-            "restart" => {
-                let members = script::members(&line.words(), self.count())?;
-                members.into_iter().try_for_each(|at| self.restart(at, log))?;
+            Move::Duplicate(filter) => self.duplicate(filter, log)?,
+            Move::Tamper(filter) => self.tamper(filter, log)?,
+            Move::Send(filter) => self.send_as_traitor(filter, log)?,
+            Move::Timeout(members) => self.wait(members, true, log)?,
+            Move::Repeat(members) => self.wait(members, false, log)?,
+            Move::Crash(members) => {
+                self.check_running(members)?;
+                members.iter().for_each(|at| self.crash(*at, log));
             }
-            "cut" => self.cut(line, log)?,
-            "heal" => self.heal(log)?,
-            _ => H::perform(self, line, log)?,
+            Move::Restart(members) => members.iter().try_for_each(|at| self.restart(*at, log))?,
+            Move::Wipe(members) => members.iter().try_for_each(|at| self.wipe(*at, log))?,
+            Move::Cut(links) => self.cut(links, log),
+            Move::Heal(links) => self.heal(links.as_ref(), log)?,
+            _ => H::perform(self, action, log)?,
         }
         self.settle(log).map(|()| false)
     }
 
-    fn possible(&self) -> Vec<String> {
-        let mut routes: Vec<(&str, usize, BTreeSet<usize>)> = Vec::new();
-        for flight in &self.flights {
-            let name = flight.text.split('(').next().unwrap_or_default();
-            match routes.iter_mut().find(|(known, from, _)| (*known, *from) == (name, flight.from)) {
-                Some((.., to)) => drop(to.insert(flight.to)),
-                None => routes.push((name, flight.from, [flight.to].into())),
+    fn moves(&mut self) -> Vec<Move> {
+        let waiting = self.waiting();
+        let mut moves = possible::message_moves(&waiting);
+        for (flight, message) in self.flights.iter().zip(&waiting) {
+            let tamper = Move::Tamper(MessageFilter::exactly(message));
+            if H::tampered(&flight.message, &mut self.names).is_some() && !moves.contains(&tamper) {
+                moves.push(tamper);
             }
         }
-        let deliveries =
-            routes.iter().map(|(name, from, to)| format!("deliver {name} from {from} to {}", list(to)));
-        let mut possible: Vec<String> = deliveries.collect();
-        let (up, down): (Vec<_>, Vec<_>) =
-            (0..self.count()).partition(|at| self.members[*at].running.is_some());
-        for (verb, members) in [("timeout", &up), ("repeat", &up), ("crash", &up), ("restart", &down)] {
-            if !members.is_empty() {
-                possible.push(format!("{verb} {}", list(members)));
+        for at in 0..self.count() {
+            if self.host.is_traitor(at) {
+                for to in 0..self.count() {
+                    let (descriptions, _) = self.traitor_messages(at, to);
+                    moves.extend(descriptions.iter().map(MessageFilter::exactly).map(Move::Send));
+                }
+                continue;
             }
+            let is_running = self.members[at].running.is_some();
+            if is_running {
+                moves.extend(self.host.moves(at));
+            }
+            moves.extend(possible::member_moves(at, is_running));
         }
-        possible.push(if self.cuts.is_empty() { "cut 0 from 1" } else { "heal" }.to_owned());
-        possible.extend(up.first().into_iter().flat_map(|at| self.host.possible(*at)));
-        possible
+        moves.extend(possible::link_moves(self.count(), &self.cuts));
+        moves
+    }
+
+    fn waiting(&self) -> Vec<WaitingMessage> {
+        let describe = |flight: &InFlight<_>| WaitingMessage {
+            from: flight.from,
+            to: flight.to,
+            text: flight.text.clone(),
+            is_delayed: flight.is_delayed,
+        };
+        self.flights.iter().map(describe).collect()
     }
 
     fn states(&self) -> Vec<State> {
@@ -223,7 +264,8 @@ impl<H: Host> Stage for Network<H> {
             let mut state = State { facts: facts.collect(), ..State::default() };
             state.facts.extend(self.waits_for(at).map(|cause| ("waits for".to_owned(), cause)));
             self.host.describe(at, &mut state);
-            state.role = member.running.as_ref().map_or("down", |it| if leads(&it.0) { "leads" } else { "" });
+            state.role =
+                member.running.as_ref().map_or("down", |it| if leads(&it.0.status()) { "leads" } else { "" });
             if self.host.lies(at) {
                 let role = if member.running.is_some() { "lies" } else { "down" };
                 state = State { role, ..State::default() };

@@ -1,0 +1,103 @@
+//! Limits the faults that a puzzle's solution may use.
+//!
+//! Scheduling is free: deliveries, timeouts, recoveries, and the messages of existing traitors. Every other move
+//! needs an allowance, and costs one unit for each message, member, link or block that it affects.
+
+use serde::Serialize;
+
+use super::moves::{Lie, Move};
+use super::stage::Stage;
+use crate::words::list;
+
+const LIMITED_VERBS: [&str; 11] =
+    ["drop", "duplicate", "tamper", "delay", "crash", "wipe", "cut", "traitor", "lie", "submit", "mine"];
+
+/// How often a solution may use one kind of move.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Allowance {
+    /// The first word of the limited moves, such as `crash`.
+    pub verb: &'static str,
+    /// The number of messages, members, links or blocks that these moves may affect.
+    pub limit: usize,
+    /// The part of the limit that the solution has used.
+    pub used: usize,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct FaultBudget {
+    pub(super) allowances: Vec<Allowance>,
+}
+
+impl FaultBudget {
+    /// Adds the allowances of a line such as `budget crash 1, drop 2`.
+    pub(super) fn extend(&mut self, words: &[&str]) -> Result<(), String> {
+        let usage = || format!("write `budget crash 1, drop 2`; a budget can allow {}", list(LIMITED_VERBS));
+        if words.is_empty() {
+            return Err(usage());
+        }
+        for pair in words.chunks(2) {
+            let [verb, limit] = pair else { return Err(usage()) };
+            let verb = LIMITED_VERBS.into_iter().find(|known| known == verb).ok_or_else(usage)?;
+            if self.allowances.iter().any(|allowance| allowance.verb == verb) {
+                return Err(format!("the budget names `{verb}` twice"));
+            }
+            self.allowances.push(Allowance { verb, limit: limit.parse().map_err(|_| usage())?, used: 0 });
+        }
+        Ok(())
+    }
+
+    /// True if the budget covers a move that affects a single message, member, link or block.
+    pub(super) fn allows_one(&self, action: &Move, stage: &dyn Stage) -> bool {
+        match self.allowances.iter().find(|allowance| allowance.verb == action.verb()) {
+            Some(allowance) => allowance.used < allowance.limit,
+            None => is_free(action, stage),
+        }
+    }
+
+    /// Deducts the cost of a move that is about to be played.
+    pub(super) fn spend(&mut self, action: &Move, stage: &dyn Stage) -> Result<(), String> {
+        let verb = action.verb();
+        let Some(allowance) = self.allowances.iter_mut().find(|allowance| allowance.verb == verb) else {
+            if is_free(action, stage) {
+                return Ok(());
+            }
+            return Err(format!("the puzzle's budget does not allow `{verb}`"));
+        };
+        let used = allowance.used + cost(action, stage);
+        if used > allowance.limit {
+            return Err(format!(
+                "the puzzle's budget for `{verb}` is {}, but this line needs {used} in total",
+                allowance.limit
+            ));
+        }
+        allowance.used = used;
+        Ok(())
+    }
+}
+
+/// True if a move is unlimited in a puzzle whose budget does not name it.
+fn is_free(action: &Move, stage: &dyn Stage) -> bool {
+    match action {
+        Move::Delay(_) => !stage.is_synchronous(),
+        // The other lies turn an honest member into a liar.
+        Move::Lie { lie, .. } => matches!(lie, Lie::Order(_) | Lie::Value(_)),
+        _ => !LIMITED_VERBS.contains(&action.verb()),
+    }
+}
+
+fn cost(action: &Move, stage: &dyn Stage) -> usize {
+    match action {
+        Move::Drop(filter) | Move::Duplicate(filter) | Move::Tamper(filter) | Move::Delay(filter) => {
+            // A lock-step protocol has no waiting messages: its `delay` names one message of the next round.
+            filter.select(&stage.waiting()).len().max(1)
+        }
+        Move::Crash(members)
+        | Move::Wipe(members)
+        | Move::Traitor(members)
+        | Move::Submit { to: members, .. }
+        | Move::Mine { miners: members, .. } => members.len(),
+        Move::Lie { liars, to, .. } => liars.len() * to.len(),
+        Move::Cut(links) => links.side.len() * links.others.len(),
+        _ => 0,
+    }
+}

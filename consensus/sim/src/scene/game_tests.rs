@@ -1,0 +1,177 @@
+//! Tests the playground's engine with single moves and with seeded random games.
+
+use synod_consensus_core::Random;
+use synod_types::committee::{CommitteeChange, FaultModel};
+use synod_types::{Epoch, Height};
+
+use super::{GamePosition, OfferedMove, position, protocol_names};
+use crate::committee::known_committee_with_model;
+
+/// Plays a script that must be valid.
+fn played(script: &str) -> GamePosition {
+    let position = position("", script);
+    assert_eq!(position.refusal, None, "in\n{script}");
+    position
+}
+
+fn offers(script: &str, start: &str) -> bool {
+    played(script).moves.iter().any(|offer| offer.line.starts_with(start))
+}
+
+/// Extends a script by random moves that `is_allowed` accepts. Messages are favoured, so that members make progress.
+fn random_game(start: &str, seed: u64, length: usize, is_allowed: impl Fn(&OfferedMove) -> bool) -> String {
+    let mut random = Random::new(seed);
+    let mut script = start.to_owned();
+    for _ in 0..length {
+        let mut moves = played(&script).moves;
+        moves.retain(&is_allowed);
+        let makes_progress =
+            |offer: &OfferedMove| ["deliver", "send", "run", "round", "step"].contains(&offer.verb);
+        if random.chance(700_000) && moves.iter().any(makes_progress) {
+            moves.retain(makes_progress);
+        }
+        let Some(next) = random.pick(&moves) else { break };
+        script = format!("{script}\n{}", next.line);
+    }
+    script
+}
+
+fn check_offered_moves(seeds: std::ops::Range<u64>, length: usize) {
+    for protocol in protocol_names() {
+        for seed in seeds.clone() {
+            let script = random_game(&format!("protocol {protocol}"), seed, length, |_| true);
+            for offer in played(&script).moves {
+                played(&format!("{script}\n{}", offer.line));
+            }
+        }
+    }
+}
+
+#[test]
+fn every_offered_move_can_be_played() {
+    check_offered_moves(0..1, 6);
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn every_offered_move_can_be_played_in_longer_games() {
+    check_offered_moves(1..9, 25);
+}
+
+/// Plays a random game in which no further member becomes Byzantine or loses its disk.
+fn game_without_new_traitors(start: &str, seed: u64) -> (String, GamePosition) {
+    let script =
+        random_game(start, seed, 30, |offer| !["wipe", "traitor", "lie"].contains(&offer.verb)) + "\nrun";
+    let position = played(&script);
+    (script, position)
+}
+
+fn check_agreement(seeds: std::ops::Range<u64>) {
+    let mut games_with_decisions = 0;
+    for start in [
+        "paxos\ntimeout 1",
+        "fast-paxos\ntimeout 1",
+        "epaxos",
+        "zab",
+        "pbft\ntraitor 0",
+        "pbft\ntraitor 3",
+        "bpcon\ntraitor 0",
+        "bpcon\ntraitor 3",
+    ] {
+        for seed in seeds.clone() {
+            let start = format!("protocol {start}\nsubmit A to 1 touching x\nsubmit B to all touching x");
+            let (script, position) = game_without_new_traitors(&start, seed);
+            assert!(!position.verdict.disagreement, "{script}");
+            if position
+                .states
+                .iter()
+                .any(|state| state.decided.as_ref().is_some_and(|values| !values.is_empty()))
+            {
+                games_with_decisions += 1;
+            }
+        }
+    }
+    assert!(games_with_decisions >= 3 * seeds.count(), "only {games_with_decisions} games decided anything");
+}
+
+#[test]
+fn random_games_within_the_assumptions_never_disagree() {
+    check_agreement(0..2);
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn many_random_games_within_the_assumptions_never_disagree() {
+    check_agreement(2..50);
+}
+
+#[test]
+fn random_games_find_a_disagreement_once_an_assumption_is_removed() {
+    assert!((0..20).any(|seed| {
+        game_without_new_traitors("protocol pbft-majority\ntraitor 0", seed).1.verdict.disagreement
+    }));
+}
+
+#[test]
+fn a_traitor_can_prove_only_what_enough_members_have_signed() {
+    for (protocol, proof) in
+        [("pbft", "send VIEW-CHANGE(view 1, prepared A"), ("bpcon", "send PREPARE(ballot 0, slot 1, A")]
+    {
+        let one_vote = format!("protocol {protocol}\ntraitor 0\nsend PRE-PREPARE A to 1");
+        assert!(!offers(&one_vote, proof));
+        assert!(!offers(&format!("{one_vote}\nsend PRE-PREPARE B to 2"), proof));
+        assert!(offers(&format!("{one_vote}\nsend PRE-PREPARE A to 2"), proof));
+    }
+}
+
+#[test]
+fn a_traitors_new_view_is_accepted_only_with_the_prepared_value() {
+    let script = "protocol pbft\ntraitor 1\nsubmit A to all\ndeliver\ndeliver\ndrop\ntimeout 0 2 3\nrun\n\
+                  send NEW-VIEW view 1 B to 2\nexpect 2 never sent PREPARE view 1\n\
+                  send NEW-VIEW view 1 A to 2\nexpect 2 sent PREPARE view 1 A";
+    assert_eq!(played(script).story.unmet, [""; 0]);
+}
+
+#[test]
+fn each_copy_of_a_duplicated_message_is_delivered_separately() {
+    let script = "protocol paxos\ntimeout 0\nduplicate to 1\ndeliver PREPARE(ballot 1.0) from 0 to 1";
+    assert_eq!(played(script).waiting.iter().filter(|message| message.to == 1).count(), 1);
+}
+
+#[test]
+fn a_background_message_that_changes_a_state_is_reported() {
+    let story = played("protocol paxos\ntimeout 0\ndeliver PREPARE to 1\ndeliver PROMISE").story;
+    let background = &story.acts[0].steps.last().unwrap().background;
+    assert!(
+        background.iter().any(|event| event.member == 1 && event.text.starts_with("HEARTBEAT")),
+        "{background:?}"
+    );
+}
+
+#[test]
+fn a_rejected_line_leaves_no_trace() {
+    let start = "protocol paxos\ncrash 0";
+    let rejected = position("", &format!("{start}\nrestart 0 1"));
+    assert!(rejected.refusal.is_some());
+    assert_eq!(GamePosition { refusal: None, ..rejected }, played(start));
+}
+
+#[test]
+fn the_work_of_a_game_is_limited() {
+    let refusal = position("", &"protocol cas\n".repeat(100)).refusal.unwrap();
+    assert!(refusal.reason.contains("too long"), "{refusal}");
+}
+
+/// `cli/tests/it/play.rs` checks the same for a network's first committee.
+#[test]
+fn a_real_committee_cannot_change_to_pbft_with_majority_quorums() {
+    let (committee, _) = known_committee_with_model([0; 32].into(), 3, "paxos", FaultModel::Crash);
+    let record_for = |ordering: &str| {
+        let members = committee.record().members.clone();
+        CommitteeChange { epoch: Epoch(0), ordering: ordering.to_owned(), members }.record(Height(1))
+    };
+    assert!(record_for("zab").unwrap().check().is_ok());
+    assert!(record_for("pbft-majority").is_err());
+    assert_eq!(record_for("pbft").unwrap().model, FaultModel::Byzantine);
+    assert!(record_for("pbft").unwrap().check().is_err());
+}

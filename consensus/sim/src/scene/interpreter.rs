@@ -1,0 +1,233 @@
+//! Executes the lines of a script, and records the steps that they cause.
+
+use super::condition::{Condition, has_disagreement};
+use super::moves::Move;
+use super::offers::{OfferedMove, suggestions};
+use super::position::{GamePosition, Verdict};
+use super::referee::Referee;
+use super::script::{Line, Refusal};
+use super::stage::Stage;
+use super::story::{Act, Log, Step, Story};
+use super::{protocols, teller};
+
+/// The maximum number of steps in a scene. A step is a group of events that are shown together.
+const STEPS: usize = 500;
+const EVENTS: usize = 50_000;
+
+/// The work that an interactive game may take, because the whole game is replayed after every move. One unit is
+/// one input to a replica, and the constants below convert other work into that unit.
+const GAME_WORK: usize = 100_000;
+const WORK_PER_LINE: usize = 20;
+const WORK_PER_ACT: usize = 2_000;
+const CHECKED_EVENTS_PER_WORK: usize = 32;
+
+const NO_PROTOCOL: &str = "a scene begins with its protocol";
+
+/// The running protocol, and the record of the lines that have been executed.
+pub(super) struct Interpreter {
+    story: Story,
+    stage: Option<Box<dyn Stage>>,
+    log: Log,
+    /// The text of the latest `say` and `defence` lines, which is shown with the next step.
+    note: Vec<String>,
+    next_step_is_defence: bool,
+    steps: usize,
+    events: usize,
+    setup_steps: usize,
+    /// Present while the lines are a puzzle's solution.
+    referee: Option<Referee>,
+}
+
+/// Executes lines on the interpreter that `start` returns. If a line is rejected, the returned interpreter is in
+/// its state before that line.
+pub(super) fn replay(start: &dyn Fn() -> Interpreter, lines: &[Line]) -> (Interpreter, Option<Refusal>) {
+    let mut interpreter = start();
+    for (index, line) in lines.iter().enumerate() {
+        if let Err(reason) = interpreter.execute(line) {
+            // The line may have been carried out in part, and replicas cannot be rolled back.
+            let (mut before, _) = replay(start, &lines[..index]);
+            let possible = before.suggestions(&line.verb);
+            return (before, Some(Refusal { line: line.number, reason, possible }));
+        }
+    }
+    if interpreter.stage.is_some() {
+        return (interpreter, None);
+    }
+    let refusal = Refusal {
+        line: lines.last().map_or(1, |line| line.number),
+        reason: "the scene names no protocol".to_owned(),
+        possible: interpreter.suggestions("protocol"),
+    };
+    (interpreter, Some(refusal))
+}
+
+impl Interpreter {
+    pub(super) fn new(name: &str, log: Log) -> Self {
+        Self {
+            story: Story { name: name.to_owned(), title: name.to_owned(), ..Story::default() },
+            stage: None,
+            log,
+            note: Vec::new(),
+            next_step_is_defence: false,
+            steps: 0,
+            events: 0,
+            setup_steps: 0,
+            referee: None,
+        }
+    }
+
+    /// Creates an interpreter whose work is limited for interactive use.
+    pub(super) fn for_game(name: &str) -> Self {
+        Self::new(name, Log::with_work_limit(GAME_WORK))
+    }
+
+    /// Ends a puzzle's setup. All further lines are moves, which the referee limits and judges.
+    pub(super) fn begin_solution(&mut self, referee: Referee) {
+        self.setup_steps = self.steps;
+        self.referee = Some(referee);
+    }
+
+    fn execute(&mut self, line: &Line) -> Result<(), String> {
+        self.log.spend_work(WORK_PER_LINE)?;
+        match line.verb.as_str() {
+            verb @ ("title" | "task" | "protocol" | "goal" | "budget" | "hint" | "shows" | "defence"
+            | "solution" | "companion")
+                if self.referee.is_some() =>
+            {
+                return Err(format!("a solution contains only moves; `{verb}` belongs to the puzzle"));
+            }
+            verb @ ("task" | "goal" | "budget" | "hint") => {
+                return Err(format!("`{verb}` belongs in a puzzle, which `synod sim play FILE` opens"));
+            }
+            "title" => self.story.title.clone_from(&line.text),
+            "say" => self.note.push(line.text.clone()),
+            "defence" => {
+                self.note.push(line.text.clone());
+                self.next_step_is_defence = true;
+            }
+            "shows" => self.story.shows = format!("{} {}", self.story.shows, line.text).trim().to_owned(),
+            "protocol" => self.begin_act(line)?,
+            "expect" => self.expect(line)?,
+            _ => self.play_move(line)?,
+        }
+        Ok(())
+    }
+
+    /// Starts a new act (section of the scene) with fresh members.
+    fn begin_act(&mut self, line: &Line) -> Result<(), String> {
+        self.log.spend_work(WORK_PER_ACT)?;
+        self.log.forget_reasons();
+        let (protocol, stage) = protocols::open(&line.words(), &mut self.log)?;
+        self.story.acts.push(Act { protocol: protocol.to_owned(), cast: stage.cast(), ..Act::default() });
+        self.stage = Some(stage);
+        self.end_step(line)
+    }
+
+    fn play_move(&mut self, line: &Line) -> Result<(), String> {
+        let stage = self.stage.as_deref().ok_or(NO_PROTOCOL)?;
+        let action = Move::parse(line, stage.member_count())?;
+        if let Some(referee) = &mut self.referee {
+            referee.budget.spend(&action, stage)?;
+        }
+        loop {
+            let stage = self.stage.as_mut().ok_or(NO_PROTOCOL)?;
+            let has_more_steps = stage.perform(&action, &mut self.log)?;
+            self.end_step(line)?;
+            if !has_more_steps {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Groups the newly logged events into one step, together with each participant's current state. A line that
+    /// caused no events adds no step.
+    fn end_step(&mut self, line: &Line) -> Result<(), String> {
+        let (Some(stage), Some(act)) = (&self.stage, self.story.acts.last_mut()) else { return Ok(()) };
+        let events = self.log.take();
+        if events.is_empty() && !act.steps.is_empty() {
+            return Ok(());
+        }
+        self.steps += 1;
+        self.events += events.len();
+        if self.steps > STEPS || self.events > EVENTS {
+            return Err(format!("a scene has at most {STEPS} steps and {EVENTS} events"));
+        }
+        self.log.spend_work(events.len())?;
+        act.steps.push(Step {
+            line: line.number,
+            note: std::mem::take(&mut self.note).join(" "),
+            told: teller::tell(&act.cast, &events, self.log.is_all()),
+            events,
+            states: stage.states(),
+            graph: stage.graph(),
+            background: self.log.take_background(),
+            is_defence: std::mem::take(&mut self.next_step_is_defence),
+        });
+        if let Some(referee) = &mut self.referee {
+            self.log.spend_work(self.events / CHECKED_EVENTS_PER_WORK)?;
+            referee.check_goals(act);
+        }
+        Ok(())
+    }
+
+    fn expect(&mut self, line: &Line) -> Result<(), String> {
+        let act = self.story.acts.last().ok_or(NO_PROTOCOL)?;
+        self.log.spend_work(self.events / CHECKED_EVENTS_PER_WORK)?;
+        if let Some(instead) = Condition::parse(&line.words(), act.cast.len())?.unmet(act) {
+            self.story.unmet.push(format!("line {} expects \"{}\", but {instead}", line.number, line.text));
+        }
+        Ok(())
+    }
+
+    fn moves(&mut self) -> Vec<Move> {
+        let Some(stage) = &mut self.stage else { return Vec::new() };
+        if self.steps == STEPS {
+            return Vec::new();
+        }
+        let mut moves = stage.moves();
+        if let Some(referee) = &self.referee {
+            moves.retain(|action| referee.budget.allows_one(action, stage.as_ref()));
+        }
+        moves
+    }
+
+    fn suggestions(&mut self, rejected_verb: &str) -> Vec<String> {
+        if self.stage.is_none() || (rejected_verb == "protocol" && self.referee.is_none()) {
+            return protocols::protocol_names().map(|name| format!("protocol {name}")).collect();
+        }
+        suggestions(self.moves(), rejected_verb)
+    }
+
+    pub(super) fn into_story(mut self) -> Story {
+        self.note.push(self.story.shows);
+        self.story.shows = self.note.join(" ").trim().to_owned();
+        for act in &mut self.story.acts {
+            act.result = teller::result(act);
+        }
+        self.story
+    }
+
+    pub(super) fn into_position(mut self, refusal: Option<Refusal>) -> GamePosition {
+        let moves = self.moves().iter().map(OfferedMove::new).collect();
+        let mut verdict = Verdict {
+            disagreement: self.story.acts.last().is_some_and(has_disagreement),
+            ..Verdict::default()
+        };
+        if let Some(referee) = self.referee.take() {
+            verdict.solved = referee.is_won() && refusal.is_none();
+            verdict.goals = referee.goals.into_iter().map(|(_, status)| status).collect();
+            verdict.budget = referee.budget.allowances;
+        }
+        let stage = self.stage.as_deref();
+        GamePosition {
+            setup_steps: self.setup_steps,
+            states: stage.map(Stage::states).unwrap_or_default(),
+            waiting: stage.map(Stage::waiting).unwrap_or_default(),
+            next_round: stage.and_then(Stage::next_round_plan),
+            moves,
+            verdict,
+            refusal,
+            story: self.into_story(),
+        }
+    }
+}

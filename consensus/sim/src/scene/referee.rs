@@ -1,0 +1,44 @@
+//! Tracks a puzzle's goals and budget while a solution is played.
+
+use super::budget::FaultBudget;
+use super::condition::Condition;
+use super::position::GoalStatus;
+use super::script::{self, Line};
+use super::story::Act;
+
+/// The maximum number of goals in a puzzle. Each goal is checked after every step.
+const GOALS: usize = 8;
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Referee {
+    pub(super) goals: Vec<(Condition, GoalStatus)>,
+    pub(super) budget: FaultBudget,
+}
+
+impl Referee {
+    /// Adds the goal of a line such as `goal any decided B: Some member decides B`.
+    pub(super) fn add_goal(&mut self, line: &Line, member_count: usize) -> Result<(), String> {
+        if self.goals.len() == GOALS {
+            return Err(format!("a puzzle has at most {GOALS} goals"));
+        }
+        let source = line.text.split('#').next().unwrap_or_default();
+        let (condition, text) = source.split_once(": ").unwrap_or((source, source));
+        let condition = Condition::parse(&script::words(&condition.to_lowercase()), member_count)?;
+        self.goals.push((condition, GoalStatus { text: text.trim().to_owned(), met: false }));
+        Ok(())
+    }
+
+    /// Checks the goals after a step. A win stands, whatever happens afterwards.
+    pub(super) fn check_goals(&mut self, act: &Act) {
+        if self.is_won() {
+            return;
+        }
+        for (condition, status) in &mut self.goals {
+            status.met = condition.unmet(act).is_none();
+        }
+    }
+
+    pub(super) fn is_won(&self) -> bool {
+        self.goals.iter().all(|(_, status)| status.met)
+    }
+}
