@@ -204,8 +204,10 @@ fn reporting_panic(command: impl FnOnce() -> Outcome<()>) -> Outcome<()> {
 }
 
 fn version() -> &'static str {
-    static VERSION: LazyLock<String> =
-        LazyLock::new(|| format!("{} built with {}", synod_types::version::full(), env!("SYNOD_COMPILER")));
+    static VERSION: LazyLock<String> = LazyLock::new(|| {
+        let mutants = if synod_consensus::sim::HAS_MUTANTS { ", with mutants (for tests only)" } else { "" };
+        format!("{} built with {}{mutants}", synod_types::version::full(), env!("SYNOD_COMPILER"))
+    });
     &VERSION
 }
 

@@ -2,6 +2,8 @@
 
 mod generals;
 mod models;
+mod mutant_names;
+mod play;
 mod processor;
 mod regions;
 mod show;
@@ -120,6 +122,7 @@ fn fault_or_none() -> Choice<NamedFault> {
 #[derive(Debug, Subcommand)]
 enum Lesson {
     Show(show::Show),
+    Play(play::Play),
     Generals(generals::Generals),
     Table(models::Models),
     Regions(regions::Regions),
@@ -145,6 +148,7 @@ impl Sim {
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         match self.lesson {
             Some(Lesson::Show(show)) => return show.run(context),
+            Some(Lesson::Play(play)) => return play.run(context),
             Some(Lesson::Generals(generals)) => return generals.run(context),
             Some(Lesson::Table(models)) => return models.run(context),
             Some(Lesson::Regions(regions)) => return regions.run(context),
@@ -164,6 +168,9 @@ impl Sim {
         self.idle_flags().iter().for_each(|idle| context.output.warning(idle));
         if self.mutants {
             return mutant_table(self.protocol, context);
+        }
+        if !self.figures {
+            mutant_names::check(self.mutant.as_deref())?;
         }
         if self.twins || self.figures {
             return match (self.protocol, self.twins) {
@@ -188,9 +195,6 @@ impl Sim {
                     Ok(())
                 }
             };
-        }
-        if self.mutant.is_some() && !cfg!(feature = "mutants") {
-            return Err(no_mutants());
         }
         match (self.seed, self.seeds) {
             (Some(seed), _) => self.one(seed, context),

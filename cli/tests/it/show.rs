@@ -120,6 +120,11 @@ fn a_student_steps_through_the_player_and_text_stays_text() {
     browser.press("End", 35, "");
     assert_eq!(browser.look("document.querySelectorAll('.decided').length"), 3);
 
+    visit(&mut browser, "pbft-equivocation/5");
+    let delivered =
+        "[...new Set([...document.querySelectorAll('.chip.receive')].map((chip) => chip.textContent))]";
+    assert_eq!(browser.look(delivered), json!(["PREPARE A", "PREPARE B"]));
+
     scenes_are_chosen_and_numbered_as_in_the_text(&mut browser);
     labels_stand_apart_and_values_differ(&mut browser);
     browser.shrink(360);
@@ -172,13 +177,13 @@ fn scenes_are_chosen_and_numbered_as_in_the_text(browser: &mut Browser) {
 
 fn labels_stand_apart_and_values_differ(browser: &mut Browser) {
     visit(browser, "too-few/13");
-    let labels = "[...document.querySelectorAll('.chip:not(.gone)')]";
+    let labels = "[...document.querySelectorAll('.chip')]";
     let covered = format!(
         "{labels}.map((it) => it.getBoundingClientRect()).filter((a, at, all) => all.slice(0, at).some((b) => \
          a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom)).length"
     );
     assert_eq!(browser.look(&covered), 0);
-    for look in ["getComputedStyle(it).backgroundColor", "getComputedStyle(it, '::before').content"] {
+    for look in ["getComputedStyle(it).borderColor", "getComputedStyle(it, '::before').content"] {
         assert_eq!(browser.look(&format!("new Set({labels}.map((it) => {look})).size")), 2, "{look}");
     }
 }

@@ -3,23 +3,24 @@
 
 mod diagram;
 mod pictures;
+pub(super) mod player;
 
 use std::fmt;
 use std::path::Path;
 
 use clap::Args;
 use serde::Serialize;
-use synod_consensus::sim::scene::{self, Refusal, SCENES, Story};
+use synod_consensus::sim::scene::{self, PUZZLES, Refusal, SCENES, Story};
 use synod_files::read;
 
 pub(super) use self::pictures::Pictures;
-use super::{no_mutants, violated, with_mutant};
+use super::{mutant_names, violated, with_mutant};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::briefly;
 
-/// The maximum size, in bytes, of a script file for `synod sim show`.
-const SCRIPT_LIMIT: usize = 64 << 10;
+/// The maximum size, in bytes, of a scene, a puzzle or a solution.
+pub(super) const SCRIPT_LIMIT: usize = 64 << 10;
 /// The column at which the text output of `synod sim show` wraps.
 const WIDTH: usize = 100;
 
@@ -54,9 +55,7 @@ impl Show {
     /// scene does not hold.
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let Some(name) = &self.scene else { return self.list(context) };
-        if self.mutant.is_some() && !cfg!(feature = "mutants") {
-            return Err(no_mutants());
-        }
+        mutant_names::check(self.mutant.as_deref())?;
         let known = SCENES.iter().find(|scene| scene.name.eq_ignore_ascii_case(name));
         let script = known.map_or_else(|| read_script(name), |scene| Ok(scene.script.to_owned()))?;
         if self.script {
@@ -104,20 +103,37 @@ impl Show {
 
 fn read_script(name: &str) -> Outcome<String> {
     if name != "-" && !Path::new(name).exists() {
+        if PUZZLES.iter().any(|puzzle| puzzle.name == name) {
+            return Err(Failure::usage("scene", format!("{name} is a puzzle, not a scene"))
+                .hint(format!("open it with `synod sim play {name}`")));
+        }
         let stem = name.split(['-', '_', ' ']).next().unwrap_or_default().to_lowercase();
         let near: Vec<&str> = SCENES.iter().map(|it| it.name).filter(|it| it.contains(&stem)).collect();
         let near = if near.is_empty() { String::new() } else { format!("there are {}; ", near.join(", ")) };
         return Err(Failure::usage("scene", format!("{} is neither a scene nor a file", briefly(name)))
             .hint(format!("{near}`synod sim show` lists all scenes")));
     }
-    let text = read::read_input(Path::new(name), SCRIPT_LIMIT)?;
-    Ok(text.replace("\r\n", "\n").split(['\n', '\r']).map(read::plain).collect::<Vec<_>>().join("\n"))
+    read_script_file(Path::new(name))
 }
 
-fn refused(name: &str, refusal: &Refusal) -> Failure {
+pub(super) fn read_script_file(path: &Path) -> Outcome<String> {
+    Ok(plain_script(&read::read_input(path, SCRIPT_LIMIT)?))
+}
+
+/// Normalises a script's line ends, and removes the invisible characters that editors and web pages add.
+pub(super) fn plain_script(text: &str) -> String {
+    text.replace("\r\n", "\n").split(['\n', '\r']).map(read::plain).collect::<Vec<_>>().join("\n")
+}
+
+pub(super) fn refused(name: &str, refusal: &Refusal) -> Failure {
     let reason: String = refusal.reason.chars().take(3 * WIDTH).collect();
     let failure = Failure::usage("scene", format!("{name}, line {}: {reason}", refusal.line))
         .details(serde_json::json!({"line": refusal.line, "possible": refusal.possible}));
+    with_possible_moves(failure, refusal)
+}
+
+/// Adds a hint that lists the moves which could replace a rejected line.
+pub(super) fn with_possible_moves(failure: Failure, refusal: &Refusal) -> Failure {
     match refusal.possible.join("\n  ").as_str() {
         "" => failure.hint("nothing more can happen here"),
         possible => failure.hint(format!("this could happen instead:\n  {possible}")),
@@ -158,15 +174,16 @@ impl fmt::Display for List {
         }
         write!(
             formatter,
-            "\nPlay a scene with `synod sim show NAME`. `--html FILE` writes a player for the browser."
+            "\nPlay a scene with `synod sim show NAME`. `--html FILE` writes a player for the browser.\n\
+             To make the moves yourself and solve puzzles, run `synod sim play`."
         )
     }
 }
 
 #[derive(Serialize)]
-struct Script<'a> {
-    name: &'a str,
-    script: String,
+pub(super) struct Script<'a> {
+    pub(super) name: &'a str,
+    pub(super) script: String,
 }
 
 impl fmt::Display for Script<'_> {

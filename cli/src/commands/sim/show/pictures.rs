@@ -7,7 +7,7 @@ use clap::Args;
 use synod_consensus::sim::Report;
 use synod_consensus::sim::scene::Story;
 
-use super::diagram;
+use super::{diagram, player};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
@@ -66,21 +66,11 @@ impl Pictures {
             return Err(Failure::usage("file", "--svg and --html need two files"));
         }
         let svg = self.svg.iter().map(|path| (path, diagram::draw(&stories[0])));
-        for (path, text) in svg.chain(self.html.iter().map(|path| (path, page(stories)))) {
+        for (path, text) in svg.chain(self.html.iter().map(|path| (path, player::standalone_page(stories)))) {
             synod_files::write::replace(path, text.as_bytes())
                 .map_err(|error| Failure::file(path, &error))?;
             context.output.note(format_args!("wrote {}", path.display()));
         }
         Ok(())
     }
-}
-
-/// Builds the HTML page that replays the recorded simulations in `stories`. Their data is inserted into the
-/// page template last, so that its text cannot be mistaken for a template placeholder.
-fn page(stories: &[Story]) -> String {
-    let stories = serde_json::to_string(stories).expect("stories serialize").replace('<', "\\u003c");
-    include_str!("player.html")
-        .replace("/* style */", include_str!("player.css"))
-        .replace("/* player */", include_str!("player.js"))
-        .replace("/* stories */", &stories)
 }

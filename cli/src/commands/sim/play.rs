@@ -1,0 +1,95 @@
+//! `synod sim play`: serves the playground, or marks a puzzle's solution without a browser.
+
+mod catalogue;
+mod marking;
+mod routes;
+mod server;
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use serde::Serialize;
+use synod_consensus::sim::scene::{PUZZLES, SCENES};
+
+use self::catalogue::{Catalogue, parse_puzzle};
+use super::show::{Script, read_script_file};
+use crate::context::Context;
+use crate::failure::{Failure, Outcome};
+use crate::output::briefly;
+
+/// Attack the real consensus code by hand in a browser, and solve puzzles
+///
+/// This command serves the playground on this machine until you press Ctrl-C, and needs no test network. You play
+/// the network and the traitors: you deliver or drop each message, fire timeouts, and crash members. To write a
+/// puzzle, print a built-in one with --script, edit it, and pass the file instead of a name.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  synod sim play\n  synod sim play lost-disk\n  synod sim play lost-disk --check moves.txt\n  synod sim play lost-disk --script > mine.puzzle\n  synod sim play mine.puzzle --check"
+)]
+pub(super) struct Play {
+    /// Puzzle or scene to open: a built-in name, or a file [default: the list of all]
+    #[arg(value_name = "NAME|FILE")]
+    puzzle: Option<String>,
+    /// Port to listen on; 0 picks a free port [default: 8700, or a free port if that is taken]
+    #[arg(long, conflicts_with_all = ["check", "script"])]
+    port: Option<u16>,
+    /// Mark the moves in this file, and exit with 0 only if they solve the puzzle; - reads standard input.
+    /// Without a file, check the puzzle's own solution and companion scene
+    #[arg(long, value_name = "SOLUTION", requires = "puzzle")]
+    check: Option<Option<PathBuf>>,
+    /// Print the puzzle's file, including its solution
+    #[arg(long, requires = "puzzle", conflicts_with = "check")]
+    script: bool,
+}
+
+impl Play {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        let Some(name) = &self.puzzle else { return self.serve(Catalogue::built_in()?, "", context) };
+        let script = find_script(name)?;
+        if self.script {
+            context.output.result(&Script { name, script });
+            return Ok(());
+        }
+        if let Some(solution) = &self.check {
+            let puzzle = parse_puzzle(name, &script)?;
+            return marking::mark(&puzzle, solution.as_deref(), context);
+        }
+        let mut catalogue = Catalogue::built_in()?;
+        let fragment = catalogue.include(name, script)?;
+        self.serve(catalogue, &fragment, context)
+    }
+
+    fn serve(&self, catalogue: Catalogue, fragment: &str, context: &Context) -> Outcome<()> {
+        let listener = server::listen(self.port)?;
+        let system =
+            |error: std::io::Error| Failure::failed("system", format!("the playground cannot run: {error}"));
+        let url = format!("http://{}/{fragment}", listener.local_addr().map_err(system)?);
+        context.output.result_and_stay(&PlaygroundAddress { url })?;
+        server::serve(listener, catalogue).map_err(system)
+    }
+}
+
+/// Returns the text of a built-in puzzle or scene, or of a file.
+fn find_script(name: &str) -> Outcome<String> {
+    if let Some(built_in) = PUZZLES.iter().chain(SCENES).find(|known| known.name.eq_ignore_ascii_case(name)) {
+        return Ok(built_in.script.to_owned());
+    }
+    if name != "-" && !Path::new(name).exists() {
+        let names: Vec<&str> = PUZZLES.iter().map(|puzzle| puzzle.name).collect();
+        return Err(Failure::usage("scene", format!("{} is not a puzzle, a scene or a file", briefly(name)))
+            .hint(format!("the puzzles are {}", names.join(", "))));
+    }
+    read_script_file(Path::new(name))
+}
+
+#[derive(Serialize)]
+struct PlaygroundAddress {
+    url: String,
+}
+
+impl fmt::Display for PlaygroundAddress {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "Open the playground at {}\nPress Ctrl-C to stop it.", self.url)
+    }
+}

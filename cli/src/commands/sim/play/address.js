@@ -1,0 +1,34 @@
+// Keeps the page's whole state in the URL fragment, so that a game can be reloaded, bookmarked and shared:
+//
+//   #puzzle=NAME&script=MOVES   #script=SCRIPT   #scene=NAME&step=3   #companion=NAME&step=3
+
+/** @import { Frame } from "../show/frames.js" */
+/** @typedef {Partial<Record<"puzzle" | "scene" | "companion" | "script" | "step", string>>} PageAddress */
+
+/** @returns {PageAddress} */
+export const currentAddress = () => Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
+
+/** @param {PageAddress} address */
+export const fragmentOf = (address) => `#${new URLSearchParams(Object.entries(address).filter(([, value]) => value))}`;
+
+/**
+ * Splits a script as the server does, so that line numbers agree.
+ * @param {string} script
+ */
+export const linesOf = (script) => (script.trim() ? script.trimEnd().split(/\r\n|\r|\n/) : []);
+
+/**
+ * Returns the lines that lead to a frame, without commentary, expectations and earlier acts.
+ * @param {string[]} lines
+ * @param {Frame} frame
+ * @param {number} setupSteps the number of steps that come from a puzzle's setup, and not from `lines`
+ */
+export function linesUpTo(lines, { act, step }, setupSteps) {
+  const stepsOfLine = act.steps.slice(setupSteps).filter(({ line }) => line === step.line);
+  const stepsTaken = stepsOfLine.indexOf(step) + 1;
+  if (stepsTaken === 0) return [];
+  const kept = lines.slice(setupSteps > 0 ? 0 : act.steps[0].line - 1, step.line);
+  // Only `run` takes several steps, and each of them is a plain `deliver`.
+  if (stepsTaken < stepsOfLine.length) kept.splice(-1, 1, ...Array(stepsTaken).fill("deliver"));
+  return kept.filter((line) => !/^\s*($|#|(title|say|defence|shows|expect)\b)/i.test(line));
+}

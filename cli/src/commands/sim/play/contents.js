@@ -1,0 +1,28 @@
+// Builds the playground's first page: each subject's scenes and puzzles, and the protocols for free play.
+
+import { link, make } from "../show/dom.js";
+import { fragmentOf } from "./address.js";
+
+/** @param {import("./api.js").Catalogue} catalogue */
+export function contents({ puzzles, scenes, protocols }) {
+  const introduction = make(
+    "p",
+    "",
+    "You play the network and the traitors, against the consensus code that real nodes run. A good first puzzle is ",
+    link("", fragmentOf({ puzzle: "lying-leader" }), "Paxos: the leader lies"),
+    ".",
+  );
+  const sections = [...new Set([...puzzles, ...scenes].map(({ subject }) => subject))].map((subject) => {
+    const sceneLinks = scenes
+      .filter((scene) => scene.subject === subject)
+      .map(({ name, title }) => Object.assign(link("", fragmentOf({ scene: name }), name), { title }));
+    const cards = puzzles
+      .filter((puzzle) => puzzle.subject === subject)
+      .map(({ name, title, task }) => make("li", "", link("", fragmentOf({ puzzle: name }), title), make("p", "", task)));
+    const watch = sceneLinks.length > 0 && make("div", "links", "Scenes to watch:", sceneLinks);
+    return make("section", "", make("h2", "", subject), watch, make("ul", "", cards));
+  });
+  const games = protocols.map((name) => link("", fragmentOf({ script: `protocol ${name}` }), name));
+  const freePlay = make("section", "", make("h2", "", "Free play"), make("div", "links", "No goal, no budget:", games));
+  return [introduction, ...sections, freePlay];
+}

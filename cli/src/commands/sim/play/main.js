@@ -1,0 +1,214 @@
+// Runs the playground. A move appends a line to the script in the URL, and the page then shows what the server
+// computes from that script.
+
+import { byId, fill, make } from "../show/dom.js";
+import { Player, isShortcut } from "../show/player.js";
+import { currentAddress, fragmentOf, linesOf, linesUpTo } from "./address.js";
+import { fetchCatalogue, fetchPosition } from "./api.js";
+import { companionBriefing, freePlayBriefing, puzzleBriefing } from "./briefing.js";
+import { contents } from "./contents.js";
+import { moveButtons, showMoves } from "./inboxes.js";
+
+/** @import { Frame } from "../show/frames.js" */
+/** @import { PageAddress } from "./address.js" */
+/** @import { GamePosition, Puzzle } from "./api.js" */
+/**
+ * @typedef {object} OpenScript A game, or a scene to watch.
+ * @property {PageAddress} address
+ * @property {Puzzle} [puzzle]
+ * @property {string[]} lines the lines that were played, without a rejected line and those after it
+ * @property {GamePosition} position
+ */
+
+const editor = /** @type {HTMLTextAreaElement} */ (byId("script"));
+const player = new Player(onFrame);
+const catalogue = fetchCatalogue();
+
+/** @type {OpenScript | undefined} */
+let current;
+let hintsShown = 0;
+/** Counts the requests, so that a slow response cannot replace a newer one. */
+let latestRequest = 0;
+
+/** Shows whatever the URL names. */
+async function load() {
+  const request = ++latestRequest;
+  const address = currentAddress();
+  byId("board").ariaBusy = "true";
+  try {
+    const { script, puzzle } = await resolve(address);
+    const position = script === undefined ? undefined : await fetchPosition(script, puzzle);
+    if (request !== latestRequest) return;
+    const refusal = position?.refusal;
+    showProblem(refusal ? `Line ${refusal.line} of the script cannot be played: ${refusal.reason}.` : "");
+    editor.value = script ?? "";
+    if (position?.story.acts.length) {
+      const lines = linesOf(script ?? "").slice(0, refusal ? refusal.line - 1 : Infinity);
+      showScript({ address, puzzle, lines, position });
+    } else if (!position || !current) {
+      await showContents();
+    }
+  } catch (error) {
+    if (request !== latestRequest) return;
+    showProblem(error instanceof Error ? error.message : String(error));
+  }
+  byId("board").ariaBusy = "false";
+}
+
+/**
+ * Returns the script that an address names, and its puzzle if it has one. The first page has no script.
+ * @param {PageAddress} address
+ * @returns {Promise<{script?: string, puzzle?: Puzzle}>}
+ */
+async function resolve(address) {
+  const { puzzles, scenes } = await catalogue;
+  const wanted = address.scene ?? address.companion ?? address.puzzle;
+  if (!wanted) return { script: address.script };
+  const puzzle = puzzles.find(({ name }) => name === wanted);
+  const scene = scenes.find(({ name }) => name === wanted);
+  if (address.scene && scene) return { script: scene.script };
+  if (address.companion && puzzle?.companion) return { script: puzzle.companion };
+  if (address.puzzle && puzzle) return { script: address.script ?? "", puzzle };
+  await showContents();
+  throw new Error(`This playground has no "${wanted}". To open a file, run \`synod sim play FILE\`.`);
+}
+
+/** @param {string} text */
+function showProblem(text) {
+  byId("problem").textContent = text;
+  byId("problem").hidden = !text;
+  player.layOut();
+}
+
+/** @param {string} title */
+function showPage(title) {
+  document.title = byId("title").textContent = title;
+  byId("list").hidden = Boolean(current);
+  for (const id of ["home", "board", "controls"]) byId(id).hidden = !current;
+  player.load(current?.position.story);
+}
+
+async function showContents() {
+  fill(byId("list"), contents(await catalogue));
+  current = undefined;
+  showPage("Synod playground");
+}
+
+/** @param {OpenScript} opened */
+function showScript(opened) {
+  const { address, puzzle, lines, position } = opened;
+  const isOtherPuzzle = puzzle !== current?.puzzle;
+  const isNewWin = position.verdict.solved && !current?.position.verdict.solved;
+  if (isOtherPuzzle) hintsShown = 0;
+  current = opened;
+  showPage(position.story.title);
+  player.isGame = !address.scene && !address.companion;
+  document.body.classList.toggle("game", player.isGame);
+  byId("panel").hidden = !player.isGame;
+  if (player.isGame) {
+    fill(byId("briefing"), puzzle ? puzzleBriefing(puzzle, position.verdict) : freePlayBriefing(position.verdict));
+    const isAtStart = lines.length <= openingLength(opened) && !position.refusal;
+    byId("undo").ariaDisabled = byId("reset").ariaDisabled = String(isAtStart);
+    showHints();
+    player.show(Infinity);
+  } else {
+    fill(byId("briefing"), address.companion && companionBriefing(address.companion, player.frames));
+    player.showAddress(address.step ?? "");
+  }
+  if (isOtherPuzzle || isNewWin) byId("board").scrollTop = 0;
+  if (isNewWin) byId("briefing").querySelector("a")?.focus({ preventScroll: true });
+}
+
+/** @param {Frame} frame */
+function onFrame(frame) {
+  if (!current) return;
+  byId("continue").hidden = player.isGame && player.isAtEnd;
+  if (!player.isGame) {
+    history.replaceState(null, "", fragmentOf({ ...current.address, step: frame.address }));
+  } else if (player.isAtEnd) {
+    showMoves(current.position);
+  } else {
+    fill(byId("moves"), make("p", "", 'This is an earlier step. Go to the last step, or choose "Continue from here".'));
+  }
+}
+
+/**
+ * Returns the number of lines that cannot be undone: in free play, those up to the `protocol` line.
+ * @param {OpenScript} opened
+ */
+function openingLength({ puzzle, position }) {
+  return puzzle ? 0 : position.story.acts[0].steps[0].line;
+}
+
+/**
+ * Plays a changed copy of the current script. Nothing happens while a move is under way, because the buttons then
+ * still belong to the previous position.
+ * @param {(opened: OpenScript) => string[]} change
+ */
+function changeScript(change) {
+  if (!current || byId("board").ariaBusy === "true") return;
+  history.pushState(null, "", fragmentOf({ puzzle: current.puzzle?.name, script: change(current).join("\n") }));
+  load();
+}
+
+function undo() {
+  changeScript((opened) => {
+    // A rejected line is already missing from `lines`.
+    const kept = opened.position.refusal ? opened.lines.length : opened.lines.length - 1;
+    return opened.lines.slice(0, Math.max(kept, openingLength(opened)));
+  });
+}
+
+function showHints() {
+  const hints = current?.puzzle?.hints ?? [];
+  fill(byId("hints"), hints.slice(0, hintsShown).map((hint) => make("li", "", hint)));
+  byId("hint").hidden = hints.length === 0;
+  byId("hint").ariaDisabled = String(hintsShown >= hints.length);
+  byId("hint").textContent = `Hint (${Math.max(0, hints.length - hintsShown)} left)`;
+  byId("solution").hidden = hintsShown < hints.length || !current?.puzzle?.solution;
+}
+
+function revealHint() {
+  hintsShown += 1;
+  showHints();
+  byId("hints").scrollIntoView({ block: "nearest" });
+}
+
+/** @param {number} offset */
+function moveFocus(offset) {
+  const buttons = moveButtons();
+  const index = buttons.findIndex((button) => button === document.activeElement);
+  buttons.at(index < 0 ? 0 : (index + offset) % buttons.length)?.focus();
+}
+
+/** @param {string | undefined} line */
+function playMove(line) {
+  const move = current?.position.moves.find((offered) => offered.line === line);
+  if (move && player.isGame && player.isAtEnd) changeScript(({ lines }) => [...lines, move.line]);
+}
+
+byId("moves").onclick = ({ target }) => {
+  if (target instanceof HTMLElement) playMove(target.dataset.line);
+};
+byId("chips").onclick = ({ target }) => {
+  if (target instanceof HTMLElement) playMove(`deliver ${target.title}`);
+};
+byId("undo").onclick = undo;
+byId("hint").onclick = revealHint;
+byId("reset").onclick = () => changeScript((opened) => opened.lines.slice(0, openingLength(opened)));
+byId("solution").onclick = () => changeScript(({ puzzle }) => linesOf(puzzle?.solution ?? ""));
+byId("apply").onclick = () => changeScript(() => linesOf(editor.value));
+byId("continue").onclick = () =>
+  changeScript(({ lines, position }) => linesUpTo(lines, player.frames[player.index], position.setup_steps));
+
+/** @type {Record<string, (() => void) | undefined>} */
+const GAME_KEYS = { u: undo, h: revealHint, arrowdown: () => moveFocus(1), arrowup: () => moveFocus(-1) };
+
+addEventListener("keydown", (event) => {
+  const action = GAME_KEYS[event.key.toLowerCase()];
+  if (!current || !player.isGame || !action || !isShortcut(event)) return;
+  event.preventDefault();
+  action();
+});
+addEventListener("hashchange", load);
+load();

@@ -1,0 +1,84 @@
+//! `synod sim play --check`: marks a puzzle's solution.
+
+use std::fmt;
+use std::path::Path;
+
+use serde::Serialize;
+use synod_consensus::sim::scene::{GamePosition, Puzzle, Refusal, Verdict};
+
+use crate::commands::sim::show::{read_script_file, refused, with_possible_moves};
+use crate::context::Context;
+use crate::failure::{Failure, Outcome};
+
+/// Marks the moves in a file, or else the puzzle's own solution and companion scene.
+///
+/// # Errors
+/// Fails with exit code 1 if the moves do not solve the puzzle, and with 2 if the puzzle is faulty.
+pub(super) fn mark(puzzle: &Puzzle, solution: Option<&Path>, context: &Context) -> Outcome<()> {
+    let GamePosition { verdict, refusal, .. } = match solution {
+        Some(path) => puzzle.position(&read_script_file(path)?),
+        None => play_own_sections(puzzle)?,
+    };
+    context.output.result_and_stay(&MarkedSolution {
+        puzzle: &puzzle.name,
+        verdict: &verdict,
+        refusal: &refusal,
+    })?;
+    let source = solution.unwrap_or(Path::new(&puzzle.name)).display();
+    match refusal {
+        Some(refusal) => Err(with_possible_moves(
+            Failure::failed("illegal_move", format!("{source}, {refusal}")),
+            &refusal,
+        )),
+        None if verdict.solved => Ok(()),
+        None => Err(Failure::failed("not_solved", format!("the moves in {source} do not reach the goal"))
+            .hint("to watch the moves, paste them into the playground's Script box")),
+    }
+}
+
+/// Checks the puzzle's companion scene, and returns the result of the author's solution.
+fn play_own_sections(puzzle: &Puzzle) -> Outcome<GamePosition> {
+    let name = &puzzle.name;
+    if puzzle.solution().is_none() {
+        return Err(Failure::usage("scene", format!("{name} has no solution of its own")).hint(
+            "name a file of moves after --check, or add a `solution` line and the moves to the puzzle",
+        ));
+    }
+    if let Some(companion) = puzzle.companion_position() {
+        if let Some(refusal) = &companion.refusal {
+            return Err(refused(name, refusal));
+        }
+        if let Some(unmet) = companion.story.unmet.first() {
+            return Err(
+                Failure::usage("scene", format!("{name}, {unmet}")).hint("correct the companion scene")
+            );
+        }
+    }
+    Ok(puzzle.solution_position())
+}
+
+#[derive(Serialize)]
+struct MarkedSolution<'a> {
+    puzzle: &'a str,
+    #[serde(flatten)]
+    verdict: &'a Verdict,
+    refusal: &'a Option<Refusal>,
+}
+
+impl fmt::Display for MarkedSolution<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Verdict { solved, goals, budget, .. } = self.verdict;
+        write!(formatter, "{}: {}", self.puzzle, if *solved { "solved" } else { "not solved" })?;
+        for goal in goals {
+            write!(formatter, "\n  {:<9}{}", if goal.met { "met" } else { "not met" }, goal.text)?;
+        }
+        for allowance in budget {
+            write!(
+                formatter,
+                "\n  budget   {}: {} of {} used",
+                allowance.verb, allowance.used, allowance.limit
+            )?;
+        }
+        Ok(())
+    }
+}

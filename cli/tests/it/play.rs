@@ -1,0 +1,213 @@
+//! Tests `synod sim play`: marking solutions, the server's checks, and the playground in a browser.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+
+use serde_json::{Value, json};
+use synod_consensus::sim::scene::PUZZLES;
+
+use crate::support::Home;
+use crate::support::browser::Browser;
+use crate::support::deadline::DEADLINE;
+use crate::support::net::Net;
+use crate::support::process::Node;
+
+const OWN_PUZZLE: &str =
+    "protocol pbft\nsubmit A to 0\ngoal 0 1 2 decided A\ngoal 3 decided nothing\nbudget crash 1";
+
+/// A running `synod sim play`.
+struct PlaygroundProcess {
+    url: String,
+    _process: Node,
+}
+
+impl PlaygroundProcess {
+    fn start(home: &Home, arguments: &[&str]) -> Self {
+        let mut process = Node(home.start(&[&["sim", "play", "--port", "0", "--json"], arguments].concat()));
+        let line = BufReader::new(process.0.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+        let url = serde_json::from_str::<Value>(&line).unwrap()["url"].as_str().unwrap().to_owned();
+        Self { url, _process: process }
+    }
+
+    /// Sends one request, and returns the status code and the body.
+    fn request(&self, target: &str, headers: &str, body: &str) -> (u16, String) {
+        let mut socket = TcpStream::connect(self.url.split('/').nth(2).unwrap()).unwrap();
+        socket.set_read_timeout(Some(DEADLINE)).unwrap();
+        let request =
+            format!("{target} HTTP/1.1\r\n{headers}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+        socket.write_all(request.as_bytes()).unwrap();
+        let mut response = String::new();
+        socket.read_to_string(&mut response).unwrap();
+        let (head, body) = response.split_once("\r\n\r\n").unwrap();
+        (head.split(' ').nth(1).unwrap().parse().unwrap(), body.to_owned())
+    }
+}
+
+/// Saves a file as some Windows editors do: in UTF-16, with a byte order mark and CRLF.
+fn save(home: &Home, name: &str, text: &str) -> String {
+    let text = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    let path = home.folder().join(name);
+    std::fs::write(&path, text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>()).unwrap();
+    path.to_str().unwrap().to_owned()
+}
+
+#[test]
+fn a_solution_is_marked_with_an_exit_code_and_json() {
+    let home = Home::new();
+    let puzzle = save(&home, "own.puzzle", OWN_PUZZLE);
+    for (moves, code, error) in [
+        ("crash 3\nrun", 0, ""),
+        ("run", 1, "not_solved"),
+        ("cut 3\nrun", 1, "illegal_move"),
+        ("budget cut 3\ncut 3\nrun", 1, "illegal_move"),
+    ] {
+        let ran = home.run(&["sim", "play", &puzzle, "--json", "--check", &save(&home, "moves.txt", moves)]);
+        assert!(ran.code == code && ran.stderr.contains(error), "{ran:?}");
+        assert_eq!(serde_json::from_str::<Value>(&ran.stdout).unwrap()["solved"], code == 0);
+    }
+}
+
+#[test]
+fn an_exported_puzzle_checks_its_own_solution_and_companion() {
+    let home = Home::new();
+    let text = home.run(&["sim", "play", "lost-disk", "--script"]).stdout;
+    let check = |text: &str| home.run(&["sim", "play", &save(&home, "own.puzzle", text), "--check"]).code;
+    assert_eq!(check(&text), 0);
+    assert_eq!(check(&text.replace("budget wipe 1", "")), 1);
+    assert_eq!(check(&text.replace("restart 1", "wipe 1")), 2);
+}
+
+#[test]
+fn the_server_serves_only_its_own_page_and_opens_no_file() {
+    let home = Home::new();
+    let other_file = save(&home, "other.puzzle", OWN_PUZZLE);
+    let server = PlaygroundProcess::start(&home, &[&save(&home, "week 1.puzzle", OWN_PUZZLE)]);
+    assert!(server.url.starts_with("http://127.0.0.1:") && server.url.ends_with("/#puzzle=week-1.puzzle"));
+    let own = "Host: localhost:1\r\nOrigin: http://localhost:1";
+    let (_, position) = server.request("POST /position/week-1.puzzle", own, "crash 3\nrun");
+    assert_eq!(serde_json::from_str::<Value>(&position).unwrap()["verdict"]["solved"], true);
+    for (target, headers, status) in [
+        ("GET /", own, 200),
+        ("GET /", "Host: other.example", 403),
+        ("POST /position", "Host: localhost:1\r\nOrigin: http://localhost:2", 403),
+        ("POST /position", "Host: localhost:1\r\nOrigin: null", 403),
+        (&format!("POST /position/{other_file}"), own, 404),
+        (&format!("GET {other_file}"), own, 404),
+    ] {
+        assert_eq!(server.request(target, headers, "").0, status, "{target} with {headers}");
+    }
+    assert_eq!(server.request("POST /position", own, &"#".repeat((64 << 10) + 1)).0, 413);
+}
+
+#[test]
+fn a_real_network_cannot_run_pbft_with_majority_quorums() {
+    let net = Net::new();
+    net.refuses(&["testnet", "up", "--ordering", "pbft-majority"], "pbft-majority");
+    net.refuses(&["testnet", "up", "--ordering", "pbft", "--nodes", "3"], "4");
+}
+
+#[test]
+fn the_course_names_every_puzzle() {
+    let course = std::fs::read_to_string(crate::architecture::root().join("docs/course.md")).unwrap();
+    for puzzle in PUZZLES {
+        assert!(course.contains(&format!("`{}`", puzzle.name)), "{}", puzzle.name);
+    }
+}
+
+/// Clicks a button, and waits until the page shows the result.
+fn click(browser: &mut Browser, selector: &str, text: &str) {
+    browser.click(selector, text);
+    browser.until("document.querySelector('main').ariaBusy === 'false'");
+}
+
+fn open_puzzle(browser: &mut Browser, title: &str) {
+    browser.click("#list li a", title);
+    browser.until_text("○ Goal");
+}
+
+fn watch_companion(browser: &mut Browser) {
+    browser.until_text("Solved!");
+    browser.click("#briefing a", "See what stops this attack");
+    browser.click("#briefing a", "where the attack fails");
+    browser.until_text("The attack fails here.");
+    browser.click("#home", "All puzzles");
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn a_browser_solves_three_puzzles_by_clicks_alone() {
+    let home = Home::new();
+    let server = PlaygroundProcess::start(&home, &[]);
+    let Some(mut browser) = Browser::open(&server.url) else { return };
+    let browser = &mut browser;
+
+    open_puzzle(browser, "a member forgets its vote");
+    for (leader, ballot) in [(0, "1.0"), (2, "2.2")] {
+        click(browser, &format!("#inbox-{leader} button"), "Fire timeout");
+        for (receiver, message) in [(1, "PREPARE"), (leader, "PROMISE"), (1, "ACCEPT"), (leader, "ACCEPTED")]
+        {
+            click(browser, &format!("#inbox-{receiver} button"), &format!("{message}(ballot {ballot}"));
+        }
+        if leader == 0 {
+            click(browser, "#inbox-1 button", "Wipe disk");
+        }
+    }
+    watch_companion(browser);
+
+    open_puzzle(browser, "one traitor too many");
+    for (victim, value) in [(2, "A"), (3, "B")] {
+        for message in ["PRE-PREPARE", "PREPARE", "COMMIT", "COMMIT"] {
+            click(
+                browser,
+                &format!("#inbox-{victim} .send:not(.played)"),
+                &format!("{message}(view 0, {value})"),
+            );
+        }
+    }
+    watch_companion(browser);
+
+    browser.shrink(380);
+    open_puzzle(browser, "take a payment back");
+    for parent in ["genesis", "1b", "2b"] {
+        click(browser, "#inbox-1 button", &format!("Mine on {parent}"));
+    }
+    assert_eq!(browser.look("document.querySelectorAll('#graph .work').length"), 5);
+    assert_eq!(browser.look("document.querySelector('main').scrollWidth"), 380);
+    click(browser, "#moves button", "Deliver everything");
+    watch_companion(browser);
+    assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn a_browser_plays_by_keyboard_continues_a_scene_and_keeps_text_as_text() {
+    let home = Home::new();
+    let server = PlaygroundProcess::start(&home, &["torn-write"]);
+    let Some(mut browser) = Browser::open(&server.url) else { return };
+    browser.until_text("○ Goal");
+    browser.press("ArrowDown", 40, "");
+    browser.press("Enter", 13, "\r");
+    browser.until_text("Process 0 runs READ");
+    assert_eq!(browser.look("location.hash"), "#puzzle=torn-write&script=step+0");
+    browser.press("h", 72, "h");
+    assert_eq!(browser.look("document.querySelectorAll('#hints li').length"), 1);
+    browser.press("u", 85, "u");
+    browser.until("location.hash === '#puzzle=torn-write'");
+
+    // This step is in the middle of a `run` line.
+    browser.look("void (location.hash = '#scene=zab-recovery&step=3')");
+    browser.until_text("gets NEWEPOCH");
+    click(&mut browser, "#continue", "Continue from here");
+    assert_eq!(browser.look("document.querySelector('#script').value"), "protocol zab\ndeliver\ndeliver");
+    click(&mut browser, "#inbox-2 button", "ACK-E");
+    browser.until_text("sends NEWLEADER");
+
+    let markup = "<img/src=x>";
+    let script = json!(format!(
+        "title {markup}\nprotocol pbft\nsay {markup}\nsubmit A to 0 touching {markup}\n{markup}"
+    ));
+    browser.look(&format!("void (location.hash = new URLSearchParams({{ script: {script} }}))"));
+    browser.until_text(markup);
+    assert_eq!(browser.look("document.querySelectorAll('img').length"), 0);
+    assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
+}
