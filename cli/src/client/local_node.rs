@@ -102,9 +102,10 @@ pub(crate) fn switch_command(genesis: impl std::fmt::Display, rpc: Option<&str>)
 /// command has found no node, or a node of another network.
 pub(crate) fn with_own_node_hint(failure: Failure) -> Failure {
     let Some(node) = LocalNode::of_wallet() else { return failure };
+    let names_other_network = failure.to_json()["error"]["details"]["node"].is_string();
     let hint = match failure.next_step() {
         Some(START_ANY_NODE | START_TESTNET) => node.advice(),
-        Some(hint) if failure.code() == "wrong_network" && hint.contains("--accept") => {
+        Some(hint) if failure.code() == "wrong_network" && names_other_network => {
             format!("{hint}; to keep the wallet's network instead: {}", node.advice())
         }
         _ => return failure,

@@ -2,7 +2,7 @@
 
 use super::config::LearntPeer;
 use super::driver::{Driver, Ended, Lease, OtherPeer, ROUND};
-use super::error::{dial_problem, root_cause};
+use super::error::{CLOSED_AFTER_DIAL, dial_problem, root_cause};
 use super::frame::{FrameError, Hello, HelloError};
 use super::health::{is_damage, is_silence};
 use super::kind::{Demerit, OUT};
@@ -39,8 +39,7 @@ impl Driver {
             let scope = Some(Scope::of(address.ip()).unwrap_or(Scope::Private));
             self.reached_from.send_modify(|widest| *widest = scope.max(*widest));
         } else if let Some(link) = self.links.find(&peer) {
-            link.dial_problem
-                .send_replace("it closed the connection, and may have too many peers".to_owned());
+            link.dial_problem.send_replace(CLOSED_AFTER_DIAL.to_owned());
         }
         let connection = Connection { id, outbound, address, since: Instant::now() };
         for closing in self.peers.connected(self.local, peer, connection) {

@@ -94,6 +94,9 @@ pub enum RequestError {
     Stopped,
 }
 
+/// The dial problem of a peer that accepted the connection, and closed it before a session began.
+pub(super) const CLOSED_AFTER_DIAL: &str = "it closed the connection, and may have too many peers";
+
 /// Returns a short description of why a dial failed.
 pub(super) fn dial_problem(error: &DialError) -> String {
     match error {

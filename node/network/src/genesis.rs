@@ -52,6 +52,17 @@ pub enum PeerProblem {
     Request(#[from] RequestError),
 }
 
+impl PeerProblem {
+    /// Returns true if the peer accepted the connection and then closed it. This usually means that the peer has
+    /// reached its connection limit, which it does not report in any other way.
+    pub fn is_turned_away(&self) -> bool {
+        let Self::Unreachable(cause) = self else { return false };
+        // libp2p's wrappers hide the type of an I/O error, so the operating system supplies the text to look for.
+        let reset = std::io::Error::from(rustix::io::Errno::CONNRESET).to_string();
+        cause == super::error::CLOSED_AFTER_DIAL || cause.contains(&reset)
+    }
+}
+
 /// The reason why fetching the genesis failed.
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {

@@ -235,7 +235,9 @@ fn told_length(headers: &HeaderMap) -> Option<u64> {
 /// Returns the error for a caller that has exceeded its rate limit so far that its call would have to wait
 /// too long.
 pub(super) fn too_fast() -> Refusal {
-    Refusal::new(ErrorCode::LimitExceeded, "too many requests from this caller").hint("slow down")
+    Refusal::new(ErrorCode::LimitExceeded, "too many requests from this caller")
+        .hint("slow down")
+        .details(serde_json::json!({ "rate_limited": true }))
 }
 
 fn is_upgrade(headers: &HeaderMap) -> bool {

@@ -71,7 +71,9 @@ pub(super) fn examine(
         .find(|name| view.members.iter().any(|member| member.name == **name && member.votes == Some(false)));
     // Replace generic hints where the cause is known. A Byzantine member must never be advised to rejoin.
     for concern in &mut concerns {
-        if let Some(liar) = idle_liar.filter(|_| concern.hint.contains("validator rejoin")) {
+        if let Some(liar) = idle_liar
+            && concern.advises_rejoin
+        {
             concern.hint = against(&view, liar);
         } else if let Some(mending) =
             mending.filter(|_| ["member_missing", "no_quorum"].contains(&concern.code.as_str()))

@@ -20,7 +20,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use serde::Serialize;
-use synod_api::diagnosis::{Answer, HASH_SPLIT, Witness, of_network, of_wall_clock};
+use synod_api::diagnosis::{Answer, HASH_SPLIT, Witness, not_listed, of_network, of_wall_clock};
 use synod_api::types::{Concern, StatusView};
 
 use crate::client::locate::endpoints;
@@ -95,11 +95,9 @@ impl Doctor {
             found.retain(|one| one.code != "node_down");
         }
         // Being absent from a closed network's allowlist is fatal only if the node has no connection at all.
-        let is_refused =
-            status.links.iter().any(|link| link.refuses) && status.links.iter().all(|link| !link.connected);
-        let shut_out = found
-            .iter()
-            .find(|one| is_refused && one.code == "not_listed" && one.hint.ends_with(&status.peer_id));
+        let is_connected = status.links.iter().any(|link| link.connected);
+        let own_refusal = not_listed(status);
+        let shut_out = found.iter().find(|one| !is_connected && Some(*one) == own_refusal.as_ref());
         let hash_split = found.iter().chain(&status.concerns).find(|one| one.code == HASH_SPLIT);
         let illness =
             fork.or_else(|| hash_split.or(shut_out).cloned()).or_else(|| illness(&witnesses, status, now));

@@ -92,7 +92,7 @@ fn no_genesis(invitation: &Invitation, problems: &BTreeMap<PeerName, PeerProblem
         Failure::failed("old_peer", message).hint(by_file)
     } else if has(PeerProblem::OtherGenesis) {
         Failure::new(Exit::Verification, "wrong_network", message).hint("ask for a new invitation")
-    } else if problems.values().any(is_turned_away) {
+    } else if problems.values().any(PeerProblem::is_turned_away) {
         Failure::new(Exit::Unreachable, "unreachable", message).hint(
             "the inviter's node is running, but rejected this connection. If many nodes share your \
              public address, such as a class behind one router, the inviter must raise \
@@ -111,11 +111,4 @@ fn no_genesis(invitation: &Invitation, problems: &BTreeMap<PeerName, PeerProblem
         ))
     };
     failure.details(serde_json::json!({ "tried": tried }))
-}
-
-/// Returns true if a peer accepted the connection and then closed it. This usually means that the peer has
-/// reached its connection limit, which it does not report in any other way.
-fn is_turned_away(problem: &PeerProblem) -> bool {
-    let PeerProblem::Unreachable(cause) = problem else { return false };
-    cause.contains("closed the connection") || cause.contains("reset")
 }

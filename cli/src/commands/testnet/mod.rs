@@ -31,10 +31,11 @@ mod soak;
 mod time;
 mod up;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use synod_api::client::Url;
+use synod_node::config::Config;
 use synod_testnet::error::TestnetError;
 use synod_testnet::listen::Listen;
 use synod_testnet::network::Testnet;
@@ -157,10 +158,8 @@ pub(super) fn failure(error: TestnetError) -> Failure {
         TestnetError::Paused { .. } => Failure::failed("paused", message),
         TestnetError::TooFar(_) => Failure::usage("too_far", message),
         TestnetError::Rpc { .. } => Failure::new(Exit::Unreachable, "unreachable", message),
-        TestnetError::Died { ref tail, .. } if tail.contains("cannot listen on") => {
-            Failure::failed("node_died", message)
-                .hint("if another program uses the port, `synod testnet up` chooses a free one")
-        }
+        TestnetError::Died { ref log, .. } if has_taken_port(log) => Failure::failed("node_died", message)
+            .hint("if another program uses the port, `synod testnet up` chooses a free one"),
         TestnetError::Died { .. } => Failure::failed("node_died", message),
         TestnetError::Busy(_) => Failure::failed("busy", message),
         TestnetError::NoPort(_) => Failure::failed("no_port", message),
@@ -178,4 +177,11 @@ pub(super) fn failure(error: TestnetError) -> Failure {
         TestnetError::Interrupted => Failure::new(Exit::Interrupted, "interrupted", message),
         _ => Failure::failed("testnet", message),
     }
+}
+
+/// Returns true if the stopped node that wrote `log`, in the folder `logs` of its data directory, cannot bind a port.
+fn has_taken_port(log: &Path) -> bool {
+    let Some(logs) = log.parent() else { return false };
+    Config::read_with(&logs.with_file_name("node.toml"), |_| None)
+        .is_ok_and(|config| config.check_addresses().is_err())
 }

@@ -5,7 +5,7 @@
 //! needs a gas estimate and may revert.
 
 use alloy_json_abi::JsonAbi;
-use synod_api::types::{BlockReference, CallRequest, CallView, TransactionStatus};
+use synod_api::types::{BlockReference, CallRequest, CallView, HaltKind, TransactionStatus};
 use synod_node::mempool::Rejection;
 use synod_types::{Address, ForkName, Gas, TransactionId, U256};
 use synod_vm::Halt;
@@ -81,7 +81,7 @@ impl Trial<'_> {
         // The mempool rejects only direct deployments, so a call to a factory can still be forced.
         if let Some(sender) = request.from
             && request.to.is_none()
-            && view.reason == Some(Halt::MayNotDeploy.to_string())
+            && is_forbidden_deployment(&view)
         {
             return Err(refused_locally(&(&Rejection::MayNotDeploy(sender)).into()));
         }
@@ -128,6 +128,14 @@ impl Trial<'_> {
         let cap = self.session.node.fees().settle()?.transaction_gas;
         let most = cap.unwrap_or(head.commitment.gas_limit).0.max(gas);
         Ok(gas.saturating_add(gas / 5).min(most).max(TRANSFER_GAS))
+    }
+}
+
+fn is_forbidden_deployment(view: &CallView) -> bool {
+    match view.halt {
+        Some(halt) => halt == HaltKind::MayNotDeploy,
+        // Older nodes send only the reason's text.
+        None => view.reason == Some(Halt::MayNotDeploy.to_string()),
     }
 }
 

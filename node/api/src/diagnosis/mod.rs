@@ -16,7 +16,7 @@ pub use self::isolation::{ISOLATED, PeerFacts, of_isolation};
 pub use self::mining::{
     CLOCK, CLOCK_DISPUTED, LOW_WORK, PEER_AHEAD, PRIVATE_BRANCH, of_branch, of_low_work, of_peer_clocks,
 };
-pub use self::network::{Answer, Witness, of_fork, of_network, of_wall_clock};
+pub use self::network::{Answer, Witness, not_listed, of_fork, of_network, of_wall_clock};
 use crate::shell::shell_word;
 use crate::types::{CommitteeView, Concern, MemberView, NoVote, Remedy};
 
@@ -288,13 +288,11 @@ impl<'a> Members<'a> {
                 self.voting,
                 names(&missing),
             );
-            let hint = match self.silent.is_empty() {
-                true => &remedy(missing[0]),
-                false => {
-                    "start it again, or remove it: `synod validator remove NAME`; `synod chain validators` \
-                     shows which members are connected"
-                }
-            };
+            if self.silent.is_empty() {
+                return with_remedy("member_missing", sentence, missing[0]);
+            }
+            let hint = "start it again, or remove it: `synod validator remove NAME`; `synod chain validators` \
+                        shows which members are connected";
             Concern::new("member_missing", false, sentence, hint)
         })
     }
@@ -311,14 +309,15 @@ impl<'a> Members<'a> {
         };
         let sentence = format!("{who} not vote: {}", member.no_vote.unwrap_or(NoVote::Unknown));
         let code = if own.is_some() { "no_vote" } else { "member_without_vote" };
-        Some(Concern::new(code, false, sentence, remedy(member)))
+        Some(with_remedy(code, sentence, member))
     }
 }
 
-/// Returns the hint that explains how the member can vote again.
-fn remedy(member: &MemberView) -> String {
+/// Returns a health warning whose hint explains how the member can vote again.
+fn with_remedy(code: &str, sentence: String, member: &MemberView) -> Concern {
     let name = shell_word(&member.name);
-    match member.no_vote.unwrap_or(NoVote::Unknown).remedy() {
+    let remedy = member.no_vote.unwrap_or(NoVote::Unknown).remedy();
+    let hint = match remedy {
         Remedy::Rejoin => {
             format!("`synod validator rejoin {name}` starts a new votes/, once a quorum of the others agrees")
         }
@@ -330,7 +329,8 @@ fn remedy(member: &MemberView) -> String {
              fetch blocks from"
                 .to_owned()
         }
-    }
+    };
+    Concern { advises_rejoin: remedy == Remedy::Rejoin, ..Concern::new(code, false, sentence, hint) }
 }
 
 fn is_member(view: &CommitteeView) -> bool {

@@ -148,7 +148,7 @@ fn foreign(asked: &[&str], answers: &[&StatusView], names: &BTreeMap<String, Str
 }
 
 /// Returns a health warning if a closed (permissioned) network rejects this node's connections.
-fn not_listed(status: &StatusView) -> Option<Concern> {
+pub fn not_listed(status: &StatusView) -> Option<Concern> {
     status.links.iter().any(|link| link.refuses).then(|| {
         let sentence = format!("the network is closed, and {} is neither a member nor listed", status.name);
         let hint = format!("a member must run: synod validator allow node NAME --peer {}", status.peer_id);

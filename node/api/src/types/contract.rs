@@ -57,6 +57,9 @@ pub struct CallView {
     pub output: Bytes,
     /// A human-readable reason for the failure, as far as it can be decoded without the contract's ABI.
     pub reason: Option<String>,
+    /// The kind of exceptional halt, if the call itself ended with one. Nodes before 0.6.0 do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub halt: Option<HaltKind>,
     /// The gas that the call would be charged for.
     #[serde(with = "text::exact")]
     pub gas_used: u64,
@@ -72,6 +75,20 @@ pub struct CallView {
     pub block_hash: BlockHash,
 }
 
+/// The kinds of exceptional halt that clients treat differently.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum HaltKind {
+    /// The call ran out of gas.
+    OutOfGas,
+    /// The network's rules do not let the sender create contracts.
+    MayNotDeploy,
+    /// Any other halt.
+    #[serde(other)]
+    Other,
+}
+
 /// The result of `synod_estimate_gas`: the gas limit that a call needs on the state of a block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EstimateView {
@@ -83,6 +100,9 @@ pub struct EstimateView {
     pub output: Bytes,
     /// A human-readable reason, if the call fails.
     pub reason: Option<String>,
+    /// The kind of exceptional halt, if the call itself ended with one. Nodes before 0.6.0 do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub halt: Option<HaltKind>,
     /// The height of the block on whose state the call was simulated.
     pub height: Height,
     /// The hash of the block on whose state the call was simulated.

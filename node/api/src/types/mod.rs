@@ -40,8 +40,8 @@ pub use committee::{
 };
 pub use console::CONSOLE_ADDRESS;
 pub use contract::{
-    CallRequest, CallView, CodeView, EstimateView, LogItem, LogsFilter, LogsPage, LogsRequest, StorageView,
-    TraceView, TracedCall, revert_reason,
+    CallRequest, CallView, CodeView, EstimateView, HaltKind, LogItem, LogsFilter, LogsPage, LogsRequest,
+    StorageView, TraceView, TracedCall, revert_reason,
 };
 pub use effects::{ConsoleMessage, InnerPayment, TraceEffects};
 pub use event::{Cursor, Event, EventKind, SubscribeOptions, Topic, TransactionOutcome};

@@ -249,13 +249,16 @@ pub struct Concern {
     pub sentence: String,
     /// Advice on how to fix the problem.
     pub hint: String,
+    /// True if `hint` advises a member to rejoin. It is known only where the concern was computed.
+    #[serde(skip)]
+    pub advises_rejoin: bool,
 }
 
 impl Concern {
     /// Creates a health warning from its machine-readable code, its description and advice for the operator.
     /// `stops` is true if the problem prevents transactions from becoming final.
     pub fn new(code: &str, stops: bool, sentence: String, hint: impl Into<String>) -> Self {
-        Self { code: code.to_owned(), stops, sentence, hint: hint.into() }
+        Self { code: code.to_owned(), stops, sentence, hint: hint.into(), advises_rejoin: false }
     }
 }
 

@@ -10,15 +10,15 @@ use synod_ledger::simulated_blocks::{Base, Plan, SimulatedBlock};
 use synod_ledger::state::StateRead;
 use synod_types::{Address, B256, Block, BlockHash, Height, Log, U256};
 use synod_vm::tracer::{NoTracer, Tracer};
-use synod_vm::{Estimate, Execution, Host, Refusal as Refused, Status, Transaction, gas};
+use synod_vm::{Estimate, Execution, Halt, Host, Refusal as Refused, Status, Transaction, gas};
 
 use super::backend::NodeBackend;
 use super::refusals;
 use crate::rpc::Trial;
 use crate::rpc::query_limits::{EVENT_BYTES, EVENT_LOGS, MEMORY_BYTES, TIME};
 use crate::rpc::types::{
-    BlockReference, CallView, CodeView, ErrorCode, EstimateView, LogItem, LogView, LogsFilter, LogsPage,
-    LogsRequest, Refusal, StorageView, revert_reason,
+    BlockReference, CallView, CodeView, ErrorCode, EstimateView, HaltKind, LogItem, LogView, LogsFilter,
+    LogsPage, LogsRequest, Refusal, StorageView, revert_reason,
 };
 
 /// The hint shown when a contract exceeds the size limit.
@@ -35,6 +35,7 @@ impl NodeBackend {
         Ok(CallView {
             succeeded: execution.status == Status::Success,
             reason: self.simulation_failure(&execution, trial),
+            halt: halt_kind(execution.status),
             gas_used: execution.gas_used,
             created: execution.created,
             logs: execution.logs.iter().map(log).collect(),
@@ -87,8 +88,9 @@ impl NodeBackend {
             Estimate::Fails(execution) => (None, Some(execution)),
         };
         let reason = failed.as_ref().and_then(|failed| self.simulation_failure(failed, trial));
+        let halt = failed.as_ref().and_then(|failed| halt_kind(failed.status));
         let output = failed.map(|failed| failed.output).unwrap_or_default();
-        Ok(EstimateView { gas, output, reason, height: tried.height, block_hash: tried.block_hash })
+        Ok(EstimateView { gas, output, reason, halt, height: tried.height, block_hash: tried.block_hash })
     }
 
     /// Simulates the blocks in `plan` on top of block `at`, or on top of the pending block if `at` is `None`.
@@ -273,6 +275,15 @@ pub(super) fn reason(status: Status, output: &[u8]) -> Option<String> {
         Status::Success => None,
         Status::Revert => revert_reason(output),
         Status::Halt(halt) => Some(halt.to_string()),
+    }
+}
+
+fn halt_kind(status: Status) -> Option<HaltKind> {
+    match status {
+        Status::Success | Status::Revert => None,
+        Status::Halt(Halt::OutOfGas) => Some(HaltKind::OutOfGas),
+        Status::Halt(Halt::MayNotDeploy) => Some(HaltKind::MayNotDeploy),
+        Status::Halt(_) => Some(HaltKind::Other),
     }
 }
 

@@ -25,9 +25,12 @@ pub(super) fn no_block(reference: &BlockReference) -> Refusal {
 
 /// Returns the RPC error for a pruned block. `kept` is the height of the oldest stored block.
 pub(super) fn pruned(kept: Height) -> Refusal {
-    Refusal::new(ErrorCode::Pruned, format!("pruned: this node keeps blocks from height {kept} on"))
-        .hint("query a node that has the whole chain")
-        .details(serde_json::json!({ "first_height": kept }))
+    Refusal::new(
+        ErrorCode::Pruned,
+        format!("{}: this node keeps blocks from height {kept} on", ErrorCode::Pruned.as_str()),
+    )
+    .hint("query a node that has the whole chain")
+    .details(serde_json::json!({ "first_height": kept }))
 }
 
 /// Returns the RPC error for a state query at a block that is no longer on the best chain.

@@ -2,8 +2,8 @@
 
 use alloy_primitives::{B256, Bytes, U64, U256, hex};
 use serde::Serialize;
+use synod_vm::Status;
 use synod_vm::tracer::Accessed;
-use synod_vm::{Halt, Status};
 
 use super::overrides::{BlockObject, StateObject, overrides};
 use super::reference::Reference;
@@ -12,7 +12,7 @@ use super::transaction::AccessAnswer;
 use super::{at_block, beginning_with};
 use crate::rpc::backend::{Backend, Traced, Trial};
 use crate::rpc::context::{Answer, Call};
-use crate::rpc::types::{AccessView, BlockReference, ErrorCode, Refusal};
+use crate::rpc::types::{AccessView, BlockReference, ErrorCode, HaltKind, Refusal};
 
 /// The maximum number of times that `eth_createAccessList` executes a call while waiting for the list to
 /// stabilise. Several executions can be needed, because applying a list changes the gas costs, which may
@@ -38,8 +38,12 @@ pub(super) async fn estimate_gas<B: Backend>(mut call: Call<'_, B>) -> Answer {
 /// Estimates the gas limit of a call, and reports failures in geth's wording.
 pub(super) fn estimate<B: Backend>(backend: &B, trial: &Trial) -> Result<u64, Refusal> {
     let tried = backend.estimate_gas(trial).map_err(at_block);
+    let lacks_gas = match &tried {
+        Ok(estimate) => estimate.halt == Some(HaltKind::OutOfGas),
+        Err(refusal) => refusal.code == ErrorCode::GasTooLow,
+    };
     let gas = tried.and_then(|tried| tried.gas.ok_or_else(|| failed(&tried.output, tried.reason)));
-    gas.map_err(|refusal| beyond_allowance(refusal, trial.call.gas_limit))
+    gas.map_err(|refusal| if lacks_gas { beyond_allowance(refusal, trial.call.gas_limit) } else { refusal })
 }
 
 #[derive(Serialize)]
@@ -91,13 +95,8 @@ pub(super) fn error_of(status: Status) -> Option<String> {
     }
 }
 
-/// Prefixes the error with geth's "gas required exceeds allowance" if the estimate failed for lack of gas at
-/// the highest allowed limit.
+/// Prefixes geth's wording to the error of an estimate that lacked gas even at the highest allowed limit.
 fn beyond_allowance(refusal: Refusal, gas: Option<u64>) -> Refusal {
-    let ran_out = refusal.code == ErrorCode::Failed && refusal.message == Halt::OutOfGas.to_string();
-    if !ran_out && refusal.code != ErrorCode::GasTooLow {
-        return refusal;
-    }
     let allowance = gas.map(|gas| format!(" ({gas})")).unwrap_or_default();
     beginning_with(&format!("gas required exceeds allowance{allowance}"), refusal)
 }

@@ -146,17 +146,12 @@ fn if_found<T>(found: Result<T, Refusal>) -> Result<Option<T>, Refusal> {
 fn as_tools_know_it(refusal: Refusal) -> Refusal {
     let has = |detail: &str| refusal.details.as_ref().is_some_and(|details| details.get(detail).is_some());
     let words = match refusal.code {
-        ErrorCode::NonceTooLow | ErrorCode::NonceTooHigh if refusal.message.starts_with("nonce too") => {
-            return refusal;
-        }
         ErrorCode::WrongChain if has("signed_for") => "invalid chain id for signer",
         ErrorCode::WrongChain => "only replay-protected (EIP-155) transactions allowed over RPC",
         ErrorCode::BadSignature => "invalid sender",
         ErrorCode::TooLarge if has("block_gas") => "exceeds block gas limit",
         ErrorCode::TooLarge if has("transaction_gas") => "transaction gas limit too high",
         ErrorCode::TooLarge => "oversized data",
-        ErrorCode::NonceTooLow => "nonce too low",
-        ErrorCode::NonceTooHigh => "nonce too high",
         ErrorCode::InsufficientFunds => "insufficient funds for gas * price + value",
         ErrorCode::ReplacementUnderpriced => "replacement transaction underpriced",
         ErrorCode::FeeTooLow => "max fee per gas less than block base fee",
@@ -187,7 +182,7 @@ pub(super) fn numbered(method: &Method, refusal: Refusal) -> ErrorObjectOwned {
     if !is_block || method.name.starts_with("synod_") {
         return refusal.into();
     }
-    let message = refusal.message.replacen("pruned", "pruned history unavailable", 1);
+    let message = refusal.message.replacen(ErrorCode::Pruned.as_str(), "pruned history unavailable", 1);
     ErrorObjectOwned::owned(4444, message, Some(refusal.to_data()))
 }
 

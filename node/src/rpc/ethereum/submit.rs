@@ -73,9 +73,9 @@ pub(super) async fn submit<B: Backend>(
     let prepare: Preparation = Box::new(move || {
         let signed = build()?;
         check_fields(&*backend, &signed)?;
-        Ok(Box::pin(
-            async move { backend.submit(Transaction::Ethereum(signed)).await.map_err(as_tools_know_it) },
-        ))
+        Ok(Box::pin(async move {
+            backend.submit(Transaction::Ethereum(signed)).await.map_err(as_submission_error)
+        }))
     });
     let submitted = steps.prepare_and_submit(bytes, prepare).await?;
     // A tool that reuses a nonce signs the same bytes again. Returning the hash would suggest that it has
@@ -83,7 +83,7 @@ pub(super) async fn submit<B: Backend>(
     if submitted.outcome == SubmitOutcome::Included {
         let refusal = Refusal::new(ErrorCode::NonceTooLow, "a block holds this transaction already")
             .hint("to pay once more, sign with the account's next nonce");
-        return Err(as_tools_know_it(refusal));
+        return Err(as_submission_error(refusal));
     }
     Ok(submitted.id)
 }
@@ -145,4 +145,13 @@ pub(super) async fn without_blobs<B: Backend>(_: Call<'_, B>) -> Answer {
 pub(super) async fn without_proofs<B: Backend>(_: Call<'_, B>) -> Answer {
     let sentence = "this ledger's state tree has another form than Ethereum's, so there is no eth_getProof";
     Err(Refusal::new(ErrorCode::Unavailable, sentence).hint("synod_proof proves a balance"))
+}
+
+/// Prefixes the mempool's rejection with geth's wording. Unlike the VM, the mempool has its own words for nonces.
+fn as_submission_error(refusal: Refusal) -> Refusal {
+    match refusal.code {
+        ErrorCode::NonceTooLow => beginning_with("nonce too low", refusal),
+        ErrorCode::NonceTooHigh => beginning_with("nonce too high", refusal),
+        _ => as_tools_know_it(refusal),
+    }
 }

@@ -417,6 +417,7 @@ impl Backend for Mock {
         self.wait();
         let head = self.tips.borrow().head;
         Ok(CallView {
+            halt: None,
             succeeded: true,
             output: trial.call.data.clone(),
             reason: None,
@@ -434,7 +435,7 @@ impl Backend for Mock {
         let gas = Some(21_000);
         let output = Default::default();
         let reason = None;
-        Ok(EstimateView { gas, output, reason, height: head.height, block_hash: head.hash })
+        Ok(EstimateView { gas, output, reason, halt: None, height: head.height, block_hash: head.hash })
     }
 
     fn watch<T: Tracer>(&self, _: &Traced, _: T) -> Result<(Execution, T), Refusal> {

@@ -170,5 +170,5 @@ async function tabLimitError() {
 
 /** Whether an error is temporary, so that the request should be retried. */
 function isTemporary(error) {
-  return error?.data?.code === "busy" || error?.message?.startsWith("too many requests");
+  return error?.data?.code === "busy" || error?.data?.details?.rate_limited;
 }

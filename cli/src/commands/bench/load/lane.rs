@@ -4,6 +4,7 @@
 //! towards their latency.
 
 use std::time::{Duration, Instant};
+use synod_api::types::ErrorCode;
 
 use serde::Deserialize;
 
@@ -142,9 +143,9 @@ fn refused(answer: &[u8], batch: &[usize]) -> Outcome<Vec<usize>> {
 /// Returns true if a rejection is temporary: the mempool or the sender's share of it is full, or the node is
 /// busy.
 fn is_passing(error: &str) -> bool {
-    ["nonce_too_high", "pool_full", "busy", "limit_exceeded"]
-        .iter()
-        .any(|code| error.contains(&format!("\"{code}\"")))
+    let error: serde_json::Value = serde_json::from_str(error).unwrap_or_default();
+    let passing = [ErrorCode::NonceTooHigh, ErrorCode::PoolFull, ErrorCode::Busy, ErrorCode::LimitExceeded];
+    passing.iter().any(|code| error["data"]["code"] == code.as_str())
 }
 
 #[cfg(test)]

@@ -139,7 +139,7 @@ pub(super) fn offset(text: &str) -> Result<i64, String> {
         None => (1, text.strip_prefix('+').unwrap_or(text)),
     };
     let time = duration::positive(amount).map_err(|problem| {
-        problem.replace("a time such as 500ms, 30s, 2m or 1h", "an offset such as +1h or -90s")
+        problem.replace(synod_node::config::Span::HINT, "write an offset such as +1h or -90s")
     })?;
     Ok(sign * i64::try_from(time.as_millis()).unwrap_or(i64::MAX))
 }
