@@ -8,6 +8,8 @@
 #![doc = include_str!("example.rs")]
 //! ```
 //!
+//! [`verify_payment`] checks a customer's proof of payment without a node.
+//!
 //! Every call blocks. Threads can share one [`Client`] in an `Arc`. From tokio, call it inside `tokio::task::spawn_blocking`.
 
 #[doc(hidden)]
@@ -19,12 +21,20 @@ pub mod failure;
 pub mod node;
 #[doc(hidden)]
 pub mod observer;
+#[doc(hidden)]
+pub mod proof_file;
+#[doc(hidden)]
+pub mod token_transfer;
+mod verified_payment;
 
 pub use synod_api::types;
-pub use synod_types::{Address, B256, Height, Transaction, TransactionId, U256};
+pub use synod_types::{Address, B256, BlockHash, Genesis, Height, Transaction, TransactionId, U256};
 
 #[doc(inline)]
 pub use self::check::{Check, Checked};
 pub use self::client::{Client, Endpoint, Payment, connect};
 #[doc(inline)]
 pub use self::failure::{ErrorKind, Exit, Failure};
+#[doc(inline)]
+pub use self::token_transfer::TokenTransfer;
+pub use self::verified_payment::{TrustAnchor, VerifiedPayment, verify_payment};

@@ -548,7 +548,7 @@ fn the_proof_of_a_token_payment_is_judged_by_its_events() {
     for (name, habit, code) in
         [("no", silent(false), 3), ("yes", silent(true), 5), ("taxed", token::KEEPS_A_FEE, 0)]
     {
-        token::deploy(&world.net, name, habit);
+        let contract = token::deploy(&world.net, name, habit);
         let sent = world.honest(&format!("wallet send --from dev5 --to {SHOP} --token {name} 10 --force"));
         let sent: Value = serde_json::from_str(&sent.stdout).unwrap();
         std::fs::remove_file(&file).ok();
@@ -560,11 +560,40 @@ fn the_proof_of_a_token_payment_is_judged_by_its_events() {
         ] {
             assert_eq!(verify(&flags), code, "{flags}");
         }
+        let block = synod_client::TrustAnchor::Block(sent["block_hash"].as_str().unwrap().parse().unwrap());
+        let by_library = synod_client::verify_payment(&std::fs::read_to_string(&file).unwrap(), block);
+        let received = by_library.map(|payment| payment.received_tokens(contract, SHOP).to::<u64>());
+        assert_eq!(
+            received.map_err(|failure| failure.exit() as i32),
+            if code == 0 { Ok(9) } else { Err(code) }
+        );
     }
     for flags in ["--token taxed --amount 10", "--token yes", "--token SYN", "--amount 9wei"] {
         assert_eq!(verify(&format!("--account {SHOP} {flags}")), 6, "{flags}");
     }
     assert_eq!(verify("--account dev1"), 6);
+}
+
+mod offline_shop {
+    include!("../../client/src/proof_example.rs");
+
+    #[test]
+    fn a_program_accepts_a_proof_once_and_only_for_its_own_network() {
+        let world = super::World::new();
+        let proof = world.honest(&format!("chain proof --payment {}", world.paid)).stdout;
+        let sender = world.honest(&format!("chain tx {}", world.paid)).json()["transaction"]["sender"].take();
+        let customer = serde_json::from_value(sender).unwrap();
+        let genesis =
+            Genesis::from_json(&std::fs::read_to_string(world.file("testnet/genesis.json")).unwrap())
+                .unwrap();
+        let mut shop = Shop { genesis, account: super::SHOP, redeemed: BTreeSet::new() };
+        for (price, is_accepted) in [(2, false), (1, true), (1, false)] {
+            assert_eq!(shop.accept(&proof, customer, U256::from(price)), Ok(is_accepted));
+        }
+        assert_eq!(shop.accept("{}", customer, U256::ONE).unwrap_err().code(), "malformed");
+        shop.genesis.chain_id += 1;
+        assert_eq!(shop.accept(&proof, customer, U256::ONE).unwrap_err().code(), "proof_refuted");
+    }
 }
 
 mod libraries {

@@ -109,7 +109,7 @@ impl Proof {
             return Ok(Fetched { text, subject, height, block_hash, certificate });
         };
         let proof = session.node.payment_proof(id)?;
-        let block = proofs::inclusion(&proof.inclusion).map_err(super::verify::refuted)?;
+        let block = proofs::inclusion(&proof.inclusion).map_err(synod_client::proof_file::refuted)?;
         let text = pretty(&proof);
         let subject = Subject::Id(id.to_string());
         let height = block.commitment.height;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 use synod_api::types::{ReceiptView, TransactionStatus, TransactionStatusView};
+use synod_client::proof_file::payment::verdict_of;
 use synod_client::{Check, Checked};
 use synod_node::keyfile::AccountKey;
 use synod_types::address::format_address;
@@ -279,18 +280,6 @@ impl<'a> Payment<'a> {
 /// Returns an error if the transaction was included in a block but failed.
 pub(super) fn verdict(view: &TransactionStatusView) -> Outcome<()> {
     view.receipt.as_ref().map_or(Ok(()), verdict_of)
-}
-
-/// Returns an error if the receipt shows that its transaction failed.
-pub(crate) fn verdict_of(receipt: &ReceiptView) -> Outcome<()> {
-    match receipt.succeeded {
-        false => Err(Failure::new(
-            Exit::Refused,
-            "transaction_failed",
-            "the transaction is in a block but failed; the fee was still paid",
-        )),
-        true => Ok(()),
-    }
 }
 
 /// Loads the signer's private key, asking for its password if it has one. Warns if other users can read the

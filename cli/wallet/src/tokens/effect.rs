@@ -6,18 +6,16 @@
 
 use std::collections::HashMap;
 
-use alloy_primitives::b256;
 use serde::{Deserialize, Serialize};
 use synod_api::types::{BlockReference, CallView, LogView, ReceiptView, TransactionStatusView, text};
 use synod_client::node::{CallError, Node};
+pub use synod_client::token_transfer::TRANSFER;
+use synod_client::token_transfer::{net_received, transfers_in};
 use synod_types::committee::{COMMITTEE_ADDRESS, SignedChange};
-use synod_types::{Address, B256, Height, Transaction, U256};
+use synod_types::{Address, Height, Transaction, U256};
 
 use crate::tokens::asset::Transfer;
 use crate::tokens::{balance_of, number};
-
-/// The signature hash (first topic) of the event `Transfer(address,address,uint256)`.
-pub const TRANSFER: B256 = b256!("ddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef");
 
 /// The effect of an executed token transfer on its recipient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -103,18 +101,14 @@ fn by_receipt((transfer, _, receipt): &Included<'_>) -> Option<Effect> {
 /// Determines a transfer's effect from the token's `Transfer` events. Returns `None` if the events show no
 /// movement at all.
 pub fn by_events(transfer: &Transfer, logs: &[LogView]) -> Option<Effect> {
-    let mut arrived = U256::ZERO;
-    let mut has_moved = false;
-    for log in logs.iter().filter(|log| Some(log.address) == transfer.token) {
-        let ([TRANSFER, from, to], Some(value)) = (&log.topics[..], number(&log.data)) else { continue };
-        has_moved |= !value.is_zero();
-        if *to == transfer.to.into_word() {
-            arrived = arrived.saturating_add(value);
-        } else if *from == transfer.to.into_word() {
-            // Some tokens take their fee from the recipient.
-            arrived = arrived.saturating_sub(value);
-        }
+    let mut events = transfers_in(logs);
+    events.retain(|event| Some(event.token) == transfer.token);
+    let has_moved = !events.is_empty();
+    // A payment to one's own account changes no balance, but it has arrived.
+    for event in events.iter_mut().filter(|event| event.from == event.to) {
+        event.from = Address::ZERO;
     }
+    let arrived = transfer.token.map_or(U256::ZERO, |token| net_received(&events, token, transfer.to));
     match arrived.is_zero() && !transfer.amount.is_zero() {
         true => has_moved.then_some(Effect::Unclear),
         false => Some(Effect::Arrived(arrived)),

@@ -1,0 +1,150 @@
+//! Determines what a proven transaction paid, from its value and its ERC-20 `Transfer` events, and compares
+//! the result with the payment that the caller expects.
+
+use serde::Serialize;
+use synod_api::types::{LogView, ReceiptView, TransactionView};
+use synod_types::address::format_address;
+use synod_types::amount::format_syn;
+use synod_types::{Address, U256};
+
+use crate::failure::{Exit, Failure, Outcome};
+use crate::token_transfer::{TRANSFER, TokenTransfer, net_received, transfers_in};
+
+/// The selectors of ERC-20's `transfer` and `transferFrom`, with the position of the recipient among their arguments.
+const TRANSFER_FUNCTIONS: [([u8; 4], usize); 2] =
+    [([0xa9, 0x05, 0x9c, 0xbb], 0), ([0x23, 0xb8, 0x72, 0xdd], 1)];
+
+/// A transaction and its receipt, both proven to be in a block.
+#[derive(Debug, Serialize)]
+pub struct ProvenPayment {
+    pub id: String,
+    pub transaction: TransactionView,
+    pub receipt: ReceiptView,
+    pub token_transfers: Vec<TokenTransfer>,
+}
+
+/// The recipient, asset and amount that a payment must have.
+pub struct Expected {
+    pub account: Option<Address>,
+    /// True if the user requires a specific asset: `token`, or SYN if `token` is `None`.
+    pub names_asset: bool,
+    pub token: Option<Address>,
+    pub amount: Option<U256>,
+}
+
+impl ProvenPayment {
+    pub(super) fn new(transaction: TransactionView, receipt: ReceiptView) -> Self {
+        let token_transfers = transfers_in(&receipt.logs);
+        Self { id: transaction.id.to_string(), transaction, receipt, token_transfers }
+    }
+
+    /// Checks the payment against `expected`, and describes any mismatch. An unsuccessful payment to the
+    /// expected account passes this check, so that [`Self::verdict`] can report why it failed.
+    pub fn check(&self, expected: &Expected) -> Result<(), String> {
+        let called = self.transaction.to;
+        let is_addressed = expected.account.is_none() || expected.account == called;
+        if self.verdict().is_err() && (is_addressed || expected.account == self.intended_recipient()) {
+            return Ok(());
+        }
+        let Some(account) = expected.account else {
+            let moves_asset = match expected.token {
+                Some(token) => self.token_transfers.iter().any(|transfer| transfer.token == token),
+                None => !expected.names_asset || !self.transaction.value.is_zero(),
+            };
+            return if moves_asset {
+                Ok(())
+            } else {
+                Err(format!("it shows no payment of {}", asset_name(expected.token)))
+            };
+        };
+        let name = format_address(&account);
+        if !expected.names_asset {
+            let mut incoming = self.token_transfers.iter().filter(|transfer| transfer.to == account);
+            if is_addressed
+                || incoming.any(|transfer| !self.received(account, Some(transfer.token)).is_zero())
+            {
+                return Ok(());
+            }
+            return Err(format!(
+                "it is about {}, not about {name}",
+                recipient(self.intended_recipient().or(called))
+            ));
+        }
+        let received = self.received(account, expected.token);
+        match (expected.amount, expected.token) {
+            _ if received.is_zero() => {
+                Err(format!("it shows no payment of {} to {name}", asset_name(expected.token)))
+            }
+            (Some(amount), None) if amount != received => {
+                Err(format!("{name} received {} SYN, not {} SYN", format_syn(received), format_syn(amount)))
+            }
+            (Some(amount), Some(_)) if amount != received => {
+                Err(format!("{name} received {received} of the token's smallest unit, not {amount}"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns an error if the transaction failed, or if a token transfer emitted no matching `Transfer`
+    /// event.
+    pub fn verdict(&self) -> Outcome<()> {
+        verdict_of(&self.receipt)?;
+        let Some(to) = self.intended_recipient() else { return Ok(()) };
+        // ERC-721 uses the same selector and event name, but its event has a fourth topic.
+        let is_nft_event = |log: &LogView| matches!(log.topics[..], [TRANSFER, _, _, _]);
+        let has_event = self
+            .token_transfers
+            .iter()
+            .any(|transfer| Some(transfer.token) == self.transaction.to && transfer.to == to);
+        if has_event || self.receipt.logs.iter().any(is_nft_event) {
+            return Ok(());
+        }
+        if self.receipt.output.starts_with(&[0; 32]) {
+            let message =
+                "the token returned false and reports no transfer to the recipient, so this is not a payment";
+            return Err(Failure::new(Exit::Refused, "transaction_failed", message));
+        }
+        let message =
+            "the token reports no transfer to the recipient, so the proof does not show that tokens arrived";
+        Err(Failure::new(Exit::Indeterminate, "outcome_unclear", message)
+            .hint("check the recipient's balance at your own node"))
+    }
+
+    /// Returns the recipient argument if the transaction calls `transfer` or `transferFrom`. Trailing call
+    /// data is ignored, as token contracts also ignore it.
+    pub fn intended_recipient(&self) -> Option<Address> {
+        TRANSFER_FUNCTIONS.iter().find_map(|(selector, position)| {
+            let arguments = self.transaction.data.strip_prefix(selector)?;
+            Some(Address::from_slice(&arguments.chunks_exact(32).nth(*position)?[12..]))
+        })
+    }
+
+    /// Returns the net amount of `token` (or of SYN, for `None`) that `account` received.
+    pub(crate) fn received(&self, account: Address, token: Option<Address>) -> U256 {
+        let Some(token) = token else {
+            return if self.transaction.to == Some(account) { self.transaction.value } else { U256::ZERO };
+        };
+        net_received(&self.token_transfers, token, account)
+    }
+}
+
+/// Returns an error if the receipt shows that its transaction failed.
+pub fn verdict_of(receipt: &ReceiptView) -> Outcome<()> {
+    match receipt.succeeded {
+        false => Err(Failure::new(
+            Exit::Refused,
+            "transaction_failed",
+            "the transaction is in a block but failed; the fee was still paid",
+        )),
+        true => Ok(()),
+    }
+}
+
+/// Names the recipient of a transaction.
+pub fn recipient(to: Option<Address>) -> String {
+    to.map_or_else(|| "a new contract".to_owned(), |to| format_address(&to))
+}
+
+fn asset_name(token: Option<Address>) -> String {
+    token.map_or_else(|| "SYN".to_owned(), |token| format!("the token {}", format_address(&token)))
+}
