@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::Value;
 use synod_types::Address;
 
-use super::{Decoder, Owner};
+use super::{AbiSource, Decoder};
 use crate::contract::expansion::is_small;
 use crate::contract::show;
 
@@ -48,7 +48,7 @@ impl Decoder<'_> {
         let Some((selector, data)) = input.split_first_chunk::<4>() else { return decoded };
         let has_selector = |function: &&Function| function.selector() == selector;
         let found = self.decode(Some(contract), selector, |abi| abi.functions().find(has_selector).cloned());
-        let Some((function, owner)) = found else { return decoded };
+        let Some((function, source)) = found else { return decoded };
         decoded.function = Some(function.signature());
         if is_small(&function.inputs, data)
             && let Ok(arguments) = function.abi_decode_input(data)
@@ -63,7 +63,7 @@ impl Decoder<'_> {
             decoded.returned = self.named_values(&function.outputs, &values);
             decoded.values = Some(show::object(&function.outputs, &values));
         }
-        if owner == Owner::Node {
+        if source == AbiSource::Node {
             decoded.abi_from_node = true;
             decoded.text.push_str(show::ABI_FROM_NODE);
         }

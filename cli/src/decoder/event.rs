@@ -8,7 +8,7 @@ use synod_api::types::LogView;
 use synod_types::address::format_address;
 use synod_types::{B256, Bytes};
 
-use super::{Decoder, Owner};
+use super::{AbiSource, Decoder};
 use crate::contract::{event, show};
 
 /// A contract event, decoded for display where possible.
@@ -31,11 +31,11 @@ impl Decoder<'_> {
     pub(crate) fn event(&self, log: &LogView) -> EventLine {
         let LogView { address, topics, data } = log;
         let attempt = |abi: &_| event::tell(topics, data, [abi], &self.directory);
-        let (decoded, owner) =
+        let (decoded, source) =
             topics.first().and_then(|topic| self.decode(Some(*address), &topic.0, attempt)).unzip();
         let text = decoded.as_ref().map_or_else(|| event::raw_text(topics, data), |event| event.text.clone());
-        let abi_from_node = owner == Some(Owner::Node);
-        let source = if abi_from_node { show::ABI_FROM_NODE } else { "" };
+        let abi_from_node = source == Some(AbiSource::Node);
+        let label = if abi_from_node { show::ABI_FROM_NODE } else { "" };
         let (event, arguments) = decoded.map(|event| (event.name, event.arguments)).unzip();
         EventLine {
             contract: format_address(address),
@@ -44,7 +44,7 @@ impl Decoder<'_> {
             topics: topics.clone(),
             data: data.clone(),
             abi_from_node,
-            text: format!("{} {text}{source}", self.title(*address)),
+            text: format!("{} {text}{label}", self.title(*address)),
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
+use std::sync::Once;
 use std::time::{Duration, Instant};
 
 use alloy_json_abi::JsonAbi;
@@ -19,10 +20,10 @@ const MAX_QUERIES: usize = 400;
 /// The total time after which no further lookup queries the node.
 const MAX_QUERY_TIME: Duration = Duration::from_secs(10);
 
-/// The party that supplied an ABI.
+/// Where an ABI comes from: this machine, or the queried node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Owner {
-    User,
+pub(super) enum AbiSource {
+    Local,
     Node,
 }
 
@@ -31,7 +32,7 @@ pub(super) struct CatalogueLookups<'a> {
     node: &'a Node,
     at: BlockReference,
     own: OnceCell<Catalogue>,
-    contracts: RefCell<BTreeMap<(Address, Owner), Rc<ContractView>>>,
+    contracts: RefCell<BTreeMap<(Address, AbiSource), Rc<ContractView>>>,
     node_declarations: RefCell<BTreeMap<Vec<u8>, JsonAbi>>,
     queries: Cell<usize>,
     query_time: Cell<Duration>,
@@ -40,9 +41,12 @@ pub(super) struct CatalogueLookups<'a> {
 /// Reads the catalogue of the home directory. If that fails, prints a warning and returns an empty catalogue.
 pub(crate) fn own_catalogue(context: &Context) -> Catalogue {
     context.home().and_then(|home| catalogue_file::read(&home.catalogue())).unwrap_or_else(|failure| {
-        context.output.warning(format_args!(
-            "{failure}; `synod contract import FOLDER --replace` writes a new catalogue"
-        ));
+        static WARNING: Once = Once::new();
+        WARNING.call_once(|| {
+            context.output.warning(format_args!(
+                "{failure}; `synod contract import FOLDER --replace` writes a new catalogue"
+            ))
+        });
         Catalogue::default()
     })
 }
@@ -61,16 +65,31 @@ impl<'a> CatalogueLookups<'a> {
         }
     }
 
+    /// Makes later lookups use another block. A contract's code is the same in all blocks of a branch, but a proxy's
+    /// target is not.
+    pub(super) fn move_to(&mut self, at: BlockReference) {
+        if self.at != at {
+            self.at = at;
+            self.contracts.get_mut().retain(|_, contract| contract.layers.len() <= 1);
+            self.queries.set(self.contracts.get_mut().len() + self.node_declarations.get_mut().len());
+            self.query_time.take();
+        }
+    }
+
+    pub(super) fn forget_contracts(&mut self) {
+        self.contracts.get_mut().clear();
+    }
+
     /// Looks up the code at an address.
-    pub(super) fn contract(&self, owner: Owner, address: Address) -> Rc<ContractView> {
-        if owner == Owner::User && self.own().contracts().is_empty() {
+    pub(super) fn contract(&self, source: AbiSource, address: Address) -> Rc<ContractView> {
+        if source == AbiSource::Local && self.own().contracts().is_empty() {
             return Rc::default();
         }
-        let look_up = |at| match owner {
-            Owner::User => self.node.identify(self.own(), address, at),
-            Owner::Node => self.node.contract(address, at),
+        let look_up = |at| match source {
+            AbiSource::Local => self.node.identify(self.own(), address, at),
+            AbiSource::Node => self.node.contract(address, at),
         };
-        self.cached(&self.contracts, (address, owner), || match look_up(self.at) {
+        self.cached(&self.contracts, (address, source), || match look_up(self.at) {
             Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Pruned => {
                 look_up(BlockReference::Latest).map(Rc::new)
             }
@@ -79,10 +98,10 @@ impl<'a> CatalogueLookups<'a> {
     }
 
     /// Looks up a selector or an event's topic.
-    pub(super) fn declarations(&self, owner: Owner, selector: &[u8]) -> JsonAbi {
-        match owner {
-            Owner::User => self.own().declarations(selector),
-            Owner::Node => self.cached(&self.node_declarations, selector.to_vec(), || {
+    pub(super) fn declarations(&self, source: AbiSource, selector: &[u8]) -> JsonAbi {
+        match source {
+            AbiSource::Local => self.own().declarations(selector),
+            AbiSource::Node => self.cached(&self.node_declarations, selector.to_vec(), || {
                 self.node.declarations(selector).map(|abi| JsonAbi::clone(&abi))
             }),
         }
@@ -106,7 +125,7 @@ impl<'a> CatalogueLookups<'a> {
         if let Some(value) = cache.borrow().get(&key) {
             return value.clone();
         }
-        if self.queries.get() == MAX_QUERIES || self.query_time.get() > MAX_QUERY_TIME {
+        if self.queries.get() >= MAX_QUERIES || self.query_time.get() > MAX_QUERY_TIME {
             return V::default();
         }
         let started = Instant::now();

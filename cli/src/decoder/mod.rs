@@ -1,7 +1,7 @@
 //! Decodes calls, events and errors for display. Nothing here is used to encode or confirm a transaction.
 //!
-//! The user's own ABIs are tried first: those on the command line, in the address book and in the catalogue. The
-//! standard declarations follow. The node's catalogue comes last, and whatever it decodes is labelled as the node's.
+//! The user's own ABIs are tried first, then the node's ABI for the contract's code, and last any declaration with the
+//! right selector. Whatever a node's ABI decodes is labelled as the node's.
 
 mod call;
 mod event;
@@ -17,7 +17,7 @@ use synod_types::{Address, Height};
 pub(crate) use self::call::DecodedCall;
 pub(crate) use self::event::EventLine;
 pub(crate) use self::lookups::own_catalogue;
-use self::lookups::{CatalogueLookups, Owner};
+use self::lookups::{AbiSource, CatalogueLookups};
 use crate::client::Node;
 use crate::context::Context;
 use crate::contract::reason::{self, Reason};
@@ -59,6 +59,16 @@ impl<'a> Decoder<'a> {
         Self { explicit: abis.into_iter().collect(), ..self }
     }
 
+    /// Switches to the contracts as they are after another block of the same branch.
+    pub(crate) fn move_to(&mut self, height: Height) {
+        self.lookups.move_to(BlockReference::Height(height));
+    }
+
+    /// Discards all matches, because a reorganisation can put other code at an address.
+    pub(crate) fn forget_contracts(&mut self) {
+        self.lookups.forget_contracts();
+    }
+
     /// Decodes why a call to `contract` failed. Without revert data, the reason is the VM's `halt`.
     pub(crate) fn reason(&self, output: &[u8], halt: Option<&str>, contract: Option<Address>) -> Reason {
         let fallback = || self.directory.reason(output, halt, contract, None);
@@ -68,8 +78,8 @@ impl<'a> Decoder<'a> {
             return fallback();
         }
         match self.decode(contract, selector, |abi| reason::declared(output, abi, &self.directory)) {
-            Some((reason, Owner::Node)) => reason.with_abi_from_node(),
-            Some((reason, Owner::User)) => reason,
+            Some((reason, AbiSource::Node)) => reason.with_abi_from_node(),
+            Some((reason, AbiSource::Local)) => reason,
             None => fallback(),
         }
     }
@@ -98,14 +108,14 @@ impl<'a> Decoder<'a> {
     }
 
     fn code_match(&self, address: Address) -> Option<CodeMatch> {
-        [Owner::User, Owner::Node].into_iter().find_map(|owner| {
-            let contract = self.lookups.contract(owner, address);
+        [AbiSource::Local, AbiSource::Node].into_iter().find_map(|source| {
+            let contract = self.lookups.contract(source, address);
             let ambiguous = contract.layers.iter().any(|layer| layer.matches.len() > 1);
             Some(CodeMatch {
                 address,
                 label: contract.describe()?,
                 ambiguous,
-                abi_from_node: owner == Owner::Node,
+                abi_from_node: source == AbiSource::Node,
             })
         })
     }
@@ -116,19 +126,22 @@ impl<'a> Decoder<'a> {
         contract: Option<Address>,
         selector: &[u8],
         attempt: impl Fn(&JsonAbi) -> Option<T>,
-    ) -> Option<(T, Owner)> {
+    ) -> Option<(T, AbiSource)> {
         let book = self.directory.book;
         let saved = contract.and_then(|address| book.at(address)?.abi.as_ref());
-        let by_code =
-            |owner| self.lookups.contract(owner, contract?).matches().find_map(|found| attempt(&found.abi));
-        let by_selector = |owner| attempt(&self.lookups.declarations(owner, selector));
-        let own = (self.explicit.iter().copied().chain(saved).find_map(&attempt))
-            .or_else(|| by_code(Owner::User))
-            .or_else(|| book.interfaces(contract).chain([standard_abi()]).find_map(&attempt))
-            .or_else(|| by_selector(Owner::User));
-        match own {
-            Some(decoded) => Some((decoded, Owner::User)),
-            None => Some((by_code(Owner::Node).or_else(|| by_selector(Owner::Node))?, Owner::Node)),
-        }
+        let local = |abi| Some((attempt(abi)?, AbiSource::Local));
+        let by_code = |source| {
+            let contract = self.lookups.contract(source, contract?);
+            contract.matches().find_map(|found| Some((attempt(&found.abi)?, source)))
+        };
+        let by_selector = |source| Some((attempt(&self.lookups.declarations(source, selector))?, source));
+        let chosen = self.explicit.iter().copied().chain(saved).find_map(local);
+        chosen
+            .or_else(|| by_code(AbiSource::Local))
+            .or_else(|| book.interfaces(contract).find_map(local))
+            .or_else(|| by_code(AbiSource::Node))
+            .or_else(|| local(standard_abi()))
+            .or_else(|| by_selector(AbiSource::Local))
+            .or_else(|| by_selector(AbiSource::Node))
     }
 }

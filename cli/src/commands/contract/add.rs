@@ -52,7 +52,7 @@ impl Add {
         contracts.book.remember(Entry { name, address, abi, transaction: None })?;
         if let Some(artifact) = self.artifact.and_then(|artifact| Artifact::load(&artifact).ok()) {
             // The address may be a proxy, so its code says nothing about the artifact.
-            super::import::remember(context, artifact.catalogue_entry(|| None));
+            super::import::add_to_own_catalogue(context, artifact.catalogue_entry(|| None));
         }
         context.output.result(&added);
         Ok(())

@@ -116,7 +116,7 @@ impl Deploy {
             Book::open(&home, &network)?.forget(&known)?;
         }
         let deployed_code = || Some(contracts.session.node.code(address).ok()?.code);
-        super::import::remember(context, artifact.catalogue_entry(deployed_code));
+        super::import::add_to_own_catalogue(context, artifact.catalogue_entry(deployed_code));
         let verdict = done.verdict();
         done.reporter.report(&Deployed {
             contract: done.reason.is_none().then(|| format_address(&address)),

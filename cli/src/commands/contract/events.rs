@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
-use synod_api::types::{BlockReference, Cursor, ErrorCode, LogItem, LogsFilter, LogsRequest};
+use synod_api::types::{BlockReference, Cursor, ErrorCode, LogItem, LogsFilter, LogsRequest, StatusView};
 use synod_types::{B256, Height};
 
 use super::{ContractSession, Found, Target};
@@ -17,7 +17,7 @@ use crate::client::{CallError, Settle, interrupt};
 use crate::context::{Context, Session};
 use crate::contract::event::selectors;
 use crate::decoder::{Decoder, EventLine};
-use crate::failure::{Failure, Outcome};
+use crate::failure::{Exit, Failure, Outcome};
 use crate::reader::end_with_reader;
 
 /// The number of recent blocks searched for events by default. The node also scans this many blocks per page
@@ -78,12 +78,12 @@ impl Events {
         let mut printer = EventPrinter {
             context,
             session: &contracts.session,
-            decoder: contracts.decoder(context, None).with_abis(&found.abi),
+            decoder: contracts.decoder(context, None).with_abis(&found.chosen_abi),
             filter: self.filter(&found)?,
             first_height: Height(from),
             read_up_to: None,
             printed: VecDeque::new(),
-            has_forgotten: false,
+            is_history_truncated: false,
         };
         if self.follow {
             return printer.follow();
@@ -112,7 +112,7 @@ struct EventPrinter<'a> {
     /// The latest printed events that have not been reported as removed, oldest first.
     printed: VecDeque<LogItem>,
     /// True if older events have been dropped from `printed`.
-    has_forgotten: bool,
+    is_history_truncated: bool,
 }
 
 impl EventPrinter<'_> {
@@ -133,10 +133,20 @@ impl EventPrinter<'_> {
     }
 
     fn poll(&mut self) -> Result<(), CallError> {
-        let head = self.session.node.status()?.head;
+        let StatusView { head, genesis_hash, .. } = self.session.node.status()?;
+        if genesis_hash != self.session.network.genesis_hash {
+            let failure =
+                Failure::new(Exit::Verification, "wrong_network", "the node now belongs to another network");
+            return Err(CallError::Denied(
+                failure.hint("if the test network was reset, run the command again"),
+            ));
+        }
         // A committee's blocks are final, so a node that lacks one is only behind.
         if !self.session.network_has_committee() {
             self.print_removed()?;
+            if self.read_up_to.is_none() {
+                self.decoder.forget_contracts();
+            }
         }
         self.print_new(head.height)?;
         self.read_up_to = Some(Cursor { height: head.height, hash: head.hash });
@@ -161,7 +171,7 @@ impl EventPrinter<'_> {
                 self.print(item, true);
             }
         }
-        if self.has_forgotten {
+        if self.is_history_truncated {
             let message = format!(
                 "a reorganisation removed at least {REMEMBERED_EVENTS} events, and older ones may be gone too"
             );
@@ -194,7 +204,7 @@ impl EventPrinter<'_> {
                 self.printed.push_back(item);
                 if self.printed.len() > REMEMBERED_EVENTS {
                     self.printed.pop_front();
-                    self.has_forgotten = true;
+                    self.is_history_truncated = true;
                 }
             }
             request.cursor = page.next_cursor;
@@ -228,7 +238,10 @@ impl EventPrinter<'_> {
         }
     }
 
-    fn print(&self, item: &LogItem, removed: bool) {
+    fn print(&mut self, item: &LogItem, removed: bool) {
+        if !removed {
+            self.decoder.move_to(item.height);
+        }
         let line = Line {
             height: item.height.0,
             block_hash: item.block_hash.to_string(),

@@ -11,6 +11,7 @@ use synod_files::write::Existing;
 use crate::context::Context;
 use crate::contract::build_folder::BuildFolder;
 use crate::contract::catalogue_file;
+use crate::decoder::own_catalogue;
 use crate::failure::{Failure, Outcome};
 use crate::home::private_folder;
 use crate::output::{count, row, shown};
@@ -28,13 +29,13 @@ const MAX_LISTED: usize = 12;
     after_help = "Examples:\n  synod contract import\n  synod contract import ../shop/artifacts\n  synod contract import out --output team.json"
 )]
 pub(crate) struct Import {
-    /// A project's folder, its build folder (out, artifacts), or one artifact
+    /// A project's folder, its build folder (out, artifacts), one artifact, or another catalogue
     #[arg(default_value = ".")]
     folder: PathBuf,
     /// Add the contracts to this file instead of your own catalogue, for a node's rpc.catalogue
     #[arg(long, value_name = "FILE")]
     output: Option<PathBuf>,
-    /// Discard all contracts that the catalogue has so far
+    /// Remove all existing entries first
     #[arg(long)]
     replace: bool,
 }
@@ -68,6 +69,11 @@ impl Import {
                 .hint("build the project with `forge build` or `npx hardhat compile`, and name its folder"));
         }
         let found = contracts.len();
+        if let Some(output) = &self.output {
+            // A mistyped name must not let --replace destroy an unrelated file.
+            catalogue_file::read(output)
+                .map_err(|failure| failure.hint("choose another file with --output"))?;
+        }
         let path = self.output.map_or_else(|| own_file(context), Ok)?;
         let existing = if self.replace { Existing::Replace } else { Existing::Keep };
         let update = catalogue_file::update(&path, contracts, existing)?;
@@ -84,8 +90,16 @@ impl Import {
 
 /// Adds a deployed or saved contract to the user's catalogue, so that the explorer knows it too. A failure is only
 /// a warning, because the command's own work is done.
-pub(super) fn remember(context: &Context, contract: Option<CatalogueEntry>) {
+pub(super) fn add_to_own_catalogue(context: &Context, contract: Option<CatalogueEntry>) {
     let Some(contract) = contract else { return };
+    // A copy of an artifact under another file name would make the match ambiguous.
+    if own_catalogue(context)
+        .contracts()
+        .iter()
+        .any(|known| known.code == contract.code && known.abi == contract.abi)
+    {
+        return;
+    }
     if let Err(failure) =
         own_file(context).and_then(|path| catalogue_file::update(&path, vec![contract], Existing::Keep))
     {

@@ -8,7 +8,9 @@ use synod_types::address::format_address;
 
 use super::ContractSession;
 use crate::context::Context;
+use crate::decoder::own_catalogue;
 use crate::failure::Outcome;
+use crate::output::count;
 
 /// List the contracts saved in this wallet
 #[derive(Debug, Args)]
@@ -18,6 +20,8 @@ pub(crate) struct List {}
 #[derive(Debug, Serialize)]
 struct Listed {
     contracts: Vec<Line>,
+    /// The number of contracts in the catalogue, which have no address.
+    in_catalogue: usize,
 }
 
 #[derive(Debug, Serialize)]
@@ -37,13 +41,24 @@ impl List {
             transaction: entry.transaction.clone(),
             has_interface: entry.abi.is_some(),
         };
-        context.output.result(&Listed { contracts: contracts.book.entries().iter().map(line).collect() });
+        context.output.result(&Listed {
+            contracts: contracts.book.entries().iter().map(line).collect(),
+            in_catalogue: own_catalogue(context).contracts().len(),
+        });
         Ok(())
     }
 }
 
 impl fmt::Display for Listed {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.contracts.is_empty() && self.in_catalogue > 0 {
+            return write!(
+                formatter,
+                "no contracts yet with a name on this network; the catalogue recognises {} by code, so use an address, \
+                 or name it with `synod contract add NAME ADDRESS`",
+                count(self.in_catalogue as u64, "contract")
+            );
+        }
         if self.contracts.is_empty() {
             return formatter
                 .write_str("no contracts yet; `synod contract deploy --help` shows how to deploy one");

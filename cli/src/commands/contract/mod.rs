@@ -118,8 +118,8 @@ struct Target {
 struct Found {
     account: Account,
     abi: Option<JsonAbi>,
-    /// True if the user named or saved an ABI for this address. A catalogue's match may cover only a proxy.
-    has_chosen_abi: bool,
+    /// The part of `abi` that the user named or saved for this address. The rest comes from the catalogue.
+    chosen_abi: Option<JsonAbi>,
     /// The description of the matches in the user's catalogue.
     code_match: Option<String>,
 }
@@ -129,15 +129,11 @@ impl Target {
         let (address, entry) = contracts.directory().contract(&self.contract)?;
         let account = Account { name: entry.map(|entry| entry.name.clone()), address };
         if let Some(artifact) = &self.abi {
-            return Ok(Found {
-                account,
-                abi: Some(interface_of(artifact)?),
-                has_chosen_abi: true,
-                code_match: None,
-            });
+            let abi = Some(interface_of(artifact)?);
+            return Ok(Found { account, chosen_abi: abi.clone(), abi, code_match: None });
         }
         let mut abi = entry.and_then(|entry| entry.abi.clone());
-        let has_chosen_abi = abi.is_some();
+        let chosen_abi = abi.clone();
         let contract = contracts.identify(context, address);
         for layer in &contract.layers {
             if let [first, others @ ..] = &layer.matches[..]
@@ -146,7 +142,7 @@ impl Target {
                 add_missing_names(abi.get_or_insert_default(), &first.abi);
             }
         }
-        Ok(Found { account, abi, has_chosen_abi, code_match: contract.describe() })
+        Ok(Found { account, abi, chosen_abi, code_match: contract.describe() })
     }
 }
 
@@ -164,7 +160,7 @@ impl Found {
     /// Returns the contract's ABI, or an error that explains how to supply it.
     fn interface(&self) -> Outcome<&JsonAbi> {
         self.abi.as_ref().ok_or_else(|| {
-            let message = format!("the interface of {} is not known", self.account.short());
+            let message = format!("the interface of {} is not known to this wallet", self.account.short());
             let hint = "pass the interface with --abi ARTIFACT, or save it: synod contract add NAME ADDRESS ARTIFACT";
             match &self.code_match {
                 Some(ambiguous) => Failure::usage("no_interface", format!("{message}; its code is {}", shown(ambiguous))).hint(hint),
@@ -192,7 +188,7 @@ impl Found {
             };
         }
         // Unless the user has chosen an ABI, a full declaration on the command line is enough to encode the call.
-        let written = if self.has_chosen_abi {
+        let written = if self.chosen_abi.is_some() {
             None
         } else {
             Declaration::read(function).and_then(|declared| declared.function())

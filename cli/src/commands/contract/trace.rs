@@ -96,13 +96,13 @@ impl fmt::Display for Traced {
         let mut messages = trace.effects.console_logs.iter().peekable();
         for (index, (call, decoded)) in trace.calls.iter().zip(&self.decoded).enumerate() {
             let indent = "  ".repeat(index.min(call.depth as usize) + 1);
+            let undone = if call.undone { " (undone)" } else { "" };
             if let Some(logged) = messages.next_if(|logged| logged.call == index)
                 && !call.transfers_value()
             {
-                write!(formatter, "\n{indent}console.log (unverified): {}", shown(&logged.message))?;
+                write!(formatter, "\n{indent}console.log (unverified): {}{undone}", shown(&logged.message))?;
                 continue;
             }
-            let undone = if call.undone { " (undone)" } else { "" };
             write!(formatter, "\n{indent}{}{undone}", line(call, &decoded.call, &decoded.title))?;
             if call.no_code {
                 write!(formatter, "\n{indent}  ! the address has no code, so no function ran")?;

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
-use synod_api::types::{AccountView, TransactionStatus};
+use synod_api::types::{AccountView, StatusView, TransactionStatus};
 use synod_node::keyfile::AccountKey;
 use synod_testnet::accounts::{DEV_ACCOUNTS, dev_key};
 use synod_types::U256;
@@ -37,6 +37,8 @@ const MOST: u64 = 100_000;
 const COMMITTEE_LOOK: Duration = Duration::from_millis(2);
 /// The polling interval while waiting for a mined block.
 const MINED_LOOK: Duration = Duration::from_millis(100);
+/// How long a node may take to fetch the blocks of the others. In a partition, it never does.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for a committee to produce one block.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -115,9 +117,9 @@ fn included(session: &Session, record: &Signed) -> Outcome<u64> {
 
 /// Waits until the chain has grown by `blocks`, and mines them if no node does. Returns the new height.
 fn wait(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
-    let begin = session.status.head.height.0;
     let nodes = context.own_nodes(&session.status)?;
     let is_on_demand = !nodes.is_empty() && nodes.iter().all(|node| node.mining.is_none());
+    let begin = if is_on_demand { catch_up(session, &nodes, context)? } else { session.status.head.height.0 };
     let progress = context.output.progress(bar(0, blocks, "block"));
     loop {
         let status = session.node.status().settle()?;
@@ -134,6 +136,26 @@ fn wait(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
         } else {
             session.node.pause(MINED_LOOK).settle()?;
         }
+    }
+}
+
+/// Waits for the session's node to reach the height of the other `nodes`, and returns its height. A node that has just
+/// started would otherwise extend a branch that the others have dropped.
+fn catch_up(session: &Session, nodes: &[StatusView], context: &Context) -> Outcome<u64> {
+    let started = Instant::now();
+    loop {
+        let status = session.node.status().settle()?;
+        let Some(ahead) = nodes.iter().find(|node| node.head.height > status.head.height) else {
+            return Ok(status.head.height.0);
+        };
+        if started.elapsed() > CATCH_UP_TIMEOUT {
+            context.output.warning(format_args!(
+                "{} is behind {}, so the new blocks form a separate branch",
+                status.name, ahead.name
+            ));
+            return Ok(status.head.height.0);
+        }
+        session.node.pause(MINED_LOOK).settle()?;
     }
 }
 

@@ -15,7 +15,7 @@ use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
 use synod_testnet::process;
 use synod_testnet::rival::RivalNode;
-use synod_types::{BlockHash, Height, TransactionId, UnixMillis};
+use synod_types::{B256, BlockHash, Height, TransactionId, UnixMillis};
 
 use super::nodes::{self, ask_all, located};
 use super::{anew, failure};
@@ -69,6 +69,8 @@ struct DroppedBlock {
     height: Height,
     #[serde(with = "text")]
     hash: BlockHash,
+    /// The hash in the byte order of the `eth_*` methods.
+    ethereum_hash: B256,
     transactions: Vec<DroppedTransaction>,
 }
 
@@ -131,7 +133,7 @@ impl Reorg {
 
     fn too_deep(&self, height: Height) -> Failure {
         let message =
-            format!("cannot drop {}, because the chain has only {height}", count(self.depth, "block"));
+            format!("cannot drop {}, because the chain ends at block {height}", count(self.depth, "block"));
         Failure::usage("too_deep", message)
             .hint(format!("add blocks with `synod testnet mine {}`", self.depth - height.0))
     }
@@ -239,7 +241,7 @@ impl DroppedBlock {
                 transactions.push(DroppedTransaction { id, status: node.transaction(id).settle()?.status });
             }
         }
-        Ok(Self { height: block.height, hash: block.hash, transactions })
+        Ok(Self { height: block.height, hash: block.hash, ethereum_hash: block.hash.0, transactions })
     }
 }
 
@@ -267,7 +269,7 @@ impl fmt::Display for ReorgReport {
         if pending > 0 {
             write!(
                 formatter,
-                "\n  `synod testnet mine` includes the {} again",
+                "\n  run `synod testnet mine` to include {}",
                 count(pending, "pending transaction")
             )?;
         }

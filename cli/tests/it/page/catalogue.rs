@@ -133,3 +133,13 @@ fn an_abi_in_the_browser_names_only_the_code_for_which_it_was_confirmed() {
         );
     }
 }
+
+#[test]
+fn an_import_never_replaces_a_file_that_is_not_a_catalogue() {
+    let home = Home::new();
+    let build = concat!(env!("CARGO_MANIFEST_DIR"), "/../vm/contracts/out");
+    std::fs::write(home.folder().join("node.toml"), "[rpc]").unwrap();
+    let import = home.run(&["contract", "import", build, "--output", "node.toml", "--replace", "--json"]);
+    assert_eq!(import.error_code(1), "catalogue_damaged");
+    assert_eq!(std::fs::read_to_string(home.folder().join("node.toml")).unwrap(), "[rpc]");
+}

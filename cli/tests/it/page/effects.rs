@@ -44,7 +44,7 @@ fn the_console_log_of_a_failed_transaction_is_shown_as_text() {
         store_selector("log(string)")
     ));
     let hash = fixture.send(json!({ "to": logger }));
-    let expected = json!([{ "call": 1, "message": "<b>\x1b", "verified": false }]);
+    let expected = json!([{ "call": 1, "message": "<b>\x1b", "undone": true, "verified": false }]);
     assert_eq!(fixture.net.json(&["chain", "tx", &hash])["console_logs"], expected);
     fixture.both_show(&hash, &["<b>\\u{1b}", "unverified"]);
     trees_show(&mut fixture, &hash, "console.log (unverified): <b>\\u{1b}", 1);

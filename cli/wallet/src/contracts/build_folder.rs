@@ -7,7 +7,7 @@ use synod_client::failure::{Failure, Outcome};
 use synod_files::read::{self as files, read_text};
 
 use super::artifact::LENGTH_LIMIT;
-use super::compiler;
+use super::{catalogue_file, compiler};
 use crate::home::directory_entries;
 
 /// The build folders of Foundry and Hardhat inside a project.
@@ -29,12 +29,18 @@ pub struct BuildFolder {
 }
 
 impl BuildFolder {
-    /// Reads a project's folder, a build folder or a single artifact.
+    /// Reads a project's folder, a build folder, a single artifact or a catalogue.
     ///
     /// # Errors
     /// Fails if a folder cannot be listed, or holds too many files or contracts.
     pub fn read(path: &Path) -> Outcome<Self> {
         let mut build = Self::default();
+        if path.is_file()
+            && let Ok(catalogue) = catalogue_file::read(path)
+        {
+            build.contracts = catalogue.contracts().to_vec();
+            return Ok(build);
+        }
         for file in artifact_files(path)? {
             if let Err(problem) = build.read_artifact(&file) {
                 build.problems.push(problem);
@@ -54,7 +60,7 @@ impl BuildFolder {
         let stem = file_name.split('.').next().unwrap_or_default();
         let contracts = compiler::contracts(&files::json(&text), stem);
         for contract in contracts.map_err(|error| in_file(format!("its JSON is not valid: {error}")))? {
-            if contract.runtime.digits.is_empty() {
+            if contract.runtime.digits.is_empty() || contract.runtime.is_internal_library() {
                 continue;
             }
             let code = contract

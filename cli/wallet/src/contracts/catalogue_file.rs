@@ -8,7 +8,7 @@ use synod_client::failure::{Failure, Outcome};
 use synod_files::read::read_text;
 use synod_files::write::{Existing, write_public};
 
-const START_AFRESH: &str = "to discard its content, import a build with --replace";
+const REPLACE_HINT: &str = "to discard its content, import a build with --replace";
 
 /// The result of [`update`].
 #[derive(Debug)]
@@ -27,7 +27,7 @@ pub fn read(path: &Path) -> Outcome<Catalogue> {
     if !path.exists() {
         return Ok(Catalogue::default());
     }
-    let damaged = |problem: String| Failure::failed("catalogue_damaged", problem).hint(START_AFRESH);
+    let damaged = |problem: String| Failure::failed("catalogue_damaged", problem).hint(REPLACE_HINT);
     let text = read_text(path, MAX_FILE_BYTES).map_err(|error| damaged(error.to_string()))?;
     if text.is_empty() {
         return Ok(Catalogue::default());
@@ -43,7 +43,7 @@ pub fn update(path: &Path, contracts: Vec<CatalogueEntry>, existing: Existing) -
     let file_error = |error| Failure::file(path, &error);
     // The file is replaced by a rename, so concurrent commands lock its folder instead. Some network file
     // systems cannot lock a folder; a lost update there only needs another import.
-    let absolute = std::path::absolute(path).map_err(file_error)?;
+    let absolute = path.canonicalize().or_else(|_| std::path::absolute(path)).map_err(file_error)?;
     let folder = File::open(absolute.parent().unwrap_or(&absolute)).map_err(file_error)?;
     let _ = folder.lock();
 
@@ -61,9 +61,9 @@ pub fn update(path: &Path, contracts: Vec<CatalogueEntry>, existing: Existing) -
     if !added.is_empty() {
         let text = catalogue.to_json().map_err(|error| {
             Failure::failed("catalogue_full", format!("{} is full: {error}", path.display()))
-                .hint(START_AFRESH)
+                .hint(REPLACE_HINT)
         })?;
-        write_public(path, text.as_bytes(), Existing::Replace).map_err(file_error)?;
+        write_public(&absolute, text.as_bytes(), Existing::Replace).map_err(file_error)?;
     }
     Ok(CatalogueUpdate { added, total: catalogue.contracts().len() })
 }

@@ -29,6 +29,14 @@ pub(super) struct ByteRange {
 }
 
 impl RuntimeCode {
+    /// Returns true for a library without external functions. Its code only reverts, and nobody deploys it.
+    pub(super) fn is_internal_library(&self) -> bool {
+        let preamble = hex::encode(LIBRARY_GUARD) + "6080604052";
+        let reverts =
+            |body: &str| ["5f5ffd", "5f80fd", "600080fd"].iter().any(|revert| body.starts_with(revert));
+        self.digits.strip_prefix(&preamble).is_some_and(reverts)
+    }
+
     /// Returns the pattern of the contract's deployments, or `None` if the code is empty or invalid.
     pub(super) fn pattern(&self) -> Option<CodePattern> {
         let mut code = Vec::new();

@@ -74,7 +74,7 @@ pub enum CatalogueError {
     #[error("the file is not a catalogue of ABIs: {0}")]
     Malformed(#[from] serde_json::Error),
     /// A newer release wrote the catalogue.
-    #[error("the catalogue has version {0}, but this synod reads only version {VERSION}")]
+    #[error("the catalogue has version {0}, but this synod reads only version {VERSION}, so upgrade it")]
     Version(u32),
     /// The catalogue exceeds a limit.
     #[error("a catalogue holds at most {MAX_CONTRACTS} contracts and {} MiB", MAX_FILE_BYTES >> 20)]

@@ -43,6 +43,8 @@ pub struct ConsoleMessage {
     pub call: usize,
     /// The formatted message. The contract chose this text, so escape it before displaying it.
     pub message: String,
+    /// True if the logging call was undone.
+    pub undone: bool,
     /// Always false, because no proof covers a message.
     #[serde(skip_deserializing)]
     pub verified: bool,
@@ -56,11 +58,18 @@ impl TraceView {
             let parent = call.parent.and_then(|parent| self.calls[..index].get(parent as usize));
             self.calls[index].undone = !call.succeeded || parent.is_some_and(|parent| parent.undone);
         }
-        let lasting = || self.calls.iter().filter(|call| !call.undone);
-        let payments = lasting().filter_map(sent_value).chain(lasting().filter_map(self_destructed_balance));
+        let effective_calls = || self.calls.iter().filter(|call| !call.undone);
+        let payments = effective_calls()
+            .filter_map(sent_value)
+            .chain(effective_calls().filter_map(self_destructed_balance));
         let messages = self.calls.iter().enumerate().filter(|(_, call)| call.code_address == CONSOLE_ADDRESS);
         let messages = messages.filter_map(|(index, call)| {
-            Some(ConsoleMessage { call: index, message: console::message(&call.input)?, verified: false })
+            Some(ConsoleMessage {
+                call: index,
+                message: console::message(&call.input)?,
+                undone: call.undone,
+                verified: false,
+            })
         });
         self.effects = TraceEffects {
             inner_payments: payments

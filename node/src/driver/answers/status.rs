@@ -111,12 +111,16 @@ impl NodeBackend {
     }
 
     fn peer_facts(&self) -> PeerFacts {
+        let is_mined = self.rpc_backend.mining().is_some();
+        // The only node of a test network has a peer during `testnet reorg`, and must not miss it afterwards.
+        let is_lone_test_miner =
+            is_mined && self.config.p2p.peers.is_empty() && self.chain.reader().genesis().testnet;
         PeerFacts {
             connected: u32::try_from(self.network.peers().len()).unwrap_or(u32::MAX),
             configured: u32::try_from(self.config.p2p.peers.len()).unwrap_or(u32::MAX),
             has_had_peers: self.peer_history.has_had_peers(),
-            is_solo: self.config.p2p.solo,
-            is_mined: self.rpc_backend.mining().is_some(),
+            is_solo: self.config.p2p.solo || is_lone_test_miner,
+            is_mined,
         }
     }
 

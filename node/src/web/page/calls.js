@@ -18,7 +18,7 @@ export function callTree(trace) {
     const inputs = calls.map(({ code_address: address, input }) => ({ address, data: input }));
     const errors = calls.filter((call) => !call.succeeded).map(({ output }) => ({ data: output }));
     await prepareDecoding([...errors, ...inputs], height);
-    const messages = new Map(trace.console_logs.map(({ call, message }) => [call, message]));
+    const messages = new Map(trace.console_logs.map((logged) => [logged.call, logged]));
     const rows = calls.map((call, index) => {
       const row = messages.has(index) && !movesValue(call) ? consoleRow(messages.get(index)) : callRow(call);
       row.style.marginInlineStart = `${Math.min(call.depth, 12) * 1.2}em`;

@@ -18,7 +18,7 @@ import { node } from "./live.js";
  */
 
 /** The maximum number of lookups that a view keeps. */
-const MAX_KEPT = 2000;
+const MAX_CACHED_LOOKUPS = 2000;
 /** The maximum number of distinct lookups for one list. One transaction can call thousands of addresses. */
 const MAX_PER_LIST = 200;
 
@@ -98,7 +98,7 @@ function lookUpOnce(key, request) {
     ),
   };
   const [oldest] = lookups.keys();
-  if (lookups.size === MAX_KEPT) lookups.delete(oldest);
+  if (lookups.size === MAX_CACHED_LOOKUPS) lookups.delete(oldest);
   lookups.set(key, lookup);
   return lookup.done;
 }

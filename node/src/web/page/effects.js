@@ -9,7 +9,7 @@ import { plain } from "./text.js";
 /**
  * @typedef {object} Trace The fields of `synod_trace` that the rows need.
  * @property {{ from: string, to: string, value: string }[]} inner_payments
- * @property {{ message: string }[]} console_logs
+ * @property {{ message: string, undone: boolean }[]} console_logs
  * @property {number} omitted
  * @property {boolean} lacks_data
  */
@@ -28,14 +28,15 @@ export function effectFacts(trace) {
       " to ",
       account(to),
     ]),
-    list("console.log", "more message", trace.console_logs, ({ message }) => consoleMessage(message)),
+    list("console.log", "more message", trace.console_logs, consoleMessage),
     (trace.omitted > 0 || trace.lacks_data) && incomplete("the trace reached its size limit"),
   ];
 }
 
-/** @param {string} message */
-export function consoleMessage(message) {
-  return make("bdi", { class: "code raw" }, plain(message, 2000));
+/** @param {Trace["console_logs"][number]} logged */
+export function consoleMessage({ message, undone }) {
+  const text = make("bdi", { class: "code raw" }, plain(message, 2000));
+  return [text, undone && make("span", { class: "quiet" }, " (undone)")];
 }
 
 /**

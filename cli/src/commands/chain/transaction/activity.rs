@@ -97,7 +97,8 @@ impl fmt::Display for ContractActivity {
             }
             write_omitted(formatter, inner_payments.len(), "more payment")?;
             for logged in console_logs.iter().take(MAX_SHOWN) {
-                row!(formatter, "  console  (unverified) {}", shown(&logged.message))?;
+                let undone = if logged.undone { " (undone)" } else { "" };
+                row!(formatter, "  console  (unverified) {}{undone}", shown(&logged.message))?;
             }
             write_omitted(formatter, console_logs.len(), "more message")?;
         }
