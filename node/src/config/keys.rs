@@ -80,7 +80,7 @@ keys! {
         "the addresses (`HOST:PORT`) to advertise to other nodes, if they differ from the listen \
          addresses; at most 4",
         "--p2p-announce", "SYNOD_P2P_ANNOUNCE";
-    p2p.learn: "whether the node [discovers other nodes](join.md#how-peers-find-each-other) and advertises its \
+    p2p.learn: "whether the node [discovers other nodes](join.md#peer-discovery) and advertises its \
          own addresses", "", "";
     p2p.max_per_subnet: "the maximum number of untrusted peers that may connect from one public /24 (IPv4) or /48 (IPv6) \
          subnet", "", "";

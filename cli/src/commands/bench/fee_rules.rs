@@ -50,8 +50,8 @@ impl fmt::Display for FeeRules {
         writeln!(formatter, "  for a network that needs more, add to `synod init`: {}", self.init_flags)?;
         write!(
             formatter,
-            "  with that block gas, a hostile block can take over a minute: see \"The worst block\" in \
-             docs/chain-rules.md"
+            "  with that block gas, a hostile block can take over a minute: see \
+             \"Worst-case block time and memory\" in docs/chain-rules.md"
         )
     }
 }
