@@ -35,7 +35,9 @@ async function followWithViem(name, transport) {
   followers.set(name, events);
   const viem = createPublicClient({ transport, pollingInterval: 100 });
   await new Promise((installed) => {
-    const [owner, method] = viem.transport.subscribe ? [viem.transport, "subscribe"] : [viem, "createEventFilter"];
+    const [owner, method] = viem.transport.subscribe
+      ? [viem.transport, "subscribe"]
+      : [viem, "createEventFilter"];
     const install = owner[method];
     owner[method] = (parameters) => install(parameters).finally(installed);
     watchEvent(viem, {

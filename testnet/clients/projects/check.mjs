@@ -18,13 +18,26 @@ function assertShows(output, texts) {
 
 const event = parseAbiItem("event Opened(address shop, address proxy, address beaconProxy, address clone)");
 const addresses = (await client.getLogs({ event, fromBlock: 0n })).at(-1).args;
-const labels = { shop: "[Shop]", proxy: "[proxy of Shop]", beaconProxy: "[proxy of Shop]", clone: "[clone of Shop]" };
+const labels = {
+  shop: "[Shop]",
+  proxy: "[proxy of Shop]",
+  beaconProxy: "[proxy of Shop]",
+  clone: "[clone of Shop]",
+};
 
 const browser = await chromium.launch({ executablePath: BROWSER });
 const page = await browser.newPage();
 for (const [kind, address] of Object.entries(addresses)) {
   const abi = parseAbi(["function buy(uint256)"]);
-  const hash = await client.writeContract({ chain: null, account, address, abi, functionName: "buy", args: [9n], gas: 500_000n });
+  const hash = await client.writeContract({
+    chain: null,
+    account,
+    address,
+    abi,
+    functionName: "buy",
+    args: [9n],
+    gas: 500_000n,
+  });
   await client.waitForTransactionReceipt({ hash });
 
   const texts = [address, labels[kind], "buy(items: 9)", "OutOfStock(wanted: 9, left: 5)", "9 items cost 18"];

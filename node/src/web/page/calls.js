@@ -61,7 +61,12 @@ function callRow(call) {
 }
 
 function consoleRow(message) {
-  return make("li", null, make("span", { class: "quiet" }, "console.log (unverified): "), consoleMessage(message));
+  return make(
+    "li",
+    null,
+    make("span", { class: "quiet" }, "console.log (unverified): "),
+    consoleMessage(message),
+  );
 }
 
 export function noCodeWarning() {

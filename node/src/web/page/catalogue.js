@@ -57,7 +57,9 @@ export async function identify(address, block = "latest") {
  */
 export async function prepareDecoding(items, block = "latest") {
   const addresses = distinct(items.map(({ address }) => address));
-  const selectors = distinct(items.map(({ data, topics }) => (topics ? topics[0] : data?.match(/^0x.{8}/)?.[0])));
+  const selectors = distinct(
+    items.map(({ data, topics }) => (topics ? topics[0] : data?.match(/^0x.{8}/)?.[0])),
+  );
   await Promise.all([
     ...addresses.map((address) => identify(address, block)),
     ...selectors.map((selector) =>

@@ -106,5 +106,9 @@ function functionSection(address, implementation, token, signal) {
 }
 
 function importAdvice() {
-  return ["On a local test network, ", make("code", null, "synod contract import"), " adds all ABIs of a build."];
+  return [
+    "On a local test network, ",
+    make("code", null, "synod contract import"),
+    " adds all ABIs of a build.",
+  ];
 }

@@ -47,7 +47,8 @@ export function account(address) {
 export function codeMatch(address) {
   const label = contractAt(address)?.label;
   if (!label) return null;
-  const title = "The code matches the node's catalogue. Anyone can deploy the same code, so check the address.";
+  const title =
+    "The code matches the node's catalogue. Anyone can deploy the same code, so check the address.";
   return make("span", { class: "quiet match", title }, " [", make("bdi", null, plain(label, 240)), "]");
 }
 

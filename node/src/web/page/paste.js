@@ -2,7 +2,13 @@
 
 import { make, problem } from "./dom.js";
 import { counted } from "./format.js";
-import { confirmInterface, dropInterface, interfaceOf, keepInterface, storedInterface } from "./interfaces.js";
+import {
+  confirmInterface,
+  dropInterface,
+  interfaceOf,
+  keepInterface,
+  storedInterface,
+} from "./interfaces.js";
 import { plain, quoted } from "./text.js";
 
 /** The maximum file size. Compiler artifacts are at most a few megabytes. */

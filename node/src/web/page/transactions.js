@@ -24,7 +24,10 @@ export async function look(ids) {
   const found = await Promise.all(ids.map(lookUp));
   const calls = found.filter(({ transaction }) => transaction?.data.length > 2);
   await prepareDecoding(
-    calls.map(({ transaction: { to, data }, receipt }) => ({ address: to ?? receipt?.created, data: to && data })),
+    calls.map(({ transaction: { to, data }, receipt }) => ({
+      address: to ?? receipt?.created,
+      data: to && data,
+    })),
   );
   return found;
 }
