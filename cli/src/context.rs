@@ -5,6 +5,7 @@ use std::io::{BufRead, IsTerminal, Write};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_client::Check;
 use synod_types::{B256, Genesis};
@@ -92,7 +93,7 @@ impl Answering {
             )
         };
         let details = serde_json::json!({"own": own, "node": network.genesis_hash.to_string()});
-        Some(Failure::new(Exit::Verification, "wrong_network", message).hint(hint).details(details))
+        Some(Failure::new(Exit::Verification, codes::WRONG_NETWORK, message).hint(hint).details(details))
     }
 }
 
@@ -315,7 +316,9 @@ impl Context {
     /// Runs a command that only reads. If the node lacks the data, tries the other nodes of `--rpc` that belong
     /// to the same network. If all lack it, returns the first error.
     pub(crate) fn at_any_node(&self, read: impl Fn(&Self) -> Outcome<()>) -> Outcome<()> {
-        let lacks_data = |failure: &Failure| matches!(failure.code(), "not_found" | "pruned" | "not_checked");
+        let lacks_data = |failure: &Failure| {
+            matches!(failure.code(), codes::NOT_FOUND | codes::PRUNED | codes::NOT_CHECKED)
+        };
         let failure = match read(self) {
             Err(failure) if lacks_data(&failure) && self.rpc.len() > 1 => failure,
             result => return result,
@@ -327,7 +330,7 @@ impl Context {
                 continue;
             }
             match read(&other) {
-                Err(failure) if failure.code() != "replaced" => {}
+                Err(failure) if failure.code() != codes::REPLACED => {}
                 result => return result,
             }
         }
@@ -387,7 +390,7 @@ impl Context {
         }
         if !std::io::stdin().is_terminal() {
             return Err(Failure::usage(
-                "confirmation_needed",
+                codes::CONFIRMATION_NEEDED,
                 "this needs your confirmation, and there is no terminal to ask on",
             )
             .hint("add --yes to confirm"));
@@ -398,7 +401,7 @@ impl Context {
         let read = asked.and_then(|()| std::io::stdin().lock().read_line(&mut answer));
         match read {
             Ok(_) if matches!(answer.trim(), "y" | "Y" | "yes") => Ok(()),
-            _ => Err(Failure::failed("declined", "nothing was done")),
+            _ => Err(Failure::failed(codes::DECLINED, "nothing was done")),
         }
     }
 }

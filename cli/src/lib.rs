@@ -33,6 +33,7 @@ use std::process::ExitCode;
 use std::sync::LazyLock;
 
 use clap::{Args, CommandFactory, Parser, Subcommand};
+use synod_api::codes;
 use synod_client::failure;
 use synod_node::driver::panic_message;
 use synod_wallet::text::{date, suggest};
@@ -185,7 +186,7 @@ pub fn run() -> ExitCode {
             }
             // If several lines were pasted at a password prompt, discard the rest so that the shell does not
             // execute them.
-            let is_of_password = matches!(failure.code(), "wrong_password" | "password_mismatch");
+            let is_of_password = matches!(failure.code(), codes::WRONG_PASSWORD | codes::PASSWORD_MISMATCH);
             let _left = (is_of_password && std::io::stdin().is_terminal()).then_some(DiscardInputGuard);
             context.output.failure(&failure);
             failure.exit().into()
@@ -198,7 +199,7 @@ pub fn run() -> ExitCode {
 fn reporting_panic(command: impl FnOnce() -> Outcome<()>) -> Outcome<()> {
     catch_unwind(AssertUnwindSafe(command)).unwrap_or_else(|panic| {
         let message = format!("the command stopped unexpectedly: {}", panic_message(&*panic));
-        Err(Failure::failed("panic", message)
+        Err(Failure::failed(codes::PANIC, message)
             .hint("check the disk and its free space; if they are fine, report this as a bug"))
     })
 }

@@ -7,6 +7,7 @@ use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 
 use serde::Serialize;
+use synod_api::codes;
 use synod_client::observer::{self, Observer};
 use synod_files::escape::{shown_json, shown_lines};
 pub(crate) use synod_wallet::text::{briefly, count, in_quotes, shell_word, shown};
@@ -68,7 +69,7 @@ impl Output {
         }
         match write_line(&mut io::stdout().lock(), &self.render(result)) {
             Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-                Err(Failure::failed("output", format!("cannot write the output: {error}")))
+                Err(Failure::failed(codes::OUTPUT, format!("cannot write the output: {error}")))
             }
             _ => Ok(()),
         }

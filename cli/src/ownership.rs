@@ -13,6 +13,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::Path;
 
 use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, openat, readlinkat, statat};
+use synod_api::codes;
 use synod_node::identity::NODE_KEY_FILE;
 
 use crate::failure::{Failure, Outcome};
@@ -103,7 +104,7 @@ fn other_owner(folder: &Path, owner: &Metadata) -> Failure {
         folder.display(),
         owner.uid()
     );
-    Failure::failed("other_owner", message).hint("run the command as that user, or with sudo")
+    Failure::failed(codes::OTHER_OWNER, message).hint("run the command as that user, or with sudo")
 }
 
 /// Makes the Unix user who runs the node the owner of the data directory's new entries, and of those listed

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use synod_api::codes;
 use synod_types::amount::format_syn;
 use synod_types::rules::{NodeId, Settings};
 use synod_types::{Address, Genesis, U256};
@@ -83,7 +84,7 @@ pub(crate) fn check_native_payer(
     }
     let message = "only Ethereum accounts are funded, and Ethereum transactions are disabled, so nobody could ever pay \
                    for a change of the members or the rules";
-    Err(Failure::usage("no_payer", message).hint(REMEDY))
+    Err(Failure::usage(codes::NO_PAYER, message).hint(REMEDY))
 }
 
 impl Review {

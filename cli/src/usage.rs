@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{ArgMatches, Command, Parser};
+use synod_api::codes;
 use synod_api::token::redacted;
 
 use crate::amount;
@@ -145,7 +146,7 @@ fn mistake(error: &clap::Error) -> Failure {
         .take_while(|line| !ends.iter().any(|end| line.starts_with(end)) && !line.trim().starts_with("tip:"));
     let message = told.map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join(" ");
     let message = message.strip_prefix("error: ").unwrap_or(&message).to_owned();
-    let failure = Failure::usage("usage", message);
+    let failure = Failure::usage(codes::USAGE, message);
     match text.lines().find_map(|line| line.trim().strip_prefix("tip: ")) {
         Some(tip) => failure.hint(tip),
         None => failure.hint("add --help to see the command's arguments"),

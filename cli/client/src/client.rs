@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use synod_api::client::{Credentials, Roots, Url};
+use synod_api::codes;
 use synod_api::types::{
     AccountView, BlockReference, BlockView, HistoryKinds, StatusView, SubmitView, TransactionStatusView,
 };
@@ -34,7 +35,7 @@ impl Endpoint {
     /// # }
     /// ```
     pub fn new(url: &str) -> Result<Self, Failure> {
-        Url::parse(url).map(Self).map_err(|problem| Failure::usage("bad_rpc", problem))
+        Url::parse(url).map(Self).map_err(|problem| Failure::usage(codes::BAD_RPC, problem))
     }
 
     /// Sets the access token that the node requires. The token is sent only over TLS or to the local machine.
@@ -47,8 +48,8 @@ impl Endpoint {
     /// # }
     /// ```
     pub fn with_token(self, token: &str) -> Result<Self, Failure> {
-        let token =
-            Credentials::bearer(token).ok_or_else(|| Failure::usage("bad_token", "this is not a token"))?;
+        let token = Credentials::bearer(token)
+            .ok_or_else(|| Failure::usage(codes::BAD_TOKEN, "this is not a token"))?;
         Ok(Self(self.0.with_credentials(token)))
     }
 
@@ -63,7 +64,7 @@ impl Endpoint {
     /// ```
     pub fn with_certificates(self, pem: &str) -> Result<Self, Failure> {
         let roots = Roots::from_pem(pem)
-            .map_err(|problem| Failure::usage("bad_rpc_ca", format!("the text {problem}")))?;
+            .map_err(|problem| Failure::usage(codes::BAD_RPC_CA, format!("the text {problem}")))?;
         Ok(Self(self.0.with_roots(roots)))
     }
 }
@@ -264,7 +265,7 @@ impl Client {
             let page = node.history(to, cursor.as_deref(), PAGE, HistoryKinds::Transactions)?;
             if page.base_height > after {
                 return Err(Failure::failed(
-                    "pruned",
+                    codes::PRUNED,
                     format!("the node has pruned the blocks up to {}", page.base_height),
                 ));
             }
@@ -278,7 +279,7 @@ impl Client {
             }
         }
         Err(Failure::failed(
-            "limit_exceeded",
+            codes::LIMIT_EXCEEDED,
             format!("the account has too many transactions above block {after}"),
         ))
     }
@@ -291,7 +292,7 @@ pub fn connect(nodes: &[Endpoint], trust: Trust) -> Result<(Node, StatusView), F
     let all = Vec::from_iter(
         nodes.iter().map(|node| Located { url: node.0.clone(), how_to_start: how_to_start.to_owned() }),
     );
-    let mut failure = Failure::usage("bad_rpc", "the list of nodes is empty");
+    let mut failure = Failure::usage(codes::BAD_RPC, "the list of nodes is empty");
     for located in &all {
         let mut node = Node::new(located.clone()).with_fallbacks(all.clone(), ());
         failure = match node.status() {
@@ -303,7 +304,7 @@ pub fn connect(nodes: &[Endpoint], trust: Trust) -> Result<(Node, StatusView), F
             }
             Ok(_) => Failure::new(
                 Exit::Verification,
-                "wrong_network",
+                codes::WRONG_NETWORK,
                 format!("{} belongs to another network", located.url),
             ),
             Err(error) => error.into(),

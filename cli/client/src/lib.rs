@@ -27,7 +27,7 @@ pub mod proof_file;
 pub mod token_transfer;
 mod verified_payment;
 
-pub use synod_api::types;
+pub use synod_api::{codes, types};
 pub use synod_types::{Address, B256, BlockHash, Genesis, Height, Transaction, TransactionId, U256};
 
 #[doc(inline)]

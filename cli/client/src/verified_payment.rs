@@ -1,5 +1,6 @@
 //! Lets a program check a customer's proof of payment without a node.
 
+use synod_api::codes;
 use synod_types::{Address, BlockHash, Genesis, Height, TransactionId, U256};
 
 use crate::failure::Failure;
@@ -40,7 +41,7 @@ pub struct VerifiedPayment {
 pub fn verify_payment(proof: &str, anchor: TrustAnchor<'_>) -> Result<VerifiedPayment, Failure> {
     let proof = ProofFile::parse(proof).map_err(|error| match error {
         ProofError::Malformed(problem) => {
-            Failure::usage("malformed", format!("the text is not a proof: {problem}"))
+            Failure::usage(codes::MALFORMED, format!("the text is not a proof: {problem}"))
         }
         ProofError::Refuted(problem) => refuted(problem),
     })?;

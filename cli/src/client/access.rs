@@ -6,6 +6,7 @@ use std::sync::OnceLock;
 
 use clap::Args;
 use synod_api::client::{Credentials, Roots, Url};
+use synod_api::codes;
 use synod_client::node::denial::exposed;
 use synod_node::files;
 use zeroize::Zeroizing;
@@ -83,7 +84,7 @@ fn given(value: Option<&OsString>) -> Option<PathBuf> {
 
 fn read_roots(path: &Path) -> Outcome<Roots> {
     let failure = |message: String| {
-        Failure::usage("bad_rpc_ca", message).hint(
+        Failure::usage(codes::BAD_RPC_CA, message).hint(
             "set --rpc-ca or SYNOD_RPC_CA to a PEM file with the proxy's certificate or its CA's \
                  certificate",
         )
@@ -94,7 +95,7 @@ fn read_roots(path: &Path) -> Outcome<Roots> {
 
 fn read_tokens(path: &Path) -> Outcome<Vec<Line>> {
     let failure = |message: String| {
-        Failure::usage("bad_token_file", message).hint(
+        Failure::usage(codes::BAD_TOKEN_FILE, message).hint(
             "set --rpc-token-file or SYNOD_RPC_TOKEN_FILE to a file with the token that `synod node \
              token` printed; the node's own file has only hashes",
         )

@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use synod_api::codes;
 use synod_node::{files, home};
 use synod_types::B256;
 
@@ -105,7 +106,7 @@ pub(crate) fn with_own_node_hint(failure: Failure) -> Failure {
     let names_other_network = failure.to_json()["error"]["details"]["node"].is_string();
     let hint = match failure.next_step() {
         Some(START_ANY_NODE | START_TESTNET) => node.advice(),
-        Some(hint) if failure.code() == "wrong_network" && names_other_network => {
+        Some(hint) if failure.code() == codes::WRONG_NETWORK && names_other_network => {
             format!("{hint}; to keep the wallet's network instead: {}", node.advice())
         }
         _ => return failure,

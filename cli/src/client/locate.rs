@@ -10,6 +10,7 @@ use super::access::Access;
 use crate::failure::{Failure, Outcome};
 use crate::home::Home;
 use synod_api::client::Url;
+use synod_api::codes;
 pub(crate) use synod_client::node::Located;
 
 /// The RPC address to use when no node is specified and there is no test network.
@@ -92,7 +93,7 @@ fn candidates(given: &[String], home: &Home) -> Outcome<Vec<Located>> {
 
 fn named(text: &str) -> Outcome<Located> {
     let url = Url::parse(text).map_err(|problem| {
-        Failure::usage("bad_rpc", format!("--rpc or SYNOD_RPC says {:?}: {problem}", without_user(text)))
+        Failure::usage(codes::BAD_RPC, format!("--rpc or SYNOD_RPC says {:?}: {problem}", without_user(text)))
     })?;
     let how_to_start =
         "check --rpc and SYNOD_RPC, and that the node is running; the node's log shows its RPC \
@@ -119,11 +120,11 @@ pub(crate) fn locate_named(text: &str, home: &Home, access: &Access) -> Outcome<
     if !text.contains([':', '.', '@']) && !is_port {
         let known: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
         let known = if known.is_empty() { "there is no local network".to_owned() } else { known.join(", ") };
-        return Err(Failure::usage("no_such_node", format!("there is no node {text:?}"))
+        return Err(Failure::usage(codes::NO_SUCH_NODE, format!("there is no node {text:?}"))
             .hint(format!("{known}; specify any other node as http://HOST:PORT")));
     }
     let url = Url::parse(text)
-        .map_err(|problem| Failure::usage("bad_rpc", format!("{:?}: {problem}", without_user(text))))?;
+        .map_err(|problem| Failure::usage(codes::BAD_RPC, format!("{:?}: {problem}", without_user(text))))?;
     let how_to_start = "check the address, and that the node is running".to_owned();
     Ok((without_user(text), Located { url, how_to_start }.with(access)?))
 }
@@ -150,6 +151,6 @@ pub(crate) fn endpoints(home: &Home) -> Outcome<Option<Endpoints>> {
 
 fn damaged(home: &Home, problem: &str) -> Failure {
     let path = home.testnet().join("endpoints.json");
-    Failure::failed("endpoints_damaged", format!("{}: {problem}", path.display()))
+    Failure::failed(codes::ENDPOINTS_DAMAGED, format!("{}: {problem}", path.display()))
         .hint("run `synod testnet up` to rewrite the file, or specify a node with --rpc")
 }

@@ -21,6 +21,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
+use synod_api::codes;
 use synod_ledger::bench::{self, ApplyLoad};
 use synod_ledger::disk::RealDisk;
 use synod_ledger::log::bench::{LogLoad, Percentiles};
@@ -229,7 +230,7 @@ impl Scratch {
     fn disk(&self, name: &str) -> Outcome<RealDisk> {
         let path = self.path.join(name);
         std::fs::create_dir_all(&path).map_err(|error| Failure::file(&path, &error))?;
-        RealDisk::open(&path).map_err(|error| Failure::failed("bench", error.to_string()))
+        RealDisk::open(&path).map_err(|error| Failure::failed(codes::BENCH, error.to_string()))
     }
 }
 
@@ -255,7 +256,7 @@ impl DiskSync {
         let raw = scratch.disk("disk-alone")?;
         let load = LogLoad { block_bytes: 16_384, commits: 1, raw_syncs: 100 };
         let measured = synod_ledger::log::bench::measure(scratch.disk("disk-log")?, &raw, load)
-            .map_err(|error| Failure::failed("bench", error.to_string()))?;
+            .map_err(|error| Failure::failed(codes::BENCH, error.to_string()))?;
         for name in ["disk-alone", "disk-log"] {
             // Cleanup is best effort: leftovers do not affect the benchmark.
             let _ = std::fs::remove_dir_all(scratch.path.join(name));
@@ -293,7 +294,7 @@ impl ContractBench {
             sync: !self.no_sync,
         };
         let figures = bench::contracts(&scratch.path, &load)
-            .map_err(|error| Failure::failed("bench", error.to_string()))?;
+            .map_err(|error| Failure::failed(codes::BENCH, error.to_string()))?;
         let part = |milliseconds: f64| {
             format!("{milliseconds:.2} ms ({:.0} %)", 100.0 * milliseconds / figures.block_ms)
         };
@@ -325,8 +326,8 @@ impl Apply {
             sync: !self.no_sync,
             index: !self.no_index,
         };
-        let figures =
-            bench::apply(&scratch.path, load).map_err(|error| Failure::failed("bench", error.to_string()))?;
+        let figures = bench::apply(&scratch.path, load)
+            .map_err(|error| Failure::failed(codes::BENCH, error.to_string()))?;
         let text = format!(
             "{:.1} blocks a second of {} transfers over {} accounts, {}\n  append {:.2} ms, commit {:.2} ms (medians), slowest block {:.1} ms\n  restart {:.0} ms from height {}, peak memory {}",
             figures.blocks_per_second,
@@ -392,7 +393,7 @@ fn log(bytes: usize, commits: u32, folder: Option<PathBuf>) -> Outcome<Figures> 
         raw_syncs: commits.clamp(20, 500),
     };
     let measured = synod_ledger::log::bench::measure(log, &raw, load)
-        .map_err(|error| Failure::failed("bench", error.to_string()))?;
+        .map_err(|error| Failure::failed(codes::BENCH, error.to_string()))?;
     let result = LogResult {
         block_bytes: measured.block_bytes,
         commits: measured.commits,

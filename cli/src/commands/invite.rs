@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::{NatView, ReachView, StatusView};
 use synod_node::config::Config;
 use synod_node::network::{Endpoint, Invitation, PeerAddress, PeerName, Scope, interface_addresses, listen};
@@ -122,7 +123,7 @@ impl Invite {
             );
         }
         let Some(scope) = own.iter().filter_map(Endpoint::scope).max() else {
-            return Err(Failure::failed("no_address", "this node has no address that others can use")
+            return Err(Failure::failed(codes::NO_ADDRESS, "this node has no address that others can use")
                 .hint("set p2p.listen in its node.toml, or give --address HOST:PORT"));
         };
         warn_of_missing_families(context, &own, &config.p2p.listen);
@@ -225,7 +226,7 @@ impl Invite {
     fn own_addresses(&self, config: &Config) -> Outcome<Vec<Endpoint>> {
         if self.address.len() > Invitation::PEERS || self.address.iter().any(|one| one.scope().is_none()) {
             return Err(Failure::usage(
-                "bad_address",
+                codes::BAD_ADDRESS,
                 "--address takes up to four addresses that others can dial",
             )
             .hint(

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand, ValueEnum};
 use serde::Serialize;
+use synod_api::codes;
 use synod_node::attack::Attack;
 use synod_node::config::{Config, ConfigError, LogFormat};
 use synod_node::driver::{Node, NodeError};
@@ -169,7 +170,7 @@ impl NodeCommand {
                 );
             } else {
                 config.check_addresses().map_err(|error| {
-                    with_testnet_hint(Failure::failed("cannot_listen", error.to_string()), &config)
+                    with_testnet_hint(Failure::failed(codes::CANNOT_LISTEN, error.to_string()), &config)
                 })?;
             }
             for warning in &checked.warnings {
@@ -224,20 +225,20 @@ fn probe(context: &Context, web: SocketAddr, kind: Option<ProbeKind>) -> Outcome
     let answer = http_get(local(web), path).map_err(|error| {
         Failure::new(
             Exit::Unreachable,
-            "unreachable",
+            codes::UNREACHABLE,
             format!("no node answers at {}: {error}", local_url(web)),
         )
     })?;
     if kind.is_some() && answer.starts_with("HTTP/1.1 404") {
         return Err(Failure::failed(
-            "old_release",
+            codes::OLD_RELEASE,
             format!("the running node's release does not serve {path}"),
         )
         .hint("check with `synod doctor` that all members take part"));
     }
     if !answer.starts_with("HTTP/1.1 200") {
         let reason = answer.split_once("\r\n\r\n").unwrap_or_default().1.trim();
-        return Err(Failure::failed("not_ready", format!("the node is not {state}: {}", shown(reason))));
+        return Err(Failure::failed(codes::NOT_READY, format!("the node is not {state}: {}", shown(reason))));
     }
     let passed = format!("✓ {state}");
     context.output.text(if context.output.is_json() { r#"{"ready":true}"# } else { &passed });
@@ -254,57 +255,59 @@ pub(super) fn failure(error: &RunError) -> Failure {
                 Some(file) => format!("your node's file is {}", shell_word(file.display())),
                 None => "`synod init FOLDER` creates one".to_owned(),
             };
-            return Failure::usage("config", message)
+            return Failure::usage(codes::CONFIG, message)
                 .hint(format!("specify the node's configuration file with --config FILE; {step}"));
         }
         RunError::Config(ConfigError::Environment { variable, .. }) => {
-            return Failure::usage("config", message)
+            return Failure::usage(codes::CONFIG, message)
                 .hint(format!("correct or unset the environment variable {variable}"));
         }
         RunError::Config(_) | RunError::Logging(_) => return misconfigured(message),
-        RunError::System(_) | RunError::Stopped(_) => return Failure::failed("node", message),
+        RunError::System(_) | RunError::Stopped(_) => return Failure::failed(codes::NODE, message),
         RunError::Forked(_) => {
-            return Failure::new(Exit::Forked, "forked", message)
+            return Failure::new(Exit::Forked, codes::FORKED, message)
                 .hint("a restart does not help: follow \"After a fork\" in docs/recovery.md");
         }
         RunError::Start(start) => start,
     };
     match start {
         NodeError::Home(HomeError::Genesis { .. } | HomeError::Text(_) | HomeError::Ethereum(_))
-        | NodeError::Rules(_) => Failure::usage("genesis", message)
+        | NodeError::Rules(_) => Failure::usage(codes::GENESIS, message)
             .hint("all nodes of a network have the same genesis.json: copy it from another node"),
         NodeError::Home(HomeError::File { source, .. }) if source.kind() == ErrorKind::NotFound => {
-            Failure::failed("file", message).hint(
+            Failure::failed(codes::FILE, message).hint(
                 "create a data directory, including genesis.json and node.toml, with `synod init \
                      FOLDER`",
             )
         }
         NodeError::Home(HomeError::File { .. }) | NodeError::Folder { .. } => {
-            Failure::failed("file", message).hint(
+            Failure::failed(codes::FILE, message).hint(
                 "check that the node's user can write to the data directory, and that the disk is \
                      not full",
             )
         }
-        NodeError::Home(HomeError::Locked(_)) => Failure::failed("node_running", message),
+        NodeError::Home(HomeError::Locked(_)) => Failure::failed(codes::NODE_RUNNING, message),
         NodeError::Identity(IdentityError::Sealed { source: KeyFileError::Password, .. }) => {
-            Failure::failed("wrong_password", message)
+            Failure::failed(codes::WRONG_PASSWORD, message)
         }
-        NodeError::Identity(IdentityError::PasswordNeeded(_)) => Failure::usage("password_needed", message),
-        NodeError::Identity(_) => Failure::usage("node_key", message),
+        NodeError::Identity(IdentityError::PasswordNeeded(_)) => {
+            Failure::usage(codes::PASSWORD_NEEDED, message)
+        }
+        NodeError::Identity(_) => Failure::usage(codes::NODE_KEY, message),
         NodeError::Config(_) | NodeError::Peer(_) => misconfigured(message),
         NodeError::Network(_) | NodeError::Rpc(_) | NodeError::Getwork(_) | NodeError::Web(_) => {
-            Failure::failed("cannot_listen", message)
+            Failure::failed(codes::CANNOT_LISTEN, message)
         }
-        NodeError::Attack(_) => Failure::new(Exit::Refused, "no_attack", message),
-        NodeError::Damaged(_) => Failure::new(Exit::Failed, "blocks_damaged", message),
-        _ => Failure::failed("node", message),
+        NodeError::Attack(_) => Failure::new(Exit::Refused, codes::NO_ATTACK, message),
+        NodeError::Damaged(_) => Failure::new(Exit::Failed, codes::BLOCKS_DAMAGED, message),
+        _ => Failure::failed(codes::NODE, message),
     }
 }
 
 /// Adds a hint to a `cannot_listen` failure if a running node of the local test network occupies one of the
 /// ports in `config`.
 pub(super) fn with_testnet_hint(failure: Failure, config: &Config) -> Failure {
-    if failure.code() != "cannot_listen" {
+    if failure.code() != codes::CANNOT_LISTEN {
         return failure;
     }
     let wanted: Vec<u16> = config.listeners().map(|(_, address)| address.port()).collect();
@@ -322,7 +325,7 @@ pub(super) fn with_testnet_hint(failure: Failure, config: &Config) -> Failure {
 }
 
 fn misconfigured(message: String) -> Failure {
-    Failure::usage("config", message).hint(CHECK)
+    Failure::usage(codes::CONFIG, message).hint(CHECK)
 }
 
 impl Checked {

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_files::listing;
 use synod_files::write::{Existing, sync_folder, write_private};
 use synod_node::identity::{self, KeyPaths, Password};
@@ -99,7 +100,7 @@ impl ChangePassword {
         if let Some(path) = paths.iter().filter(|path| path.exists()).find(is_outside) {
             let problem =
                 format!("the key {} is outside this data directory, so nothing was changed", path.display());
-            return Err(Failure::usage("external_key", problem).hint(
+            return Err(Failure::usage(codes::EXTERNAL_KEY, problem).hint(
                 "copy only the key files to an empty directory, with names that end in .key; change their password \
                  there, and then replace the originals",
             ));
@@ -123,7 +124,7 @@ impl ChangePassword {
         sealed.sort_by(|(one, _), (other, _)| one.cmp(other));
         if sealed.is_empty() {
             return Err(Failure::failed(
-                "no_password",
+                codes::NO_PASSWORD,
                 format!("{} has no key with a password", self.folder.display()),
             )
             .hint("specify a node's data directory; the keys of test networks have no password"));
@@ -136,8 +137,10 @@ impl ChangePassword {
     /// and renames its key files.
     fn demand_stopped(&self) -> Outcome<()> {
         match self.folder.join("lock").exists() && home::is_locked(&self.folder) {
-            true => Err(Failure::failed("locked", format!("a node is running in {}", self.folder.display()))
-                .hint("stop the node, change the password, and start the node with the new password")),
+            true => {
+                Err(Failure::failed(codes::LOCKED, format!("a node is running in {}", self.folder.display()))
+                    .hint("stop the node, change the password, and start the node with the new password"))
+            }
             false => Ok(()),
         }
     }
@@ -178,11 +181,11 @@ fn move_into_place(path: &Path) -> Outcome<()> {
 }
 
 fn wrong_password(path: &Path) -> Failure {
-    Failure::failed("wrong_password", format!("{}: {}", path.display(), KeyFileError::Password))
+    Failure::failed(codes::WRONG_PASSWORD, format!("{}: {}", path.display(), KeyFileError::Password))
 }
 
 fn damaged(path: &Path, error: &KeyFileError) -> Failure {
-    Failure::failed("key_file", format!("{}: {error}", path.display()))
+    Failure::failed(codes::KEY_FILE, format!("{}: {error}", path.display()))
 }
 
 impl fmt::Display for Changed {

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::token::PREFIX;
 use synod_files::write::{Durability, Existing, replace_with, write_private};
 use synod_node::config::Config;
@@ -97,7 +98,7 @@ impl Token {
         if !is_set && (self.list || self.withdraw) {
             let message =
                 format!("{} has no rpc.tokens_file: the node admits everybody", self.config.display());
-            return Err(Failure::failed("no_tokens", message).hint("`synod node token NAME` sets it"));
+            return Err(Failure::failed(codes::NO_TOKENS, message).hint("`synod node token NAME` sets it"));
         }
         let path = config.rpc.tokens_file.clone().unwrap_or_else(|| self.config.with_file_name(USUAL_FILE));
         let mut file = match TokensFile::read(&path) {
@@ -110,7 +111,7 @@ impl Token {
             None => context.output.result(&Callers { callers: file.names().collect(), tokens_file: &path }),
             Some(name) if self.withdraw => {
                 if !file.names().any(|known| known == name) {
-                    return Err(Failure::failed("no_such_caller", format!("{name} has no token"))
+                    return Err(Failure::failed(codes::NO_SUCH_CALLER, format!("{name} has no token"))
                         .hint("`synod node token --list` shows the callers that have a token"));
                 }
                 file.withdraw(name);
@@ -132,13 +133,13 @@ impl Token {
         context: &Context,
     ) -> Outcome<()> {
         if !self.replace && file.names().any(|known| known == name) {
-            return Err(Failure::failed("caller_exists", format!("{name} has a token already"))
+            return Err(Failure::failed(codes::CALLER_EXISTS, format!("{name} has a token already"))
                 .hint("add --replace to revoke that token and create a new one"));
         }
         file.withdraw(name);
-        let token = file.add(name).map_err(|error| Failure::failed("randomness", error.to_string()))?;
+        let token = file.add(name).map_err(|error| Failure::failed(codes::RANDOMNESS, error.to_string()))?;
         if file.text().len() > tokens::LIMIT {
-            return Err(Failure::failed("too_many_tokens", format!("{} is full", path.display()))
+            return Err(Failure::failed(codes::TOO_MANY_TOKENS, format!("{} is full", path.display()))
                 .hint("revoke unused tokens with `synod node token NAME --withdraw`"));
         }
         let settings = config.rpc.tokens_file.is_none().then(|| self.with_setting()).transpose()?;
@@ -167,7 +168,7 @@ impl Token {
     fn hand_out(&self, token: &str, out: &Path, tokens_file: &Path) -> Outcome<()> {
         let place = |path: &Path| Some(path.with_file_name(".").canonicalize().ok()?.join(path.file_name()?));
         if place(out).is_some_and(|out| Some(out) == place(tokens_file)) {
-            return Err(Failure::usage("usage", "--out names the node's own file of hashes")
+            return Err(Failure::usage(codes::USAGE, "--out names the node's own file of hashes")
                 .hint("specify a separate file for the caller, such as alice.token"));
         }
         // Even with --replace, overwrite only a file that holds nothing but a token.
@@ -181,14 +182,14 @@ impl Token {
     /// Returns the text of `node.toml` with `rpc.tokens_file` added.
     fn with_setting(&self) -> Outcome<String> {
         Config::with_tokens_file(&self.config, USUAL_FILE).map_err(|error| {
-            Failure::usage("config", format!("cannot set rpc.tokens_file: {error}"))
+            Failure::usage(codes::CONFIG, format!("cannot set rpc.tokens_file: {error}"))
                 .hint(format!("add tokens_file = {USUAL_FILE:?} to the section rpc, and run this again"))
         })
     }
 }
 
 fn misconfigured(message: String) -> Failure {
-    Failure::usage("config", message).hint("specify the node's node.toml with --config FILE")
+    Failure::usage(codes::CONFIG, message).hint("specify the node's node.toml with --config FILE")
 }
 
 /// Replaces a file atomically, keeping its owner and mode. If root creates a new file, the file gets the

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use clap::Args;
+use synod_api::codes;
 use synod_node::config::{LogFormat, Settings, parse_threads};
 use synod_node::network::PeerAddress;
 use synod_testnet::accounts;
@@ -131,7 +132,7 @@ pub(crate) fn recipient(context: &Context, text: &str, testnet: bool) -> Outcome
     };
     if !testnet && accounts::is_public(&address) {
         return Err(Failure::usage(
-            "dev_account",
+            codes::DEV_ACCOUNT,
             format!("the key of {text} is public, and this is not a test network"),
         )
         .hint("create your own account with `synod wallet new NAME`"));

@@ -17,6 +17,7 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
+use synod_api::codes;
 use synod_consensus::sim::committee::{figures, twins};
 use synod_consensus::sim::{self, Fault, Options, RangeReport, Report, Subject, Timing};
 use synod_node::files;
@@ -160,7 +161,7 @@ impl Sim {
                 "{} assumes that members may crash but do not lie: leave out --byzantine",
                 self.protocol.name()
             );
-            return Err(Failure::usage("byzantine", told));
+            return Err(Failure::usage(codes::BYZANTINE, told));
         }
         if self.protocol == Subject::Switching {
             self.check_switching()?;
@@ -177,16 +178,16 @@ impl Sim {
                 (Subject::Pbft, true) => self.try_twins(twins::run_case, context),
                 (Subject::Bpcon, true) => self.try_twins(twins::run_bpcon_case, context),
                 (Subject::Switching, _) => Err(Failure::usage(
-                    "protocol",
+                    codes::PROTOCOL,
                     "--twins and --figures need one ordering, but `switching` runs all of them in \
                      turn",
                 )),
                 (Subject::Pow, _) => Err(Failure::usage(
-                    "protocol",
+                    codes::PROTOCOL,
                     "this needs a committee: give --protocol pbft, paxos, zab, fast-paxos, bpcon or epaxos",
                 )),
                 (_, true) => Err(Failure::usage(
-                    "protocol",
+                    codes::PROTOCOL,
                     "twins are Byzantine, but this protocol tolerates only crashes: give --protocol \
                      pbft or bpcon",
                 )),
@@ -199,7 +200,7 @@ impl Sim {
         match (self.seed, self.seeds) {
             (Some(seed), _) => self.one(seed, context),
             (None, Some((from, to))) => self.many(from, to, context),
-            (None, None) => Err(Failure::usage("seeds", "give --seed N or --seeds A..B")),
+            (None, None) => Err(Failure::usage(codes::SEEDS, "give --seed N or --seeds A..B")),
         }
     }
 
@@ -207,13 +208,13 @@ impl Sim {
         if self.ledger == "real" {
             let told =
                 "the real ledger can only be simulated with a single ordering: leave out --ledger real";
-            return Err(Failure::usage("ledger", told));
+            return Err(Failure::usage(codes::LEDGER, told));
         }
         match self.nodes {
             None | Some(5) => Ok(()),
             Some(_) => {
                 let told = "`switching` runs 5 nodes, of which 3 to 5 are members: leave out --nodes";
-                Err(Failure::usage("nodes", told))
+                Err(Failure::usage(codes::NODES, told))
             }
         }
     }
@@ -289,7 +290,7 @@ impl Sim {
 
     fn try_twins(&self, run_case: fn(u64) -> Report, context: &Context) -> Outcome<()> {
         if self.case.is_some_and(|case| case >= twins::CASES) {
-            return Err(Failure::usage("case", format!("the cases are 0 to {}", twins::CASES - 1)));
+            return Err(Failure::usage(codes::CASE, format!("the cases are 0 to {}", twins::CASES - 1)));
         }
         let cases = self.case.map_or(0..twins::CASES, |case| case..case + 1);
         let progress = context.output.progress("splitting twins");
@@ -390,7 +391,10 @@ impl Sim {
         let Some(path) = self.report.as_ref().filter(|path| path.exists()) else { return Ok(fresh) };
         let text = files::read_text(path, REPORT_LIMIT)?;
         let saved: Saved = serde_json::from_str(&text).map_err(|error| {
-            Failure::usage("report", format!("{} is not a report of this command: {error}", path.display()))
+            Failure::usage(
+                codes::REPORT,
+                format!("{} is not a report of this command: {error}", path.display()),
+            )
         })?;
         let is_same = saved.workers.len() == fresh.workers.len()
             && (saved.from, saved.to, &saved.options) == (from, to, &fresh.options);
@@ -401,7 +405,7 @@ impl Sim {
         let jobs = saved.workers.len();
         let message = format!("{path} is a report about seeds {}..{} with {jobs} jobs", saved.from, saved.to);
         let message = if saved.options == fresh.options { message } else { message + " and other options" };
-        Err(Failure::usage("report", message).hint(
+        Err(Failure::usage(codes::REPORT, message).hint(
             "to resume it, give the same range, jobs and options; to start a new search, name another file",
         ))
     }
@@ -460,7 +464,11 @@ fn write_report(path: &Path, saved: &Saved) -> Outcome<()> {
 
 fn violated(found: usize, first: &str) -> Failure {
     let which = if found == 1 { ":" } else { "; the first:" };
-    Failure::new(Exit::Violation, "violation", format!("{}{which} {first}", count(found as u64, "violation")))
+    Failure::new(
+        Exit::Violation,
+        codes::VIOLATION,
+        format!("{}{which} {first}", count(found as u64, "violation")),
+    )
 }
 
 /// Returns a warning if the simulation did not reach the height given by `--blocks`, or produced more than
@@ -501,7 +509,7 @@ fn with_mutant<R>(id: Option<&str>, body: impl FnOnce() -> R) -> R {
 }
 
 fn no_mutants() -> Failure {
-    Failure::usage("no_mutants", "this binary was built without mutants")
+    Failure::usage(codes::NO_MUTANTS, "this binary was built without mutants")
         .hint("build one with: cargo build --release --bin synod --features mutants")
 }
 

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use clap::Subcommand;
 use serde::Serialize;
+use synod_api::codes;
 use synod_files::listing;
 use synod_types::ForkName;
 use synod_vm::Vm;
@@ -55,7 +56,7 @@ impl VmCommand {
         collect(&path, &mut files).map_err(|error| Failure::file(&path, &error))?;
         if files.is_empty() {
             return Err(Failure::usage(
-                "no_tests",
+                codes::NO_TESTS,
                 format!("there are no .json files in {}", path.display()),
             ));
         }
@@ -69,7 +70,7 @@ impl VmCommand {
         if failed > 0 {
             return Err(Failure::new(
                 Exit::Verification,
-                "state_tests",
+                codes::STATE_TESTS,
                 format!("{failed} cases or files failed"),
             ));
         }

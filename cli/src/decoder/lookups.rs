@@ -45,7 +45,7 @@ pub(crate) fn own_catalogue(context: &Context) -> Catalogue {
         WARNING.call_once(|| {
             context.output.warning(format_args!(
                 "{failure}; `synod contract import FOLDER --replace` writes a new catalogue"
-            ))
+            ));
         });
         Catalogue::default()
     })

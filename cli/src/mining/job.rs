@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use synod_api::codes;
 use synod_api::types::TemplateView;
 use synod_consensus::pow::Target;
 use synod_node::miner::{Job, JobId, NONCES};
@@ -51,5 +52,5 @@ pub(super) fn of_header(
 }
 
 fn invalid(problem: impl std::fmt::Display) -> Failure {
-    Failure::failed("bad_template", format!("the node sent an invalid template: {problem}"))
+    Failure::failed(codes::BAD_TEMPLATE, format!("the node sent an invalid template: {problem}"))
 }

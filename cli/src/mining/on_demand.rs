@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::sync_channel;
 use std::time::Duration;
 
+use synod_api::codes;
 use synod_api::types::SolveOutcome;
 use synod_node::miner::{Job, JobId, Kernel, MOST_THREADS, Miner, Report, Settings, Share, Solution};
 use synod_testnet::accounts::{DEV_ACCOUNTS, dev_key};
@@ -35,7 +36,10 @@ pub(crate) fn extend(node: &Node) -> Outcome<()> {
         .settle()?;
     if result.outcome == SolveOutcome::Wrong {
         let reason = result.reason.unwrap_or_default();
-        return Err(Failure::failed("wrong_solution", format!("the node rejected a solution: {reason}")));
+        return Err(Failure::failed(
+            codes::WRONG_SOLUTION,
+            format!("the node rejected a solution: {reason}"),
+        ));
     }
     Ok(())
 }
@@ -77,5 +81,5 @@ fn random_extra_nonce() -> Outcome<u64> {
 }
 
 fn miner_failure(error: impl std::fmt::Display) -> Failure {
-    Failure::failed("miner", error.to_string())
+    Failure::failed(codes::MINER, error.to_string())
 }

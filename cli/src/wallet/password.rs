@@ -7,6 +7,7 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use synod_api::codes;
 use synod_node::files::{self, FileError};
 use zeroize::Zeroizing;
 
@@ -51,7 +52,7 @@ impl PasswordChange {
     pub(crate) fn choose(&self, of: &str, output: &Output) -> Outcome<Password> {
         let chosen = PasswordSource::from_file(self.new_password_file.clone()).choose(of, output);
         chosen.map_err(|failure| match failure.code() {
-            "password_needed" | "file" => {
+            codes::PASSWORD_NEEDED | codes::FILE => {
                 failure.hint("--new-password-file must name a file that holds the new password")
             }
             _ => failure,
@@ -87,14 +88,14 @@ impl PasswordSource {
             None => {
                 let first = prompt(&format!("New password for {of}: "))?;
                 if first != prompt("Type the password again: ")? {
-                    return Err(Failure::usage("password_mismatch", "the two passwords differ")
+                    return Err(Failure::usage(codes::PASSWORD_MISMATCH, "the two passwords differ")
                         .hint("run the command again"));
                 }
                 first
             }
         };
         if password.is_empty() {
-            return Err(Failure::usage("password_empty", "the password must not be empty")
+            return Err(Failure::usage(codes::PASSWORD_EMPTY, "the password must not be empty")
                 .hint("choose a password of at least 8 characters"));
         }
         if password.length() < SHORT {
@@ -107,18 +108,18 @@ impl PasswordSource {
 fn read_file(path: &Path) -> Outcome<Password> {
     let bytes = files::read_bytes(path, LENGTH_LIMIT).map_err(|error| match error {
         FileError::TooLarge { .. } => {
-            Failure::usage("password_too_long", format!("{}: too long for a password", path.display()))
+            Failure::usage(codes::PASSWORD_TOO_LONG, format!("{}: too long for a password", path.display()))
         }
         error => Failure::from(error)
             .hint("--password-file and SYNOD_PASSWORD_FILE must name a file that holds the password"),
     })?;
     Password::from_file(&Zeroizing::new(bytes))
-        .map_err(|error| Failure::failed("file", format!("{}: {error}", path.display())))
+        .map_err(|error| Failure::failed(codes::FILE, format!("{}: {error}", path.display())))
 }
 
 fn prompt(text: &str) -> Outcome<Password> {
     let nobody = || {
-        Failure::usage("password_needed", "a password is needed, but there is no terminal to prompt on")
+        Failure::usage(codes::PASSWORD_NEEDED, "a password is needed, but there is no terminal to prompt on")
             .hint("pass --password-file FILE, or set SYNOD_PASSWORD_FILE")
     };
     if !std::io::stdin().is_terminal() {

@@ -3,6 +3,7 @@
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use synod_api::codes;
 use synod_node::files::{self, HexError};
 use synod_node::keyfile::{AccountKey, KeyFile, KeyFileError};
 use synod_types::address::format_address;
@@ -100,7 +101,7 @@ fn seed_line(text: &str) -> Option<&str> {
 pub(crate) fn recognise(text: &str, choice: Choice) -> Outcome<Secret> {
     let text = text.trim();
     if text.is_empty() {
-        return Err(Failure::usage("no_secret", "there is nothing to import: the input is empty")
+        return Err(Failure::usage(codes::NO_SECRET, "there is nothing to import: the input is empty")
             .hint("provide a recovery phrase of 12 to 24 words, 64 hex digits, or a key file"));
     }
     // Only JSON contains a brace. Searching the whole text gives JSON with stray leading characters a JSON
@@ -119,7 +120,7 @@ pub(crate) fn recognise(text: &str, choice: Choice) -> Outcome<Secret> {
                 };
             }
             Err(error) if !text.contains(char::is_whitespace) => {
-                return Err(Failure::usage("bad_seed", format!("a seed is 64 hex digits: {error}")));
+                return Err(Failure::usage(codes::BAD_SEED, format!("a seed is 64 hex digits: {error}")));
             }
             Err(_) => {}
         }
@@ -137,7 +138,7 @@ fn either(key: impl Fn(Kind) -> Outcome<AccountKey>) -> Outcome<Secret> {
 
 fn words(text: &str) -> Outcome<Words> {
     Words::parse(text).map_err(|error| {
-        Failure::usage("bad_mnemonic", error.to_string())
+        Failure::usage(codes::BAD_MNEMONIC, error.to_string())
             .hint("provide a recovery phrase of 12 to 24 words, 64 hex digits, or a key file")
     })
 }
@@ -145,13 +146,13 @@ fn words(text: &str) -> Outcome<Words> {
 fn seed(bytes: &[u8], index: u32) -> Outcome<Zeroizing<[u8; 32]>> {
     if index != 0 {
         return Err(Failure::usage(
-            "bad_index",
+            codes::BAD_INDEX,
             "--index works only with a recovery phrase; a seed has just one account",
         ));
     }
     <[u8; 32]>::try_from(bytes).map(Zeroizing::new).map_err(|_| {
         let given = bytes.len() * 2;
-        Failure::usage("bad_seed", format!("a seed has {SEED_DIGITS} hex digits, not {given}"))
+        Failure::usage(codes::BAD_SEED, format!("a seed has {SEED_DIGITS} hex digits, not {given}"))
     })
 }
 
@@ -164,7 +165,7 @@ fn key_of(secret: &[u8; 32], kind: Kind) -> Outcome<AccountKey> {
         Kind::Native => Ok(AccountKey::Native(SecretKey::from_seed(secret))),
         Kind::Ethereum => EthereumKey::from_bytes(secret)
             .map(AccountKey::Ethereum)
-            .ok_or_else(|| Failure::usage("bad_seed", "these digits are not a secp256k1 key")),
+            .ok_or_else(|| Failure::usage(codes::BAD_SEED, "these digits are not a secp256k1 key")),
     }
 }
 
@@ -191,7 +192,8 @@ fn document(text: &str, choice: Choice) -> Outcome<Secret> {
             }
             (None, Some(digits)) => {
                 let bytes = files::hex(&digits).map(Zeroizing::new);
-                let bytes = bytes.map_err(|error| Failure::usage("bad_seed", format!("seed: {error}")))?;
+                let bytes =
+                    bytes.map_err(|error| Failure::usage(codes::BAD_SEED, format!("seed: {error}")))?;
                 let secret = seed(&bytes, index)?;
                 (Box::new(move |kind| key_of(&secret, kind)), shown.address)
             }
@@ -211,7 +213,7 @@ fn document(text: &str, choice: Choice) -> Outcome<Secret> {
     let address = format_address(&key.address());
     match named {
         Some(named) if !named.eq_ignore_ascii_case(&address) => Err(Failure::usage(
-            "other_account",
+            codes::OTHER_ACCOUNT,
             format!("the file names the account {named}, but its secret belongs to {address}"),
         )
         .hint("if the secret is the right one, import it alone, without the rest of the file")),
@@ -225,15 +227,15 @@ fn key_file(text: &str) -> Outcome<Secret> {
         Err(KeyFileError::Ethereum) => {
             v3::Keystore::from_json(text).map(Secret::Ethereum).map_err(|error| of_keystore(&error))
         }
-        Err(error) => Err(Failure::usage("key_file", error.to_string())),
+        Err(error) => Err(Failure::usage(codes::KEY_FILE, error.to_string())),
     }
 }
 
 /// Converts an error from parsing or decrypting an Ethereum keystore into a user-facing error.
 pub(crate) fn of_keystore(error: &KeystoreError) -> Failure {
     match error {
-        KeystoreError::Form(_) => Failure::usage("key_file", error.to_string()),
-        KeystoreError::Password => Failure::failed("wrong_password", error.to_string()),
+        KeystoreError::Form(_) => Failure::usage(codes::KEY_FILE, error.to_string()),
+        KeystoreError::Password => Failure::failed(codes::WRONG_PASSWORD, error.to_string()),
     }
 }
 

@@ -113,6 +113,30 @@ fn one_file_names_sled_and_one_crate_names_libp2p() {
 }
 
 #[test]
+fn error_codes_come_from_their_table() {
+    let mut files = Vec::new();
+    for folder in ["cli/src", "cli/client/src", "cli/wallet/src", "node/api/src", "node/src"] {
+        sources(&root().join(folder), &mut files);
+    }
+    for file in files.iter().filter(|file| !file.to_string_lossy().ends_with("tests.rs")) {
+        let text = std::fs::read_to_string(file).unwrap();
+        let shipped = text.split("mod tests {").next().unwrap();
+        for (constructor, position) in
+            [("Failure::failed(", 0), ("Failure::usage(", 0), ("Failure::new(", 1), ("Concern::new(", 0)]
+        {
+            for arguments in shipped.split(constructor).skip(1) {
+                let code = arguments.split(',').nth(position).unwrap_or_default().trim();
+                assert!(
+                    !code.starts_with('"'),
+                    "{}: declare {code} in node/api/src/codes.rs",
+                    file.display()
+                );
+            }
+        }
+    }
+}
+
+#[test]
 fn every_package_can_be_published() {
     let workspace = manifest(".");
     // `cargo package` refuses a dependency that has a path and no version.

@@ -69,7 +69,8 @@ fn links_between_pages_lead_somewhere() {
 type Table = fn() -> String;
 
 /// The tables between `<!-- generated: NAME -->` and `<!-- end -->`: their page, their name, and their content.
-const GENERATED: [(&str, &str, Table); 7] = [
+const GENERATED: [(&str, &str, Table); 8] = [
+    ("docs/errors.md", "codes", failure_codes),
     ("docs/configuration.md", "settings", settings),
     ("docs/rpc.md", "methods", methods),
     ("docs/ethereum.md", "ethereum", ethereum_methods),
@@ -151,6 +152,14 @@ fn method_table(methods: impl Iterator<Item = &'static Method>) -> String {
 fn errors() -> String {
     let rows = ErrorCode::ALL.iter().map(|error| [code(error.as_str()), error.meaning().to_owned()]);
     table(["code", "meaning"], rows)
+}
+
+fn failure_codes() -> String {
+    let sections = synod_api::codes::BY_TOPIC.iter().map(|(topic, codes)| {
+        let rows = codes.iter().map(|(name, meaning)| [code(name), (*meaning).to_owned()]);
+        format!("\n## {topic}\n\n{}", table(["code", "meaning"], rows))
+    });
+    sections.collect()
 }
 
 fn limits() -> String {

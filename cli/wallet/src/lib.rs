@@ -43,6 +43,7 @@ pub mod text;
 pub mod tokens;
 mod wallet;
 
+pub use synod_api::codes;
 pub use synod_api::types::ErrorCode;
 pub use synod_client::{Check, Checked, Endpoint, ErrorKind, Exit, Failure};
 pub use synod_types::amount::{GWEI, SYN};

@@ -2,6 +2,7 @@
 //!
 //! - [`types`] defines the parameters and results of the JSON-RPC methods.
 //! - [`catalogue`] recognises contracts by their code, and supplies their ABIs.
+//! - [`codes`] declares the stable codes of failures and health warnings.
 //! - [`diagnosis`] identifies problems of a node or a network, and suggests commands to fix them.
 //!
 //! The other modules are internal to this workspace:
@@ -13,6 +14,7 @@
 pub mod catalogue;
 #[doc(hidden)]
 pub mod client;
+pub mod codes;
 pub mod diagnosis;
 #[doc(hidden)]
 pub mod shell;

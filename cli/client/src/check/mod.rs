@@ -24,6 +24,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 use serde_json::json;
+use synod_api::codes;
 use synod_api::types::{StatusView, WeakestView};
 use synod_files::escape::shown;
 use synod_types::{Address, B256, Genesis, Height};
@@ -121,7 +122,7 @@ impl Serialize for Check {
 
 /// Returns the failure for a response that must be proven but has no proof.
 pub fn not_checked(reason: &str) -> Failure {
-    Failure::new(Exit::Indeterminate, "not_checked", format!("not checked: {reason}"))
+    Failure::new(Exit::Indeterminate, codes::NOT_CHECKED, format!("not checked: {reason}"))
         .hint("try again, or ask another node with --rpc")
 }
 
@@ -321,7 +322,7 @@ impl Node {
                 }
                 let failure = Failure::new(
                     Exit::Verification,
-                    "answer_refuted",
+                    codes::ANSWER_REFUTED,
                     format!("the node at {url} {problem}"),
                 );
                 let hint = format!("ask another node with --rpc{}", self.restore_hint());

@@ -1,5 +1,6 @@
 //! The kinds of failure that a program can match on, and the hint for each kind.
 
+use synod_api::codes;
 use synod_api::types::ErrorCode;
 
 use super::Exit;
@@ -54,20 +55,24 @@ impl ErrorKind {
     pub(super) fn of(exit: Exit, code: &str) -> Self {
         let rejection = ErrorCode::ALL.iter().find(|known| known.as_str() == code);
         match (code, exit) {
-            ("reference_taken", _) => Self::ReferenceTaken,
-            ("would_fail", _) => Self::WouldFail,
-            ("transaction_failed", _) => Self::TransactionFailed,
-            ("still_pending" | "payment_in_progress", _) => Self::Pending,
-            ("outcome_ambiguous", _) => Self::Ambiguous,
-            ("outcome_unknown", _) => Self::OutcomeUnknown,
-            ("outcome_unclear", _) => Self::OutcomeUnclear,
-            ("not_checked" | "chain_behind", _) => Self::NotProven,
-            ("cancelled", _) => Self::Cancelled,
-            ("rolled_back" | "earlier_network" | "journal_incomplete", _) => Self::NeedsRecovery,
-            ("unauthorized", _) => Self::Unauthorized,
-            ("wrong_network", _) => Self::WrongNetwork,
-            ("answer_refuted", _) | (_, Exit::Verification) => Self::FalseResponse,
-            ("file" | "journal_damaged" | "record_damaged" | "pin_damaged", _) => Self::Storage,
+            (codes::REFERENCE_TAKEN, _) => Self::ReferenceTaken,
+            (codes::WOULD_FAIL, _) => Self::WouldFail,
+            (codes::TRANSACTION_FAILED, _) => Self::TransactionFailed,
+            (codes::STILL_PENDING | codes::PAYMENT_IN_PROGRESS, _) => Self::Pending,
+            (codes::OUTCOME_AMBIGUOUS, _) => Self::Ambiguous,
+            (codes::OUTCOME_UNKNOWN, _) => Self::OutcomeUnknown,
+            (codes::OUTCOME_UNCLEAR, _) => Self::OutcomeUnclear,
+            (codes::NOT_CHECKED | codes::CHAIN_BEHIND, _) => Self::NotProven,
+            (codes::CANCELLED, _) => Self::Cancelled,
+            (codes::ROLLED_BACK | codes::EARLIER_NETWORK | codes::JOURNAL_INCOMPLETE, _) => {
+                Self::NeedsRecovery
+            }
+            (codes::UNAUTHORIZED, _) => Self::Unauthorized,
+            (codes::WRONG_NETWORK, _) => Self::WrongNetwork,
+            (codes::ANSWER_REFUTED, _) | (_, Exit::Verification) => Self::FalseResponse,
+            (codes::FILE | codes::JOURNAL_DAMAGED | codes::RECORD_DAMAGED | codes::PIN_DAMAGED, _) => {
+                Self::Storage
+            }
             (_, Exit::Usage) => Self::InvalidInput,
             (_, Exit::Unreachable) => Self::Unreachable,
             _ => rejection.map_or(Self::Other, |code| Self::Rejected(*code)),

@@ -12,6 +12,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use serde_json::{Value, json};
+use synod_api::codes;
 use synod_api::token::redacted;
 use synod_files::read::FileError;
 
@@ -62,7 +63,7 @@ struct Parts {
 }
 
 impl Failure {
-    /// Returns the stable, machine-readable error code.
+    /// Returns the stable, machine-readable error code. [`codes`] has a constant for each.
     ///
     /// ```
     /// # use synod_client::*;
@@ -137,7 +138,7 @@ impl Failure {
 
     /// Creates a failure for a file that cannot be read or written.
     pub fn file(path: &Path, error: &std::io::Error) -> Self {
-        Self::failed("file", format!("{}: {error}", path.display()))
+        Self::failed(codes::FILE, format!("{}: {error}", path.display()))
     }
 
     /// Prefixes the message with a location, such as a line of a file.
@@ -232,7 +233,7 @@ impl std::error::Error for Failure {}
 /// Converts an error from reading a user's file into a failure.
 impl From<FileError> for Failure {
     fn from(error: FileError) -> Self {
-        Self::failed("file", error.to_string())
+        Self::failed(codes::FILE, error.to_string())
     }
 }
 

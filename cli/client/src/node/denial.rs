@@ -1,23 +1,28 @@
 //! Builds the failures for rejected access tokens and TLS certificates.
 
 use synod_api::client::{TlsError, Url};
+use synod_api::codes;
 
 use crate::failure::{Exit, Failure};
 
 /// Returns the failure for an access token that would be sent over a network unencrypted.
 pub fn exposed(url: &Url) -> Failure {
-    Failure::usage("token_over_http", format!("no token is sent to {url}: others could read it on the way"))
-        .hint("use the https:// address of the node's proxy, or an SSH tunnel to 127.0.0.1")
+    Failure::usage(
+        codes::TOKEN_OVER_HTTP,
+        format!("no token is sent to {url}: others could read it on the way"),
+    )
+    .hint("use the https:// address of the node's proxy, or an SSH tunnel to 127.0.0.1")
 }
 
 /// Returns the failure for an HTTP 401 response.
 pub(super) fn unauthorized(url: &Url) -> Failure {
     match url.has_credentials() {
-        true => Failure::failed("unauthorized", format!("the node at {url} does not accept the token")).hint(
-            "the token is mistyped, revoked, or for another node; the node's operator creates one \
+        true => Failure::failed(codes::UNAUTHORIZED, format!("the node at {url} does not accept the token"))
+            .hint(
+                "the token is mistyped, revoked, or for another node; the node's operator creates one \
                  with `synod node token NAME`",
-        ),
-        false => Failure::failed("unauthorized", format!("the node at {url} demands a token")).hint(
+            ),
+        false => Failure::failed(codes::UNAUTHORIZED, format!("the node at {url} demands a token")).hint(
             "pass your token with --rpc-token-file FILE; the node's operator creates one with `synod \
                  node token NAME`",
         ),
@@ -39,5 +44,5 @@ pub(super) fn insecure(url: &Url, error: &TlsError) -> Failure {
         }
         TlsError::Handshake(_) => "a node itself speaks only http://; https:// needs the port of its proxy",
     };
-    Failure::new(Exit::Unreachable, "tls", format!("no secure connection to {url}: {error}")).hint(hint)
+    Failure::new(Exit::Unreachable, codes::TLS, format!("no secure connection to {url}: {error}")).hint(hint)
 }

@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use synod_api::client::{self, HttpError, Pool, RequestTimeout, Url, http};
+use synod_api::codes;
 use synod_api::types::{
     AccountView, BlockReference, BlockView, CallRequest, CallView, CertificateView, CodeView, CommitteeView,
     ErrorCode, EstimateView, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage, LogsRequest,
@@ -38,9 +39,9 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// The timeout of a long poll. The server holds such a request for up to 30 s.
 const POLL_TIMEOUT: Duration = Duration::from_secs(40);
 /// The error code for a request that a proxy rejects as too large.
-const TOO_LARGE: &str = "request_too_large";
+const TOO_LARGE: &str = codes::REQUEST_TOO_LARGE;
 /// The error code for a response that cannot be parsed.
-const UNREADABLE: &str = "not_a_node";
+const UNREADABLE: &str = codes::NOT_A_NODE;
 /// The interval at which `Node::pause` checks for Ctrl-C while it sleeps.
 const PAUSE_SLICE: Duration = Duration::from_millis(50);
 
@@ -373,15 +374,15 @@ impl Node {
         let message =
             format!("the node at {} is busy: it runs, but did not answer {method} in time", self.url());
         CallError::Silent(
-            Failure::new(Exit::Unreachable, "busy", message)
+            Failure::new(Exit::Unreachable, codes::BUSY, message)
                 .hint("try again shortly, or ask another node with --rpc"),
         )
     }
 
     fn no_answer(&self, error: HttpError) -> CallError {
         let message = format!("the node at {} does not answer: {error}", self.url());
-        let failure =
-            Failure::new(Exit::Unreachable, "node_unreachable", message).hint(&self.located().how_to_start);
+        let failure = Failure::new(Exit::Unreachable, codes::NODE_UNREACHABLE, message)
+            .hint(&self.located().how_to_start);
         match error {
             HttpError::Interrupted => CallError::Interrupted,
             HttpError::Connect(_) => CallError::Unreachable(failure),
@@ -433,7 +434,7 @@ impl From<CallError> for Failure {
             CallError::Unreachable(failure) | CallError::Denied(failure) | CallError::Silent(failure) => {
                 failure
             }
-            CallError::Interrupted => Self::new(Exit::Interrupted, "interrupted", "interrupted"),
+            CallError::Interrupted => Self::new(Exit::Interrupted, codes::INTERRUPTED, "interrupted"),
         }
     }
 }

@@ -15,6 +15,7 @@ pub mod trust;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use synod_api::codes;
 use synod_api::types::{ProofView, TransactionView};
 use synod_types::{Address, Bytes, Header, Height, U256};
 
@@ -126,5 +127,9 @@ impl ProofFile {
 
 /// Returns the failure for a proof that does not hold.
 pub fn refuted(problem: String) -> Failure {
-    Failure::new(Exit::Verification, "proof_refuted", format!("the proof failed verification: {problem}"))
+    Failure::new(
+        Exit::Verification,
+        codes::PROOF_REFUTED,
+        format!("the proof failed verification: {problem}"),
+    )
 }

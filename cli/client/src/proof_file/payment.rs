@@ -2,6 +2,7 @@
 //! the result with the payment that the caller expects.
 
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::{LogView, ReceiptView, TransactionView};
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
@@ -102,11 +103,11 @@ impl ProvenPayment {
         if self.receipt.output.starts_with(&[0; 32]) {
             let message =
                 "the token returned false and reports no transfer to the recipient, so this is not a payment";
-            return Err(Failure::new(Exit::Refused, "transaction_failed", message));
+            return Err(Failure::new(Exit::Refused, codes::TRANSACTION_FAILED, message));
         }
         let message =
             "the token reports no transfer to the recipient, so the proof does not show that tokens arrived";
-        Err(Failure::new(Exit::Indeterminate, "outcome_unclear", message)
+        Err(Failure::new(Exit::Indeterminate, codes::OUTCOME_UNCLEAR, message)
             .hint("check the recipient's balance at your own node"))
     }
 
@@ -133,7 +134,7 @@ pub fn verdict_of(receipt: &ReceiptView) -> Outcome<()> {
     match receipt.succeeded {
         false => Err(Failure::new(
             Exit::Refused,
-            "transaction_failed",
+            codes::TRANSACTION_FAILED,
             "the transaction is in a block but failed; the fee was still paid",
         )),
         true => Ok(()),

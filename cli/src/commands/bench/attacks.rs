@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde::Serialize;
 use serde_json::json;
+use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_ledger::log::bench::Percentiles;
 use synod_node::attack::Attack;
@@ -169,7 +170,7 @@ impl Attacks {
 fn leadership(connection: &mut Connection) -> Outcome<(u64, usize)> {
     let status: StatusView = connection.call("synod_status", json!([]))?;
     let (term, leader) =
-        leads(&status.facts).ok_or_else(|| Failure::failed("bench", "the committee has no leader"))?;
+        leads(&status.facts).ok_or_else(|| Failure::failed(codes::BENCH, "the committee has no leader"))?;
     Ok((term, leader as usize))
 }
 

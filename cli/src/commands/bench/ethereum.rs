@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
+use synod_api::codes;
 use synod_ledger::log::bench::Percentiles;
 use synod_types::ethereum::EthereumKey;
 use synod_types::genesis::Ordering;
@@ -163,7 +164,7 @@ fn until(what: &str, mut holds: impl FnMut() -> Outcome<bool>) -> Outcome<Durati
     let begun = Instant::now();
     while !holds()? {
         if begun.elapsed() > TIMEOUT {
-            return Err(Failure::failed("bench", format!("waited {TIMEOUT:?} for {what}")));
+            return Err(Failure::failed(codes::BENCH, format!("waited {TIMEOUT:?} for {what}")));
         }
         sleep_until(Instant::now() + PAUSE)?;
     }

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
+use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_ledger::log::bench::Percentiles;
 use synod_testnet::accounts::dev_key;
@@ -176,7 +177,7 @@ impl Member {
             }
             if begun.elapsed() > TIMEOUT {
                 let message = format!("a transfer is not final after {TIMEOUT:?}");
-                return Err(Failure::failed("bench", message));
+                return Err(Failure::failed(codes::BENCH, message));
             }
             std::thread::sleep(PAUSE);
         }

@@ -12,6 +12,7 @@ use clap::{Args, ValueEnum};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_api::client::Url;
+use synod_api::codes;
 use synod_files::listing;
 use synod_node::config::{Config, Size};
 use synod_node::driver::growth::{self, CatchUp, Loaded, Written};
@@ -82,7 +83,7 @@ struct GrowthResult {
 }
 
 fn failed(error: impl std::fmt::Display) -> Failure {
-    Failure::failed("bench", error.to_string())
+    Failure::failed(codes::BENCH, error.to_string())
 }
 
 impl Growth {
@@ -94,7 +95,7 @@ impl Growth {
         let folder = scratch.path.as_path();
         let rpc = unused().map_err(failed)?;
         if listing::read_dir(&folder).is_ok_and(|mut files| files.next().is_some()) {
-            return Err(Failure::usage("not_empty", format!("{} is not empty", folder.display()))
+            return Err(Failure::usage(codes::NOT_EMPTY, format!("{} is not empty", folder.display()))
                 .hint("specify a new directory"));
         }
         let cache = self.cache.map(|size| format!("storage.cache = \"{size}\"\n")).unwrap_or_default();

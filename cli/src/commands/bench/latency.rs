@@ -10,6 +10,7 @@ use clap::Args;
 use serde::Serialize;
 use serde_json::json;
 use synod_api::client::Url;
+use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_node::config::{CommitteeConfig, Span};
 use synod_types::genesis::Ordering;
@@ -98,7 +99,7 @@ impl Latency {
         let too_slow = |rate: &&u32| (self.length * **rate).as_secs() < FEWEST_SAMPLES.into();
         let Some(rate) = self.rate.iter().find(too_slow) else { return Ok(()) };
         let message = format!("at --rate {rate}, a step would time fewer than {FEWEST_SAMPLES} transfers");
-        Err(Failure::usage("usage", message)
+        Err(Failure::usage(codes::USAGE, message)
             .hint(format!("give --for {} or more", FEWEST_SAMPLES.div_ceil(*rate))))
     }
 
@@ -160,7 +161,7 @@ impl Latency {
         if result.counted < count {
             let message =
                 format!("only {} of {count} transfers became final at {rate} per second", result.counted);
-            return Err(Failure::failed("bench", message).hint("choose a lower --rate"));
+            return Err(Failure::failed(codes::BENCH, message).hint("choose a lower --rate"));
         }
         agree(network, tip(&mut Connection::open(node)?)?)?;
         Ok(result)

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_ledger::log::bench::Percentiles;
 use synod_node::miner::{Job, JobId, Kernel, Miner, NONCES, Settings, Share, measure};
 use synod_types::U256;
@@ -92,7 +93,7 @@ impl MineBench {
 fn search(threads: usize, duration: Duration, stops: u32) -> Outcome<Search> {
     let settings = Settings { kernel: Kernel::best(), threads, polite: true, share: Share::FULL };
     let miner =
-        Miner::start(settings, |_| ()).map_err(|error| Failure::failed("miner", error.to_string()))?;
+        Miner::start(settings, |_| ()).map_err(|error| Failure::failed(codes::MINER, error.to_string()))?;
     miner.search(endless(0));
     let before = miner.snapshot();
     std::thread::sleep(duration);

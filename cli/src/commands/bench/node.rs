@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::{BlockReference, SolveOutcome, TemplateView};
 use synod_consensus::pow::Target;
 use synod_ledger::log::bench::Percentiles;
@@ -147,7 +148,7 @@ struct Started {
 
 impl Started {
     fn new(folder: &Path, pow: ProofOfWork, threads: usize, sync: bool) -> Outcome<Self> {
-        let failed = |error: &dyn std::fmt::Display| Failure::failed("bench", error.to_string());
+        let failed = |error: &dyn std::fmt::Display| Failure::failed(codes::BENCH, error.to_string());
         std::fs::create_dir_all(folder).map_err(|error| Failure::file(folder, &error))?;
         let path = folder.join("genesis.json");
         std::fs::write(&path, genesis(pow).to_json()).map_err(|error| Failure::file(&path, &error))?;
@@ -212,7 +213,10 @@ impl Started {
                 let view = client.solve(&template.template_id, 0, template.min_time, nonce)?;
                 if view.outcome != SolveOutcome::Accepted {
                     let reason = view.reason.unwrap_or_default();
-                    return Err(Failure::failed("bench", format!("the node rejected a solution: {reason}")));
+                    return Err(Failure::failed(
+                        codes::BENCH,
+                        format!("the node rejected a solution: {reason}"),
+                    ));
                 }
                 Ok((begun, waiting.join().expect("waiting does not panic")))
             })?;
@@ -229,7 +233,10 @@ impl Started {
         let begun = Instant::now();
         while self.client.status()?.mining.is_none_or(|mining| mining.hash_rate == 0) {
             if begun.elapsed() > TIMEOUT {
-                return Err(Failure::failed("bench", "the node did not begin to mine in time".to_owned()));
+                return Err(Failure::failed(
+                    codes::BENCH,
+                    "the node did not begin to mine in time".to_owned(),
+                ));
             }
             self.client.pause(Duration::from_millis(100))?;
         }
@@ -269,7 +276,7 @@ fn await_tip(client: &Node, template: &TemplateView) -> Outcome<TemplateView> {
 
 /// Finds a nonce that solves the template with an extra nonce of zero and an unchanged timestamp.
 fn solve(template: &TemplateView) -> Outcome<u32> {
-    let strange = || Failure::failed("bench", "the template cannot be solved".to_owned());
+    let strange = || Failure::failed(codes::BENCH, "the template cannot be solved".to_owned());
     let mut header: [u8; 80] = template.header.as_ref().try_into().map_err(|_| strange())?;
     let (rest, _) = template.commitment.split_last_chunk::<8>().ok_or_else(strange)?;
     let commitment = synod_types::hash::sha256(&[rest, &0_u64.to_be_bytes()]);

@@ -20,6 +20,7 @@ use alloy_primitives::B256;
 use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
+use synod_api::codes;
 use synod_ledger::log::bench::Percentiles;
 use synod_node::config::Config;
 use synod_node::rpc::ordered::OrderedView;
@@ -223,7 +224,7 @@ impl Member {
     /// # Errors
     /// Fails if the member cannot start, or stops because of an error.
     pub(super) fn run(self) -> Outcome<()> {
-        let failed = |error: &dyn std::fmt::Display| Failure::failed("bench", error.to_string());
+        let failed = |error: &dyn std::fmt::Display| Failure::failed(codes::BENCH, error.to_string());
         let config = Config::read(&self.config).map_err(|error| failed(&error))?;
         let log = config.folder.join("logs").join("node.log");
         synod_node::run::run_opaque(config, &log).map_err(|error| failed(&error))
@@ -271,8 +272,8 @@ impl OrderingBench {
     ) -> Outcome<OrderingResult> {
         let model = fault_model(ordering).unwrap_or(FaultModel::Byzantine);
         let nodes = self.nodes.map_or_else(|| usual_members(ordering), usize::from);
-        let quorums =
-            Quorums::new(nodes, model).map_err(|error| Failure::usage("committee", error.to_string()))?;
+        let quorums = Quorums::new(nodes, model)
+            .map_err(|error| Failure::usage(codes::COMMITTEE, error.to_string()))?;
         let mut steps = Vec::new();
         for load in loads {
             progress.say(format!("{ordering}: {}", load.title()));
@@ -495,8 +496,9 @@ impl Lane {
                 }
                 answer => answer?,
             };
-            let answer: Value = serde_json::from_slice(&answer)
-                .map_err(|error| Failure::failed("bench", format!("cannot parse a response: {error}")))?;
+            let answer: Value = serde_json::from_slice(&answer).map_err(|error| {
+                Failure::failed(codes::BENCH, format!("cannot parse a response: {error}"))
+            })?;
             if answer.get("result").is_some() {
                 break;
             }
@@ -504,7 +506,7 @@ impl Lane {
             // After `not_ready`, another member may be the leader. After `busy`, retry with the same member.
             let is_elsewhere = refusal.contains("\"not_ready\"");
             if !(is_elsewhere || refusal.contains("\"busy\"")) || Instant::now() > window.to + TIMEOUT {
-                return Err(Failure::failed("bench", format!("the node rejected a payload: {refusal}")));
+                return Err(Failure::failed(codes::BENCH, format!("the node rejected a payload: {refusal}")));
             }
             if is_elsewhere {
                 line.ask_the_next()?;
@@ -591,7 +593,7 @@ fn count(folders: impl Iterator<Item = PathBuf>, sent: &[Lane], quorum: usize) -
             }
             Ok(())
         });
-        read.map_err(|error| Failure::failed("bench", format!("{}: {error}", folder.display())))?;
+        read.map_err(|error| Failure::failed(codes::BENCH, format!("{}: {error}", folder.display())))?;
         held.push(own);
         skipped.push(lacks);
     }

@@ -11,6 +11,7 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 use serde_json::json;
+use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_testnet::plan::MOST_NODES;
 use synod_types::TransactionId;
@@ -138,7 +139,8 @@ impl Transfers {
         let disk = DiskSync::measure(&scratch)?;
         let named = context.named_nodes()?;
         if !named.is_empty() && (self.nodes.is_some() || self.accounts.is_some()) {
-            let failure = Failure::usage("bench", "--nodes and --accounts cannot change a running network");
+            let failure =
+                Failure::usage(codes::BENCH, "--nodes and --accounts cannot change a running network");
             return Err(
                 failure.hint("omit --rpc and unset SYNOD_RPC, so that the benchmark starts a network")
             );
@@ -158,7 +160,7 @@ impl Transfers {
         let status: StatusView = connection.call("synod_status", json!([]))?;
         if status.ordering == "pow" {
             let message = "nothing is ever final on a mined chain: this benchmark measures committees";
-            return Err(Failure::usage("ordering", message));
+            return Err(Failure::usage(codes::ORDERING, message));
         }
         let terms = Terms::of(&status, &mut connection)?;
         progress.say("funding the paying accounts");

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_files::listing;
 use synod_vm::bench::{
     Program, cold_code, contract_programs, geometric_mean, measure, measure_interpreted, official,
@@ -105,7 +106,7 @@ impl VmBench {
         let mut contracts = precompiles();
         contracts.retain(|contract| is_wanted(&format!("precompiles {}", contract.name)));
         if all.is_empty() && contracts.is_empty() {
-            return Err(Failure::usage("no_program", "no program's name matches")
+            return Err(Failure::usage(codes::NO_PROGRAM, "no program's name matches")
                 .hint("`synod bench vm` runs all programs and shows their names"));
         }
         let round = Duration::from_millis(self.milliseconds);
@@ -175,7 +176,7 @@ fn read(folder: &Path) -> Outcome<Vec<Program>> {
         let text = std::fs::read_to_string(&path).map_err(|error| Failure::file(&path, &error))?;
         let stem = path.file_stem().unwrap_or_default().to_string_lossy();
         let found = official(&stem, &text).map_err(|error| {
-            Failure::failed("bad_program", format!("{}: {error}", path.display()))
+            Failure::failed(codes::BAD_PROGRAM, format!("{}: {error}", path.display()))
                 .hint("a program must be a JSON file in the format of Ethereum's state tests")
         })?;
         all.extend(found);

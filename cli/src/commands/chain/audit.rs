@@ -8,6 +8,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_types::{Bytes, Height, Position, PublicKey, codec};
 
 use self::compare::{Claim, Extent, Findings, Liar, contradictions, extent, hash_at};
@@ -96,7 +97,7 @@ impl Audit {
             self.nodes.iter().map(|node| Source::open(node, context)).collect::<Outcome<_>>()?;
         if let Some(other) = sources.iter().find(|source| source.network() != sources[0].network()) {
             let names = format!("{} and {} belong to different networks", sources[0].name, other.name);
-            return Err(Failure::new(Exit::Verification, "wrong_network", names));
+            return Err(Failure::new(Exit::Verification, codes::WRONG_NETWORK, names));
         }
         let Extent { agreed, parted } = extent(&sources)?;
         let Findings { fork, liars } = contradictions(&sources, parted)?;
@@ -160,7 +161,7 @@ impl Audited {
         let lied = |code, problem| Failure::new(Exit::Verification, code, problem);
         match (self.fork.first(), self.parted) {
             (Some(Certified { height, .. }), _) => Err(lied(
-                "forked",
+                codes::FORKED,
                 format!("two blocks are certified at height {height}: {names} signed both"),
             )
             .hint(
@@ -168,12 +169,12 @@ impl Audited {
                  agree on one chain",
             )),
             (None, _) if !self.liars.is_empty() => Err(lied(
-                "contradiction",
+                codes::CONTRADICTION,
                 format!("these members signed two blocks for the same slot: {names}"),
             )
             .hint("`synod validator remove NAME` removes a member")),
             (None, Some(height)) => Err(Failure::failed(
-                "chains_differ",
+                codes::CHAINS_DIFFER,
                 format!("nodes have different blocks at height {height}"),
             )
             .hint("no member is proven to have signed both; `synod chain diff` compares two nodes")),

@@ -9,6 +9,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::{AccountView, BlockReference, BlockTransactions, BlockView};
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
@@ -104,7 +105,7 @@ impl Diff {
         if hashes.0 != hashes.1 {
             return Err(Failure::new(
                 Exit::Verification,
-                "wrong_network",
+                codes::WRONG_NETWORK,
                 format!("{} and {} belong to different networks", left.name, right.name),
             ));
         }
@@ -115,13 +116,13 @@ impl Diff {
         match (found.parted(), found.agree) {
             (_, true) => Ok(()),
             (true, false) => Err(Failure::failed(
-                "chains_differ",
+                codes::CHAINS_DIFFER,
                 format!("the chains diverge after block {}", found.common.height),
             )
             .hint("under proof of work, the nodes agree on the heavier chain once they are connected")),
             (false, false) => Err(Failure::new(
                 Exit::Verification,
-                "state_differs",
+                codes::STATE_DIFFERS,
                 "equal blocks led to different accounts, so one of the nodes is wrong",
             )
             .hint(

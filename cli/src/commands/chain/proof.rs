@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::ProofView;
 use synod_client::check::proofs;
 use synod_types::address::format_address;
@@ -77,7 +78,7 @@ impl Proof {
         };
         if path.is_file() && synod_node::identity::address_in(&path).is_ok_and(|key| key.is_some()) {
             let message = format!("{} holds a key, and will not be replaced", path.display());
-            return Err(Failure::failed("exists", message).hint("choose another file with --out"));
+            return Err(Failure::failed(codes::EXISTS, message).hint("choose another file with --out"));
         }
         std::fs::write(&path, text).map_err(|error| Failure::file(&path, &error))?;
         // A certificate can be verified from the genesis. Without one, the verifier must trust a block hash.

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_node::driver::{
     ArchiveCheck, ArchiveError, Exported, FolderCheck, Imported, NodeError, Selection, archive_network,
     check_archive, check_folder, export_chain, import_chain,
@@ -93,11 +94,14 @@ fn node_folder(named: &Path, context: &Context) -> Outcome<PathBuf> {
     candidates
         .find(|folder| folder.join(GENESIS_FILE).is_file() && folder.join("node.toml").is_file())
         .ok_or_else(|| {
-            Failure::usage("no_node_folder", format!("{} is not a node's data directory", named.display()))
-                .hint(
-                    "the first argument must be the directory with node.toml and genesis.json, or a node of \
+            Failure::usage(
+                codes::NO_NODE_FOLDER,
+                format!("{} is not a node's data directory", named.display()),
+            )
+            .hint(
+                "the first argument must be the directory with node.toml and genesis.json, or a node of \
                  the local network, such as node0",
-                )
+            )
         })
 }
 
@@ -105,19 +109,23 @@ fn failure(error: &ArchiveError) -> Failure {
     let message = error.to_string();
     match error {
         ArchiveError::Node(NodeError::Home(HomeError::Locked(_))) => Failure::failed(
-            "node_running",
+            codes::NODE_RUNNING,
             "the node is running, and an import needs exclusive access to its data directory",
         )
         .hint("stop the node first; on the local network: `synod testnet stop NODE`"),
-        ArchiveError::Node(_) => Failure::failed("unreadable_folder", message),
+        ArchiveError::Node(_) => Failure::failed(codes::UNREADABLE_FOLDER, message),
         ArchiveError::File { path, source } => Failure::file(path, source),
-        ArchiveError::Unreadable { .. } => Failure::new(Exit::Verification, "unreadable_archive", message),
-        ArchiveError::Refused { .. } => Failure::new(Exit::Verification, "block_refused", message),
-        ArchiveError::DiskFull(_) => Failure::failed("disk_full", message)
+        ArchiveError::Unreadable { .. } => {
+            Failure::new(Exit::Verification, codes::UNREADABLE_ARCHIVE, message)
+        }
+        ArchiveError::Refused { .. } => Failure::new(Exit::Verification, codes::BLOCK_REFUSED, message),
+        ArchiveError::DiskFull(_) => Failure::failed(codes::DISK_FULL, message)
             .hint("free some space (or inodes: `df -i`), and run the same command again"),
-        ArchiveError::Missing(_) => Failure::failed("blocks_missing", message),
-        ArchiveError::Damaged(_) => Failure::new(Exit::Verification, "unreadable_folder", message),
-        ArchiveError::Incomplete { .. } => Failure::new(Exit::Verification, "incomplete_archive", message),
+        ArchiveError::Missing(_) => Failure::failed(codes::BLOCKS_MISSING, message),
+        ArchiveError::Damaged(_) => Failure::new(Exit::Verification, codes::UNREADABLE_FOLDER, message),
+        ArchiveError::Incomplete { .. } => {
+            Failure::new(Exit::Verification, codes::INCOMPLETE_ARCHIVE, message)
+        }
     }
 }
 
@@ -180,7 +188,7 @@ impl Check {
                 "restart the node: it checks its files in the background, and repairs this file".to_owned()
             }
         };
-        Err(Failure::new(Exit::Verification, "damaged", "the data directory is damaged").hint(hint))
+        Err(Failure::new(Exit::Verification, codes::DAMAGED, "the data directory is damaged").hint(hint))
     }
 
     fn archive(&self, context: &Context) -> Outcome<()> {
@@ -189,7 +197,8 @@ impl Check {
         let nearby = [path.with_file_name(GENESIS_FILE), context.home()?.testnet().join(GENESIS_FILE)];
         let genesis = match &self.genesis {
             Some(file) => Some(
-                read_genesis_file(file).map_err(|error| Failure::usage("bad_genesis", error.to_string()))?,
+                read_genesis_file(file)
+                    .map_err(|error| Failure::usage(codes::BAD_GENESIS, error.to_string()))?,
             ),
             None => nearby
                 .iter()
@@ -214,7 +223,8 @@ impl Check {
         }
         context.output.result(&checked);
         if checked.0.is_cut {
-            let failure = Failure::new(Exit::Verification, "incomplete_archive", "the archive is truncated");
+            let failure =
+                Failure::new(Exit::Verification, codes::INCOMPLETE_ARCHIVE, "the archive is truncated");
             return Err(failure.hint("export to the same archive again to complete it, or use another copy"));
         }
         Ok(())
@@ -249,7 +259,7 @@ impl fmt::Display for Told<FolderCheck> {
 impl Export {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         if let Some((from, to)) = self.from.zip(self.to).filter(|(from, to)| from > to) {
-            let failure = Failure::usage("reversed_range", format!("--from {from} is above --to {to}"));
+            let failure = Failure::usage(codes::REVERSED_RANGE, format!("--from {from} is above --to {to}"));
             return Err(failure.hint(format!("write --from {to} --to {from}")));
         }
         let folder = node_folder(&self.folder, context)?;

@@ -10,6 +10,7 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use serde_json::json;
+use synod_api::codes;
 use synod_api::types::{StatusView, TransactionStatus, TransactionStatusView};
 use synod_client::{Check, Checked};
 use synod_types::address::format_address;
@@ -152,7 +153,7 @@ impl Tx {
                 return Ok(self.replaced(&node.checked_transaction(rival)?.value, has_committee));
             }
         }
-        Ok(Failure::failed("not_found", format!("the node does not know {}", self.id))
+        Ok(Failure::failed(codes::NOT_FOUND, format!("the node does not know {}", self.id))
             .hint("either it was never submitted to this node, or it was replaced or dropped, or it is older than the node's index"))
     }
 
@@ -167,7 +168,7 @@ impl Tx {
         };
         let message =
             format!("{} was replaced by {} with the same sender and nonce, {place}", self.id, by.id);
-        Failure::failed("replaced", message)
+        Failure::failed(codes::REPLACED, message)
             .hint(format!("`synod chain tx {}` shows the one that replaced it", by.id))
             .details(json!({ "replaced_by": by.id.to_string() }))
     }

@@ -4,6 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_types::address::format_address;
 
 use super::{ContractSession, interface_of};
@@ -41,7 +42,7 @@ impl Add {
             .name
             .to_ascii_lowercase()
             .parse()
-            .map_err(|error| Failure::usage("bad_name", format!("{}: {error}", self.name)))?;
+            .map_err(|error| Failure::usage(codes::BAD_NAME, format!("{}: {error}", self.name)))?;
         contracts.book.demand_free(&name, &contracts.session.names)?;
         let address = contracts.session.names.account(&self.address)?.address;
         let abi = self.artifact.as_deref().map(interface_of).transpose()?;

@@ -5,6 +5,7 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use serde_json::Value;
+use synod_api::codes;
 use synod_api::types::{CallRequest, CallView};
 use synod_types::amount::parse_amount;
 use synod_types::{Bytes, U256};
@@ -64,7 +65,7 @@ impl CallCommand {
         let from = self.from.as_deref().map(|from| contracts.session.names.account(from)).transpose()?;
         let Some(function) = &self.function else {
             let name = found.account.short();
-            return Err(Failure::usage("usage", format!("specify which function of {name} to call"))
+            return Err(Failure::usage(codes::USAGE, format!("specify which function of {name} to call"))
                 .hint(format!("its functions:{}", functions(found.interface()?))));
         };
         let asked = found.asked(Some(function), &self.arguments, &contracts)?;
@@ -98,7 +99,7 @@ fn undone(view: &CallView, found: &Found, decoder: Decoder<'_>) -> Failure {
     let stopped = view.reason.as_deref();
     let address = Some(found.account.address);
     let reason = decoder.with_abis(&found.abi).reason(&view.output, stopped, address);
-    Failure::new(Exit::Refused, "call_failed", format!("the contract reverted the call: {reason}"))
+    Failure::new(Exit::Refused, codes::CALL_FAILED, format!("the contract reverted the call: {reason}"))
         .details(serde_json::json!({"reason": reason, "output": view.output}))
 }
 

@@ -4,6 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_types::Address;
 use synod_types::address::format_address;
 
@@ -163,7 +164,7 @@ impl Deploy {
         let names = &contracts.session.names;
         let Some(given) = &self.name else { return Ok(contracts.book.free_name(source, names)) };
         given.to_ascii_lowercase().parse().map_err(|error| {
-            Failure::usage("bad_name", format!("{given}: {error}")).hint("names are case-insensitive")
+            Failure::usage(codes::BAD_NAME, format!("{given}: {error}")).hint("names are case-insensitive")
         })
     }
 }
@@ -174,8 +175,11 @@ fn demand_payable(artifact: &Artifact) -> Outcome<()> {
     if abi.constructor.as_ref().is_some_and(|constructor| constructor.state_mutability == Payable) {
         return Ok(());
     }
-    Err(Failure::usage("not_payable", "the contract's constructor is not payable, so it cannot receive SYN")
-        .hint("omit --value"))
+    Err(Failure::usage(
+        codes::NOT_PAYABLE,
+        "the contract's constructor is not payable, so it cannot receive SYN",
+    )
+    .hint("omit --value"))
 }
 
 impl fmt::Display for Deployed {

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::{BlockReference, Cursor, ErrorCode, LogItem, LogsFilter, LogsRequest, StatusView};
 use synod_types::{B256, Height};
 
@@ -73,7 +74,7 @@ impl Events {
         let tip = contracts.session.status.head.height.0;
         let from = self.from_block.unwrap_or(tip.saturating_sub(RECENT - 1));
         if let Some(to) = self.to_block.filter(|to| *to < from) {
-            return Err(Failure::usage("bad_range", format!("block {to} is before block {from}")));
+            return Err(Failure::usage(codes::BAD_RANGE, format!("block {to} is before block {from}")));
         }
         let mut printer = EventPrinter {
             context,
@@ -135,8 +136,11 @@ impl EventPrinter<'_> {
     fn poll(&mut self) -> Result<(), CallError> {
         let StatusView { head, genesis_hash, .. } = self.session.node.status()?;
         if genesis_hash != self.session.network.genesis_hash {
-            let failure =
-                Failure::new(Exit::Verification, "wrong_network", "the node now belongs to another network");
+            let failure = Failure::new(
+                Exit::Verification,
+                codes::WRONG_NETWORK,
+                "the node now belongs to another network",
+            );
             return Err(CallError::Denied(
                 failure.hint("if the test network was reset, run the command again"),
             ));
@@ -176,7 +180,7 @@ impl EventPrinter<'_> {
                 "a reorganisation removed at least {REMEMBERED_EVENTS} events, and older ones may be gone too"
             );
             return Err(CallError::Denied(
-                Failure::failed("too_deep", message).hint("run the command again"),
+                Failure::failed(codes::TOO_DEEP, message).hint("run the command again"),
             ));
         }
         Ok(())
@@ -224,7 +228,7 @@ impl EventPrinter<'_> {
             return Ok(());
         }
         Err(CallError::Silent(
-            Failure::failed("busy", "the chain changed while its events were read").hint("try again"),
+            Failure::failed(codes::BUSY, "the chain changed while its events were read").hint("try again"),
         ))
     }
 

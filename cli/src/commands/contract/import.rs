@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde::Serialize;
 use synod_api::catalogue::CatalogueEntry;
+use synod_api::codes;
 use synod_files::write::Existing;
 
 use crate::context::Context;
@@ -65,7 +66,7 @@ impl Import {
                 "{} has no artifact with runtime code",
                 std::path::absolute(&self.folder).unwrap_or(self.folder).display()
             );
-            return Err(Failure::usage("no_contract", message)
+            return Err(Failure::usage(codes::NO_CONTRACT, message)
                 .hint("build the project with `forge build` or `npx hardhat compile`, and name its folder"));
         }
         let found = contracts.len();

@@ -16,6 +16,7 @@ use std::path::Path;
 use alloy_json_abi::JsonAbi;
 use clap::{Args, Subcommand};
 use synod_api::catalogue::ContractView;
+use synod_api::codes;
 use synod_api::types::BlockReference;
 use synod_types::{Address, Bytes, Height};
 
@@ -163,8 +164,8 @@ impl Found {
             let message = format!("the interface of {} is not known to this wallet", self.account.short());
             let hint = "pass the interface with --abi ARTIFACT, or save it: synod contract add NAME ADDRESS ARTIFACT";
             match &self.code_match {
-                Some(ambiguous) => Failure::usage("no_interface", format!("{message}; its code is {}", shown(ambiguous))).hint(hint),
-                None => Failure::usage("no_interface", message)
+                Some(ambiguous) => Failure::usage(codes::NO_INTERFACE, format!("{message}; its code is {}", shown(ambiguous))).hint(hint),
+                None => Failure::usage(codes::NO_INTERFACE, message)
                     .hint(format!("`synod contract import FOLDER` reads a Foundry or Hardhat build; otherwise {hint}")),
             }
         })
@@ -176,13 +177,13 @@ impl Found {
         let Some(function) = function else { return Ok(Asked::plain(Bytes::new(), "a plain payment")) };
         if function.starts_with("0x") {
             let data = alloy_primitives::hex::decode(function).map_err(|_| {
-                Failure::usage("bad_data", format!("{function} is not call data"))
+                Failure::usage(codes::BAD_DATA, format!("{function} is not call data"))
                     .hint("pass a function name, or 0x followed by pairs of hex digits")
             })?;
             return match words {
                 [] => Ok(Asked::plain(data.into(), "a call with raw data")),
                 _ => Err(Failure::usage(
-                    "argument_count",
+                    codes::ARGUMENT_COUNT,
                     "raw call data already contains the arguments; remove the extra arguments",
                 )),
             };
@@ -240,7 +241,7 @@ impl Asked {
 fn interface_of(artifact: &str) -> Outcome<JsonAbi> {
     let name = Path::new(artifact).display();
     Artifact::load(artifact)?.abi.ok_or_else(|| {
-        Failure::usage("no_interface", format!("{name} is bytecode without an interface"))
+        Failure::usage(codes::NO_INTERFACE, format!("{name} is bytecode without an interface"))
             .hint("pass a JSON artifact from the compiler")
     })
 }

@@ -4,6 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_types::address::format_address;
 
 use super::ContractSession;
@@ -30,7 +31,7 @@ impl Remove {
         let mut book = ContractSession::open(context)?.book;
         let entry = book.named(&self.name).cloned().ok_or_else(|| {
             Failure::failed(
-                "unknown_name",
+                codes::UNKNOWN_NAME,
                 format!("this wallet has no contract called {}", in_quotes(&self.name)),
             )
             .hint("`synod contract list` shows the names")

@@ -4,6 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_types::U256;
 
 use super::transact::{Transact, TransactOptions};
@@ -87,10 +88,12 @@ impl SendCommand {
         };
         let done = transact.run(|| Ok(()), |_| Ok(()));
         let done = done.map_err(|failure| match &found.abi {
-            Some(abi) if self.function.is_none() && failure.code() == "would_fail" => failure.hint(format!(
-                "nothing was sent; --force sends it anyway; to call a function, name it:{}",
-                functions(abi)
-            )),
+            Some(abi) if self.function.is_none() && failure.code() == codes::WOULD_FAIL => {
+                failure.hint(format!(
+                    "nothing was sent; --force sends it anyway; to call a function, name it:{}",
+                    functions(abi)
+                ))
+            }
             _ => failure,
         })?;
         let verdict = done.verdict();

@@ -3,6 +3,7 @@
 
 use alloy_json_abi::JsonAbi;
 use clap::Args;
+use synod_api::codes;
 use synod_api::types::{CallRequest, LogView, ReceiptView, TransactionStatusView};
 use synod_types::amount::format_syn;
 use synod_types::{Bytes, U256};
@@ -191,7 +192,7 @@ impl Done<'_> {
     pub(super) fn verdict(&self) -> Outcome<()> {
         let Some(reason) = &self.reason else { return Ok(()) };
         let message = format!("the transaction is in a block but failed: {reason}; the fee was still paid");
-        Err(Failure::new(Exit::Refused, "transaction_failed", message)
+        Err(Failure::new(Exit::Refused, codes::TRANSACTION_FAILED, message)
             .hint(format!("`synod contract trace {}` shows where it failed", self.view.id))
             .details(serde_json::json!({"id": self.view.id.to_string(), "reason": reason})))
     }

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use synod_api::codes;
 use synod_api::diagnosis::{self, Answer, CommitteeFacts, Witness};
 use synod_api::types::{CommitteeView, Concern, EvidenceView, MemberView, NoVote, StatusView};
 use synod_types::committee::{Quorums, fault_model};
@@ -58,7 +59,8 @@ pub(super) fn examine(
             .map(|(name, lie)| format!("{} has misbehaved{lie}; {}", shown(name), against(&view, name))),
     );
     let mut concerns = concerns(&view, status);
-    let cause = found.iter().find(|one| ["other_genesis", "two_machines"].contains(&one.code.as_str()));
+    let cause =
+        found.iter().find(|one| [codes::OTHER_GENESIS, codes::TWO_MACHINES].contains(&one.code.as_str()));
     let mending = cause.map(|cause| cause.hint.as_str()).or_else(|| {
         missing_ones_run(&view, witnesses).then_some(
             "all members are running, so repair the connections between them; `synod chain peers` \
@@ -76,13 +78,13 @@ pub(super) fn examine(
         {
             concern.hint = against(&view, liar);
         } else if let Some(mending) =
-            mending.filter(|_| ["member_missing", "no_quorum"].contains(&concern.code.as_str()))
+            mending.filter(|_| [codes::MEMBER_MISSING, codes::NO_QUORUM].contains(&concern.code.as_str()))
         {
             mending.clone_into(&mut concern.hint);
         }
     }
     // The first serious problem becomes the error, and all others become warnings.
-    let illness = concerns.iter().position(|concern| concern.stops || concern.code == "no_vote");
+    let illness = concerns.iter().position(|concern| concern.stops || concern.code == codes::NO_VOTE);
     let others = concerns.iter().enumerate().filter(|(index, _)| Some(*index) != illness);
     warnings.extend(others.map(|(_, concern)| format!("{}; {}", concern.sentence, concern.hint)));
     match illness {
@@ -164,9 +166,9 @@ fn concerns(view: &CommitteeView, status: &StatusView) -> Vec<Concern> {
     });
     // Only the node knows how long its transactions have been pending, so adopt its own diagnosis, unless a
     // more serious problem was found above.
-    let is_moot = concerns.iter().any(|concern| concern.stops && concern.code != "view_change");
-    if let Some(undecided) = status.concerns.iter().find(|own| own.code == "undecided" && !is_moot) {
-        concerns.retain(|concern| concern.code != "view_change");
+    let is_moot = concerns.iter().any(|concern| concern.stops && concern.code != codes::VIEW_CHANGE);
+    if let Some(undecided) = status.concerns.iter().find(|own| own.code == codes::UNDECIDED && !is_moot) {
+        concerns.retain(|concern| concern.code != codes::VIEW_CHANGE);
         concerns.insert(0, undecided.clone());
     }
     concerns

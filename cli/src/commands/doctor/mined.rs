@@ -1,6 +1,7 @@
 //! Implements the checks of `synod doctor` for a proof-of-work network: whether new blocks arrive and, if
 //! not, why.
 
+use synod_api::codes;
 use synod_api::diagnosis::{CLOCK, CLOCK_DISPUTED, duration};
 use synod_api::types::{BlockReference, Concern, MiningView, StatusView};
 use synod_types::{Height, U256};
@@ -76,7 +77,7 @@ pub(super) fn gets_blocks(status: &StatusView, lowest_peer: Option<Height>) -> O
     // Without headers that prove the peers' heights, one false claim would fail the check.
     let lowest_peer = lowest_peer.map(|claimed| claimed.min(status.proven_height().unwrap_or(claimed)));
     match left_behind(status, lowest_peer).filter(|_| status.ready) {
-        Some(behind) => Err(ill("left_behind", format!("this node is {behind}")).hint(ASK_FOR_BLOCKS)),
+        Some(behind) => Err(ill(codes::LEFT_BEHIND, format!("this node is {behind}")).hint(ASK_FOR_BLOCKS)),
         None => Ok(()),
     }
 }
@@ -97,7 +98,7 @@ pub(super) fn examine(
         return Err(super::ill_of(&isolation));
     }
     behind_or_not_ready(status)?;
-    if let Some(ahead) = status.concerns.iter().find(|concern| concern.code == "chain_time") {
+    if let Some(ahead) = status.concerns.iter().find(|concern| concern.code == codes::CHAIN_TIME) {
         return Err(super::ill_of(ahead));
     }
     let time = status.test_time.unwrap_or_default();
@@ -136,16 +137,16 @@ pub(super) fn examine(
         format!("no new block: block {height} is {age} s old, although one is expected every {spacing} s");
     Err(match &status.mining {
         _ if status.has_external_miner() => {
-            ill("too_difficult", format!("{stuck}: a miner is working for this node, but has found no block yet"))
+            ill(codes::TOO_DIFFICULT, format!("{stuck}: a miner is working for this node, but has found no block yet"))
                 .hint("only a new block lowers the difficulty, so keep mining; the miner shows the expected time")
         }
         Some(mining) if mining.enabled => slow_miner(mining, &stuck),
         _ if status.peers == 0 => {
-            ill("nobody_mines", format!("{stuck}: this node does not mine and has no peers"))
+            ill(codes::NOBODY_MINES, format!("{stuck}: this node does not mine and has no peers"))
                 .hint("mine with `synod mine --to NAME`, set mining.enabled in node.toml, or add peers")
         }
         _ => ill(
-            "nobody_mines",
+            codes::NOBODY_MINES,
             format!(
                 "{stuck}: this node does not mine, and no block came from its {}; if anybody still mines, the next may take another {} or more",
 count(status.peers, "peer"), duration(age)
@@ -157,11 +158,11 @@ count(status.peers, "peer"), duration(age)
 
 fn slow_miner(mining: &MiningView, stuck: &str) -> Failure {
     let Some(expected) = own_seconds(mining).map(duration) else {
-        return ill("miner_idle", format!("{stuck}: the node's miner is on but idle"))
+        return ill(codes::MINER_IDLE, format!("{stuck}: the node's miner is on but idle"))
             .hint("the node's log says why the miner is idle; restart the node");
     };
     ill(
-        "too_difficult",
+        codes::TOO_DIFFICULT,
         format!(
             "{stuck}: at {} hashes per second, the node expects a block in {expected}",
             mining.hash_rate

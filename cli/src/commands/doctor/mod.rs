@@ -20,6 +20,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::diagnosis::{Answer, HASH_SPLIT, Witness, not_listed, of_network, of_wall_clock};
 use synod_api::types::{Concern, StatusView};
 
@@ -88,11 +89,14 @@ impl Doctor {
         let mut found = of_network(&witnesses, &names, now);
         let is_down =
             |name: &str| witnesses.iter().any(|one| one.name == name && matches!(one.answer, Answer::Nobody));
-        let fork =
-            found.iter().find(|one| one.code == "fork").cloned().or_else(|| folders::fork(context, is_down));
+        let fork = found
+            .iter()
+            .find(|one| one.code == codes::FORK)
+            .cloned()
+            .or_else(|| folders::fork(context, is_down));
         if fork.is_some() {
             // Do not advise restarting a member that stopped because of the fork.
-            found.retain(|one| one.code != "node_down");
+            found.retain(|one| one.code != codes::NODE_DOWN);
         }
         // Being absent from a closed network's allowlist is fatal only if the node has no connection at all.
         let is_connected = status.links.iter().any(|link| link.connected);
@@ -206,7 +210,7 @@ fn illness(witnesses: &[Witness], status: &StatusView, now: u64) -> Option<Conce
     // Since release 0.6.0, the clocks of a node's peers cause only a warning.
     let reported =
         |code| latest.concerns.iter().find(|concern| concern.code == code && concern.stops).cloned();
-    reported("disk_full").or_else(|| reported("clock")).or_else(|| of_wall_clock(latest, now))
+    reported(codes::DISK_FULL).or_else(|| reported(codes::CLOCK)).or_else(|| of_wall_clock(latest, now))
 }
 
 fn behind_or_not_ready(status: &StatusView) -> Outcome<()> {
@@ -215,7 +219,7 @@ fn behind_or_not_ready(status: &StatusView) -> Outcome<()> {
         let target = sync.target_height;
         let wait = "wait; `synod chain status` shows its progress";
         return Err(ill(
-            "syncing",
+            codes::SYNCING,
             format!(
                 "the node is catching up, at block {current} of {target}, and is waiting for {}",
                 sync.waiting_for
@@ -229,7 +233,7 @@ fn behind_or_not_ready(status: &StatusView) -> Outcome<()> {
     // Problems that stop the committee are diagnosed separately.
     if !status.ready && !status.concerns.iter().any(|concern| concern.stops) {
         let reason = status.reason.as_deref().unwrap_or("it has just started");
-        return Err(ill("not_ready", format!("the node is not ready: {reason}"))
+        return Err(ill(codes::NOT_READY, format!("the node is not ready: {reason}"))
             .hint("see the node's log for details"));
     }
     Ok(())

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use synod_api::codes;
 use synod_api::diagnosis::{Answer, Witness, of_network};
 use synod_api::types::StatusView;
 
@@ -40,7 +41,8 @@ pub(super) fn query_all(
     loop {
         let (witnesses, denials) = ask(&nodes, &answering.status)?;
         let found = of_network(&witnesses, names, now());
-        let are_apart = found.iter().any(|one| matches!(one.code.as_str(), "apart" | "one_way" | "split"));
+        let are_apart =
+            found.iter().any(|one| matches!(one.code.as_str(), codes::APART | codes::ONE_WAY | codes::SPLIT));
         if begun.elapsed() >= CONNECT_GRACE_PERIOD || !are_apart {
             warnings.extend(denials);
             return Ok(witnesses);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use synod_api::codes;
 use synod_node::files::{self, plain};
 use synod_types::amount::parse_amount;
 use synod_types::genesis::Contract;
@@ -42,16 +43,20 @@ impl<'a> Allocation<'a> {
     pub(super) fn add(&mut self, text: &str) -> Outcome<()> {
         let text = plain(text);
         let Some((account, amount)) = unquoted(&text).split_once('=') else {
-            return Err(Failure::usage("bad_alloc", format!("{text:?} is not an account with an amount"))
-                .hint("write NAME=AMOUNT or ADDRESS=AMOUNT, for example alice=1000000"));
+            return Err(Failure::usage(
+                codes::BAD_ALLOC,
+                format!("{text:?} is not an account with an amount"),
+            )
+            .hint("write NAME=AMOUNT or ADDRESS=AMOUNT, for example alice=1000000"));
         };
         let account = unquoted(account);
         let amount = unquoted(amount);
         self.doubt = self.doubt.take().or_else(|| doubt(amount));
         let address = recipient(self.context, account, false)?;
-        let amount = parse_amount(amount).map_err(|error| Failure::usage("bad_amount", error.to_string()))?;
+        let amount =
+            parse_amount(amount).map_err(|error| Failure::usage(codes::BAD_AMOUNT, error.to_string()))?;
         if self.balances.insert(address, amount).is_some() {
-            return Err(Failure::usage("funded_twice", format!("{account} is listed twice")));
+            return Err(Failure::usage(codes::FUNDED_TWICE, format!("{account} is listed twice")));
         }
         Ok(())
     }
@@ -80,9 +85,8 @@ impl<'a> Allocation<'a> {
         }
         if is_empty {
             let problem = format!("{}: the file lists no accounts", path.display());
-            return Err(
-                Failure::usage("bad_alloc", problem).hint("write one NAME=AMOUNT or ADDRESS=AMOUNT per line")
-            );
+            return Err(Failure::usage(codes::BAD_ALLOC, problem)
+                .hint("write one NAME=AMOUNT or ADDRESS=AMOUNT per line"));
         }
         Ok(())
     }

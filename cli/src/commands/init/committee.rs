@@ -8,6 +8,7 @@
 use std::str::FromStr;
 
 use clap::Args;
+use synod_api::codes;
 use synod_consensus::fast_paxos;
 use synod_types::PublicKey;
 use synod_types::committee::{FaultModel, Quorums, fault_model};
@@ -68,7 +69,7 @@ impl CommitteeOptions {
                 return Ok(Vec::new());
             }
             return Err(Failure::usage(
-                "no_committee",
+                codes::NO_COMMITTEE,
                 "--member needs a committee, but this network is ordered by pow",
             )
             .hint("add --ordering pbft, or another ordering that uses a committee"));
@@ -84,7 +85,7 @@ impl CommitteeOptions {
 /// Rejects a committee size that tolerates no faults, or no more faults than a smaller committee.
 fn check(members: usize, ordering: Ordering, model: FaultModel) -> Outcome<()> {
     let refused = |problem: String| {
-        Failure::usage("bad_committee", problem).hint(
+        Failure::usage(codes::BAD_COMMITTEE, problem).hint(
             "--node NAME=IP:PORT creates a member here; --member NAME=KEY adds a member whose key \
                  was generated elsewhere",
         )

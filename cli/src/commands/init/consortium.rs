@@ -1,6 +1,7 @@
 //! Sets the initial values of the rules that a committee can amend later: allowlists, fees and block limits.
 
 use clap::Args;
+use synod_api::codes;
 use synod_types::rules::{Consortium, NodeId, Role, Setting, Settings, Who};
 use synod_types::{ForkName, Genesis};
 
@@ -84,7 +85,7 @@ impl RuleOptions {
         }
         let flags = "--closed, --free, --mintable and lists of accounts";
         if !genesis.ordering.has_committee() {
-            return Err(Failure::usage("no_committee", format!("{flags} need a committee"))
+            return Err(Failure::usage(codes::NO_COMMITTEE, format!("{flags} need a committee"))
                 .hint("add --ordering pbft"));
         }
         if genesis.fork == ForkName::Cancun {
@@ -92,7 +93,7 @@ impl RuleOptions {
                 "--fork cancun creates a network that releases before 0.3.0 can join, and those \
                  releases do not support {flags}"
             );
-            return Err(Failure::usage("needs_osaka", message)
+            return Err(Failure::usage(codes::NEEDS_OSAKA, message)
                 .hint("omit either --fork cancun or the conflicting option"));
         }
         Ok(())
@@ -107,7 +108,7 @@ impl RuleOptions {
         };
         for (name, id) in &self.allow_node {
             if consortium.nodes.insert(name.clone(), *id).is_some() {
-                return Err(Failure::usage("repeated_node", format!("--allow-node names {name} twice")));
+                return Err(Failure::usage(codes::REPEATED_NODE, format!("--allow-node names {name} twice")));
             }
         }
         for (accounts, role) in [(&self.allow_account, Role::Send), (&self.allow_deployer, Role::Deploy)] {
@@ -118,7 +119,7 @@ impl RuleOptions {
         if self.free && consortium.accounts.is_empty() {
             let message =
                 "--free needs a list of senders, because otherwise anyone could spam the chain at no cost";
-            return Err(Failure::usage("senders_needed", message)
+            return Err(Failure::usage(codes::SENDERS_NEEDED, message)
                 .hint("add --allow-account ACCOUNT or --allow-deployer ACCOUNT"));
         }
         let who = |is_listed| if is_listed { Who::Listed } else { Who::All };

@@ -9,6 +9,7 @@ use std::fmt;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
+use synod_api::codes;
 use synod_types::genesis::Contract;
 use synod_types::{Address, B256, U256};
 
@@ -44,7 +45,7 @@ pub(super) fn read(text: &str) -> Outcome<Accounts> {
     for (name, value) in alloc {
         let address: Address = name.parse().map_err(|_| refused(format!("{name:?} is not an address")))?;
         if !seen.insert(address) {
-            return Err(Failure::usage("funded_twice", format!("{address} is listed twice")));
+            return Err(Failure::usage(codes::FUNDED_TWICE, format!("{address} is listed twice")));
         }
         let (balance, contract) = account(value).map_err(|failure| failure.at(&address.to_string()))?;
         if !balance.is_zero() {
@@ -83,7 +84,7 @@ fn account(json: &RawValue) -> Outcome<(U256, Contract)> {
     }
     if balance >> 128 != U256::ZERO {
         let failure = Failure::usage(
-            "bad_amount",
+            codes::BAD_AMOUNT,
             "its balance is 2^128 wei or more, but the total supply must be below that",
         );
         return Err(failure.hint("lower it in the file; 0xd3c21bcecceda1000000 is a million SYN"));
@@ -131,7 +132,7 @@ fn parse<'a, T: Deserialize<'a>>(json: &'a str) -> Outcome<T> {
 }
 
 fn refused(problem: impl Into<String>) -> Failure {
-    Failure::usage("bad_alloc", problem.into())
+    Failure::usage(codes::BAD_ALLOC, problem.into())
         .hint(r#"a geth or Besu genesis has {"alloc": {"0x…": {"balance": "0x…", "code": "0x…"}}}"#)
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use synod_api::codes;
 use synod_node::files;
 use synod_node::home::GENESIS_LIMIT;
 use synod_node::network::{FetchError, Invitation, NetworkKey, PeerName, PeerProblem, RequestError, Scope};
@@ -26,7 +27,7 @@ pub(crate) fn genesis(
         let genesis = super::joined_genesis(path)?;
         if genesis.hash() != invitation.genesis {
             let message = format!("{} belongs to another network than the invitation", path.display());
-            return Err(Failure::new(Exit::Verification, "wrong_network", message)
+            return Err(Failure::new(Exit::Verification, codes::WRONG_NETWORK, message)
                 .hint("use the inviter's genesis.json, and a separate data directory for each network"));
         }
         return Ok((genesis, None));
@@ -38,14 +39,14 @@ pub(crate) fn genesis(
     };
     let key = NetworkKey::from_bytes(*random_secret()?);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| Failure::failed("system", error.to_string()))?;
+    let runtime = runtime.map_err(|error| Failure::failed(codes::SYSTEM, error.to_string()))?;
     let fetched = runtime.block_on(invitation.fetch_genesis(key, GENESIS_LIMIT, check));
     // Dropping the runtime would block on a hanging DNS lookup.
     runtime.shutdown_background();
     match fetched {
         Ok((genesis, height)) => refuse_testnet(&genesis).map(|()| (genesis, Some(height))),
         Err(FetchError::Peers(problems)) => Err(no_genesis(invitation, &problems)),
-        Err(error) => Err(Failure::failed("system", error.to_string())),
+        Err(error) => Err(Failure::failed(codes::SYSTEM, error.to_string())),
     }
 }
 
@@ -66,7 +67,7 @@ pub(crate) fn refuse_testnet(genesis: &Genesis) -> Outcome<()> {
         return Ok(());
     }
     Err(Failure::usage(
-        "genesis",
+        codes::GENESIS,
         "a test network cannot be joined by invitation, because all its keys are public",
     )
     .hint(
@@ -87,13 +88,13 @@ fn no_genesis(invitation: &Invitation, problems: &BTreeMap<PeerName, PeerProblem
     let has = |wanted: PeerProblem| problems.values().any(|problem| *problem == wanted);
     let by_file = "ask the inviter for a copy of genesis.json, and add --genesis genesis.json";
     let failure = if has(PeerProblem::Closed) {
-        Failure::failed("closed_network", message).hint(by_file)
+        Failure::failed(codes::CLOSED_NETWORK, message).hint(by_file)
     } else if has(RequestError::Unsupported.into()) {
-        Failure::failed("old_peer", message).hint(by_file)
+        Failure::failed(codes::OLD_PEER, message).hint(by_file)
     } else if has(PeerProblem::OtherGenesis) {
-        Failure::new(Exit::Verification, "wrong_network", message).hint("ask for a new invitation")
+        Failure::new(Exit::Verification, codes::WRONG_NETWORK, message).hint("ask for a new invitation")
     } else if problems.values().any(PeerProblem::is_turned_away) {
-        Failure::new(Exit::Unreachable, "unreachable", message).hint(
+        Failure::new(Exit::Unreachable, codes::UNREACHABLE, message).hint(
             "the inviter's node is running, but rejected this connection. If many nodes share your \
              public address, such as a class behind one router, the inviter must raise \
              p2p.max_per_subnet in its node.toml and restart. You can also use an invitation from \
@@ -105,7 +106,7 @@ fn no_genesis(invitation: &Invitation, problems: &BTreeMap<PeerName, PeerProblem
             Some(Scope::Private) => "in this network segment, and that its firewall allows the port",
             _ => "and that its firewall allows the port and its router forwards it",
         };
-        Failure::new(Exit::Unreachable, "unreachable", message).hint(format!(
+        Failure::new(Exit::Unreachable, codes::UNREACHABLE, message).hint(format!(
             "check that the inviter's node runs {place}; you can also use an invitation from any \
              other node of the network"
         ))

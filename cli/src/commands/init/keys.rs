@@ -7,6 +7,7 @@
 
 use std::path::{Path, PathBuf};
 
+use synod_api::codes;
 use synod_files::write::{Existing, write_private};
 use synod_node::driver::{begin_seat, journal_fits_genesis};
 use synod_node::home::GENESIS_FILE;
@@ -68,7 +69,7 @@ impl NodeKeys {
         if !all_keys || [GENESIS_FILE, CONFIG_FILE, "blocks"].into_iter().any(is_there) {
             return Ok(None);
         }
-        let failed = |message: String| Failure::failed("validator_key", message);
+        let failed = |message: String| Failure::failed(codes::VALIDATOR_KEY, message);
         let password = password.ask(&format!("the keys in {}", folder.display()))?;
         let refused = |error: identity::IdentityError| failed(error.to_string());
         let node = identity::open(folder, false, &[0; 32], Some(&password)).map_err(refused)?;
@@ -87,7 +88,7 @@ impl NodeKeys {
             return Ok(());
         }
         let failed = |problem: &str| {
-            Failure::failed("validator_key", format!("{}: {problem}", folder.join(VOTES).display()))
+            Failure::failed(codes::VALIDATOR_KEY, format!("{}: {problem}", folder.join(VOTES).display()))
         };
         if journal_fits_genesis(folder, genesis.hash()).map_err(|error| failed(&error.to_string()))? {
             return Ok(());
@@ -119,7 +120,7 @@ impl NodeKeys {
         if let Some(seed) = &fresh.validator {
             let votes: PathBuf = folder.join(VOTES);
             begin_seat(folder, &SecretKey::from_seed(seed).public())
-                .map_err(|error| Failure::failed("file", format!("{}: {error}", votes.display())))?;
+                .map_err(|error| Failure::failed(codes::FILE, format!("{}: {error}", votes.display())))?;
             write(VALIDATOR_KEY_FILE, seed)?;
         }
         Ok(())

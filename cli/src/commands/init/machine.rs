@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
+use synod_api::codes;
 use synod_types::genesis::{CREATE2_DEPLOYER, Contract};
 use synod_types::rules::{Setting, Settings};
 use synod_types::{Address, ForkName, Genesis};
@@ -76,7 +77,7 @@ impl MachineOptions {
             "--fork cancun creates a network that releases before 0.3.0 can join, and those releases \
              do not support {rule}"
         );
-        Err(Failure::usage("needs_osaka", message)
+        Err(Failure::usage(codes::NEEDS_OSAKA, message)
             .hint("omit either --fork cancun or the conflicting option"))
     }
 }

@@ -33,6 +33,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_consensus::pow::{Rules, Target};
 use synod_node::network::{Endpoint, Invitation};
 use synod_types::amount::format_syn;
@@ -200,7 +201,7 @@ impl Init {
         };
         let target = check(&genesis)?;
         match public_money(&genesis) {
-            Some(problem) if is_own_money => return Err(Failure::usage("genesis", problem)),
+            Some(problem) if is_own_money => return Err(Failure::usage(codes::GENESIS, problem)),
             // Only warn about inherited balances. Anyone can pay an account whose key is public, and that
             // must not block a recovery.
             problem => warnings.extend(problem),
@@ -283,7 +284,7 @@ impl Init {
         if self.machine != MachineOptions::default() || self.rules != RuleOptions::default() {
             let message =
                 format!("{} contains its own rules and allowlists, so flags cannot set them", path.display());
-            return Err(Failure::usage("rules_of_state", message).hint(
+            return Err(Failure::usage(codes::RULES_OF_STATE, message).hint(
                 "omit those flags; `synod validator set` and `allow` change the rules once the \
                      network is running",
             ));
@@ -330,7 +331,7 @@ fn account_kinds(context: &Context) -> BTreeMap<Address, AccountKind> {
 
 /// Reads the genesis of a network to join.
 fn joined_genesis(path: &Path) -> Outcome<Genesis> {
-    let refused = |problem: String| Failure::usage("genesis", problem);
+    let refused = |problem: String| Failure::usage(codes::GENESIS, problem);
     let genesis = read_genesis(path, refused)?;
     if genesis.testnet {
         return Err(refused(format!("{} is the genesis of a test network", path.display()))
@@ -341,7 +342,7 @@ fn joined_genesis(path: &Path) -> Outcome<Genesis> {
 
 /// Validates the genesis as a node does at startup, and returns the initial mining target.
 pub(crate) fn check(genesis: &Genesis) -> Outcome<Target> {
-    let refused = |problem: String| Failure::usage("genesis", problem);
+    let refused = |problem: String| Failure::usage(codes::GENESIS, problem);
     genesis.check().map_err(|error| refused(error.to_string()))?;
     let block = synod_ledger::execution::genesis_block(genesis);
     let rules = Rules::new(&genesis.pow, &block.header).map_err(|error| refused(error.to_string()))?;

@@ -11,6 +11,7 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
+use synod_api::codes;
 use synod_consensus::pow::Target;
 use synod_node::diagnosis::duration;
 use synod_node::miner::{Kernel, measure};
@@ -155,7 +156,7 @@ impl NetworkOptions {
             .reward
             .map(u128::try_from)
             .transpose()
-            .map_err(|_| Failure::usage("bad_amount", "--reward: the amount is too large"))?;
+            .map_err(|_| Failure::usage(codes::BAD_AMOUNT, "--reward: the amount is too large"))?;
         let defaults = ProofOfWork::of_new_network(Ordering::Pow, target.to_compact());
         let pow = ProofOfWork {
             limit_bits: of_difficulty(easiest).to_compact(),
@@ -180,7 +181,7 @@ impl NetworkOptions {
     ) -> Outcome<(Target, Option<String>)> {
         if let Some(bits) = self.bits {
             let target = Target::from_compact(bits)
-                .map_err(|error| Failure::usage("bad_bits", format!("--bits {bits:#010x}: {error}")))?;
+                .map_err(|error| Failure::usage(codes::BAD_BITS, format!("--bits {bits:#010x}: {error}")))?;
             return Ok((target, None));
         }
         if let Some(hashes) = self.difficulty {
@@ -204,7 +205,7 @@ pub(crate) fn refuse_mining(ordering: Ordering, flags: &[(&'static str, bool)]) 
     match flags.iter().find(|(_, given)| *given) {
         None => Ok(()),
         Some((flag, _)) => Err(Failure::usage(
-            "no_mining",
+            codes::NO_MINING,
             format!(
                 "{flag} needs proof of work, but this network is ordered by {ordering}: its blocks are made on demand"
             ),

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use serde::Serialize;
+use synod_api::codes;
 use synod_files::write::{Existing, write_private, write_public};
 use synod_node::config::{Config, Settings};
 use synod_node::home::GENESIS_FILE;
@@ -175,13 +176,14 @@ impl Nodes {
                 other.folder == node.folder || other.address == node.address && node.address.is_some()
             }) {
                 return Err(Failure::usage(
-                    "node_twice",
+                    codes::NODE_TWICE,
                     format!("--node {}: another node has the same name or address", node.name),
                 ));
             }
             keys.check_journal(&node.folder, genesis)?;
-            new_name(&node.name)
-                .map_err(|problem| Failure::usage("bad_name", problem).hint("choose a name with --name"))?;
+            new_name(&node.name).map_err(|problem| {
+                Failure::usage(codes::BAD_NAME, problem).hint("choose a name with --name")
+            })?;
             let mut config = Config::default();
             // Earlier releases can join a Cancun network, and they reject this setting.
             if genesis.ordering.has_committee() && genesis.fork != synod_types::ForkName::Cancun {
@@ -200,7 +202,7 @@ impl Nodes {
                 config.apply_password(std::env::var("SYNOD_GETWORK_PASSWORD").ok());
             }
             let refused =
-                |error: synod_node::config::ConfigError| Failure::usage("config", error.to_string());
+                |error: synod_node::config::ConfigError| Failure::usage(codes::CONFIG, error.to_string());
             config.check().map_err(refused)?;
             config.check_with(genesis).map_err(refused)?;
             nodes.push((node, config, keys));
@@ -346,7 +348,7 @@ fn is_one_machine(one: &Endpoint, other: &Endpoint) -> bool {
 }
 
 fn exists(path: &Path) -> Failure {
-    Failure::failed("exists", format!("{} exists already and will not be replaced", path.display()))
+    Failure::failed(codes::EXISTS, format!("{} exists already and will not be replaced", path.display()))
         .hint("choose another directory, or remove that file if you no longer need it")
 }
 

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use synod_api::codes;
 use synod_node::driver::CertifiedState;
 use synod_node::files;
 use synod_node::home::GENESIS_LIMIT;
@@ -47,7 +48,7 @@ impl StateFile {
             text.len().div_ceil(1 << 20),
             GENESIS_LIMIT >> 20
         );
-        Err(Failure::failed("too_large", message)
+        Err(Failure::failed(codes::TOO_LARGE, message)
             .hint("use `synod validator balances` to export only the balances"))
     }
 
@@ -61,11 +62,14 @@ impl StateFile {
     /// Reads a state file, and verifies its version and checksum.
     pub(super) fn read(path: &Path) -> Outcome<Self> {
         let refused = |problem: &dyn std::fmt::Display| {
-            Failure::usage("bad_state", format!("{} is not a network's state: {problem}", path.display()))
-                .hint(
-                    "create a state file with `synod validator state FOLDER --out FILE`; for a list of \
+            Failure::usage(
+                codes::BAD_STATE,
+                format!("{} is not a network's state: {problem}", path.display()),
+            )
+            .hint(
+                "create a state file with `synod validator state FOLDER --out FILE`; for a list of \
                      balances, use --alloc-file",
-                )
+            )
         };
         let text = files::read_text(path, GENESIS_LIMIT)?;
         let file: Self = serde_json::from_str(&files::json(&text)).map_err(|error| refused(&error))?;
@@ -98,7 +102,7 @@ impl StateFile {
         if genesis.chain_id == state.chain_id {
             let message = "--chain-id is the old network's, so transactions signed for that network could be \
                  replayed here";
-            return Err(Failure::usage("same_chain_id", message)
+            return Err(Failure::usage(codes::SAME_CHAIN_ID, message)
                 .hint("choose a different chain id, or omit --chain-id"));
         }
         if state.consortium.free && state.consortium.senders == Who::All {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::path::Path;
 
+use synod_api::codes;
 use synod_node::files;
 use synod_types::address::format_address;
 use synod_types::{Address, U256};
@@ -53,7 +54,7 @@ pub(super) fn add(
             Entry::Vacant(place) => drop(place.insert(row.amount)),
             Entry::Occupied(_) => {
                 let message = format!("{} is listed twice", format_address(&row.to));
-                faults.add(row.number, Failure::usage("funded_twice", message));
+                faults.add(row.number, Failure::usage(codes::FUNDED_TWICE, message));
             }
         }
     }

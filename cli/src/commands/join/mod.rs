@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::sync_channel;
 
 use clap::Args;
+use synod_api::codes;
 use synod_node::config::{Config, save_peers};
 use synod_node::driver::NodeError;
 use synod_node::home::{self, GENESIS_FILE, HomeError};
@@ -82,7 +83,7 @@ impl Join {
         let kept = Some(folder.join(GENESIS_FILE)).filter(|file| file.exists());
         if kept.is_some() && !folder.join(CONFIG_FILE).exists() {
             return Err(Failure::usage(
-                "config",
+                codes::CONFIG,
                 format!("{} has a {GENESIS_FILE}, but no node", folder.display()),
             )
             .hint("choose a new data directory, and pass that file with --genesis"));
@@ -114,7 +115,7 @@ impl Join {
             .and_then(|()| config.check_with(&genesis))
             .map_err(|error| node::failure(&error.into()))?;
         config.check_addresses().map_err(|error| {
-            let failure = Failure::failed("cannot_listen", error.to_string()).hint(format!(
+            let failure = Failure::failed(codes::CANNOT_LISTEN, error.to_string()).hint(format!(
                 "change the port in {}, or for one run with --p2p-listen, --rpc-listen or --web-listen",
                 folder.join(CONFIG_FILE).display()
             ));
@@ -169,7 +170,7 @@ impl Join {
         let mut settings = options.resolve(context, false)?;
         settings.reward_to = settings.reward_to.or(reward_variable(context, false)?);
         if settings.mine.is_some_and(|threads| threads > 0) && settings.reward_to.is_none() {
-            return Err(Failure::usage("config", "--mine needs --reward-to ACCOUNT")
+            return Err(Failure::usage(codes::CONFIG, "--mine needs --reward-to ACCOUNT")
                 .hint("create an account with `synod wallet new NAME`"));
         }
         settings.rpc.get_or_insert_with(|| free_from(usual.rpc.listen));

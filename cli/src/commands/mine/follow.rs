@@ -4,6 +4,7 @@
 use std::sync::mpsc::SyncSender;
 use std::time::{Duration, Instant};
 
+use synod_api::codes;
 use synod_api::types::{BlockReference, BlockView, ErrorCode, StatusView, TemplateView};
 use synod_node::miner::Report;
 use synod_types::{Address, B256, Height, U256};
@@ -121,7 +122,7 @@ impl Follower<'_> {
             return Ok(());
         }
         let message = format!("the node at {} belongs to another network", node.url());
-        let failure = Failure::new(Exit::Failed, "wrong_network", message);
+        let failure = Failure::new(Exit::Failed, codes::WRONG_NETWORK, message);
         Err(CallError::Silent(failure.hint("all nodes in --rpc must belong to the same network")))
     }
 

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
+use synod_api::codes;
 use synod_api::types::{ErrorCode, SolveOutcome, StatusView, TemplateView};
 use synod_consensus::pow::Target;
 use synod_node::miner::{HashRate, JobId, Miner, Report, Snapshot, Solution};
@@ -167,7 +168,7 @@ impl<'a> MiningLoop<'a> {
             Ok(view) if view.outcome == SolveOutcome::Wrong => {
                 let reason = view.reason.unwrap_or_default();
                 return Err(Failure::failed(
-                    "wrong_solution",
+                    codes::WRONG_SOLUTION,
                     format!("the node rejected a solution: {reason}"),
                 ));
             }

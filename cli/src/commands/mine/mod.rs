@@ -15,6 +15,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::time::Duration;
 
 use clap::Args;
+use synod_api::codes;
 use synod_node::config::{MINING_PRIORITY_VARIABLE, MiningPriority};
 use synod_node::miner::{Kernel, Miner, Settings, Share};
 use synod_types::B256;
@@ -82,7 +83,7 @@ impl Mine {
                 ),
                 false => "payments become final without mining; members earn the tips".to_owned(),
             };
-            return Err(Failure::failed("no_mining", message).hint(hint));
+            return Err(Failure::failed(codes::NO_MINING, message).hint(hint));
         }
         let nodes = context.nodes()?;
         let reward_to = session.names.account(&self.to)?.address;
@@ -95,7 +96,7 @@ impl Mine {
         let reports = events.clone();
         // The loop below never waits for the miner, so the channel is full only when the loop has ended.
         let miner = Miner::start(settings, move |report| drop(reports.try_send(Event::Search(report))))
-            .map_err(|error| Failure::failed("miner", error.to_string()))?;
+            .map_err(|error| Failure::failed(codes::MINER, error.to_string()))?;
         report::tell(
             context,
             None,

@@ -5,6 +5,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_consensus::Random;
 use synod_consensus::choices::Choices;
 use synod_consensus::generals::{Army, COMMANDER, General, Message, Order, oral, signed};
@@ -50,14 +51,14 @@ impl Generals {
         let Self { generals, traitors, signed: is_signed, seed } = self;
         if traitors > generals {
             let message = format!("{traitors} of {generals} generals cannot be traitors");
-            return Err(Failure::usage("traitors", message));
+            return Err(Failure::usage(codes::TRAITORS, message));
         }
         // With one loyal lieutenant there is nothing to agree on.
         let m = traitors.min(generals - 2);
         let messages = if is_signed { signed::messages(generals, m) } else { oral::messages(generals, m) };
         if messages > MOST_MESSAGES {
             let message = format!("{generals} generals with {traitors} traitors send {messages} messages");
-            return Err(Failure::usage("traitors", message).hint(format!(
+            return Err(Failure::usage(codes::TRAITORS, message).hint(format!(
                 "at most {MOST_MESSAGES} messages can be shown: use fewer generals or traitors, or \
                      add --signed"
             )));

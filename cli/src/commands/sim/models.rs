@@ -5,6 +5,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_consensus::sim::Timing;
 use synod_consensus::sim::committee::models::{Cell, ENTRIES, Found, Verdict, cells};
 
@@ -48,7 +49,7 @@ impl Models {
         let cells: Vec<Cell> = cells().into_iter().filter(|cell| cell.name().starts_with(&begins)).collect();
         if cells.is_empty() {
             let protocols: Vec<&str> = ENTRIES.iter().map(|entry| entry.name).collect();
-            return Err(Failure::usage("only", format!("no cell's name begins with {begins}")).hint(
+            return Err(Failure::usage(codes::ONLY, format!("no cell's name begins with {begins}")).hint(
                 format!(
                     "names are like paxos-2-of-5-lie-synchronous, and begin with one of {}",
                     protocols.join(", ")
@@ -58,7 +59,7 @@ impl Models {
         if let Some(seed) = self.seed {
             let [cell] = cells[..] else {
                 let message = format!("{} cells have names that begin with {begins}", cells.len());
-                return Err(Failure::usage("only", message).hint("--seed needs the name of one cell"));
+                return Err(Failure::usage(codes::ONLY, message).hint("--seed needs the name of one cell"));
             };
             let (report, _) = cell.run_seed(seed, true);
             self.pictures.draw_run(&report, context)?;

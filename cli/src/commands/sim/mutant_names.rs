@@ -1,6 +1,7 @@
 //! Validates the name given to `--mutant`. An unknown name would enable no bug, and the clean run would suggest
 //! that the rule is not needed.
 
+use synod_api::codes;
 use synod_consensus::sim::HAS_MUTANTS;
 
 use super::no_mutants;
@@ -22,6 +23,6 @@ pub(super) fn check(name: Option<&str>) -> Outcome<()> {
     let mut similar: Vec<&str> = NAMES.lines().collect();
     similar.sort_by_key(|known| std::cmp::Reverse(common_prefix(known)));
     similar.truncate(3);
-    Err(Failure::usage("unknown_mutant", format!("there is no mutant {}", briefly(name)))
+    Err(Failure::usage(codes::UNKNOWN_MUTANT, format!("there is no mutant {}", briefly(name)))
         .hint(format!("the closest names are {}", similar.join(", "))))
 }

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_consensus::sim::scene::{PUZZLES, SCENES};
 
 use self::catalogue::{Catalogue, parse_puzzle};
@@ -62,8 +63,9 @@ impl Play {
 
     fn serve(&self, catalogue: Catalogue, fragment: &str, context: &Context) -> Outcome<()> {
         let listener = server::listen(self.port)?;
-        let system =
-            |error: std::io::Error| Failure::failed("system", format!("the playground cannot run: {error}"));
+        let system = |error: std::io::Error| {
+            Failure::failed(codes::SYSTEM, format!("the playground cannot run: {error}"))
+        };
         let url = format!("http://{}/{fragment}", listener.local_addr().map_err(system)?);
         context.output.result_and_stay(&PlaygroundAddress { url })?;
         server::serve(listener, catalogue).map_err(system)
@@ -77,8 +79,11 @@ fn find_script(name: &str) -> Outcome<String> {
     }
     if name != "-" && !Path::new(name).exists() {
         let names: Vec<&str> = PUZZLES.iter().map(|puzzle| puzzle.name).collect();
-        return Err(Failure::usage("scene", format!("{} is not a puzzle, a scene or a file", briefly(name)))
-            .hint(format!("the puzzles are {}", names.join(", "))));
+        return Err(Failure::usage(
+            codes::SCENE,
+            format!("{} is not a puzzle, a scene or a file", briefly(name)),
+        )
+        .hint(format!("the puzzles are {}", names.join(", "))));
     }
     read_script_file(Path::new(name))
 }

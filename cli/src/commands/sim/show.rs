@@ -10,6 +10,7 @@ use std::path::Path;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_consensus::sim::scene::{self, PUZZLES, Refusal, SCENES, Story};
 use synod_files::read;
 
@@ -86,7 +87,7 @@ impl Show {
         if self.pictures.svg.is_some() {
             let hint =
                 "name a scene, as in `synod sim show paxos --svg paxos.svg`, or use --html for all scenes";
-            return Err(Failure::usage("scene", "a diagram shows one scene").hint(hint));
+            return Err(Failure::usage(codes::SCENE, "a diagram shows one scene").hint(hint));
         }
         if self.pictures.html.is_some() {
             let play = |scene: &scene::Scene| match scene::play(scene.name, scene.script, self.pictures.all) {
@@ -104,13 +105,13 @@ impl Show {
 fn read_script(name: &str) -> Outcome<String> {
     if name != "-" && !Path::new(name).exists() {
         if PUZZLES.iter().any(|puzzle| puzzle.name == name) {
-            return Err(Failure::usage("scene", format!("{name} is a puzzle, not a scene"))
+            return Err(Failure::usage(codes::SCENE, format!("{name} is a puzzle, not a scene"))
                 .hint(format!("open it with `synod sim play {name}`")));
         }
         let stem = name.split(['-', '_', ' ']).next().unwrap_or_default().to_lowercase();
         let near: Vec<&str> = SCENES.iter().map(|it| it.name).filter(|it| it.contains(&stem)).collect();
         let near = if near.is_empty() { String::new() } else { format!("there are {}; ", near.join(", ")) };
-        return Err(Failure::usage("scene", format!("{} is neither a scene nor a file", briefly(name)))
+        return Err(Failure::usage(codes::SCENE, format!("{} is neither a scene nor a file", briefly(name)))
             .hint(format!("{near}`synod sim show` lists all scenes")));
     }
     read_script_file(Path::new(name))
@@ -127,7 +128,7 @@ pub(super) fn plain_script(text: &str) -> String {
 
 pub(super) fn refused(name: &str, refusal: &Refusal) -> Failure {
     let reason: String = refusal.reason.chars().take(3 * WIDTH).collect();
-    let failure = Failure::usage("scene", format!("{name}, line {}: {reason}", refusal.line))
+    let failure = Failure::usage(codes::SCENE, format!("{name}, line {}: {reason}", refusal.line))
         .details(serde_json::json!({"line": refusal.line, "possible": refusal.possible}));
     with_possible_moves(failure, refusal)
 }

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::{AccountView, StatusView, TransactionStatus};
 use synod_node::keyfile::AccountKey;
 use synod_testnet::accounts::{DEV_ACCOUNTS, dev_key};
@@ -107,7 +108,7 @@ fn included(session: &Session, record: &Signed) -> Outcome<u64> {
         }
         if begun.elapsed() > TIMEOUT {
             let message = format!("no block was produced for {} s", TIMEOUT.as_secs());
-            return Err(Failure::new(Exit::Indeterminate, "no_block", message)
+            return Err(Failure::new(Exit::Indeterminate, codes::NO_BLOCK, message)
                 .hint("run `synod doctor` to find the cause")
                 .details(serde_json::json!({"id": record.id.to_string()})));
         }
@@ -123,8 +124,8 @@ fn wait(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
     let progress = context.output.progress(bar(0, blocks, "block"));
     loop {
         let status = session.node.status().settle()?;
-        if let Some(ahead) = status.concerns.iter().find(|concern| concern.code == "chain_time") {
-            return Err(Failure::failed("chain_time", shown(&ahead.sentence)).hint(shown(&ahead.hint)));
+        if let Some(ahead) = status.concerns.iter().find(|concern| concern.code == codes::CHAIN_TIME) {
+            return Err(Failure::failed(codes::CHAIN_TIME, shown(&ahead.sentence)).hint(shown(&ahead.hint)));
         }
         let height = status.head.height.0;
         if height >= begin + blocks {

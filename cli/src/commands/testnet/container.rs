@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use rustix::process::{WaitOptions, wait};
+use synod_api::codes;
 use synod_testnet::listen::Listen;
 use synod_testnet::network::Testnet;
 
@@ -73,7 +74,7 @@ impl ContainerFlags {
             Listen::store(testnet.root(), wanted).map_err(failure)?;
         } else if self.listen.is_some() && wanted != Listen::read(testnet.root()) {
             return Err(Failure::failed(
-                "other_options",
+                codes::OTHER_OPTIONS,
                 "the network runs with another --listen or --unlock-test-accounts",
             )
             .hint("stop it first with `synod testnet down`, which keeps its chain"));
@@ -101,7 +102,7 @@ fn stay(testnet: &Testnet, context: &Context, mut tails: logs::Tails) -> Outcome
         if testnet.is_running() {
             last_running = Instant::now();
         } else if last_running.elapsed() > IDLE {
-            return Err(Failure::failed("not_running", "all nodes have stopped"));
+            return Err(Failure::failed(codes::NOT_RUNNING, "all nodes have stopped"));
         }
         std::thread::sleep(logs::LOOK_EVERY);
     }

@@ -4,6 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::CallRequest;
 use synod_testnet::accounts::{DEV_ACCOUNTS, dev_accounts};
 use synod_types::amount::{SYN, parse_amount};
@@ -75,7 +76,7 @@ impl Faucet {
         match view.receipt {
             Some(receipt) if !receipt.succeeded => Err(Failure::new(
                 Exit::Refused,
-                "transaction_failed",
+                codes::TRANSACTION_FAILED,
                 "the contract refused the money; the fee was still paid",
             )),
             _ => Ok(()),

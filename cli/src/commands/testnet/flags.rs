@@ -2,6 +2,7 @@
 //! ignored.
 
 use clap::Args;
+use synod_api::codes;
 use synod_node::config::{CommitteeConfig, Span};
 use synod_testnet::folder::Endpoints;
 use synod_testnet::plan::Options;
@@ -166,17 +167,17 @@ impl Flags {
     pub(super) fn check(&self, ordering: Ordering, to_mine: &str) -> Outcome<()> {
         if self.heartbeat.is_some() && !ordering.has_committee() {
             let message = "--heartbeat needs a committee, but this network is mined";
-            return Err(Failure::usage("no_committee", message)
+            return Err(Failure::usage(codes::NO_COMMITTEE, message)
                 .hint("miners make empty blocks anyway; --spacing sets how often"));
         }
         if (self.closed || self.free || self.mintable) && !ordering.has_committee() {
             let message = "--closed, --free and --mintable need a committee, but this network is mined";
-            return Err(Failure::usage("no_committee", message));
+            return Err(Failure::usage(codes::NO_COMMITTEE, message));
         }
         let mined = [("--mine", self.mine.is_some()), ("--spacing", self.spacing.is_some())];
         match mined.into_iter().find(|(_, given)| *given) {
             Some((flag, _)) if ordering.has_committee() => Err(Failure::usage(
-                "no_mining",
+                codes::NO_MINING,
                 format!("{flag} needs proof of work, but a committee orders this network"),
             )
             .hint(to_mine)),
@@ -223,7 +224,7 @@ impl Flags {
             return Ok(());
         }
         Err(Failure::failed(
-            "other_options",
+            codes::OTHER_OPTIONS,
             format!("the existing network was made without {}", unmet.join(", ")),
         )
         .hint(format!("start it unchanged with `synod testnet up`, or {}", self.anew(made))))

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_testnet::error::TestnetError;
 use synod_testnet::folder::Endpoint;
@@ -35,7 +36,7 @@ pub(super) fn leader_number(testnet: &Testnet, context: &Context) -> Outcome<usi
     loop {
         let statuses = running_statuses(&nodes, context)?;
         if statuses.iter().all(|(_, status)| status.ready && claims_to_lead(status).is_none()) {
-            return Err(Failure::usage("no_leader", "this network's consensus protocol has no leader")
+            return Err(Failure::usage(codes::NO_LEADER, "this network's consensus protocol has no leader")
                 .hint("name a node by its number; `synod testnet status` lists the nodes"));
         }
         // A deposed leader that is cut off still claims to lead, so the newest term wins.
@@ -49,7 +50,7 @@ pub(super) fn leader_number(testnet: &Testnet, context: &Context) -> Outcome<usi
             return Ok(*number);
         }
         if Instant::now() >= deadline {
-            return Err(Failure::failed("no_leader", "no running node is the leader").hint(
+            return Err(Failure::failed(codes::NO_LEADER, "no running node is the leader").hint(
                 "an election needs a quorum, and under pbft and bpcon a pending payment; see `synod testnet status`",
             ));
         }

@@ -35,6 +35,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use synod_api::client::Url;
+use synod_api::codes;
 use synod_node::config::Config;
 use synod_testnet::error::TestnetError;
 use synod_testnet::listen::Listen;
@@ -87,7 +88,7 @@ impl TestnetCommand {
         match self {
             Self::Fault(_) | Self::Attack(_) | Self::Soak(_) if Listen::read(testnet.root()).is_some() => {
                 Err(Failure::failed(
-                    "not_on_loopback",
+                    codes::NOT_ON_LOOPBACK,
                     "faults can only be injected into a network on loopback",
                 )
                 .hint("start it again without --listen: synod testnet down && synod testnet up"))
@@ -116,7 +117,7 @@ impl TestnetCommand {
 
 fn testnet(context: &Context) -> Outcome<Testnet> {
     let synod = std::env::current_exe().map_err(|error| {
-        Failure::failed("system", format!("cannot find the path of this program: {error}"))
+        Failure::failed(codes::SYSTEM, format!("cannot find the path of this program: {error}"))
     })?;
     let testnet = Testnet::new(&synod, &context.home()?.testnet());
     let (Some(file), Ok(endpoints)) = (context.access.token_file(), testnet.endpoints()) else {
@@ -145,37 +146,39 @@ fn admitted<'a>(testnet: &'a Testnet, context: &Context) -> Outcome<&'a Testnet>
 pub(super) fn failure(error: TestnetError) -> Failure {
     let message = error.to_string();
     match error {
-        TestnetError::NodeCount { .. } => Failure::usage("node_count", message),
-        TestnetError::NoSuchNode { .. } => Failure::usage("no_such_node", message),
-        TestnetError::NoNetwork(_) => Failure::failed("no_network", message),
+        TestnetError::NodeCount { .. } => Failure::usage(codes::NODE_COUNT, message),
+        TestnetError::NoSuchNode { .. } => Failure::usage(codes::NO_SUCH_NODE, message),
+        TestnetError::NoNetwork(_) => Failure::failed(codes::NO_NETWORK, message),
         TestnetError::NotRunning => {
-            Failure::failed("not_running", message).hint("start it with `synod testnet up`")
+            Failure::failed(codes::NOT_RUNNING, message).hint("start it with `synod testnet up`")
         }
-        TestnetError::NoProxy => Failure::failed("no_proxy", message).hint(anew("--faults")),
-        TestnetError::Committee(_) => Failure::failed("testnet", message)
+        TestnetError::NoProxy => Failure::failed(codes::NO_PROXY, message).hint(anew("--faults")),
+        TestnetError::Committee(_) => Failure::failed(codes::TESTNET, message)
             .hint("with --ordering paxos, zab or pow, even a single node runs"),
-        TestnetError::NotStopped { .. } => Failure::failed("not_stopped", message),
-        TestnetError::Paused { .. } => Failure::failed("paused", message),
-        TestnetError::TooFar(_) => Failure::usage("too_far", message),
-        TestnetError::Rpc { .. } => Failure::new(Exit::Unreachable, "unreachable", message),
-        TestnetError::Died { ref log, .. } if has_taken_port(log) => Failure::failed("node_died", message)
-            .hint("if another program uses the port, `synod testnet up` chooses a free one"),
-        TestnetError::Died { .. } => Failure::failed("node_died", message),
-        TestnetError::Busy(_) => Failure::failed("busy", message),
-        TestnetError::NoPort(_) => Failure::failed("no_port", message),
-        TestnetError::File { .. } => Failure::failed("file", message),
-        TestnetError::Damaged { .. } => Failure::failed("damaged", message),
-        TestnetError::Slow { .. } => Failure::failed("too_slow", message),
-        TestnetError::Proxy(_) => Failure::failed("proxy", message),
-        TestnetError::SnapshotName(_) => Failure::usage("bad_name", message),
-        TestnetError::SnapshotExists(_) => Failure::failed("name_taken", message),
-        TestnetError::NoSnapshot { .. } => Failure::usage("no_snapshot", message),
-        TestnetError::SnapshotUnusable { .. } => Failure::failed("snapshot_unusable", message),
-        TestnetError::NoSpace { .. } => Failure::failed("no_space", message)
+        TestnetError::NotStopped { .. } => Failure::failed(codes::NOT_STOPPED, message),
+        TestnetError::Paused { .. } => Failure::failed(codes::PAUSED, message),
+        TestnetError::TooFar(_) => Failure::usage(codes::TOO_FAR, message),
+        TestnetError::Rpc { .. } => Failure::new(Exit::Unreachable, codes::UNREACHABLE, message),
+        TestnetError::Died { ref log, .. } if has_taken_port(log) => {
+            Failure::failed(codes::NODE_DIED, message)
+                .hint("if another program uses the port, `synod testnet up` chooses a free one")
+        }
+        TestnetError::Died { .. } => Failure::failed(codes::NODE_DIED, message),
+        TestnetError::Busy(_) => Failure::failed(codes::BUSY, message),
+        TestnetError::NoPort(_) => Failure::failed(codes::NO_PORT, message),
+        TestnetError::File { .. } => Failure::failed(codes::FILE, message),
+        TestnetError::Damaged { .. } => Failure::failed(codes::DAMAGED, message),
+        TestnetError::Slow { .. } => Failure::failed(codes::TOO_SLOW, message),
+        TestnetError::Proxy(_) => Failure::failed(codes::PROXY, message),
+        TestnetError::SnapshotName(_) => Failure::usage(codes::BAD_NAME, message),
+        TestnetError::SnapshotExists(_) => Failure::failed(codes::NAME_TAKEN, message),
+        TestnetError::NoSnapshot { .. } => Failure::usage(codes::NO_SNAPSHOT, message),
+        TestnetError::SnapshotUnusable { .. } => Failure::failed(codes::SNAPSHOT_UNUSABLE, message),
+        TestnetError::NoSpace { .. } => Failure::failed(codes::NO_SPACE, message)
             .hint("`synod testnet snapshot --delete NAME` deletes a snapshot"),
-        TestnetError::NotRestored(_) => Failure::failed("not_restored", message),
-        TestnetError::Interrupted => Failure::new(Exit::Interrupted, "interrupted", message),
-        _ => Failure::failed("testnet", message),
+        TestnetError::NotRestored(_) => Failure::failed(codes::NOT_RESTORED, message),
+        TestnetError::Interrupted => Failure::new(Exit::Interrupted, codes::INTERRUPTED, message),
+        _ => Failure::failed(codes::TESTNET, message),
     }
 }
 

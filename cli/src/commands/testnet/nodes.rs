@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_node::home::is_locked;
 use synod_testnet::folder::{Endpoint, read_endpoints};
@@ -197,7 +198,8 @@ pub(super) fn client(node: &Endpoint) -> Outcome<Node> {
 }
 
 pub(super) fn located(node: &Endpoint) -> Outcome<Located> {
-    let url = node.with_token(&node.rpc).map_err(|problem| Failure::failed("endpoints_damaged", problem))?;
+    let url =
+        node.with_token(&node.rpc).map_err(|problem| Failure::failed(codes::ENDPOINTS_DAMAGED, problem))?;
     Ok(Located { url, how_to_start: format!("start it with `synod testnet start {}`", node.name) })
 }
 
@@ -220,7 +222,7 @@ pub(super) fn ask_all(
             None if !is_locked(&node.folder) => "it is stopped",
             _ => return Ok(client.status_within(within)),
         };
-        Ok(Err(CallError::Unreachable(Failure::failed("not_running", problem))))
+        Ok(Err(CallError::Unreachable(Failure::failed(codes::NOT_RUNNING, problem))))
     };
     std::thread::scope(|scope| {
         let asked: Vec<_> = nodes.iter().map(|node| scope.spawn(move || ask(node))).collect();

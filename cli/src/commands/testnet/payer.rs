@@ -1,5 +1,6 @@
 //! Selects the funded dev account from which a test network command pays.
 
+use synod_api::codes;
 use synod_api::types::AccountView;
 use synod_testnet::accounts::dev_accounts;
 use synod_types::rules::Who;
@@ -22,7 +23,7 @@ pub(super) fn payer(
         let message =
             format!("{} is not a test network, so it has no funded accounts", session.network.title());
         return Err(
-            Failure::failed("no_testnet", message).hint("create a test network with `synod testnet up`")
+            Failure::failed(codes::NO_TESTNET, message).hint("create a test network with `synod testnet up`")
         );
     }
     let accounts = dev_accounts();
@@ -42,12 +43,12 @@ pub(super) fn payer(
     }
     if let Some(number) = unlisted {
         let message = "only listed accounts may send here, and none of dev0 to dev9 that could pay is listed";
-        return Err(Failure::new(Exit::Refused, "not_permitted", message)
+        return Err(Failure::new(Exit::Refused, codes::NOT_PERMITTED, message)
             .hint(format!("list one: synod validator allow account dev{number}")));
     }
     Err(Failure::new(
         Exit::Refused,
-        "insufficient_funds",
+        codes::INSUFFICIENT_FUNDS,
         "none of the accounts dev0 to dev9 has enough money",
     )
     .hint(

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::{BlockReference, BlockTransactions, BlockView, StatusView, TransactionStatus, text};
 use synod_node::driver::RivalBranch;
 use synod_testnet::error::TestnetError;
@@ -90,7 +91,7 @@ impl Reorg {
         let fork_height = tip.height.0.checked_sub(self.depth).ok_or_else(|| self.too_deep(tip.height))?;
         let Some(source) = statuses.iter().position(|status| status.base_height == Height(0)) else {
             return Err(Failure::failed(
-                "pruned",
+                codes::PRUNED,
                 "the competing branch needs the whole chain, but every node has pruned it",
             )
             .hint(anew("--ordering pow --mine 0")));
@@ -107,7 +108,7 @@ impl Reorg {
         let hash = mine_branch(branch, &dropped, &node, context)?;
         if node.status().settle()?.head.hash != tip.hash {
             return Err(Failure::failed(
-                "still_mining",
+                codes::STILL_MINING,
                 "the chain grew while the competing branch was mined, so nothing was changed",
             )
             .hint("stop the other miner, and try again"));
@@ -134,7 +135,7 @@ impl Reorg {
     fn too_deep(&self, height: Height) -> Failure {
         let message =
             format!("cannot drop {}, because the chain ends at block {height}", count(self.depth, "block"));
-        Failure::usage("too_deep", message)
+        Failure::usage(codes::TOO_DEEP, message)
             .hint(format!("add blocks with `synod testnet mine {}`", self.depth - height.0))
     }
 }
@@ -144,7 +145,7 @@ fn running_nodes(testnet: &Testnet, context: &Context) -> Outcome<Vec<Endpoint>>
     let endpoints = testnet.endpoints().map_err(failure)?;
     if !endpoints.has_miners() {
         return Err(Failure::failed(
-            "no_mining",
+            codes::NO_MINING,
             "a committee orders this network, and its blocks are final",
         )
         .hint(format!("for a mined network, {}", anew("--ordering pow --mine 0"))));
@@ -170,14 +171,14 @@ fn agreed_statuses(running: &[Endpoint], context: &Context) -> Outcome<Vec<Statu
         let statuses: Vec<StatusView> = statuses.collect::<Outcome<_>>()?;
         if let Some(miner) = statuses.iter().find(|status| status.mining.is_some()) {
             let message = format!("{} mines continuously, and would race the competing branch", miner.name);
-            return Err(Failure::failed("still_mining", message)
+            return Err(Failure::failed(codes::STILL_MINING, message)
                 .hint(format!("for a network that mines on demand, {}", anew("--mine 0"))));
         }
         if statuses.iter().all(|status| status.head.hash == statuses[0].head.hash) {
             return Ok(statuses);
         }
         if started.elapsed() > AGREEMENT_TIMEOUT {
-            return Err(Failure::failed("different_tips", "the nodes do not have the same latest block")
+            return Err(Failure::failed(codes::DIFFERENT_TIPS, "the nodes do not have the same latest block")
                 .hint("end any partition with `synod testnet fault heal`, and break a tie with `synod testnet mine`"));
         }
         std::thread::sleep(POLL);
@@ -218,7 +219,7 @@ fn wait_for_block(running: &[Endpoint], height: Height, hash: BlockHash, context
         {
             if started.elapsed() > SWITCH_TIMEOUT {
                 return Err(Failure::failed(
-                    "too_slow",
+                    codes::TOO_SLOW,
                     format!("{} has not switched to the new branch", endpoint.name),
                 )
                 .hint(format!("`synod testnet logs {}` may show why", endpoint.name)));

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_testnet::error::TestnetError;
 use synod_testnet::folder::read_endpoints;
 use synod_testnet::network::Testnet;
@@ -114,7 +115,7 @@ pub(super) fn wallet_paths(testnet: &Testnet, context: &Context) -> Outcome<Vec<
         |folder: &PathBuf| std::path::absolute(folder).ok()?.strip_prefix(around).ok().map(PathBuf::from);
     folders.iter().map(relative).collect::<Option<_>>().ok_or_else(|| {
         Failure::failed(
-            "home",
+            codes::HOME,
             format!(
                 "{} is not the test network directory inside the home directory",
                 testnet.root().display()

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_testnet::network::Testnet;
 use synod_testnet::soak::{CommitteeReport, SoakOptions, SoakReport, soak};
 
@@ -56,7 +57,7 @@ impl Soak {
             .worker_threads(1)
             .enable_all()
             .build()
-            .map_err(|error| Failure::failed("system", error.to_string()))?;
+            .map_err(|error| Failure::failed(codes::SYSTEM, error.to_string()))?;
         let soaked = runtime.block_on(soak(testnet, &options, |report| {
             progress.say(format!(
                 "{} of {} kills, {} transfers acknowledged, height {}",
@@ -70,7 +71,7 @@ impl Soak {
         if violated {
             return Err(Failure::new(
                 Exit::Verification,
-                "soak",
+                codes::SOAK,
                 "the soak found violations; they are listed above",
             ));
         }

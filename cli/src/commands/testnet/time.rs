@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_testnet::network::Testnet;
 use synod_testnet::process::{TIMEOUT, running_pid};
@@ -45,8 +46,11 @@ impl Time {
         let endpoints = testnet.endpoints().map_err(failure)?;
         let is_own = |status: &StatusView| status.genesis_hash.to_string() == endpoints.genesis_hash;
         if !context.named_nodes()?.is_empty() && !is_own(&context.node()?.status().settle()?) {
-            return Err(Failure::failed("no_testnet", "that node does not belong to the local test network")
-                .hint("only the local test network's time can be moved: leave out --rpc and SYNOD_RPC"));
+            return Err(Failure::failed(
+                codes::NO_TESTNET,
+                "that node does not belong to the local test network",
+            )
+            .hint("only the local test network's time can be moved: leave out --rpc and SYNOD_RPC"));
         }
         // Nodes that do not respond are ignored, because they read the new time when they resume.
         let first_below = |ahead_ms: u64| -> Outcome<Option<String>> {
@@ -58,7 +62,7 @@ impl Time {
         if let Some(by) = self.by {
             if let Some(name) = first_below(0)? {
                 let message = format!("{name} runs an earlier release, whose time cannot be moved");
-                return Err(Failure::failed("old_release", message).hint(restart));
+                return Err(Failure::failed(codes::OLD_RELEASE, message).hint(restart));
             }
             testnet.advance(by).map_err(failure)?;
         }
@@ -69,7 +73,7 @@ impl Time {
         {
             if begun.elapsed() > TIMEOUT {
                 return Err(Failure::failed(
-                    "too_slow",
+                    codes::TOO_SLOW,
                     format!("the time was moved, but {name} has not applied the change"),
                 )
                 .hint(restart));

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_node::miner::{Kernel, measure};
 use synod_node::network::listen;
 use synod_testnet::folder::{Endpoints, Folder};
@@ -112,7 +113,7 @@ impl Up {
             let message =
                 format!("the existing network was made with {}, not with {}", made.ordering, wanted.ordering);
             let hint = format!("start it unchanged with `synod testnet up`, or {}", flags.anew(made));
-            return Err(Failure::failed("other_ordering", message).hint(hint));
+            return Err(Failure::failed(codes::OTHER_ORDERING, message).hint(hint));
         }
         let to_mine = match flags.ordering {
             None => format!("{} --ordering pow", flags.anew(made).trim_end()),
@@ -137,7 +138,7 @@ impl Up {
         let all: Vec<String> =
             flags.ports().into_iter().flatten().map(|(flag, port)| format!("{flag} {port}")).collect();
         Err(Failure::failed(
-            "other_options",
+            codes::OTHER_OPTIONS,
             format!("the network runs on port {has}, so {flag} {port} cannot be applied"),
         )
         .hint(format!(
@@ -175,11 +176,15 @@ impl Up {
         };
         if let Some(wanted) = flags.ordering.filter(|wanted| wanted.name() != present) {
             let change = format!(", then change its ordering with `synod validator order {wanted}`");
-            return refuse("other_ordering", format!("is ordered by {present}, not by {wanted}"), change);
+            return refuse(
+                codes::OTHER_ORDERING,
+                format!("is ordered by {present}, not by {wanted}"),
+                change,
+            );
         }
         if let Some(wanted) = flags.fork.filter(|wanted| *wanted != fork) {
             return refuse(
-                "other_options",
+                codes::OTHER_OPTIONS,
                 format!("runs without --fork {wanted} (it has {fork})"),
                 String::new(),
             );
@@ -191,14 +196,14 @@ impl Up {
             } else {
                 String::new()
             };
-            return refuse("other_options", problem, change);
+            return refuse(codes::OTHER_OPTIONS, problem, change);
         }
         match [("closed", flags.closed && !closed), ("free", flags.free && !free)]
             .into_iter()
             .find(|rule| rule.1)
         {
             Some((rule, _)) => refuse(
-                "other_options",
+                codes::OTHER_OPTIONS,
                 format!("runs without --{rule}"),
                 format!(", then run `synod validator set {rule}=true`"),
             ),

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_files::write::{Existing, write_public};
 use synod_node::driver::{BalancesError, CertifiedBalances, certified_balances};
 use synod_testnet::accounts::is_public;
@@ -87,7 +88,7 @@ impl Balances {
         let folder = stopped_folder(context, &self.folder)?;
         let progress = context.output.progress("reading blocks");
         let found = keeping_owner(&folder, || {
-            certified_balances(&folder).map_err(|error| unreadable("no_balances", &error))
+            certified_balances(&folder).map_err(|error| unreadable(codes::NO_BALANCES, &error))
         })?;
         drop(progress);
         let heir =

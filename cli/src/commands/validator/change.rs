@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use synod_api::codes;
 use synod_api::types::{CommitteeView, ErrorCode, RulesView};
 use synod_client::check::{Check, Checked, epoch_record, not_checked};
 use synod_node::identity::{self, KeyPaths, Password};
@@ -82,7 +83,7 @@ impl CurrentCommittee {
     fn of(session: Session, view: CommitteeView) -> Outcome<Self> {
         let record = epoch_record(&view).ok_or_else(|| {
             Failure::failed(
-                "unknown_ordering",
+                codes::UNKNOWN_ORDERING,
                 format!("this version of synod does not know the ordering {:?}", view.ordering),
             )
         })?;
@@ -106,7 +107,7 @@ impl CurrentCommittee {
             }
             if begun.elapsed() > TIMEOUT {
                 let message = format!("epoch {} has ended, but the next one has not begun yet", view.epoch);
-                return Err(Failure::failed("epoch_ends", message).hint("try again"));
+                return Err(Failure::failed(codes::EPOCH_ENDS, message).hint("try again"));
             }
             std::thread::sleep(PAUSE);
         }
@@ -123,7 +124,7 @@ impl CurrentCommittee {
             Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => {
                 let message =
                     format!("the release of the node at {} cannot change rules", self.session.node.url());
-                Err(Failure::new(Exit::Refused, "old_release", message)
+                Err(Failure::new(Exit::Refused, codes::OLD_RELEASE, message)
                     .hint("update synod on that machine, restart the node, and try again"))
             }
             rules => rules.settle(),
@@ -146,7 +147,7 @@ impl CurrentCommittee {
     /// protocol. Fails if the members do not form a valid committee for that protocol.
     pub(super) fn change_to(&self, ordering: &str, members: Vec<Member>) -> Outcome<CommitteeChange> {
         if let Some(problem) = too_many(ordering, members.len()) {
-            return Err(Failure::usage("bad_committee", problem));
+            return Err(Failure::usage(codes::BAD_COMMITTEE, problem));
         }
         let change = CommitteeChange { epoch: self.record.epoch, ordering: ordering.to_owned(), members };
         // Any height works for validation. The real height is known only once a block includes the change.
@@ -171,20 +172,22 @@ fn find(members: &[Member], name: &str) -> Outcome<usize> {
         let other = quoted(&members[row].name);
         let (code, message) = match meant {
             Some(at) => (
-                "ambiguous_member",
+                codes::AMBIGUOUS_MEMBER,
                 format!(
                     "{name} may mean {} or {other}, which has the number {name}",
                     quoted(&members[at].name)
                 ),
             ),
-            None => ("no_such_member", format!("no member is called {name}; the number belongs to {other}")),
+            None => {
+                (codes::NO_SUCH_MEMBER, format!("no member is called {name}; the number belongs to {other}"))
+            }
         };
         return Err(Failure::usage(code, message)
             .hint("use the member's full name; `synod chain validators` shows all names"));
     }
     meant.ok_or_else(|| {
         let known: Vec<String> = members.iter().map(|member| quoted(&member.name)).collect();
-        Failure::usage("no_such_member", format!("there is no member {}", in_quotes(name)))
+        Failure::usage(codes::NO_SUCH_MEMBER, format!("there is no member {}", in_quotes(name)))
             .hint(format!("the members are {}", known.join(", ")))
     })
 }
@@ -193,7 +196,7 @@ fn find(members: &[Member], name: &str) -> Outcome<usize> {
 pub(super) fn check_is_new(members: &[Member], key: &PublicKey) -> Outcome<()> {
     match members.iter().find(|member| member.key == *key) {
         Some(member) => {
-            Err(Failure::usage("is_member", format!("{} is a member already", shown(&member.name)))
+            Err(Failure::usage(codes::IS_MEMBER, format!("{} is a member already", shown(&member.name)))
                 .hint("if the member lost its vote journal, readmit it with `synod validator rejoin`"))
         }
         None => Ok(()),
@@ -201,7 +204,7 @@ pub(super) fn check_is_new(members: &[Member], key: &PublicKey) -> Outcome<()> {
 }
 
 pub(super) fn refused(error: &ChangeError) -> Failure {
-    Failure::new(Exit::Refused, "bad_change", error.to_string())
+    Failure::new(Exit::Refused, codes::BAD_CHANGE, error.to_string())
 }
 
 /// Expands a number such as `2` to the local node name `node2`. Other names are returned unchanged.
@@ -216,7 +219,7 @@ pub(super) fn folder_of_node(context: &Context, name: &str) -> Outcome<PathBuf> 
     if folder.is_dir() {
         return Ok(folder);
     }
-    Err(Failure::usage("no_folder", format!("there is no node {name:?} in the local network")))
+    Err(Failure::usage(codes::NO_FOLDER, format!("there is no node {name:?} in the local network")))
 }
 
 /// Returns the validator public key of the named local node. `otherwise` completes the error hint, and says
@@ -225,9 +228,10 @@ pub(super) fn key_of_node(context: &Context, name: &str, otherwise: &str) -> Out
     let hint = format!("pass the node's validator public key {otherwise}");
     let folder = folder_of_node(context, name).map_err(|failure| failure.hint(&hint))?;
     let key = identity::open_validator(&folder, true, None)
-        .map_err(|error| Failure::failed("validator_key", error.to_string()))?;
+        .map_err(|error| Failure::failed(codes::VALIDATOR_KEY, error.to_string()))?;
     key.map(|key| key.public()).ok_or_else(|| {
-        Failure::failed("no_validator_key", format!("{} has no validator.key", folder.display())).hint(hint)
+        Failure::failed(codes::NO_VALIDATOR_KEY, format!("{} has no validator.key", folder.display()))
+            .hint(hint)
     })
 }
 
@@ -250,7 +254,7 @@ impl Approvers {
             false => self.folders.clone(),
         };
         for folder in folders {
-            let failed = |message: String| Failure::failed("validator_key", message);
+            let failed = |message: String| Failure::failed(codes::VALIDATOR_KEY, message);
             let paths = KeyPaths::of_folder(&folder);
             let files = paths.validator_files().map_err(|error| failed(error.to_string()))?;
             let Some(file) = files.listed_in(&current.record).or(files.iter().next()) else {

@@ -5,6 +5,7 @@
 //! block of each epoch that has ended since the change was signed.
 
 use serde_json::json;
+use synod_api::codes;
 use synod_api::types::{BlockReference, BlockTransactions, BlockView};
 use synod_types::committee::{
     Approval, COMMITTEE_ADDRESS, CommitteeChange, EpochRecord, MEMBERS_LIMIT, SignedChange,
@@ -64,7 +65,7 @@ pub(super) fn unless_without_effect(
 /// Returns true if `failure` reports that the change has already taken effect.
 pub(super) fn is_made(failure: &Failure) -> bool {
     // Check the code first: a node controls the details of its own rejections, which have other codes.
-    matches!(failure.code(), "bad_change" | "transaction_failed")
+    matches!(failure.code(), codes::BAD_CHANGE | codes::TRANSACTION_FAILED)
         && failure.to_json()["error"]["details"]["state"] == "made"
 }
 
@@ -124,7 +125,7 @@ fn failure(change_status: ChangeStatus, epoch: Epoch) -> Option<Failure> {
              status`",
         ),
     };
-    let failure = Failure::new(Exit::Refused, "bad_change", message).hint(hint);
+    let failure = Failure::new(Exit::Refused, codes::BAD_CHANGE, message).hint(hint);
     Some(failure.details(json!({"state": state, "height": height})))
 }
 

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_node::files;
 use synod_types::codec;
 use synod_types::committee::{CHANGE_LIMIT, CommitteeChange, Member, SignedChange};
@@ -127,7 +128,10 @@ fn difference(current: &CurrentCommittee, signed: &SignedChange) -> Outcome<Stri
 fn parse(path: &Path) -> Outcome<SignedChange> {
     let text = files::read_text(path, 4 * CHANGE_LIMIT)?;
     serde_json::from_str(&files::json(&text)).map_err(|error| {
-        Failure::usage("malformed", format!("{} is not a committee change file: {error}", path.display()))
+        Failure::usage(
+            codes::MALFORMED,
+            format!("{} is not a committee change file: {error}", path.display()),
+        )
     })
 }
 
@@ -137,7 +141,7 @@ fn read(path: &Path, current: &CurrentCommittee) -> Outcome<SignedChange> {
     let signed = parse(path)?;
     if signed.change.terms().is_none() {
         let message = format!("{} has an ordering or a rule that this release does not know", path.display());
-        return Err(Failure::new(Exit::Refused, "bad_change", message)
+        return Err(Failure::new(Exit::Refused, codes::BAD_CHANGE, message)
             .hint("update synod; if the file was edited, create it again"));
     }
     unless_pending(current, &signed)?.map_or(Ok(()), Err)?;
@@ -174,7 +178,7 @@ pub(super) fn in_place_of(
         Ok(old) => format!("a signed change that is still pending ({})", difference(current, &old)?),
         Err(_) => "something other than a change".to_owned(),
     };
-    Err(Failure::failed("exists", format!("{} holds {holds}", path.display()))
+    Err(Failure::failed(codes::EXISTS, format!("{} holds {holds}", path.display()))
         .hint("choose another file with --out, or pass --overwrite to discard this file's contents"))
 }
 

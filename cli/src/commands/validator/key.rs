@@ -8,6 +8,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_types::PublicKey;
 
 use crate::commands::init::keys::{KEY_FILES, NodeKeys};
@@ -56,7 +57,7 @@ impl Key {
         if let Some(name) = KEY_FILES.into_iter().find(|name| self.folder.join(name).exists()) {
             let path = self.folder.join(name);
             let message = format!("{} exists already and will not be replaced", path.display());
-            return Err(Failure::failed("exists", message).hint(
+            return Err(Failure::failed(codes::EXISTS, message).hint(
                 "choose another directory, or pass --next to generate a replacement for this \
                      member's key",
             ));
@@ -68,7 +69,7 @@ impl Key {
         drop(progress);
         let key = keys
             .validator
-            .ok_or_else(|| Failure::failed("validator_key", "no validator key was generated"))?;
+            .ok_or_else(|| Failure::failed(codes::VALIDATOR_KEY, "no validator key was generated"))?;
         context.output.result(&MadeKeys {
             folder: self.folder.display().to_string(),
             key,

@@ -7,6 +7,7 @@
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
+use synod_api::codes;
 use synod_files::read::{FileError, read_bytes};
 use synod_files::write::{Existing, write_private};
 use synod_types::committee::SignedChange;
@@ -59,7 +60,7 @@ impl SentMint {
             read => read?,
         };
         let earlier = SignedChange::from_bytes(&bytes).map_err(|error| {
-            Failure::failed("record_damaged", format!("{}: {error}", self.path.display())).hint(
+            Failure::failed(codes::RECORD_DAMAGED, format!("{}: {error}", self.path.display())).hint(
                 "the same mint was sent before, and may have taken effect; pass --again to mint \
                      anyway",
             )

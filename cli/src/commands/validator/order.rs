@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
+use synod_api::codes;
 use synod_types::committee::Member;
 use synod_types::genesis::Ordering;
 
@@ -50,7 +51,7 @@ impl Order {
         let current = CurrentCommittee::ask(context)?;
         let name = self.ordering.name();
         if current.record.ordering == name {
-            let failure = Failure::usage("same_ordering", format!("{name} orders this network already"));
+            let failure = Failure::usage(codes::SAME_ORDERING, format!("{name} orders this network already"));
             let hint = "to change only the members, use `synod validator add` or `synod validator remove`";
             let has_members = !(self.add.is_empty() && self.remove.is_empty());
             return Err(if has_members { failure.hint(hint) } else { failure });
@@ -76,7 +77,7 @@ impl Order {
 
 fn joining(context: &Context, current: &CurrentCommittee, text: &str) -> Outcome<Member> {
     let (name, key) = match text.split_once('=') {
-        Some((name, key)) => (name, parse_key(key).map_err(|problem| Failure::usage("key", problem))?),
+        Some((name, key)) => (name, parse_key(key).map_err(|problem| Failure::usage(codes::KEY, problem))?),
         None => (text, change::key_of_node(context, text, "as --add NAME=KEY")?),
     };
     super::ready::newcomer(context, current, &change::full_name(name), key)

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use synod_api::codes;
 use synod_api::types::{CandidateView, ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView};
 use synod_node::driver::{MemberMemory, member_memory};
 use synod_node::identity::KeyPaths;
@@ -72,7 +73,7 @@ pub(super) fn check(
     };
     let next = Next { told: &told, present, change, model };
     if is_switch && let Some(problem) = next.outdated() {
-        return Err(Failure::new(Exit::Refused, "old_release", problem)
+        return Err(Failure::new(Exit::Refused, codes::OLD_RELEASE, problem)
             .hint("update synod on each of those nodes, restart it, and try again"));
     }
     amended.map_or(Ok(()), |amended| amended.check(context, &told, change))?;
@@ -90,7 +91,7 @@ pub(super) fn check(
     for (problem, hint) in findings {
         match problem {
             Some(problem) if force.force || !is_binding => context.output.warning(problem),
-            Some(problem) => return Err(Failure::new(Exit::Refused, "not_ready", problem).hint(hint)),
+            Some(problem) => return Err(Failure::new(Exit::Refused, codes::NOT_READY, problem).hint(hint)),
             None => {}
         }
     }
@@ -163,7 +164,7 @@ fn ask(context: &Context, current: &CurrentCommittee, is_switch: bool) -> Outcom
         }
         Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => {
             let message = format!("the release of the node at {} cannot change the ordering", node.url());
-            Err(Failure::new(Exit::Refused, "old_release", message)
+            Err(Failure::new(Exit::Refused, codes::OLD_RELEASE, message)
                 .hint("update synod on that machine, restart the node, and try again"))
         }
         told => told.settle().map(Some),
@@ -296,7 +297,7 @@ impl Next<'_> {
     fn no_quorum(&self) -> Outcome<Option<String>> {
         let members = self.change.members.len();
         let quorums = Quorums::new(members, self.model);
-        let quorum = quorums.map_err(|error| Failure::usage("bad_committee", error.to_string()))?.quorum;
+        let quorum = quorums.map_err(|error| Failure::usage(codes::BAD_COMMITTEE, error.to_string()))?.quorum;
         let absent: Vec<String> =
             self.change.members.iter().filter_map(|member| self.absence(member)).collect();
         let ready = members - absent.len();

@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use synod_api::codes;
 use synod_node::driver::{RejoinError, is_lying, prepare_rejoin};
 use synod_node::identity::KeyPaths;
 use synod_node::lean_genesis;
@@ -52,7 +53,7 @@ impl Rejoin {
         };
         if is_lying(&folder) {
             let message = format!("{} is still running an attack, so it cannot rejoin", shown(&member.name));
-            return Err(Failure::new(Exit::Refused, "still_lies", message).hint(format!(
+            return Err(Failure::new(Exit::Refused, codes::STILL_LIES, message).hint(format!(
                 "end its attack first: synod testnet stop {name} && synod testnet start {name}",
                 name = shell_word(&member.name)
             )));
@@ -61,9 +62,8 @@ impl Rejoin {
         if lean_genesis::read(&folder).is_ok_and(|own| own.hash() != genesis) {
             let message =
                 format!("{} belongs to another network than the node that was queried", folder.display());
-            return Err(
-                Failure::new(Exit::Verification, "wrong_network", message).hint("check --folder and --rpc")
-            );
+            return Err(Failure::new(Exit::Verification, codes::WRONG_NETWORK, message)
+                .hint("check --folder and --rpc"));
         }
         member.incarnation = keeping_owner(&folder, || {
             prepare_rejoin(&folder, member, current.record.epoch, genesis)
@@ -80,12 +80,12 @@ fn refusal(error: RejoinError, name: &str, folder: &Path) -> Failure {
     let no_key = || {
         let message =
             format!("the validator.key in {} is missing, or is not the key of {name}", folder.display());
-        Failure::new(Exit::Refused, "other_key", message)
+        Failure::new(Exit::Refused, codes::OTHER_KEY, message)
     };
     match error {
         RejoinError::HasMemory => Failure::new(
             Exit::Refused,
-            "has_memory",
+            codes::HAS_MEMORY,
             format!("{name} still has its vote journal and takes part, so it cannot rejoin"),
         )
         .hint("if its data directory is a restored copy, stop the node, delete votes/, and run the command \
@@ -99,7 +99,7 @@ fn refusal(error: RejoinError, name: &str, folder: &Path) -> Failure {
             "check --folder, or restore the member's newest validator.key; if that is lost, `synod validator replace \
              {name}` gives the member a new one"
         )),
-        RejoinError::Folder(error) => Failure::failed("damaged", format!("{}: {error}", folder.display()))
+        RejoinError::Folder(error) => Failure::failed(codes::DAMAGED, format!("{}: {error}", folder.display()))
             .hint("if its votes/ is damaged, move it away and run the command again"),
     }
 }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_files::write::{Existing, write_private};
 use synod_node::config::Config;
 use synod_node::driver::{begin_seat_in, has_votes, note_next_key};
@@ -71,7 +72,7 @@ impl Replace {
                 });
                 let folder = local.ok_or_else(|| {
                     Failure::usage(
-                        "key_needed",
+                        codes::KEY_NEEDED,
                         format!("pass the new key of {} with --key KEY", shown(&name)),
                     )
                     .hint("generate a key on the member's machine with `synod validator key FOLDER --next`")
@@ -81,7 +82,7 @@ impl Replace {
         };
         if let Some(owner) = members.iter().find(|member| member.key == key) {
             return Err(Failure::usage(
-                "is_member",
+                codes::IS_MEMBER,
                 format!("this is the current key of {}", shown(&owner.name)),
             )
             .hint("generate a new key on the member's machine with `synod validator key FOLDER --next`"));
@@ -105,7 +106,7 @@ fn local_key(context: &Context, folder: &Path) -> Outcome<PublicKey> {
         let present = CurrentCommittee::ask_quorum(context)?.record;
         if present.find(&key).is_none() {
             begin_seat_in(folder, &key, Epoch(present.epoch.0.saturating_add(1)))
-                .map_err(|error| Failure::failed("file", error.to_string()))?;
+                .map_err(|error| Failure::failed(codes::FILE, error.to_string()))?;
         }
     }
     Ok(key)
@@ -146,9 +147,9 @@ pub(super) fn show_next_key(context: &Context, folder: &Path, password: &Passwor
 /// the same password protection as the node's other keys.
 fn next_key(folder: &Path, password: &PasswordSource) -> Outcome<(PublicKey, PathBuf)> {
     let paths = KeyPaths::of_folder(folder);
-    let failed = |error: identity::IdentityError| Failure::failed("validator_key", error.to_string());
+    let failed = |error: identity::IdentityError| Failure::failed(codes::VALIDATOR_KEY, error.to_string());
     let genesis = read_genesis(folder).ok().filter(|_| paths.node().exists()).ok_or_else(|| {
-        Failure::usage("no_folder", format!("{} is not a node's data directory", folder.display())).hint(
+        Failure::usage(codes::NO_FOLDER, format!("{} is not a node's data directory", folder.display())).hint(
             "if the member has lost its data directory, `synod init FOLDER --genesis genesis.json` \
                  creates a new one with a new key",
         )
@@ -167,7 +168,7 @@ fn next_key(folder: &Path, password: &PasswordSource) -> Outcome<(PublicKey, Pat
     let key = SecretKey::from_seed(&seed).public();
     // Record the key as unused before writing it. Only a key that is not on disk yet is certain to have
     // signed nothing.
-    note_next_key(folder, &key).map_err(|error| Failure::failed("file", error.to_string()))?;
+    note_next_key(folder, &key).map_err(|error| Failure::failed(codes::FILE, error.to_string()))?;
     match &password {
         Some(password) => write_private(&path, seal(&seed, password)?.to_json().as_bytes(), Existing::Keep)
             .map_err(|error| Failure::file(&path, &error))?,

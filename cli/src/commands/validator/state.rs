@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_files::write::{Existing, write_public};
 use synod_node::driver::certified_state;
 use synod_types::amount::format_syn;
@@ -65,12 +66,12 @@ impl State {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         if self.out.exists() {
             let message = format!("{} exists already and will not be replaced", self.out.display());
-            return Err(Failure::failed("exists", message).hint("choose another file with --out"));
+            return Err(Failure::failed(codes::EXISTS, message).hint("choose another file with --out"));
         }
         let folder = stopped_folder(context, &self.folder)?;
         let progress = context.output.progress("reading the state");
         let found = keeping_owner(&folder, || {
-            certified_state(&folder).map_err(|error| unreadable("no_state", &error))
+            certified_state(&folder).map_err(|error| unreadable(codes::NO_STATE, &error))
         })?;
         let uncertified_blocks = found.uncertified;
         let file = StateFile::new(found);

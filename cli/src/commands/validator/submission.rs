@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::CommitteeView;
 use synod_client::{Check, Checked};
 use synod_ledger::execution::committee::CHANGE_GAS;
@@ -144,7 +145,7 @@ impl SubmissionOptions {
         if approvals < needed {
             return Err(Failure::new(
                 Exit::Refused,
-                "too_few_approvals",
+                codes::TOO_FEW_APPROVALS,
                 format!("the change has {approvals} of the {needed} approvals that it needs"),
             )
             .hint(
@@ -206,7 +207,7 @@ impl SubmissionOptions {
             None if session.network.testnet => "dev0",
             None => {
                 return Err(Failure::usage(
-                    "from_needed",
+                    codes::FROM_NEEDED,
                     "specify the account that pays for the transaction with --from ACCOUNT",
                 ));
             }
@@ -230,7 +231,7 @@ impl SubmissionOptions {
         if let Some(receipt) = view.receipt.as_ref().filter(|receipt| !receipt.succeeded) {
             sent.mark_reported()?;
             let fee = "the transaction's fee was still paid";
-            let failed = |message| Failure::new(Exit::Refused, "transaction_failed", message);
+            let failed = |message| Failure::new(Exit::Refused, codes::TRANSACTION_FAILED, message);
             return Err(match unless_pending(&CurrentCommittee::ask(context)?, signed)? {
                 Some(change_status) => failed(format!("{change_status}; {fee}"))
                     .hint(change_status.next_step().unwrap_or_default())
@@ -287,7 +288,7 @@ impl SubmissionOptions {
             if Instant::now() > until {
                 return Err(Failure::new(
                     Exit::Indeterminate,
-                    "timed_out",
+                    codes::TIMED_OUT,
                     format!("epoch {ending} has not ended yet"),
                 )
                 .hint("the change is in a block; `synod doctor` shows what the committee is waiting for"));

@@ -5,6 +5,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_types::TransactionId;
 use synod_types::address::format_address;
 
@@ -98,7 +99,7 @@ impl Cancel {
     fn cancel_runs(&self, context: &Context, session: &Session) -> Outcome<()> {
         let senders = self.run.iter().map(|run| payer_of_run(context, session, self.from.as_deref(), run));
         let [sender] = Vec::from_iter(senders.collect::<Outcome<BTreeSet<_>>>()?)[..] else {
-            return Err(Failure::usage("usage", "these runs belong to different accounts")
+            return Err(Failure::usage(codes::USAGE, "these runs belong to different accounts")
                 .hint("cancel them one by one"));
         };
         let payment = Payment::new(context, session, sender, &self.replacement.waiting, Rerun::Replaces)?;

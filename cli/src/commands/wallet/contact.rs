@@ -5,6 +5,7 @@ use std::fmt;
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
+use synod_api::codes;
 use synod_types::Address;
 use synod_types::address::format_address;
 
@@ -92,7 +93,7 @@ impl Add {
     fn run(self, context: &Context, labels: &mut Labels) -> Outcome<(Name, Address)> {
         let names = Names::offline(context.home()?);
         if self.name.starts_with("0x") {
-            return Err(Failure::usage("bad_name", "the name comes first, and then the address")
+            return Err(Failure::usage(codes::BAD_NAME, "the name comes first, and then the address")
                 .hint("synod wallet contact add NAME ADDRESS"));
         }
         let account = names.account(&self.address)?;
@@ -100,7 +101,7 @@ impl Add {
         let name = match names.contact(&self.name)? {
             Some(Account { name: Some(name), address }) if address == account.address => name,
             _ => free_name(context, &self.name).map_err(|failure| match failure.code() {
-                "name_taken" => failure.into_usage(),
+                codes::NAME_TAKEN => failure.into_usage(),
                 _ => failure,
             })?,
         };
@@ -123,8 +124,10 @@ impl Add {
 fn remove(context: &Context, text: &str) -> Outcome<(Name, Address)> {
     contacts::change(&context.wallet()?, |contacts| {
         text.parse::<Name>().ok().and_then(|name| contacts.remove_entry(&name)).ok_or_else(|| {
-            let failure =
-                Failure::failed("unknown_name", format!("there is no contact called {}", in_quotes(text)));
+            let failure = Failure::failed(
+                codes::UNKNOWN_NAME,
+                format!("there is no contact called {}", in_quotes(text)),
+            );
             match suggest::nearest(&text.to_lowercase(), contacts.keys().map(AsRef::as_ref)) {
                 Some(meant) => failure.hint(format!("did you mean {meant}?")),
                 None => failure.hint("`synod wallet contact list` shows the contacts"),

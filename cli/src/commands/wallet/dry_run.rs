@@ -5,6 +5,7 @@
 //! needs a gas estimate and may revert.
 
 use alloy_json_abi::JsonAbi;
+use synod_api::codes;
 use synod_api::types::{BlockReference, CallRequest, CallView, HaltKind, TransactionStatus};
 use synod_node::mempool::Rejection;
 use synod_types::{Address, ForkName, Gas, TransactionId, U256};
@@ -70,7 +71,7 @@ impl Trial<'_> {
         let tried = self.session.node.call_contract(request).settle();
         drop(progress);
         let view = match tried {
-            Err(failure) if failure.code() == "limit_exceeded" => {
+            Err(failure) if failure.code() == codes::LIMIT_EXCEEDED => {
                 return self.untried(failure, request.gas_limit.is_some()).map(|()| None);
             }
             tried => tried?,
@@ -288,7 +289,7 @@ fn request_of(transaction: &Unsigned) -> CallRequest {
 /// field.
 fn in_order<T>(call: CallRequest, ask: impl Fn(CallRequest) -> Outcome<T>) -> Outcome<T> {
     match ask(call.clone()) {
-        Err(failure) if failure.code() == "malformed" => ask(CallRequest { nonce: None, ..call }),
+        Err(failure) if failure.code() == codes::MALFORMED => ask(CallRequest { nonce: None, ..call }),
         asked => asked,
     }
 }
@@ -316,7 +317,7 @@ pub(crate) fn demand_gas_offline(
         return Ok(());
     };
     let message = format!("{} is a contract, and only a node can tell how much gas it needs", contract.name);
-    Err(Failure::usage("gas_needed", message).hint(
+    Err(Failure::usage(codes::GAS_NEEDED, message).hint(
         "add --gas-limit 100000 or more, or use `synod wallet send` with a node, which finds the right limit",
     ))
 }
@@ -351,7 +352,7 @@ pub(crate) fn no_code(session: &Session, to: &Account, book: &Book) -> Failure {
             "`synod contract list` shows the addresses of the known contracts".to_owned(),
         ),
     };
-    Failure::failed("no_code", message).hint(hint)
+    Failure::failed(codes::NO_CODE, message).hint(hint)
 }
 
 /// Returns the id of the transaction with which this wallet deployed `contract`, and whether it is in a
@@ -373,7 +374,7 @@ fn would_fail(reason: &Reason, is_limited: bool) -> Failure {
         true => "nothing was sent; try a higher --gas-limit, or send it anyway with --force",
         false => "nothing was sent; --force sends it anyway, but if it fails, the fee is lost",
     };
-    Failure::new(Exit::Refused, "would_fail", format!("this would fail: {reason}"))
+    Failure::new(Exit::Refused, codes::WOULD_FAIL, format!("this would fail: {reason}"))
         .hint(hint)
         .details(serde_json::json!({ "reason": reason }))
 }

@@ -4,6 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_types::address::format_address;
 
 use crate::context::Context;
@@ -43,7 +44,7 @@ impl Export {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let Signer::Stored(key) = Names::offline(context.home()?).signer(&self.name)? else {
             return Err(Failure::usage(
-                "dev_account",
+                codes::DEV_ACCOUNT,
                 format!("the key of {} is public, so there is no secret to show", self.name),
             ));
         };

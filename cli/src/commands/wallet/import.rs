@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_node::files;
 use synod_node::keyfile::AccountKey;
 use synod_types::address::format_address;
@@ -114,7 +115,7 @@ impl Import {
 fn read_secret(source: &Path, choice: Choice) -> Outcome<Zeroizing<String>> {
     if is_terminal(source) {
         let failed = |error: std::io::Error| {
-            Failure::failed("file", format!("cannot read from the terminal: {error}"))
+            Failure::failed(codes::FILE, format!("cannot read from the terminal: {error}"))
         };
         let mut terminal = NoEchoTerminal::begin().map_err(failed)?;
         let typed =
@@ -122,13 +123,13 @@ fn read_secret(source: &Path, choice: Choice) -> Outcome<Zeroizing<String>> {
         return match typed.map_err(failed)? {
             Typed::Text(text) => Ok(text),
             Typed::Interrupted => {
-                Err(Failure::new(Exit::Interrupted, "interrupted", "interrupted; nothing was imported"))
+                Err(Failure::new(Exit::Interrupted, codes::INTERRUPTED, "interrupted; nothing was imported"))
             }
         };
     }
     let text = files::read_input(source, LENGTH_LIMIT);
     text.map(Zeroizing::new).map_err(|error| match error {
-        files::FileError::TooLarge { .. } => Failure::usage("secret_too_long", error.to_string()),
+        files::FileError::TooLarge { .. } => Failure::usage(codes::SECRET_TOO_LONG, error.to_string()),
         error => error.into(),
     })
 }

@@ -5,6 +5,7 @@
 //! show the transaction and ask for confirmation.
 
 use clap::Args;
+use synod_api::codes;
 use synod_api::types::AccountView;
 use synod_client::{Check, Checked};
 use synod_types::amount::format_syn;
@@ -274,6 +275,6 @@ pub(super) fn demand_funds(
 
 /// Builds an `insufficient_funds` error, marked "not checked" if the balance could not be verified.
 pub(super) fn lack_of_funds(message: String, check: &Check) -> Failure {
-    let failure = Failure::new(Exit::Refused, "insufficient_funds", message);
+    let failure = Failure::new(Exit::Refused, codes::INSUFFICIENT_FUNDS, message);
     if let Check::Unproven(reason) = check { failure.at(&format!("not checked ({reason})")) } else { failure }
 }

@@ -4,6 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_types::B256;
 
 use super::runs::title;
@@ -89,7 +90,7 @@ impl PinnedNetwork {
                     network.title(),
                     network.genesis_hash
                 );
-                let failure = Failure::new(Exit::Verification, "wrong_network", message);
+                let failure = Failure::new(Exit::Verification, codes::WRONG_NETWORK, message);
                 return Err(with_advice(failure));
             }
             pin.write(&network)?;
@@ -108,7 +109,7 @@ impl PinnedNetwork {
         let accounts = Store::accounts_on(&wallet, earlier)?;
         if accounts.is_empty() || earlier == session.network.short() {
             return Err(Failure::usage(
-                "unknown_network",
+                codes::UNKNOWN_NETWORK,
                 format!("{earlier} is not another network on which this wallet has paid"),
             )
             .hint(format!(

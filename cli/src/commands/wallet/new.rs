@@ -4,6 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_types::address::format_address;
 
 use crate::context::Context;
@@ -93,12 +94,12 @@ pub(super) fn new_name(context: &Context, text: &str, label: Option<&str>) -> Ou
 /// Fails if the name is invalid, or already belongs to an account, a contact or a contract.
 pub(super) fn free_name(context: &Context, text: &str) -> Outcome<Name> {
     let name: Name = text.parse().map_err(|error: NameError| {
-        Failure::usage("bad_name", format!("{} is not a valid name: {error}", in_quotes(text)))
+        Failure::usage(codes::BAD_NAME, format!("{} is not a valid name: {error}", in_quotes(text)))
             .hint("for example: alice, cold-storage-2")
     })?;
     if name.dev_index().is_some() {
         return Err(Failure::usage(
-            "bad_name",
+            codes::BAD_NAME,
             format!("{name} is reserved for a funded account of test networks"),
         )
         .hint("choose another name"));
@@ -108,7 +109,7 @@ pub(super) fn free_name(context: &Context, text: &str) -> Outcome<Name> {
     if let Some(contract) = names.contract(text)? {
         let message =
             format!("the name {name} is taken by the contract at {}", format_address(&contract.address));
-        return Err(Failure::usage("name_taken", message).hint("choose another name"));
+        return Err(Failure::usage(codes::NAME_TAKEN, message).hint("choose another name"));
     }
     names.contact(text)?.map_or(Ok(name.clone()), |contact| Err(contacts::taken(&name, contact.address)))
 }

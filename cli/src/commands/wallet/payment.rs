@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
-use synod_api::types::{ReceiptView, TransactionStatus, TransactionStatusView};
+use synod_api::codes;
+use synod_api::types::{TransactionStatus, TransactionStatusView};
 use synod_client::proof_file::payment::verdict_of;
 use synod_client::{Check, Checked};
 use synod_node::keyfile::AccountKey;
@@ -206,12 +207,12 @@ impl<'a> Payment<'a> {
         let failure = match effect {
             Some(Effect::Nothing) => Failure::new(
                 Exit::Refused,
-                "transaction_failed",
+                codes::TRANSACTION_FAILED,
                 "the transaction is in a block, but the token moved nothing; the fee was still paid",
             ),
             Some(Effect::Unclear) => Failure::new(
                 Exit::Indeterminate,
-                "outcome_unclear",
+                codes::OUTCOME_UNCLEAR,
                 "the transaction succeeded, but it is unclear whether the tokens arrived",
             ),
             _ => return Ok(()),

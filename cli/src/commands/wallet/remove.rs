@@ -4,6 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::BlockReference;
 use synod_types::Address;
 use synod_types::address::format_address;
@@ -77,7 +78,7 @@ pub(super) fn stored_key(names: &Names, text: &str) -> Outcome<StoredKey> {
     match names.signer(text)? {
         Signer::Stored(key) => Ok(*key),
         Signer::Dev(name, _) => Err(Failure::usage(
-            "dev_account",
+            codes::DEV_ACCOUNT,
             format!("{name} belongs to every test network, not to this wallet"),
         )
         .hint("`synod wallet list` shows the wallet's own accounts")),

@@ -5,6 +5,7 @@
 //! payment executes before its cancellation, the command reports that the payment was made.
 
 use clap::Args;
+use synod_api::codes;
 use synod_types::address::format_address;
 use synod_types::{Address, Bytes, Gas, TransactionId};
 
@@ -79,7 +80,7 @@ impl Replacement {
         let account = session.node.checked_account(content.sender, false)?.value;
         if account.nonce > content.nonce {
             let message = format!("{id} cannot be replaced, because a block has already used its nonce");
-            return Err(Failure::new(Exit::Refused, "already_included", message)
+            return Err(Failure::new(Exit::Refused, codes::ALREADY_INCLUDED, message)
                 .hint(format!("`synod chain tx {id}` shows its status")));
         }
         let key = open(context, &signer, &self.password)?;
@@ -102,7 +103,7 @@ impl Replacement {
                 if fees.max_fee == 0 && bumped == current {
                     let message = "the replacement would be the same transaction: without fees, there is no \
                                    fee to raise";
-                    return Err(Failure::new(Exit::Refused, "no_fees", message)
+                    return Err(Failure::new(Exit::Refused, codes::NO_FEES, message)
                         .hint("`synod wallet history ACCOUNT` shows why the transaction is pending"));
                 }
                 Unsigned { max_fee: fees.max_fee, max_tip: fees.max_tip, ..bumped }
@@ -137,7 +138,7 @@ fn demand_no_rival(payer: &Payer<'_>, id: TransactionId) -> Outcome<()> {
     };
     let message =
         format!("the payment {rival} is pending with the same nonce, and replacing {id} would evict it");
-    Err(Failure::failed("nonce_shared", message)
+    Err(Failure::failed(codes::NONCE_SHARED, message)
         .hint("wait for that payment; once it is final, this one can no longer execute"))
 }
 
@@ -189,7 +190,7 @@ fn find(context: &Context, session: &Session, id: TransactionId) -> Outcome<(Sig
         return stored(session, sender, slot, attempt);
     }
     let mut failure = Failure::failed(
-        "unknown_transaction",
+        codes::UNKNOWN_TRANSACTION,
         format!("neither this wallet nor a node has the transaction {id}"),
     )
     .hint(

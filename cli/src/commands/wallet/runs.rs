@@ -5,6 +5,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_types::address::format_address;
 use synod_types::{Address, UnixMillis};
 
@@ -179,7 +180,7 @@ pub(super) fn payer_of_run(
         [] => Err(unknown_run(name)),
         [(_, sender)] | [.., (false, _), (true, sender)] => Ok(sender),
         _ => Err(Failure::usage(
-            "several_runs",
+            codes::SEVERAL_RUNS,
             format!("several accounts have a run called {}", in_quotes(name)),
         )
         .hint("choose the account with --from")),
@@ -187,7 +188,7 @@ pub(super) fn payer_of_run(
 }
 
 fn unknown_run(name: &str) -> Failure {
-    Failure::failed("unknown_run", format!("there is no run called {} here", in_quotes(name)))
+    Failure::failed(codes::UNKNOWN_RUN, format!("there is no run called {} here", in_quotes(name)))
         .hint("`synod wallet runs` lists all runs")
 }
 

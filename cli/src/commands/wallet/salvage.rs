@@ -1,6 +1,7 @@
 //! `synod wallet salvage` repairs a damaged or outdated payment journal from the chain.
 
 use std::fmt;
+use synod_api::codes;
 
 use clap::Args;
 use serde::Serialize;
@@ -64,7 +65,7 @@ impl Salvage {
              stop",
             count(missing, "transaction")
         );
-        Err(Failure::new(Exit::Indeterminate, "journal_incomplete", message).hint(
+        Err(Failure::new(Exit::Indeterminate, codes::JOURNAL_INCOMPLETE, message).hint(
             "repeat the command with --rpc and a node that has all blocks; if there is none, check your \
              books, and add --accept-risk",
         ))

@@ -4,6 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::{AccountView, BlockReference, TransactionStatusView};
 use synod_client::Check;
 use synod_client::Checked;
@@ -86,7 +87,7 @@ impl Send {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let is_all = self.amount.trim().eq_ignore_ascii_case("all");
         let wei = (!is_all && self.token.is_none()).then(|| parse_amount(&self.amount)).transpose();
-        let wei = wei.map_err(|error| Failure::usage("usage", error.to_string()))?;
+        let wei = wei.map_err(|error| Failure::usage(codes::USAGE, error.to_string()))?;
         let session = context.session()?;
         let signer = session.names.signer(&self.from)?;
         let from = signer.account();
@@ -99,7 +100,7 @@ impl Send {
             (Some(name), _) => {
                 let token = Token::named(&session, name)?;
                 let amount = (!is_all).then(|| token.units().read(&self.amount)).transpose();
-                sending.tokens(&token, amount.map_err(|problem| Failure::usage("bad_amount", problem))?)
+                sending.tokens(&token, amount.map_err(|problem| Failure::usage(codes::BAD_AMOUNT, problem))?)
             }
         }
     }
@@ -200,7 +201,7 @@ impl Sending<'_> {
         self.payment.make(&intent, || {
             if !self.command.force && (amount > held || held.is_zero()) {
                 let message = format!("{} has only {}", self.from.short(), token.told(held));
-                return Err(Failure::new(Exit::Refused, "insufficient_funds", message).details(
+                return Err(Failure::new(Exit::Refused, codes::INSUFFICIENT_FUNDS, message).details(
                     serde_json::json!({"balance": held.to_string(), "needed": amount.to_string()}),
                 ));
             }
@@ -210,7 +211,7 @@ impl Sending<'_> {
             let force = self.command.force;
             let gas = token_gas(&self.payment, request.clone(), &self.command.options.fees, force)?;
             let warning = match self.payment.session.node.call_contract(&request).settle() {
-                Err(failure) if force && failure.code() == "limit_exceeded" => None,
+                Err(failure) if force && failure.code() == codes::LIMIT_EXCEEDED => None,
                 trial => token_warning(token, &transfer, &trial?, force)?,
             };
             warning.into_iter().chain(token.doubt()).for_each(|warning| self.payment.warn(warning));

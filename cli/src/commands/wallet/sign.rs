@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_files::write::{Existing, write_private};
 use synod_types::address::format_address;
 use synod_types::amount::parse_amount;
@@ -126,7 +127,7 @@ impl Sign {
         let Some(path) = &self.genesis else {
             let none = || {
                 Failure::usage(
-                    "no_network",
+                    codes::NO_NETWORK,
                     "a signature is valid for one network only, and this wallet does not know any yet",
                 )
                 .hint(
@@ -136,7 +137,7 @@ impl Sign {
             };
             return Pin::new(&context.wallet()?).read()?.ok_or_else(none);
         };
-        let genesis = read_genesis(path, |problem| Failure::failed("genesis", problem))?;
+        let genesis = read_genesis(path, |problem| Failure::failed(codes::GENESIS, problem))?;
         Ok(Network { chain_id: genesis.chain_id, genesis_hash: genesis.hash(), testnet: genesis.testnet })
     }
 }
@@ -144,7 +145,7 @@ impl Sign {
 /// Builds the error for an existing output file. The file is never overwritten, because it may hold another
 /// signed payment.
 fn taken(path: &Path) -> Failure {
-    Failure::failed("file", format!("{} exists already", path.display()))
+    Failure::failed(codes::FILE, format!("{} exists already", path.display()))
         .hint("choose another file with --out, or delete this one if you no longer need it")
 }
 

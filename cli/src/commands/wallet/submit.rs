@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use clap::Args;
+use synod_api::codes;
 use synod_node::files;
 use synod_types::Transaction;
 use synod_types::address::format_address;
@@ -81,7 +82,7 @@ fn read(argument: &str) -> Outcome<String> {
 
 fn decode(text: &str) -> Outcome<Transaction> {
     let malformed = |problem: String| {
-        Failure::usage("malformed", format!("this is not a signed transaction: {problem}"))
+        Failure::usage(codes::MALFORMED, format!("this is not a signed transaction: {problem}"))
             .hint("create a signed transaction with `synod wallet sign`")
     };
     // The output of `sign --json` is accepted, too.
@@ -95,7 +96,7 @@ fn verify(transaction: &Transaction, session: &Session) -> Outcome<(Signed, Unsi
     signing::verify(&transaction.to_bytes(), &session.network).map_err(|error| {
         Failure::new(
             Exit::Refused,
-            "bad_signature",
+            codes::BAD_SIGNATURE,
             format!("{error}; this node belongs to {}", session.network.title()),
         )
         .hint("sign it again for this network")

@@ -10,6 +10,7 @@ use alloy_json_abi::JsonAbi;
 use serde::de::Error;
 use serde_json::Value;
 use synod_api::catalogue::{CatalogueEntry, CodePattern};
+use synod_api::codes;
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::read::{self as files, FileError, read_text};
 
@@ -78,7 +79,7 @@ impl Artifact {
         let name = self.name.as_deref().unwrap_or("this");
         if self.code.digits.is_empty() {
             return Err(Failure::usage(
-                "no_bytecode",
+                codes::NO_BYTECODE,
                 format!(
                     "{} has no bytecode: an interface or an abstract contract cannot be deployed",
                     shown(name)
@@ -162,7 +163,7 @@ fn choose(mut all: Vec<Found>, contract: Option<&str>, path: &str) -> Outcome<Fo
         (1, _) => Ok(all.remove(0)),
         (0, Some(contract)) => {
             let message = format!("{} has no contract called {}", shown(path), shown(contract));
-            let failure = Failure::usage("no_contract", message);
+            let failure = Failure::usage(codes::NO_CONTRACT, message);
             Err(match suggest::nearest(contract, names.iter().map(String::as_str)) {
                 Some(meant) => failure.hint(format!("did you mean {}?", word(path, meant))),
                 None => failure.hint(format!("it has {}", list(&names))),
@@ -172,7 +173,8 @@ fn choose(mut all: Vec<Found>, contract: Option<&str>, path: &str) -> Outcome<Fo
         _ => {
             let open: Vec<String> = all.iter().map(|one| reference(one, &all)).collect();
             let message = format!("{} holds several contracts: {}", shown(path), list(&open));
-            Err(Failure::usage("which_contract", message).hint(format!("name one: {}", word(path, &open[0]))))
+            Err(Failure::usage(codes::WHICH_CONTRACT, message)
+                .hint(format!("name one: {}", word(path, &open[0]))))
         }
     }
 }
@@ -224,7 +226,7 @@ fn uncompiled(path: &str, contract: Option<&str>) -> Option<Failure> {
     // Foundry names its artifact directories after the source files.
     if file.is_dir() {
         let artifact = shell_word(file.join(format!("{name}.json")).display());
-        let failure = Failure::usage("bad_artifact", format!("{} is a directory", shown(path)));
+        let failure = Failure::usage(codes::BAD_ARTIFACT, format!("{} is a directory", shown(path)));
         return Some(failure.hint(format!("give the artifact in it: {artifact}")));
     }
     let source = shell_word(path);
@@ -233,13 +235,13 @@ fn uncompiled(path: &str, contract: Option<&str>) -> Option<Failure> {
     let hint =
         format!("compile it with `{compiler} {source} > {}`, and give {artifact} instead", shell_word(built));
     let message = format!("{} is source code, not a compiled contract", shown(path));
-    file.exists().then(|| Failure::usage("bad_artifact", message).hint(hint))
+    file.exists().then(|| Failure::usage(codes::BAD_ARTIFACT, message).hint(hint))
 }
 
 fn unread(error: &FileError) -> Failure {
     let (exit, code) = match error {
-        FileError::Read { .. } => (Exit::Failed, "file"),
-        _ => (Exit::Usage, "bad_artifact"),
+        FileError::Read { .. } => (Exit::Failed, codes::FILE),
+        _ => (Exit::Usage, codes::BAD_ARTIFACT),
     };
     Failure::new(exit, code, error.to_string()).hint(
         "give a compiler's artifact (Foundry: out/NAME.sol/NAME.json), FILE:NAME, or 0x and the bytecode",
@@ -247,7 +249,7 @@ fn unread(error: &FileError) -> Failure {
 }
 
 fn malformed(path: &str, problem: &str) -> Failure {
-    Failure::usage("bad_artifact", format!("{} is not a contract artifact: {problem}", shown(path)))
+    Failure::usage(codes::BAD_ARTIFACT, format!("{} is not a contract artifact: {problem}", shown(path)))
         .hint("give JSON from solc, Foundry, Hardhat, Remix or Vyper, or raw hex")
 }
 

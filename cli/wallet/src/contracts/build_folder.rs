@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use synod_api::catalogue::{BoundedAbi, CatalogueEntry, MAX_CONTRACTS};
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::read::{self as files, read_text};
 
@@ -110,6 +111,6 @@ fn artifact_files(path: &Path) -> Outcome<Vec<PathBuf>> {
 }
 
 fn too_large(path: &Path, limit: usize, things: &str) -> Failure {
-    Failure::usage("too_large", format!("{} holds more than {limit} {things}", path.display()))
+    Failure::usage(codes::TOO_LARGE, format!("{} holds more than {limit} {things}", path.display()))
         .hint("name the build folder of one project: out for Foundry, or artifacts for Hardhat")
 }

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::path::Path;
 
 use synod_api::catalogue::{Catalogue, CatalogueEntry, MAX_FILE_BYTES};
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::read::read_text;
 use synod_files::write::{Existing, write_public};
@@ -27,7 +28,7 @@ pub fn read(path: &Path) -> Outcome<Catalogue> {
     if !path.exists() {
         return Ok(Catalogue::default());
     }
-    let damaged = |problem: String| Failure::failed("catalogue_damaged", problem).hint(REPLACE_HINT);
+    let damaged = |problem: String| Failure::failed(codes::CATALOGUE_DAMAGED, problem).hint(REPLACE_HINT);
     let text = read_text(path, MAX_FILE_BYTES).map_err(|error| damaged(error.to_string()))?;
     if text.is_empty() {
         return Ok(Catalogue::default());
@@ -60,7 +61,7 @@ pub fn update(path: &Path, contracts: Vec<CatalogueEntry>, existing: Existing) -
     }
     if !added.is_empty() {
         let text = catalogue.to_json().map_err(|error| {
-            Failure::failed("catalogue_full", format!("{} is full: {error}", path.display()))
+            Failure::failed(codes::CATALOGUE_FULL, format!("{} is full: {error}", path.display()))
                 .hint(REPLACE_HINT)
         })?;
         write_public(&absolute, text.as_bytes(), Existing::Replace).map_err(file_error)?;

@@ -4,6 +4,7 @@ use alloy_dyn_abi::{DynSolValue, EventExt};
 use alloy_json_abi::{Event, JsonAbi};
 use alloy_primitives::{B256, hex};
 use serde_json::Value;
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 
 use super::declaration::Declaration;
@@ -53,7 +54,7 @@ pub fn selectors(abi: &JsonAbi, name: &str) -> Outcome<Vec<B256>> {
     if !found.is_empty() {
         return Ok(found);
     }
-    let failure = Failure::usage("no_event", format!("the contract has no event called {name}"));
+    let failure = Failure::usage(codes::NO_EVENT, format!("the contract has no event called {name}"));
     let known: Vec<&str> = abi.events.keys().map(String::as_str).collect();
     Err(match suggest::nearest(plain, known.iter().copied()) {
         Some(meant) => failure.hint(format!("did you mean {meant}?")),

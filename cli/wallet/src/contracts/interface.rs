@@ -6,6 +6,7 @@
 
 use alloy_dyn_abi::{DynSolType, DynSolValue, FunctionExt, JsonAbiExt, Specifier};
 use alloy_json_abi::{Function, JsonAbi, Param, StateMutability};
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 
 use super::argument::{self, Addresses};
@@ -89,7 +90,7 @@ impl Call {
             return Ok(());
         }
         let message = format!("{} is not payable: it takes no money", self.function.signature());
-        Err(Failure::usage("not_payable", message).hint("leave out --value"))
+        Err(Failure::usage(codes::NOT_PAYABLE, message).hint("leave out --value"))
     }
 
     /// Decodes the function's return data.
@@ -109,7 +110,7 @@ impl Call {
             } else {
                 "check that this is the contract's own interface"
             };
-            Failure::failed("bad_answer", message).hint(hint)
+            Failure::failed(codes::BAD_ANSWER, message).hint(hint)
         })
     }
 }
@@ -130,7 +131,7 @@ pub fn creation(
             return Ok((code.clone(), Vec::new()));
         }
         let message = "the contract's constructor takes no arguments, or its interface is not known";
-        return Err(Failure::usage("argument_count", message)
+        return Err(Failure::usage(codes::ARGUMENT_COUNT, message)
             .hint("with raw bytecode, append the encoded arguments to it"));
     };
     let words = &with_units(words, |count| count == constructor.inputs.len());
@@ -172,7 +173,10 @@ fn doubts(inputs: &[Param], words: &[String], addresses: &dyn Addresses) -> Vec<
 /// Fails if the ABI names an unknown type.
 pub fn type_of(param: &Param) -> Outcome<DynSolType> {
     param.resolve().map_err(|error| {
-        Failure::failed("bad_interface", format!("the interface has a parameter of an unknown type: {error}"))
+        Failure::failed(
+            codes::BAD_INTERFACE,
+            format!("the interface has a parameter of an unknown type: {error}"),
+        )
     })
 }
 
@@ -184,7 +188,7 @@ fn named<'a>(abi: &'a JsonAbi, name: &str) -> Outcome<Vec<&'a Function>> {
     let same_name = abi.functions.get(declared.name).ok_or_else(|| unknown(abi, declared.name))?;
     match same_name.iter().find(|function| declared.is_of(function)) {
         Some(function) => Ok(vec![function]),
-        None => Err(Failure::usage("no_function", format!("the contract has no function {name}"))
+        None => Err(Failure::usage(codes::NO_FUNCTION, format!("the contract has no function {name}"))
             .hint(format!("it has {}", signatures(same_name.iter())))),
     }
 }
@@ -195,7 +199,8 @@ fn read_all(inputs: &[Param], words: &[String], addresses: &dyn Addresses) -> Ou
         let value =
             argument::read(&type_of(param)?, &param.components, word, addresses).map_err(|problem| {
                 let place = format!("argument {} ({})", index + 1, parameter(param));
-                Failure::usage("bad_argument", format!("{place}: {problem}")).hint(how_to_write(&param.ty))
+                Failure::usage(codes::BAD_ARGUMENT, format!("{place}: {problem}"))
+                    .hint(how_to_write(&param.ty))
             })?;
         values.push(value);
     }
@@ -216,7 +221,7 @@ fn how_to_write(type_name: &str) -> &'static str {
 }
 
 fn unknown(abi: &JsonAbi, name: &str) -> Failure {
-    let failure = Failure::usage("no_function", format!("the contract has no function called {name}"));
+    let failure = Failure::usage(codes::NO_FUNCTION, format!("the contract has no function called {name}"));
     match suggest::nearest(name, abi.functions.keys().map(String::as_str)) {
         Some(meant) => failure.hint(format!("did you mean {meant}?")),
         None if abi.functions.is_empty() => failure.hint("its interface is empty"),
@@ -228,25 +233,28 @@ fn wrong_count(name: &str, functions: &[Function], given: usize) -> Failure {
     match functions {
         [only] => count_failure(&only.signature(), only.inputs.len(), given)
             .hint(format!("{name} {}", arguments_of(&only.inputs)).trim_end().to_owned()),
-        _ => Failure::usage("argument_count", format!("no {name} takes {}", count(given as u64, "argument")))
-            .hint(format!("it has {}", signatures(functions.iter()))),
+        _ => Failure::usage(
+            codes::ARGUMENT_COUNT,
+            format!("no {name} takes {}", count(given as u64, "argument")),
+        )
+        .hint(format!("it has {}", signatures(functions.iter()))),
     }
 }
 
 fn count_failure(signature: &str, wanted: usize, given: usize) -> Failure {
     Failure::usage(
-        "argument_count",
+        codes::ARGUMENT_COUNT,
         format!("{signature} takes {}, not {given}", count(wanted as u64, "argument")),
     )
 }
 
 fn ambiguous(name: &str, fitting: &[&Function]) -> Failure {
-    Failure::usage("which_function", format!("several functions called {name} fit these arguments"))
+    Failure::usage(codes::WHICH_FUNCTION, format!("several functions called {name} fit these arguments"))
         .hint(format!("give the full signature, in quotes: {}", signatures(fitting.iter().copied())))
 }
 
 fn unencodable(error: &alloy_dyn_abi::Error) -> Failure {
-    Failure::failed("bad_interface", format!("the arguments cannot be encoded: {error}"))
+    Failure::failed(codes::BAD_INTERFACE, format!("the arguments cannot be encoded: {error}"))
 }
 
 fn signatures<'a>(functions: impl Iterator<Item = &'a Function>) -> String {

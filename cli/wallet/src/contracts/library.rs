@@ -8,6 +8,7 @@
 //! ```
 
 use alloy_primitives::{Address, hex, keccak256};
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_types::Bytes;
 
@@ -46,7 +47,7 @@ impl Library {
     /// Fails if `text` has neither form, or if the address cannot be resolved.
     pub fn read(text: &str, addresses: &dyn Addresses) -> Outcome<Self> {
         let bad = |problem: String| {
-            Failure::usage("bad_library", problem)
+            Failure::usage(codes::BAD_LIBRARY, problem)
                 .hint("write --libraries NAME=ADDRESS, one for each library")
         };
         let with_colon = || text.rsplit_once(':').filter(|(_, address)| address.starts_with("0x"));
@@ -98,14 +99,17 @@ pub(super) fn link(contract: &str, code: &Code, libraries: &[Library], known: &[
         let first = meant.next().unwrap_or_default();
         if meant.any(|other| other != first) {
             let name = shortest(&mark.name, &needed);
-            return Err(Failure::usage("bad_library", format!("{name} is given with two addresses"))
+            return Err(Failure::usage(codes::BAD_LIBRARY, format!("{name} is given with two addresses"))
                 .hint("write --libraries NAME=ADDRESS once for each library"));
         }
         let address = hex::encode(first);
         digits.replace_range(mark.at..mark.at + mark.text.len(), &address);
     }
     hex::decode(&digits).map(Bytes::from).map_err(|error| {
-        Failure::usage("bad_artifact", format!("the bytecode of {} is not hex: {error}", shown(contract)))
+        Failure::usage(
+            codes::BAD_ARTIFACT,
+            format!("the bytecode of {} is not hex: {error}", shown(contract)),
+        )
     })
 }
 
@@ -155,7 +159,8 @@ fn demand_one(contract: &str, library: &Library, marks: &[Mark], needed: &[&str]
     let name = shown(&library.name);
     match meant.len() {
         0 => {
-            let failure = Failure::usage("no_library", format!("{contract} uses no library called {name}"));
+            let failure =
+                Failure::usage(codes::NO_LIBRARY, format!("{contract} uses no library called {name}"));
             Err(if needed.is_empty() {
                 failure.hint("leave out --libraries")
             } else {
@@ -163,8 +168,11 @@ fn demand_one(contract: &str, library: &Library, marks: &[Mark], needed: &[&str]
             })
         }
         1 => Ok(()),
-        _ => Err(Failure::usage("which_library", format!("{contract} uses several libraries called {name}"))
-            .hint(format!("name each one with its file: {}", list(&meant, needed)))),
+        _ => Err(Failure::usage(
+            codes::WHICH_LIBRARY,
+            format!("{contract} uses several libraries called {name}"),
+        )
+        .hint(format!("name each one with its file: {}", list(&meant, needed)))),
     }
 }
 
@@ -174,7 +182,7 @@ fn unlinked(contract: &str, missing: &[&str], needed: &[&str]) -> Failure {
     let flags = flags.collect::<Vec<_>>().join(" ");
     let message =
         format!("{} uses libraries without a given address: {}", shown(contract), list(missing, needed));
-    Failure::usage("unlinked", message).hint(format!("deploy them first, then add {flags}"))
+    Failure::usage(codes::UNLINKED, message).hint(format!("deploy them first, then add {flags}"))
 }
 
 fn list(names: &[&str], among: &[&str]) -> String {

@@ -8,6 +8,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_client::node::{Node, Settle};
 use synod_client::observer::Observer;
@@ -89,7 +90,7 @@ impl Drop for Claim {
 /// that payment.
 pub fn in_progress(what: &str) -> Failure {
     Failure::failed(
-        "payment_in_progress",
+        codes::PAYMENT_IN_PROGRESS,
         format!("another command is still making {what}, so this one sent nothing"),
     )
 }

@@ -5,6 +5,7 @@ pub mod network;
 
 use std::path::{Path, PathBuf};
 
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::listing;
 
@@ -25,7 +26,7 @@ impl Home {
         let Some(named) = set("SYNOD_HOME").map(PathBuf::from) else {
             return in_home(Path::new(".synod")).map(Self).ok_or_else(|| {
                 Failure::failed(
-                    "no_home",
+                    codes::NO_HOME,
                     "neither SYNOD_HOME nor HOME is set, so there is nowhere to store keys",
                 )
                 .hint("set SYNOD_HOME to a directory that you own")
@@ -39,7 +40,7 @@ impl Home {
             return Ok(named);
         }
         named.0.strip_prefix("~").ok().and_then(in_home).map(Self).ok_or_else(|| {
-            Failure::failed("no_home", "the ~ in SYNOD_HOME cannot be expanded")
+            Failure::failed(codes::NO_HOME, "the ~ in SYNOD_HOME cannot be expanded")
                 .hint("set SYNOD_HOME to an absolute path")
         })
     }

@@ -8,6 +8,7 @@
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_client::check::Trust;
 use synod_client::failure::{Exit, Failure, Outcome};
@@ -92,7 +93,7 @@ impl Pin {
             Err(error) => return Err(Failure::file(&self.0, &error)),
         };
         serde_json::from_str(&text).map(Some).map_err(|error| {
-            Failure::failed("pin_damaged", format!("{}: {error}", self.0.display()))
+            Failure::failed(codes::PIN_DAMAGED, format!("{}: {error}", self.0.display()))
                 .hint("`synod wallet network --accept HASH` pins the network again")
         })
     }
@@ -134,7 +135,7 @@ fn is_reset(pinned: &Network, network: &Network, local: Option<&str>) -> bool {
 
 fn other_network(pinned: &Network, network: &Network) -> Failure {
     let message = format!("this node belongs to {}, but the wallet uses {}", network.title(), pinned.title());
-    Failure::new(Exit::Verification, "wrong_network", message)
+    Failure::new(Exit::Verification, codes::WRONG_NETWORK, message)
         .hint(format!(
             "to use this network from now on: synod wallet network --accept {}",
             network.genesis_hash

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::keyfile::{AccountKey, Freshness, KeyFile, KeyFileError};
 use synod_files::password::Password;
@@ -125,7 +126,10 @@ impl Keystore {
         self.demand_free(name)?;
         let address = file.address();
         if let Some(same) = self.all()?.into_iter().find(|key| key.file.address() == address) {
-            return Err(Failure::failed("key_exists", format!("this key exists already, as {}", same.name)));
+            return Err(Failure::failed(
+                codes::KEY_EXISTS,
+                format!("this key exists already, as {}", same.name),
+            ));
         }
         self.write_new(name, &file)?;
         Ok(StoredKey { name: name.clone(), file })
@@ -220,7 +224,7 @@ impl StoredKey {
     /// Fails if the password is wrong.
     pub fn open(&self, password: &Password) -> Outcome<AccountKey> {
         self.file.open_key(password).map_err(|error| {
-            let code = if error == KeyFileError::Password { "wrong_password" } else { "key_file" };
+            let code = if error == KeyFileError::Password { codes::WRONG_PASSWORD } else { codes::KEY_FILE };
             Failure::failed(code, format!("{}: {error}", self.name))
         })
     }
@@ -239,7 +243,7 @@ fn seal_key(key: &AccountKey, password: &Password) -> Outcome<KeyFile> {
     random(&mut fresh.salt)?;
     random(&mut fresh.nonce)?;
     KeyFile::seal_key(key, password.as_bytes(), &fresh)
-        .map_err(|error| Failure::failed("key_file", error.to_string()))
+        .map_err(|error| Failure::failed(codes::KEY_FILE, error.to_string()))
 }
 
 /// Returns a file's Unix permission bits, or `None` if the file does not exist or the platform is not Unix.
@@ -261,7 +265,7 @@ fn mode_of(_: &Path) -> Option<u32> {
 pub fn random(bytes: &mut [u8]) -> Outcome<()> {
     getrandom::fill(bytes).map_err(|error| {
         Failure::failed(
-            "no_randomness",
+            codes::NO_RANDOMNESS,
             format!("cannot get random bytes from the operating system: {error}"),
         )
     })
@@ -278,11 +282,11 @@ pub fn random_secret() -> Outcome<Zeroizing<[u8; 32]>> {
 }
 
 fn failure(error: &KeyFileError, path: &Path) -> Failure {
-    Failure::failed("key_file", format!("{}: {error}", path.display()))
+    Failure::failed(codes::KEY_FILE, format!("{}: {error}", path.display()))
         .hint("restore the file from a backup, or import the account's recovery phrase under another name")
 }
 
 fn taken(name: &Name) -> Failure {
-    Failure::failed("name_taken", format!("there is already a key called {name}"))
+    Failure::failed(codes::NAME_TAKEN, format!("there is already a key called {name}"))
         .hint("choose another name; `synod wallet list` shows those in use")
 }

@@ -13,6 +13,7 @@ use std::path::PathBuf;
 use alloy_json_abi::JsonAbi;
 use alloy_primitives::Address;
 use serde::{Deserialize, Serialize};
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::listing;
 use synod_files::write::{Existing, write_private};
@@ -168,7 +169,7 @@ impl Book {
 
 fn read(path: &std::path::Path) -> Outcome<Entry> {
     let damaged = |problem: &dyn std::fmt::Display| {
-        Failure::failed("contract_damaged", format!("{}: {problem}", path.display()))
+        Failure::failed(codes::CONTRACT_DAMAGED, format!("{}: {problem}", path.display()))
             .hint("remove the file, and add the contract again: synod contract add NAME ADDRESS ARTIFACT")
     };
     let failed = |error: std::io::Error| Failure::file(path, &error);

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::read::{self as files, FileError};
 use synod_files::write::{Existing, write_private};
@@ -28,7 +29,7 @@ pub type Contacts = BTreeMap<Name, Address>;
 pub fn read(wallet: &Path) -> Outcome<Contacts> {
     let path = path(wallet);
     let damaged = |problem: String| {
-        Failure::failed("contacts_damaged", problem)
+        Failure::failed(codes::CONTACTS_DAMAGED, problem)
             .hint("repair or delete the file; it holds nothing but the contacts' names and addresses")
     };
     let texts: BTreeMap<String, String> = match files::read_json(&path, FILE_LIMIT) {
@@ -72,7 +73,7 @@ pub fn change<T>(wallet: &Path, edit: impl FnOnce(&mut Contacts) -> Outcome<T>) 
 /// Builds the error for a name that already belongs to a contact.
 pub fn taken(name: &Name, address: Address) -> Failure {
     Failure::usage(
-        "name_taken",
+        codes::NAME_TAKEN,
         format!("the name {name} is taken by the contact {}", format_address(&address)),
     )
     .hint(format!("choose another name, or free this one: synod wallet contact remove {name}"))

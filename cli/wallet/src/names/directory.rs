@@ -1,6 +1,7 @@
 //! Implements the lookups that need both the account names and the address book of contracts.
 
 use alloy_json_abi::JsonAbi;
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_types::Address;
 use synod_types::address::format_address;
@@ -73,7 +74,7 @@ impl<'a> Directory<'a> {
             return Ok((contact.address, self.book.at(contact.address)));
         }
         let failure = Failure::failed(
-            "unknown_contract",
+            codes::UNKNOWN_CONTRACT,
             format!("this wallet has no contract called {}", in_quotes(text)),
         );
         if let Some(label) = self.names.label_like(text) {
@@ -115,7 +116,7 @@ impl Book {
         if let Some(taken) = self.named(name.as_ref()) {
             let message =
                 format!("the name {name} is taken by the contract at {}", format_address(&taken.address));
-            return Err(Failure::usage("name_taken", message)
+            return Err(Failure::usage(codes::NAME_TAKEN, message)
                 .hint(format!("choose another name, or free this one: synod contract remove {name}")));
         }
         if let Ok(Some(contact)) = names.contact(name.as_ref()) {
@@ -125,7 +126,7 @@ impl Book {
             let message = format!(
                 "an account is already called {name}; a contract with the same name would be confused with it"
             );
-            return Err(Failure::usage("name_taken", message).hint("choose another name"));
+            return Err(Failure::usage(codes::NAME_TAKEN, message).hint("choose another name"));
         }
         Ok(())
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::read::{self as files, FileError};
 use synod_files::write::{Existing, write_private};
@@ -37,7 +38,7 @@ impl Labels {
             }
             Err(error @ FileError::Read { .. }) => return Err(error.into()),
             Err(error) => {
-                return Err(Failure::failed("labels_damaged", error.to_string())
+                return Err(Failure::failed(codes::LABELS_DAMAGED, error.to_string())
                     .hint("repair or delete the file; it holds nothing but labels"));
             }
         };
@@ -61,7 +62,7 @@ impl Labels {
     pub fn check(label: &str) -> Outcome<()> {
         if label.chars().count() > LENGTH_LIMIT || label.chars().any(char::is_control) {
             let message = format!("a label must be one line of at most {LENGTH_LIMIT} characters");
-            return Err(Failure::usage("bad_label", message));
+            return Err(Failure::usage(codes::BAD_LABEL, message));
         }
         Ok(())
     }

@@ -17,6 +17,7 @@ use std::fmt;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_types::address::{AddressError, address_of, format_address, parse_address};
 use synod_types::{Address, SecretKey};
@@ -168,7 +169,7 @@ impl Names {
         let address = format_address(&account.address);
         let other = format_address(&other.address);
         Err(Failure::usage(
-            "ambiguous_name",
+            codes::AMBIGUOUS_NAME,
             format!("{text} names both {article} {kind} and a {other_kind}"),
         )
         .hint(format!("use the address instead: the {kind} is {address}, the {other_kind} {other}")))
@@ -194,7 +195,7 @@ impl Names {
                 Ok(Signer::Dev(name, Box::new(synod_types::test_accounts::dev_key(index))))
             }
             Some((_, name)) => Err(Failure::usage(
-                "dev_account",
+                codes::DEV_ACCOUNT,
                 format!("the key of {name} is public, and this is not a test network"),
             )
             .hint("anybody could take money sent to it; use an account of your own")),
@@ -296,11 +297,13 @@ impl Names {
             _ => None,
         };
         if let Some(message) = keyless {
-            return Failure::failed("unknown_key", message)
+            return Failure::failed(codes::UNKNOWN_KEY, message)
                 .hint("`synod wallet list` shows the accounts that can sign");
         }
-        let failure =
-            Failure::failed("unknown_name", format!("there is no account called {} here", in_quotes(text)));
+        let failure = Failure::failed(
+            codes::UNKNOWN_NAME,
+            format!("there is no account called {} here", in_quotes(text)),
+        );
         if self.unknown.fetch_add(1, Ordering::Relaxed) >= SUGGESTED {
             return failure.hint(
                 "`synod wallet list` shows the accounts, and `synod wallet contact list` the contacts",
@@ -344,17 +347,17 @@ pub fn address_in(text: &str) -> Outcome<Option<Address>> {
 }
 
 fn no_key(address: &str) -> Failure {
-    Failure::failed("unknown_key", format!("this wallet has no key for {address}"))
+    Failure::failed(codes::UNKNOWN_KEY, format!("this wallet has no key for {address}"))
         .hint("`synod wallet list` shows its keys")
 }
 
 fn bad_address(text: &str, error: &AddressError) -> Failure {
     match error {
-        AddressError::Form => Failure::usage("bad_address", format!("{text}: {error}")),
+        AddressError::Form => Failure::usage(codes::BAD_ADDRESS, format!("{text}: {error}")),
         // Do not suggest the corrected checksum. If a digit is mistyped, that would make a wrong address look
         // valid.
         AddressError::Checksum { .. } => Failure::usage(
-            "bad_checksum",
+            codes::BAD_CHECKSUM,
             format!("{text}: the checksum is wrong, so at least one character is mistyped"),
         )
         .hint("copy the address again from its source"),

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use serde::Serialize;
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::keyfile::AccountKey;
 use synod_types::amount::{format_gwei, format_syn};
@@ -60,7 +61,7 @@ pub struct Unsigned {
 
 /// Returns the error for using `--valid-until` with an Ethereum account, whose transactions cannot expire.
 pub fn no_expiry() -> Failure {
-    Failure::usage("no_expiry", "transactions of Ethereum accounts cannot expire")
+    Failure::usage(codes::NO_EXPIRY, "transactions of Ethereum accounts cannot expire")
         .hint("leave out --valid-until")
 }
 

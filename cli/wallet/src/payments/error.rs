@@ -1,6 +1,7 @@
 //! Defines payment errors. Each error carries a `Remedy`, which the CLI turns into a hint for the user.
 
 use serde_json::json;
+use synod_api::codes;
 use synod_api::types::Refusal;
 use synod_client::failure::{Exit, Failure};
 use synod_client::node::refused;
@@ -104,13 +105,13 @@ impl PaymentError {
         Some(match journal.status(key) {
             Status::Unpaid if journal.payment(key).ending == Some(Ending::Expired) => {
                 let message = format!("the payment was not made, because its transaction has expired: {id}");
-                Self::new(failure(Exit::Refused, "expired", message), Remedy::SendAgain)
+                Self::new(failure(Exit::Refused, codes::EXPIRED, message), Remedy::SendAgain)
             }
             Status::Unpaid => {
                 let message = format!(
                     "the payment was not made, because another transaction has used its nonce {nonce}: {id}"
                 );
-                Self::new(failure(Exit::Refused, "nonce_too_low", message), Remedy::SendAgain)
+                Self::new(failure(Exit::Refused, codes::NONCE_TOO_LOW, message), Remedy::SendAgain)
             }
             Status::Ambiguous(other) => {
                 let message = format!(
@@ -120,7 +121,8 @@ impl PaymentError {
                 );
                 let details =
                     json!({"id": id.to_string(), "other": other.id.to_string(), "height": other.height});
-                let failure = failure(Exit::Indeterminate, "outcome_ambiguous", message).details(details);
+                let failure =
+                    failure(Exit::Indeterminate, codes::OUTCOME_AMBIGUOUS, message).details(details);
                 Self::new(failure, Remedy::Resolve { id, other: other.id })
             }
             Status::Unknown if journal.slot_of(key).is_carried_over => {
@@ -128,7 +130,7 @@ impl PaymentError {
                     "the payment may have been made: its nonce was used on the linked earlier network: {id}"
                 );
                 Self::new(
-                    failure(Exit::Indeterminate, "outcome_unknown", message),
+                    failure(Exit::Indeterminate, codes::OUTCOME_UNKNOWN, message),
                     Remedy::CheckEarlierNetwork(id),
                 )
             }
@@ -138,13 +140,13 @@ impl PaymentError {
                      the block is pruned: {id}"
                 );
                 Self::new(
-                    failure(Exit::Indeterminate, "outcome_unknown", message),
+                    failure(Exit::Indeterminate, codes::OUTCOME_UNKNOWN, message),
                     Remedy::UseArchiveNode(id),
                 )
             }
             Status::AssumedPaid if journal.payment(key).is_forgotten() => {
                 let message = format!("the payment's nonce is used, but no node has its receipt: {id}");
-                let failure = failure(Exit::Indeterminate, "outcome_unknown", message);
+                let failure = failure(Exit::Indeterminate, codes::OUTCOME_UNKNOWN, message);
                 failure.hint("a node that has all blocks can show the receipt").into()
             }
             _ => return None,
@@ -153,7 +155,7 @@ impl PaymentError {
 
     pub(super) fn not_owed() -> Self {
         let message = "nothing was done, because the payment was given up, or has continued under another id";
-        Self::new(Failure::new(Exit::Refused, "not_owed", message), Remedy::ListPayments)
+        Self::new(Failure::new(Exit::Refused, codes::NOT_OWED, message), Remedy::ListPayments)
     }
 
     fn of_shared_nonce(journal: &Journal, key: PaymentKey, twin: PaymentKey) -> Self {
@@ -168,7 +170,7 @@ impl PaymentError {
         let origin = journal.payment(key).origin.as_ref().filter(|origin| !origin.is_reference());
         let run = origin.map(|origin| origin.run.clone());
         Self::new(
-            Failure::new(Exit::Indeterminate, "outcome_ambiguous", message).details(details),
+            Failure::new(Exit::Indeterminate, codes::OUTCOME_AMBIGUOUS, message).details(details),
             Remedy::ResolveShared { id, run, is_salvaged: journal.payment(twin).is_salvaged },
         )
     }
@@ -179,11 +181,16 @@ impl PaymentError {
         let failure = match cause.exit() {
             Exit::Interrupted => {
                 let message = format!("interrupted; the payment is still pending: {id}");
-                Failure::new(Exit::Interrupted, "interrupted", message).details(json!({"id": id.to_string()}))
+                Failure::new(Exit::Interrupted, codes::INTERRUPTED, message)
+                    .details(json!({"id": id.to_string()}))
             }
-            _ => Failure::new(Exit::Indeterminate, "still_pending", format!("still pending: {id}: {cause}"))
-                .hint(cause.next_step().unwrap_or_default())
-                .details(json!({"id": id.to_string(), "reason": cause.code()})),
+            _ => Failure::new(
+                Exit::Indeterminate,
+                codes::STILL_PENDING,
+                format!("still pending: {id}: {cause}"),
+            )
+            .hint(cause.next_step().unwrap_or_default())
+            .details(json!({"id": id.to_string(), "reason": cause.code()})),
         };
         Self { pending: Some(id), ..failure.into() }
     }

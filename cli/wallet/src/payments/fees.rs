@@ -5,6 +5,7 @@
 //! node's suggestions are capped, because validators receive the tips and could profit from inflating them.
 
 use serde::{Deserialize, Serialize};
+use synod_api::codes;
 use synod_api::types::{BlockReference, BlockTransactions, FeesView, text};
 use synod_client::failure::{Failure, Outcome};
 use synod_client::node::Node;
@@ -134,7 +135,7 @@ impl FeeChoice {
     /// Fails if the user's settings are incomplete, contradictory or implausible.
     pub fn decide(&self, seen: Option<&FeesView>, needed: u64) -> Outcome<Fees> {
         let missing = || {
-            Failure::usage("fee_needed", "the fees are missing, and there is no node to ask")
+            Failure::usage(codes::FEE_NEEDED, "the fees are missing, and there is no node to ask")
                 .hint("add --max-fee 3gwei --tip 1gwei")
         };
         let suggested_tip = seen.map(|seen| seen.suggested_tip);
@@ -148,12 +149,12 @@ impl FeeChoice {
                 format_gwei(U256::from(max_tip)),
                 format_gwei(U256::from(max_fee))
             );
-            return Err(Failure::usage("tip_above_fee", message).hint("raise --max-fee or lower --tip"));
+            return Err(Failure::usage(codes::TIP_ABOVE_FEE, message).hint("raise --max-fee or lower --tip"));
         }
         let given = self.max_fee.into_iter().chain(self.tip);
         if given.max().is_some_and(|fee| fee > MOST_SENSIBLE_FEE) {
             return Err(Failure::usage(
-                "fee_absurd",
+                codes::FEE_ABSURD,
                 "a fee above 1000000gwei per unit of gas must be a mistake",
             )
             .hint("fees are per unit of gas, and usually a few gwei"));
@@ -161,7 +162,7 @@ impl FeeChoice {
         let gas_limit = self.gas_limit.unwrap_or(needed);
         if gas_limit < TRANSFER_GAS {
             return Err(Failure::usage(
-                "gas_too_low",
+                codes::GAS_TOO_LOW,
                 format!("the gas limit is too low: even a transfer uses {TRANSFER_GAS} gas"),
             ));
         }
@@ -175,8 +176,9 @@ impl FeeChoice {
 /// # Errors
 /// Fails if the operating system cannot supply random numbers.
 pub fn random_salt() -> Outcome<u64> {
-    getrandom::u64()
-        .map_err(|error| Failure::failed("randomness", format!("the system has no random numbers: {error}")))
+    getrandom::u64().map_err(|error| {
+        Failure::failed(codes::RANDOMNESS, format!("the system has no random numbers: {error}"))
+    })
 }
 
 /// Fetches the node's fee suggestions. If the light client is active, they are capped at a multiple of the

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
 
+use synod_api::codes;
 use synod_client::failure::{Exit, Failure};
 use synod_client::node::{CallError, Node};
 use synod_types::B256;
@@ -60,7 +61,11 @@ impl Peer {
             })?;
             if status.genesis_hash != self.genesis_hash {
                 let message = format!("the node at {} belongs to another network", self.node.url());
-                return Err(CallError::Denied(Failure::new(Exit::Verification, "wrong_network", message)));
+                return Err(CallError::Denied(Failure::new(
+                    Exit::Verification,
+                    codes::WRONG_NETWORK,
+                    message,
+                )));
             }
             self.is_verified.store(true, Ordering::Relaxed);
         }

@@ -1,5 +1,6 @@
 //! Signs and verifies transactions, and converts them to the payment engine's types.
 
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::keyfile::AccountKey;
 use synod_types::transaction::Chain;
@@ -60,7 +61,7 @@ pub fn sign(unsigned: Unsigned, network: &Network, key: &AccountKey) -> Outcome<
 /// # Errors
 /// Fails if `raw` is not a validly signed transaction for `network`, or if it has EIP-7702 authorisations.
 pub fn verify(raw: &[u8], network: &Network) -> Outcome<(Signed, Unsigned)> {
-    let invalid = |error: &dyn std::fmt::Display| Failure::failed("malformed", error.to_string());
+    let invalid = |error: &dyn std::fmt::Display| Failure::failed(codes::MALFORMED, error.to_string());
     let transaction = Transaction::from_bytes(raw).map_err(|error| invalid(&error))?;
     // A copy with a higher fee would lose the authorizations.
     if !transaction.body().authorizations.is_empty() {

@@ -1,6 +1,7 @@
 //! Lists the payments that need attention, and records the user's decisions about them.
 
 use serde::Serialize;
+use synod_api::codes;
 use synod_client::failure::Failure;
 use synod_types::{Address, Height, TransactionId, U256, UnixMillis};
 
@@ -106,7 +107,7 @@ impl Payer<'_> {
         })?;
         if resolved.is_empty() {
             return Err(Failure::usage(
-                "nothing_to_resolve",
+                codes::NOTHING_TO_RESOLVE,
                 format!("no row of run {} needs this decision", in_quotes(run)),
             )
             .into());
@@ -157,14 +158,14 @@ fn demand_one_sequence(journal: &Journal, run: &str) -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::failed(
-        "mixed_rows",
+        codes::MIXED_ROWS,
         "the rows must be decided one by one, because their equal transactions may come from different runs",
     ))
 }
 
 fn needs_no_decision(id: TransactionId, status: Status) -> PaymentError {
     let message = format!("the payment needs no decision, because it is {}: {id}", status.word());
-    Failure::usage("nothing_to_resolve", message).into()
+    Failure::usage(codes::NOTHING_TO_RESOLVE, message).into()
 }
 
 /// Finds the payment that the equal transaction `id` has made ambiguous, or else the payment with that id.
@@ -177,7 +178,7 @@ fn find(journal: &Journal, id: TransactionId) -> Option<PaymentRef> {
 /// Builds the error for a transaction id that matches none of the wallet's unresolved payments.
 pub fn not_found(id: TransactionId) -> Failure {
     Failure::failed(
-        "unknown_transaction",
+        codes::UNKNOWN_TRANSACTION,
         format!("this wallet has no unresolved payment with the transaction {id}"),
     )
 }

@@ -9,6 +9,7 @@ pub mod query_budget;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_client::failure::{Failure, Outcome};
 use synod_client::node::{Node, Settle};
@@ -97,11 +98,11 @@ impl Session {
 pub fn genesis_of(node: &Node, hash: B256) -> Outcome<Genesis> {
     let text = node.genesis().settle()?.to_string();
     let genesis = Genesis::from_json(&text).map_err(|error| {
-        Failure::failed("genesis", format!("cannot read the node's genesis document: {error}"))
+        Failure::failed(codes::GENESIS, format!("cannot read the node's genesis document: {error}"))
     })?;
     if genesis.hash() != hash {
         return Err(Failure::failed(
-            "genesis",
+            codes::GENESIS,
             "the node's genesis document does not match the genesis hash that it reports",
         ));
     }

@@ -11,6 +11,7 @@ mod rows;
 use std::collections::BTreeMap;
 
 use alloy_primitives::aliases::I512;
+use synod_api::codes;
 use synod_api::types::{BlockReference, HistoryItem, HistoryKind, HistoryKinds};
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_client::node::Settle;
@@ -204,7 +205,7 @@ impl Counted<'_> {
             narrow(self.rest).map(|gap| format!(": {} SYN are missing", format_syn(gap))).unwrap_or_default();
         let message =
             format!("the node's history does not add up to the balance{gap}, so there is no statement");
-        Failure::new(Exit::Verification, "history_incomplete", message).hint(match self.is_whole {
+        Failure::new(Exit::Verification, codes::HISTORY_INCOMPLETE, message).hint(match self.is_whole {
             true => "query another node with --rpc",
             false => {
                 "this node runs an earlier release, and lists only transactions: upgrade it, or query \

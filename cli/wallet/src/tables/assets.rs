@@ -7,6 +7,7 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 use std::rc::Rc;
 
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_types::Address;
 
@@ -94,7 +95,7 @@ impl<'a> Tokens<'a> {
         let mut found = self.found.borrow_mut();
         let text = if text.starts_with("0x") { text } else { text.to_ascii_lowercase() };
         if found.len() >= most && !found.contains_key(&text) {
-            return Err(Failure::usage("bad_table", format!("the file names more than {most} tokens")));
+            return Err(Failure::usage(codes::BAD_TABLE, format!("the file names more than {most} tokens")));
         }
         let named = |token: Token| Rc::new(Named { units: token.units(), token });
         found.entry(text).or_insert_with_key(|text| (self.find)(text).map(named)).clone()
@@ -114,8 +115,9 @@ impl Reader<'_> {
         // Every other cell must agree with the asset. Cells that give a unit go into `stated`, and the rest
         // are checked below, once the amount's unit is known.
         for (column, role, cell) in layout.others(row) {
-            let refusal =
-                |problem: &str| Failure::usage("foreign_unit", format!("{}: {problem}", layout.name(column)));
+            let refusal = |problem: &str| {
+                Failure::usage(codes::FOREIGN_UNIT, format!("{}: {problem}", layout.name(column)))
+            };
             let is_beside = layout.title(column).is_none() && column.abs_diff(layout.amount) == 1;
             is_stated |= role == Role::Contract || role == Role::Standard && !cell.is_empty();
             match role {
@@ -156,7 +158,7 @@ impl Reader<'_> {
                         "{amount} is in a foreign unit, {unit} by {}, not in {own}",
                         layout.name(column)
                     );
-                    return Err(Failure::usage("foreign_unit", message).hint(if chosen.is_some() {
+                    return Err(Failure::usage(codes::FOREIGN_UNIT, message).hint(if chosen.is_some() {
                         ONE_ASSET
                     } else {
                         NAME_IT
@@ -180,7 +182,7 @@ impl Reader<'_> {
             Some((column, _, cell)) => {
                 let message =
                     format!("{} in {} may name another asset or unit", quote(cell), layout.name(column));
-                Err(Failure::usage("foreign_unit", message).hint(RENAME))
+                Err(Failure::usage(codes::FOREIGN_UNIT, message).hint(RENAME))
             }
         }
     }
@@ -201,7 +203,7 @@ impl Reader<'_> {
                 places.find(is_other).or(stray.as_deref()).or_else(|| self.other_asset_in(cell))
             {
                 let message = format!("this title may give the amounts the unit {}", quote(unit));
-                return Err(Failure::usage("foreign_unit", message)
+                return Err(Failure::usage(codes::FOREIGN_UNIT, message)
                     .hint("put the unit into the amounts' own title, or delete the row"));
             }
         }
@@ -218,7 +220,7 @@ impl Reader<'_> {
                     quote(cell),
                     layout.name(column)
                 );
-                return Err(Failure::usage("nft_row", message)
+                return Err(Failure::usage(codes::NFT_ROW, message)
                     .hint("delete the row, and move the NFT with `synod contract send`"));
             }
             if matches!(role, Role::Contract | Role::Asset) && self.units.places(cell).is_none() {

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 
 use super::assets::Standard;
@@ -214,7 +215,7 @@ impl Layout {
             let amount = quote(row.cell(amount));
             let message =
                 format!("row {}: {to} and {amount} are neither a payment nor known titles", row.number);
-            return Err(Failure::usage("bad_table", message).hint("call these columns to and amount"));
+            return Err(Failure::usage(codes::BAD_TABLE, message).hint("call these columns to and amount"));
         }
         let note = texts.into_iter().rfind(|column| *column != amount);
         Ok(Self { separator, first_row, width: first.width(), to, amount, note, ..Self::default() })
@@ -229,7 +230,7 @@ pub(super) fn is_total(cell: &str) -> bool {
 
 /// Returns the error for a table that contains no payments.
 pub(super) fn no_rows() -> Failure {
-    Failure::usage("bad_table", "no row has a recipient and an amount").hint(
+    Failure::usage(codes::BAD_TABLE, "no row has a recipient and an amount").hint(
         "write a header with the titles to, amount and, optionally, note, followed by one payment \
              per row",
     )
@@ -268,7 +269,7 @@ fn unknown_header(sample: &[Record], first: &Record, reader: &Reader<'_>) -> Opt
         found.join(", ")
     );
     Some(
-        Failure::usage("bad_table", message)
+        Failure::usage(codes::BAD_TABLE, message)
             .hint("give the recipients' column the title to, and the column to pay the title amount"),
     )
 }
@@ -285,5 +286,5 @@ fn has_address_and_number(row: &Record) -> bool {
 fn several(row: &Record, columns: &[usize], content: &str) -> Failure {
     let columns: Vec<String> = columns.iter().map(|column| (column + 1).to_string()).collect();
     let message = format!("row {}: several columns ({}) hold {content}", row.number, columns.join(" and "));
-    Failure::usage("bad_table", message)
+    Failure::usage(codes::BAD_TABLE, message)
 }

@@ -26,6 +26,7 @@ pub mod write;
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap};
 
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_types::{Address, U256};
 
@@ -130,8 +131,10 @@ impl<'a> Reader<'a> {
             match amount.number.value(&marks) {
                 // Do not assume the native coin, because an empty cell may mean "as above".
                 Ok(_) if has_tokens && !amount.is_stated => {
-                    let failure =
-                        Failure::usage("bad_row", "this row names no asset, but other rows name a token");
+                    let failure = Failure::usage(
+                        codes::BAD_ROW,
+                        "this row names no asset, but other rows name a token",
+                    );
                     table.faults.add(number, failure.hint("write SYN, or the token, in each row"));
                 }
                 Ok(amount) => table.rows.extend(to.map(|to| Row { number, to, token, amount, note })),
@@ -158,7 +161,7 @@ impl<'a> Reader<'a> {
             rows += 1;
             if rows > self.most_rows {
                 let message = format!("the table has more than {} rows", self.most_rows);
-                return Err(Failure::usage("too_many_rows", message).hint("split it into several files"));
+                return Err(Failure::usage(codes::TOO_MANY_ROWS, message).hint("split it into several files"));
             }
             let unread = layout.others(&row).filter(|(column, role, cell)| {
                 matches!(role, Role::Ignored | Role::Note)
@@ -231,7 +234,7 @@ impl<'a> Reader<'a> {
         let lines_inside = record.cells().flat_map(|cell| cell.lines().skip(1));
         if lines_inside.into_iter().any(|line| self.is_payment(line.split(char::from(layout.separator)))) {
             return fault(
-                "bad_row",
+                codes::BAD_ROW,
                 "a quote is not closed, so the next rows are inside a cell",
                 "close the quote",
             );
@@ -239,19 +242,19 @@ impl<'a> Reader<'a> {
         if record.number < layout.first_row {
             return match layout.header {
                 Some(_) => fault(
-                    "bad_row",
+                    codes::BAD_ROW,
                     "this row looks like a payment, but is above the header",
                     "move the header up, or delete the row",
                 ),
                 None => fault(
-                    "bad_row",
+                    codes::BAD_ROW,
                     "this row looks like a payment, but has another form than the rows below",
                     ONE_FORM,
                 ),
             };
         }
         if layout.separator == PAIRS && !is_one_number(record.cell(layout.amount)) {
-            return fault("bad_row", "this row has more than a recipient and an amount", ONE_FORM);
+            return fault(codes::BAD_ROW, "this row has more than a recipient and an amount", ONE_FORM);
         }
         let filled = record.filled_width();
         let split = layout.split_amount(record);
@@ -266,14 +269,18 @@ impl<'a> Reader<'a> {
             && record.cell(layout.amount + 1) != "0";
         if let Some(joined) = split.filter(|_| record.width() > layout.width || fills_id) {
             let message = format!("the comma in {joined} splits it into two cells");
-            return fault("bad_amount", &message, "put an amount with a comma in quotes");
+            return fault(codes::BAD_AMOUNT, &message, "put an amount with a comma in quotes");
         }
         if layout.header.is_some() && filled > layout.width {
             let message = format!("this row has {filled} cells, but the header has {}", layout.width);
-            return fault("bad_row", &message, "put a cell that contains the separator in quotes");
+            return fault(codes::BAD_ROW, &message, "put a cell that contains the separator in quotes");
         }
         if record.cells().any(is_total) && !self.is_recipient(record.cell(layout.to)) {
-            return fault("total_row", "this is a row of totals, not a payment", "delete rows of totals");
+            return fault(
+                codes::TOTAL_ROW,
+                "this is a row of totals, not a payment",
+                "delete rows of totals",
+            );
         }
         Ok(())
     }
@@ -281,12 +288,12 @@ impl<'a> Reader<'a> {
     fn recipient(&self, cell: &str) -> Outcome<Address> {
         let text = as_meant(cell);
         if text.is_empty() {
-            return Err(Failure::usage("bad_row", "this row has no recipient; is it a row of totals?")
+            return Err(Failure::usage(codes::BAD_ROW, "this row has no recipient; is it a row of totals?")
                 .hint("delete rows that are not payments"));
         }
         if is_mangled_address(&text) {
             let message = format!("{} is an address that the spreadsheet turned into a number", quote(&text));
-            return Err(Failure::usage("bad_address", message).hint(
+            return Err(Failure::usage(codes::BAD_ADDRESS, message).hint(
                 "format the column of addresses as text, and paste them again: their digits are lost",
             ));
         }

@@ -5,6 +5,7 @@
 //! follow the table's other amounts, or `--decimal`. The cell separator is not used as evidence, because
 //! spreadsheets let the user choose it freely.
 
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_types::U256;
 
@@ -137,10 +138,10 @@ impl Number {
     /// # Errors
     /// Fails if the cell is not an amount, or if its unit is not in `units`.
     pub(super) fn read(cell: &str, stated: &[&str], units: &Units) -> Outcome<Self> {
-        let wrong = |problem: &str| Failure::usage("bad_amount", format!("{} {problem}", quote(cell)));
+        let wrong = |problem: &str| Failure::usage(codes::BAD_AMOUNT, format!("{} {problem}", quote(cell)));
         let text = narrow(cell);
         if text.is_empty() {
-            return Err(Failure::usage("bad_amount", "this row has no amount"));
+            return Err(Failure::usage(codes::BAD_AMOUNT, "this row has no amount"));
         }
         let parts = Parts::of(&text).ok_or_else(|| wrong("is not an amount"))?;
         if parts.is_negative {
@@ -159,7 +160,7 @@ impl Number {
             let own = units.places(unit).ok_or_else(|| {
                 let message =
                     format!("{} is in a foreign unit, {}, not in {}", quote(cell), quote(unit), units.main());
-                Failure::usage("foreign_unit", message).hint(
+                Failure::usage(codes::FOREIGN_UNIT, message).hint(
                     "convert the amounts, or remove the word if it is not a unit; a list in a token \
                          needs --token",
                 )
@@ -196,13 +197,13 @@ impl Number {
             }
             (Marks::Unknown, [by_point, by_comma]) => by_point.or(by_comma).unwrap_or_default(),
             (Marks::Given(mark), _) => self.reading(*mark).ok_or_else(|| {
-                Failure::usage("bad_amount", format!("{text} does not fit --decimal {}", mark.name()))
+                Failure::usage(codes::BAD_AMOUNT, format!("{text} does not fit --decimal {}", mark.name()))
             })?,
             (Marks::Shown(mark, row), _) => self.reading(*mark).ok_or_else(|| {
                 let own = mark.other().name();
                 let other = mark.name();
                 Failure::usage(
-                    "bad_amount",
+                    codes::BAD_AMOUNT,
                     format!("{text} needs a decimal {own}, but row {row} a decimal {other}"),
                 )
                 .hint("write all amounts in the same way")
@@ -212,7 +213,7 @@ impl Number {
         let (whole, moved) = padded.split_at(whole.len());
         scaled(whole, &[moved, fraction].concat(), self.places).map_err(|problem| {
             let exponent = if self.shift > 0 { format!("e-{}", self.shift) } else { String::new() };
-            Failure::usage("bad_amount", format!("{text}{exponent} {problem}"))
+            Failure::usage(codes::BAD_AMOUNT, format!("{text}{exponent} {problem}"))
         })
     }
 
@@ -331,5 +332,5 @@ fn ambiguous(text: &str) -> Failure {
         mark.name(),
         mark.other().name()
     );
-    Failure::usage("ambiguous_amount", message).hint("name the file's decimal mark with --decimal")
+    Failure::usage(codes::AMBIGUOUS_AMOUNT, message).hint("name the file's decimal mark with --decimal")
 }

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use csv::{ReaderBuilder, StringRecord};
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::read::{EncodingError, FileError, decode, read_bytes};
 
@@ -24,7 +25,7 @@ pub(super) struct Record {
 /// Fails if the file is unreadable, too large, or not text.
 pub fn read_text(path: &Path, limit: usize) -> Outcome<String> {
     let bytes = read_bytes(path, limit).map_err(|error| match error {
-        FileError::TooLarge { .. } => Failure::usage("file_too_long", error.to_string()),
+        FileError::TooLarge { .. } => Failure::usage(codes::FILE_TOO_LONG, error.to_string()),
         error => error.into(),
     })?;
     text_of(&bytes).map_err(|failure| failure.at(&path.display().to_string()))
@@ -38,14 +39,14 @@ pub fn read_text(path: &Path, limit: usize) -> Outcome<String> {
 pub fn text_of(bytes: &[u8]) -> Outcome<String> {
     if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xD0\xCF\x11\xE0") {
         return Err(
-            Failure::failed("file", "this is a spreadsheet's own format").hint("save the sheet as CSV")
+            Failure::failed(codes::FILE, "this is a spreadsheet's own format").hint("save the sheet as CSV")
         );
     }
     let text = match decode(bytes) {
         Err(EncodingError::NotUtf8 { .. }) => decode(encoding_rs::WINDOWS_1252.decode(bytes).0.as_bytes()),
         text => text,
     };
-    text.map_err(|error| Failure::failed("file", error.to_string()))
+    text.map_err(|error| Failure::failed(codes::FILE, error.to_string()))
 }
 
 /// Returns the non-empty rows of `text`, whose lines must end with `\n`.

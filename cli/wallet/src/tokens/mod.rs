@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 
 use alloy_dyn_abi::{DynSolType, DynSolValue};
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::{BlockReference, CallRequest, HistoryKind, HistoryKinds};
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_client::node::{Node, Settle};
@@ -90,7 +91,7 @@ impl Token {
                 "{} is not an ERC-20 token: it reports neither decimals nor balances",
                 contract.short()
             );
-            Failure::usage("not_a_token", message)
+            Failure::usage(codes::NOT_A_TOKEN, message)
                 .hint("`synod wallet balance ACCOUNT` shows an account's tokens")
         })?;
         Ok(Self { contract, ..token })
@@ -134,7 +135,7 @@ impl Token {
                 let message = format!("the node at {url} says that {address} is no longer a token");
                 let hint =
                     format!("query another node with --rpc; if several agree, delete {}", file.display());
-                return Err(Failure::new(Exit::Verification, "decimals_changed", message).hint(hint));
+                return Err(Failure::new(Exit::Verification, codes::DECIMALS_CHANGED, message).hint(hint));
             }
         }
         Ok(tokens)
@@ -166,7 +167,7 @@ impl Token {
         );
         let hint =
             format!("query another node with --rpc; if several agree on {said}, delete {}", path.display());
-        Err(Failure::new(Exit::Verification, "decimals_changed", message).hint(hint))
+        Err(Failure::new(Exit::Verification, codes::DECIMALS_CHANGED, message).hint(hint))
     }
 
     /// Returns the output line that shows the token's decimals before a payment.
@@ -265,7 +266,7 @@ impl Token {
         outputs.pop().flatten().as_ref().and_then(number).ok_or_else(|| {
             let message =
                 format!("{} is not an ERC-20 token: it does not report balances", self.contract.short());
-            Failure::usage("not_a_token", message)
+            Failure::usage(codes::NOT_A_TOKEN, message)
         })
     }
 
@@ -404,7 +405,7 @@ fn symbol_in(output: &Bytes) -> String {
 
 /// Improves the error for an unknown token name, in case the user typed a symbol instead.
 fn unknown(session: &Session, text: &str, failure: Failure) -> Failure {
-    if failure.code() != "unknown_name" {
+    if failure.code() != codes::UNKNOWN_NAME {
         return failure;
     }
     let known = Token::known(session).unwrap_or_default();
@@ -425,7 +426,8 @@ fn unknown(session: &Session, text: &str, failure: Failure) -> Failure {
         () if all.is_empty() => add.to_owned(),
         () => format!("this wallet knows {}; {add}", all.join(", ")),
     };
-    Failure::failed("unknown_token", format!("there is no token called {} here", in_quotes(text))).hint(hint)
+    Failure::failed(codes::UNKNOWN_TOKEN, format!("there is no token called {} here", in_quotes(text)))
+        .hint(hint)
 }
 
 #[cfg(test)]

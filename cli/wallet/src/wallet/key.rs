@@ -1,5 +1,6 @@
 //! Defines the private key with which a program signs payments through the wallet library.
 
+use synod_api::codes;
 use synod_client::Failure;
 use synod_files::keyfile::AccountKey;
 use synod_types::ethereum::EthereumKey;
@@ -26,7 +27,7 @@ impl Key {
             KeyKind::Native => Some(AccountKey::Native(SecretKey::from_seed(secret))),
             KeyKind::Ethereum => EthereumKey::from_bytes(secret).map(AccountKey::Ethereum),
         };
-        key.map(Self).ok_or_else(|| Failure::usage("bad_key", "the bytes are not a valid secp256k1 key"))
+        key.map(Self).ok_or_else(|| Failure::usage(codes::BAD_KEY, "the bytes are not a valid secp256k1 key"))
     }
 
     /// Derives the key of account `index` from a recovery phrase. The first account has index 0. Nothing is
@@ -41,9 +42,10 @@ impl Key {
     /// ```
     pub fn from_recovery_phrase(kind: KeyKind, phrase: &str, index: u32) -> Result<Self, Failure> {
         if i32::try_from(index).is_err() {
-            return Err(Failure::usage("bad_key", "the account index must be below 2147483648"));
+            return Err(Failure::usage(codes::BAD_KEY, "the account index must be below 2147483648"));
         }
-        let words = Words::parse(phrase).map_err(|error| Failure::usage("bad_words", error.to_string()))?;
+        let words =
+            Words::parse(phrase).map_err(|error| Failure::usage(codes::BAD_WORDS, error.to_string()))?;
         Ok(Self(words.account_key(kind, index)))
     }
 

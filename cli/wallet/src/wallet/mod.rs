@@ -6,6 +6,7 @@ mod key;
 use std::path::Path;
 use std::time::Duration;
 
+use synod_api::codes;
 use synod_api::types::{BlockReference, CallRequest};
 use synod_client::node::Node;
 use synod_client::{Checked, Endpoint, Exit, Failure};
@@ -202,7 +203,10 @@ impl Wallet {
         let calls = [(balance_of(token, account), BlockReference::Latest)];
         let output = self.call(|session| Ok(session.node.outputs(&calls)?))?.pop().flatten();
         let no_token = || {
-            Failure::usage("not_a_token", format!("{token} is not an ERC-20 token: it reports no balances"))
+            Failure::usage(
+                codes::NOT_A_TOKEN,
+                format!("{token} is not an ERC-20 token: it reports no balances"),
+            )
         };
         output.as_ref().and_then(number).ok_or_else(no_token)
     }
@@ -396,7 +400,7 @@ impl Wallet {
         transfer: Transfer,
     ) -> Result<Receipt, Failure> {
         let reference =
-            runs::parse_name(reference).map_err(|problem| Failure::usage("bad_reference", problem))?;
+            runs::parse_name(reference).map_err(|problem| Failure::usage(codes::BAD_REFERENCE, problem))?;
         let settings = self.settings(session, key)?;
         // A payment list without `--run` skips a row that equals this payment. A CLI payment with
         // `--reference` does not have that effect.
@@ -445,7 +449,7 @@ fn needed_gas(node: &Node, from: Address, transfer: &Transfer) -> Result<u64, Fa
     let would_fail = || {
         Failure::new(
             Exit::Refused,
-            "would_fail",
+            codes::WOULD_FAIL,
             "the contract rejects or ignores the payment in a simulation",
         )
     };
@@ -467,19 +471,19 @@ fn receipt(status: Status, id: TransactionId, transfer: &Transfer) -> Result<Rec
                 arrived: own.arrived().unwrap_or(transfer.amount),
             });
         }
-        Status::Failed(_) => (Exit::Refused, "transaction_failed", "failed; the fee was still paid"),
+        Status::Failed(_) => (Exit::Refused, codes::TRANSACTION_FAILED, "failed; the fee was still paid"),
         Status::Unmoved(_) => {
-            (Exit::Refused, "transaction_failed", "moved no tokens; the fee was still paid")
+            (Exit::Refused, codes::TRANSACTION_FAILED, "moved no tokens; the fee was still paid")
         }
         Status::Unclear(_) => (
             Exit::Indeterminate,
-            "outcome_unclear",
+            codes::OUTCOME_UNCLEAR,
             "succeeded, but it is unclear whether the tokens arrived",
         ),
         Status::AssumedPaid => {
-            (Exit::Indeterminate, "outcome_unknown", "counts as made, but no node has its receipt")
+            (Exit::Indeterminate, codes::OUTCOME_UNKNOWN, "counts as made, but no node has its receipt")
         }
-        _ => (Exit::Indeterminate, "still_pending", "was dropped by a reorganisation just now"),
+        _ => (Exit::Indeterminate, codes::STILL_PENDING, "was dropped by a reorganisation just now"),
     };
     Err(Failure::new(exit, code, format!("the transaction {id} {problem}")))
 }

@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 
 use super::names;
+use crate::codes;
 use crate::types::{CommitteeView, Concern, StatusView};
 
 /// The code of the concern about a hash split.
-pub const HASH_SPLIT: &str = "hash_split";
+pub const HASH_SPLIT: &str = codes::HASH_SPLIT;
 
 const HINT: &str = "compare `synod --version` on all members, and follow \"Members compute different hashes\" in \
                     docs/recovery.md. Keep every member's votes/";

@@ -3,10 +3,11 @@
 //!
 //! Isolation is only reported. It never stops the node, because the other nodes may be gone permanently.
 
+use crate::codes;
 use crate::types::Concern;
 
 /// The machine-readable code of the health warning that [`of_isolation`] returns for a node without peers.
-pub const ISOLATED: &str = "isolated";
+pub const ISOLATED: &str = codes::ISOLATED;
 
 /// The facts about a node's peers that determine whether the node is isolated.
 #[derive(Debug, Clone, Copy, Default)]

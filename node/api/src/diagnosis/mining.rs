@@ -7,18 +7,19 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use super::{SET_CLOCK, duration};
+use crate::codes;
 use crate::types::{Concern, StatusView};
 
 /// The code of the warning that most nodes' clocks differ from this node's.
-pub const CLOCK: &str = "clock";
+pub const CLOCK: &str = codes::CLOCK;
 /// The code of the warning that exactly half of the clocks differ from this node's.
-pub const CLOCK_DISPUTED: &str = "clock_disputed";
+pub const CLOCK_DISPUTED: &str = codes::CLOCK_DISPUTED;
 /// The code of the warning that no peer has this node's newest blocks.
-pub const PRIVATE_BRANCH: &str = "private_branch";
+pub const PRIVATE_BRANCH: &str = codes::PRIVATE_BRANCH;
 /// The code of the warning that a peer reports a chain with more work.
-pub const PEER_AHEAD: &str = "peer_ahead";
+pub const PEER_AHEAD: &str = codes::PEER_AHEAD;
 /// The code of the warning that blocks have the settled depth, but not the work.
-pub const LOW_WORK: &str = "low_work";
+pub const LOW_WORK: &str = codes::LOW_WORK;
 
 /// A smaller lead of a peer is normal while new blocks are on their way.
 const LEAD_BLOCKS: u64 = 3;

@@ -17,6 +17,7 @@ pub use self::mining::{
     CLOCK, CLOCK_DISPUTED, LOW_WORK, PEER_AHEAD, PRIVATE_BRANCH, of_branch, of_low_work, of_peer_clocks,
 };
 pub use self::network::{Answer, Witness, not_listed, of_fork, of_network, of_wall_clock};
+use crate::codes;
 use crate::shell::shell_word;
 use crate::types::{CommitteeView, Concern, MemberView, NoVote, Remedy};
 
@@ -54,7 +55,7 @@ pub fn of_committee(facts: &CommitteeFacts<'_>) -> Vec<Concern> {
         concerns.extend(members.missing());
     }
     // If no quorum can ever form again, no member can rejoin.
-    if stops.as_ref().is_none_or(|stop| stop.code != "quorum_lost") {
+    if stops.as_ref().is_none_or(|stop| stop.code != codes::QUORUM_LOST) {
         concerns.extend(members.without_vote());
     }
     stops.into_iter().chain(concerns).collect()
@@ -93,7 +94,7 @@ pub fn of_view(name: &str, facts: &BTreeMap<String, String>) -> Option<Concern> 
     );
     let hint = "restart the primary, which `synod chain status` names; until then, one more failure causes a \
          short pause";
-    Some(Concern::new("alone_in_view", false, sentence, hint))
+    Some(Concern::new(codes::ALONE_IN_VIEW, false, sentence, hint))
 }
 
 /// Returns a health warning if the clock of a proof-of-work node is wrong.
@@ -109,7 +110,7 @@ pub fn of_clock(ahead_seconds: i64, future_limit_seconds: u32) -> Option<Concern
             "this node's clock is {off} behind those of other nodes, so it cannot take their blocks until \
              its clock reaches their time"
         );
-        return Some(Concern::new("clock", true, sentence, SET_CLOCK));
+        return Some(Concern::new(codes::CLOCK, true, sentence, SET_CLOCK));
     }
     (ahead_seconds >= CLOCK_AHEAD_SECONDS).then(|| {
         let off = duration(ahead_seconds.unsigned_abs());
@@ -117,7 +118,7 @@ pub fn of_clock(ahead_seconds: i64, future_limit_seconds: u32) -> Option<Concern
             "this node's clock is {off} ahead of those of other nodes, so they refuse the blocks that it \
              finds"
         );
-        Concern::new("clock", true, sentence, SET_CLOCK)
+        Concern::new(codes::CLOCK, true, sentence, SET_CLOCK)
     })
 }
 
@@ -138,7 +139,7 @@ pub fn of_early_clock(now: u64, due: u64, testnet: bool) -> Option<Concern> {
         true => format!("move the test network's time there: `synod testnet time +{}m`", wait.div_ceil(60)),
         false => "if the clock is wrong, set it: `timedatectl set-ntp true`; otherwise wait".to_owned(),
     };
-    Some(Concern::new("chain_time", true, sentence, hint))
+    Some(Concern::new(codes::CHAIN_TIME, true, sentence, hint))
 }
 
 const SET_CLOCK: &str = "set the clock: `timedatectl set-ntp true` makes the system keep it right (on a test network: \
@@ -154,7 +155,7 @@ pub fn of_disk(name: &str, free_bytes: u64) -> Option<Concern> {
             "the disk of {name} has {} MB left: when it is full, the node stops until space is freed",
             free_bytes / 1_000_000
         );
-        Concern::new("disk_low", false, sentence, FREE_SPACE)
+        Concern::new(codes::DISK_LOW, false, sentence, FREE_SPACE)
     })
 }
 
@@ -164,7 +165,7 @@ pub fn of_full_disk(name: &str, reason: &str) -> Concern {
     // Drop the advice after the semicolon, which applies only to a node that has exited.
     let reason = reason.split("; ").next().unwrap_or(reason);
     let sentence = format!("the disk of {name} is full, so the node waits until space is freed: {reason}");
-    Concern::new("disk_full", true, sentence, FREE_SPACE)
+    Concern::new(codes::DISK_FULL, true, sentence, FREE_SPACE)
 }
 
 const FREE_SPACE: &str = "free some space (or inodes: `df -i`), and the node continues by itself (on a test network: `synod testnet \
@@ -176,7 +177,7 @@ pub fn of_disorder(name: &str, messages: u64) -> Concern {
     let sentence = format!(
         "{name} gets messages twice or out of order, {messages} since it started: a fault of this test network"
     );
-    Concern::new("disorder", false, sentence, "`synod testnet fault heal duplicate reorder` ends it")
+    Concern::new(codes::DISORDER, false, sentence, "`synod testnet fault heal duplicate reorder` ends it")
 }
 
 /// Formats a duration for display, such as `60 minutes` for 3600 s.
@@ -236,7 +237,7 @@ impl<'a> Members<'a> {
                 they(&self.lost),
             );
             Concern::new(
-                "quorum_lost",
+                codes::QUORUM_LOST,
                 true,
                 sentence,
                 "begin a new network with the last final state: `synod validator state FOLDER --out \
@@ -262,7 +263,7 @@ impl<'a> Members<'a> {
                 names(&self.silent),
             );
             Concern::new(
-                "no_quorum",
+                codes::NO_QUORUM,
                 true,
                 sentence,
                 "start the missing members (`synod testnet up` on a local network); `synod chain validators` \
@@ -289,11 +290,11 @@ impl<'a> Members<'a> {
                 names(&missing),
             );
             if self.silent.is_empty() {
-                return with_remedy("member_missing", sentence, missing[0]);
+                return with_remedy(codes::MEMBER_MISSING, sentence, missing[0]);
             }
             let hint = "start it again, or remove it: `synod validator remove NAME`; `synod chain validators` \
                         shows which members are connected";
-            Concern::new("member_missing", false, sentence, hint)
+            Concern::new(codes::MEMBER_MISSING, false, sentence, hint)
         })
     }
 
@@ -308,7 +309,7 @@ impl<'a> Members<'a> {
             None => format!("{} do", names(&self.lost)),
         };
         let sentence = format!("{who} not vote: {}", member.no_vote.unwrap_or(NoVote::Unknown));
-        let code = if own.is_some() { "no_vote" } else { "member_without_vote" };
+        let code = if own.is_some() { codes::NO_VOTE } else { codes::MEMBER_WITHOUT_VOTE };
         Some(with_remedy(code, sentence, member))
     }
 }
@@ -356,7 +357,7 @@ fn undecided(facts: &CommitteeFacts<'_>) -> Option<Concern> {
             facts.waits_for
         );
         Concern::new(
-            "undecided",
+            codes::UNDECIDED,
             true,
             sentence,
             "`synod chain peers` shows members that cannot reach each other; restart the member that the \
@@ -368,7 +369,7 @@ fn undecided(facts: &CommitteeFacts<'_>) -> Option<Concern> {
 fn no_leader(facts: &CommitteeFacts<'_>) -> Option<Concern> {
     (facts.failed_leaders > 0).then(|| {
         let sentence = format!("the committee changes its leader: it waits for {}", facts.waits_for);
-        Concern::new("view_change", true, sentence, "wait; `synod chain status` shows the leader")
+        Concern::new(codes::VIEW_CHANGE, true, sentence, "wait; `synod chain status` shows the leader")
     })
 }
 

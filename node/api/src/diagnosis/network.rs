@@ -10,6 +10,7 @@ use synod_types::genesis::Ordering;
 
 use super::hash_split::{HASH_SPLIT, of_uncertified_tips};
 use super::{SET_CLOCK, duration, listed};
+use crate::codes;
 use crate::shell::shell_word;
 use crate::types::{Concern, LinkView, StatusView};
 
@@ -30,7 +31,8 @@ const CHAIN_AHEAD_SECONDS: u64 = 60;
 const PAIRS: usize = 3;
 /// The codes of the health warnings that affect only one node, such as a full disk. The network diagnosis
 /// copies these warnings unchanged from each node's status.
-const OF_A_MACHINE: [&str; 5] = ["disk_full", "disk_low", "job_failing", "disorder", "alone_in_view"];
+const OF_A_MACHINE: [&str; 5] =
+    [codes::DISK_FULL, codes::DISK_LOW, codes::JOB_FAILING, codes::DISORDER, codes::ALONE_IN_VIEW];
 
 /// A node that was queried for its status, and the result of the query.
 #[derive(Debug, Clone)]
@@ -90,7 +92,7 @@ pub fn of_fork(height: u64, sides: &str) -> Concern {
     let hint = "a restart does not help. Keep the chain that most members have. At each other member, move blocks/, \
 certificates/, any epochs/, evidence/, index/, snapshots/ and votes/ to a safe place, start it, and run `synod validator rejoin NAME`. \
 Payments on its branch must be sent again. See \"After a fork\" in docs/recovery.md";
-    Concern::new("fork", true, sentence, hint)
+    Concern::new(codes::FORK, true, sentence, hint)
 }
 
 /// Returns a health warning if two nodes of a committee network have different chain tips at the same height,
@@ -143,7 +145,7 @@ fn foreign(asked: &[&str], answers: &[&StatusView], names: &BTreeMap<String, Str
         let sentence =
             format!("{} {has} another genesis than {}, so they never connect", listed(foreign), first.name);
         let hint = "compare their genesis.json, and give each node an exact copy of the founder's";
-        Concern::new("other_genesis", false, sentence, hint)
+        Concern::new(codes::OTHER_GENESIS, false, sentence, hint)
     })
 }
 
@@ -152,7 +154,7 @@ pub fn not_listed(status: &StatusView) -> Option<Concern> {
     status.links.iter().any(|link| link.refuses).then(|| {
         let sentence = format!("the network is closed, and {} is neither a member nor listed", status.name);
         let hint = format!("a member must run: synod validator allow node NAME --peer {}", status.peer_id);
-        Concern::new("not_listed", true, sentence, hint)
+        Concern::new(codes::NOT_LISTED, true, sentence, hint)
     })
 }
 
@@ -178,7 +180,7 @@ fn twins(answers: &[&StatusView], names: &BTreeMap<String, String>) -> Option<Co
     } else {
         "stop one copy, and give that machine its own key with `synod join INVITATION NEW_FOLDER`"
     };
-    Some(Concern::new("two_machines", false, sentence, hint))
+    Some(Concern::new(codes::TWO_MACHINES, false, sentence, hint))
 }
 
 /// Returns a health warning if the newest block of a committee network has a timestamp ahead of every node's
@@ -195,7 +197,7 @@ reach it, and contracts see their deadlines pass early",
         duration(ahead)
     );
     let hint = "it cannot be set back: tell the contracts' owners, and keep all clocks right with `timedatectl set-ntp true`";
-    Some(Concern::new("chain_time", false, sentence, hint))
+    Some(Concern::new(codes::CHAIN_TIME, false, sentence, hint))
 }
 
 fn down(names: &[&str]) -> Option<Concern> {
@@ -211,7 +213,7 @@ fn down(names: &[&str]) -> Option<Concern> {
         }
     };
     let sentence = format!("{} {are} down: nothing listens at {their}", listed(names));
-    Some(Concern::new("node_down", false, sentence, start))
+    Some(Concern::new(codes::NODE_DOWN, false, sentence, start))
 }
 
 fn frozen(names: &[&str]) -> Option<Concern> {
@@ -223,7 +225,7 @@ fn frozen(names: &[&str]) -> Option<Concern> {
         let sentence = format!("{} {says}", listed(names));
         let hint = "`kill -CONT PID` continues a stopped process; restart one that hangs (on a test network: `synod \
                     testnet fault heal pause`)";
-        Concern::new("node_frozen", false, sentence, hint)
+        Concern::new(codes::NODE_FROZEN, false, sentence, hint)
     })
 }
 
@@ -237,7 +239,7 @@ pub fn of_wall_clock(status: &StatusView, now: u64) -> Option<Concern> {
         let side = if node < now { "behind" } else { "ahead of" };
         let right = if status.ahead_ms() == 0 { "this machine's" } else { "the test network's" };
         let sentence = format!("the clock of {} is {} {side} {right}", status.name, duration(apart));
-        Concern::new("clock", false, sentence, SET_CLOCK)
+        Concern::new(codes::CLOCK, false, sentence, SET_CLOCK)
     })
 }
 
@@ -284,7 +286,10 @@ fn parted(answers: &[&StatusView]) -> Option<Concern> {
         return None;
     }
     if one_way.len() == apart.len() {
-        return found("one_way", format!("data passes in one direction only, and not {}", several(&one_way)));
+        return found(
+            codes::ONE_WAY,
+            format!("data passes in one direction only, and not {}", several(&one_way)),
+        );
     }
     let parts = parts(nodes.len(), &pairs().filter(|pair| is_joined(*pair)).collect());
     if parts.len() > 1 {
@@ -294,11 +299,11 @@ fn parted(answers: &[&StatusView]) -> Option<Concern> {
             .collect();
         let sentence =
             format!("the network is split into parts that do not reach each other: {}", parts.join(" | "));
-        return found("split", sentence);
+        return found(codes::SPLIT, sentence);
     }
     let apart: Vec<String> =
         apart.iter().map(|(one, other)| format!("{} and {}", name(*one), name(*other))).collect();
-    found("apart", format!("running nodes are not connected to each other: {}", several(&apart)))
+    found(codes::APART, format!("running nodes are not connected to each other: {}", several(&apart)))
 }
 
 /// Returns the connected components of the graph whose edges are `joined`.
@@ -342,7 +347,7 @@ fn links(nodes: &[&StatusView], names: &BTreeMap<String, String>) -> Vec<Concern
         let sentence = format!("data arrives damaged between {pairs}: {times} connections broke in the last 30 s");
         let hint = "replace the cable, card or router between them, and test the machines' memory (on a test network: \
                     `synod testnet fault heal corrupt`)";
-        Concern::new("damaged_data", false, sentence, hint)
+        Concern::new(codes::DAMAGED_DATA, false, sentence, hint)
     });
     let lost = bad(|link| is_lossy(link).then(|| u64::from(link.late * 100 / link.answers))).map(|(pairs, percent)| {
         let sentence = format!(
@@ -350,7 +355,7 @@ fn links(nodes: &[&StatusView], names: &BTreeMap<String, String>) -> Vec<Concern
         );
         let hint = "`mtr HOST` shows where packets are lost; a machine that is overloaded answers late, too (on a test \
                     network: `synod testnet fault heal loss`)";
-        Concern::new("lost_data", false, sentence, hint)
+        Concern::new(codes::LOST_DATA, false, sentence, hint)
     });
     let slow = bad(|link| {
         (link.answers >= 5 && link.answer_ms >= SLOW_ANSWER_MS).then_some(u64::from(link.answer_ms))
@@ -359,7 +364,7 @@ fn links(nodes: &[&StatusView], names: &BTreeMap<String, String>) -> Vec<Concern
         let sentence = format!("answers take long between {pairs}: {ms} ms");
         let hint = "`mtr HOST` shows where the time goes; a machine that is overloaded answers late, too (on a test \
                     network: `synod testnet fault heal delay`)";
-        Concern::new("slow_link", false, sentence, hint)
+        Concern::new(codes::SLOW_LINK, false, sentence, hint)
     });
     // Convert speed to time per megabyte, so that the worst link has the highest value. Lossy links are slow
     // too, but are reported above.
@@ -374,7 +379,7 @@ fn links(nodes: &[&StatusView], names: &BTreeMap<String, String>) -> Vec<Concern
         );
         let hint = "use a faster connection, or keep other traffic off it (on a test network: `synod testnet fault heal \
                     bandwidth`)";
-        Concern::new("narrow_link", false, sentence, hint)
+        Concern::new(codes::NARROW_LINK, false, sentence, hint)
     });
     [damaged, lost, slow, narrow].into_iter().flatten().collect()
 }

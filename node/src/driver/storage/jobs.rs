@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use synod_api::codes;
 
 use crate::rpc::types::Concern;
 
@@ -106,7 +107,7 @@ impl Jobs {
         let lasting = failures.iter().filter(|(job, failure)| now - failure.since >= job.time_limit);
         let concern = |(job, failure): (&Job, &Failure)| {
             Concern::new(
-                "job_failing",
+                codes::JOB_FAILING,
                 false,
                 format!("{name} cannot {}: {}", job.task, failure.reason),
                 job.hint,

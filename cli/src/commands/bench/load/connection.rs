@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use synod_api::client::{self, HttpError, RequestTimeout, Url};
+use synod_api::codes;
 
 use crate::failure::{Exit, Failure, Outcome};
 
@@ -39,11 +40,17 @@ impl Connection {
     /// Fails if the connection breaks or the node rejects the call.
     pub(crate) fn call<T: DeserializeOwned>(&mut self, method: &str, params: Value) -> Outcome<T> {
         client::answer(&self.post(&client::request(1, method, params))?)
-            .map_err(|error| Failure::failed("bench", format!("{method}: {error}")))?
-            .map_err(|refusal| Failure::failed("bench", format!("the node rejected {method}: {refusal}")))
+            .map_err(|error| Failure::failed(codes::BENCH, format!("{method}: {error}")))?
+            .map_err(|refusal| {
+                Failure::failed(codes::BENCH, format!("the node rejected {method}: {refusal}"))
+            })
     }
 }
 
 fn silent(url: &Url, error: &HttpError) -> Failure {
-    Failure::new(Exit::Unreachable, "node_unreachable", format!("the node at {url} does not answer: {error}"))
+    Failure::new(
+        Exit::Unreachable,
+        codes::NODE_UNREACHABLE,
+        format!("the node at {url} does not answer: {error}"),
+    )
 }

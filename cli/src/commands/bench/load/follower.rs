@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use synod_api::client::{self, RequestTimeout, Url, WebSocket};
+use synod_api::codes;
 
 use crate::failure::{Exit, Failure, Outcome};
 
@@ -39,7 +40,7 @@ impl Follower {
     pub(crate) fn start(url: &Url) -> Outcome<Self> {
         let failed = |error: Box<dyn std::error::Error>| {
             let message = format!("cannot subscribe to the blocks of the node at {url}: {error}");
-            Failure::new(Exit::Unreachable, "node_unreachable", message)
+            Failure::new(Exit::Unreachable, codes::NODE_UNREACHABLE, message)
         };
         let settled = Arc::new(Mutex::new(Vec::new()));
         let stop = Arc::new(AtomicBool::new(false));

@@ -4,6 +4,7 @@
 //! towards their latency.
 
 use std::time::{Duration, Instant};
+use synod_api::codes;
 use synod_api::types::ErrorCode;
 
 use serde::Deserialize;
@@ -110,7 +111,8 @@ fn refused(answer: &[u8], batch: &[usize]) -> Outcome<Vec<usize>> {
         #[serde(borrow)]
         error: Option<&'a serde_json::value::RawValue>,
     }
-    let broken = |what: String| Failure::failed("bench", format!("invalid response to a submission: {what}"));
+    let broken =
+        |what: String| Failure::failed(codes::BENCH, format!("invalid response to a submission: {what}"));
     // A node rejects a whole batch with a single object instead of an array.
     if !answer.starts_with(b"[") {
         let text = String::from_utf8_lossy(answer).into_owned();
@@ -131,7 +133,7 @@ fn refused(answer: &[u8], batch: &[usize]) -> Outcome<Vec<usize>> {
                 let read: serde_json::Value = serde_json::from_str(error).unwrap_or_default();
                 let reason = read["message"].as_str().unwrap_or(error);
                 let failure =
-                    Failure::failed("bench", format!("the node rejected the load: {}", shown(reason)));
+                    Failure::failed(codes::BENCH, format!("the node rejected the load: {}", shown(reason)));
                 let hint = read["data"]["hint"].as_str();
                 return Err(hint.into_iter().fold(failure, |failure, hint| failure.hint(shown(hint))));
             }

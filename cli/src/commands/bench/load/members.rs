@@ -8,6 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use serde_json::json;
+use synod_api::codes;
 use synod_node::rpc::ordered::OrderedView;
 use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
@@ -43,7 +44,7 @@ impl Members {
     pub(crate) fn start(folder: &Path, ordering: Ordering, nodes: usize, sync: bool) -> Outcome<Self> {
         // From here on, Ctrl-C must stop the processes.
         interrupt::arm();
-        let failed = |error: &dyn std::fmt::Display| Failure::failed("bench", error.to_string());
+        let failed = |error: &dyn std::fmt::Display| Failure::failed(codes::BENCH, error.to_string());
         let synod = std::env::current_exe().map_err(|error| failed(&error))?;
         let testnet = Testnet::new(&synod, &folder.join("members"));
         let options = options(ordering, nodes, sync)?;
@@ -80,7 +81,10 @@ impl Members {
             for (at, (child, node)) in self.children.iter_mut().zip(&self.endpoints).enumerate() {
                 if let Ok(Some(status)) = child.try_wait() {
                     let log = process::last_lines(&process::log_file(node), 5);
-                    return Err(Failure::failed("bench", format!("{} ended, {status}: {log}", node.name)));
+                    return Err(Failure::failed(
+                        codes::BENCH,
+                        format!("{} ended, {status}: {log}", node.name),
+                    ));
                 }
                 let view = Connection::open(&self.urls[at])
                     .and_then(|mut connection| connection.call::<OrderedView>("synod_ordered", json!([])));
@@ -96,7 +100,10 @@ impl Members {
             go_on()?;
             std::thread::sleep(Duration::from_millis(20));
         }
-        Err(Failure::failed("bench", "the members did not connect to each other and elect a leader in time"))
+        Err(Failure::failed(
+            codes::BENCH,
+            "the members did not connect to each other and elect a leader in time",
+        ))
     }
 
     /// Returns each member's name and the CPU time that it has used so far.
@@ -148,7 +155,7 @@ impl Members {
     pub(crate) fn kill_leader(&mut self) -> Outcome<Instant> {
         let leader = &mut self.children[self.leader];
         let killed = leader.kill().and_then(|()| leader.wait());
-        killed.map_err(|error| Failure::failed("bench", format!("cannot kill the leader: {error}")))?;
+        killed.map_err(|error| Failure::failed(codes::BENCH, format!("cannot kill the leader: {error}")))?;
         Ok(Instant::now())
     }
 
@@ -164,7 +171,7 @@ impl Members {
         for child in &mut self.children {
             while matches!(child.try_wait(), Ok(None)) {
                 if begun.elapsed() > TIMEOUT {
-                    return Err(Failure::failed("bench", "a member did not exit in time"));
+                    return Err(Failure::failed(codes::BENCH, "a member did not exit in time"));
                 }
                 std::thread::sleep(Duration::from_millis(10));
             }

@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use synod_api::codes;
 use synod_node::config::Span;
 use synod_node::ports::block;
 use synod_testnet::folder::{Endpoint, Folder};
@@ -109,7 +110,7 @@ impl Network {
     fn up(mut own: Own, options: &Options) -> Outcome<Self> {
         own.endpoints = own.testnet.up(options).map_err(failed)?.endpoints.nodes;
         let urls = own.endpoints.iter().map(|node| Url::parse(&node.rpc));
-        let nodes = urls.collect::<Result<_, _>>().map_err(|error| Failure::failed("bench", error))?;
+        let nodes = urls.collect::<Result<_, _>>().map_err(|error| Failure::failed(codes::BENCH, error))?;
         Ok(Self { nodes, own: Some(own) })
     }
 
@@ -170,7 +171,7 @@ impl Own {
                 }
             }
             if begun.elapsed() > LARGE_START_TIMEOUT {
-                let failure = Failure::failed("bench", "the nodes did not load the state in time");
+                let failure = Failure::failed(codes::BENCH, "the nodes did not load the state in time");
                 return Err(failure.hint("choose fewer --accounts or --nodes"));
             }
             go_on()?;
@@ -219,7 +220,8 @@ pub(crate) fn options(ordering: Ordering, nodes: usize, sync: bool) -> Outcome<O
 fn write_files(root: &Path, options: &Options, adjust: impl FnOnce(&mut Plan)) -> Outcome<Vec<Endpoint>> {
     let folder = Folder::lock(root).map_err(failed)?;
     if folder.has_network() {
-        let failure = Failure::failed("bench", format!("{} already holds a test network", root.display()));
+        let failure =
+            Failure::failed(codes::BENCH, format!("{} already holds a test network", root.display()));
         return Err(failure.hint("choose another --folder, or delete that directory"));
     }
     folder.clear_leftovers().map_err(failed)?;
@@ -232,17 +234,18 @@ fn write_files(root: &Path, options: &Options, adjust: impl FnOnce(&mut Plan)) -
 }
 
 fn this_program() -> Outcome<PathBuf> {
-    std::env::current_exe()
-        .map_err(|error| Failure::failed("bench", format!("cannot find the path of this program: {error}")))
+    std::env::current_exe().map_err(|error| {
+        Failure::failed(codes::BENCH, format!("cannot find the path of this program: {error}"))
+    })
 }
 
 /// Finds a range of free ports for the nodes, and returns its first port.
 fn ports() -> Outcome<u16> {
-    block().map_err(|error| Failure::failed("bench", format!("no free ports for the nodes: {error}")))
+    block().map_err(|error| Failure::failed(codes::BENCH, format!("no free ports for the nodes: {error}")))
 }
 
 fn failed(error: synod_testnet::error::TestnetError) -> Failure {
-    Failure::failed("bench", format!("the network did not start: {error}"))
+    Failure::failed(codes::BENCH, format!("the network did not start: {error}"))
 }
 
 /// Checks whether the benchmark has been interrupted.

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use serde_json::json;
+use synod_api::codes;
 use synod_api::types::{AccountView, FeesView, StatusView};
 use synod_testnet::accounts::{DEV_ACCOUNTS, dev_key};
 use synod_types::address::{address_of, format_address};
@@ -89,7 +90,7 @@ impl Payers {
 pub(super) fn salt() -> Outcome<[u8; 32]> {
     let mut salt = [0; 32];
     getrandom::fill(&mut salt).map_err(|error| {
-        Failure::failed("bench", format!("cannot get random bytes from the operating system: {error}"))
+        Failure::failed(codes::BENCH, format!("cannot get random bytes from the operating system: {error}"))
     })?;
     Ok(salt)
 }
@@ -226,9 +227,8 @@ pub(crate) fn fund(accounts: &[Address], terms: &Terms, network: &Network) -> Ou
 pub(super) fn pause_for_money(begun: Instant) -> Outcome<()> {
     if begun.elapsed() > TIMEOUT {
         let message = "timed out while funding the sending accounts from dev0 to dev9";
-        return Err(
-            Failure::failed("bench", message).hint("use a test network on which dev0 to dev9 are funded")
-        );
+        return Err(Failure::failed(codes::BENCH, message)
+            .hint("use a test network on which dev0 to dev9 are funded"));
     }
     go_on()?;
     std::thread::sleep(Duration::from_millis(50));

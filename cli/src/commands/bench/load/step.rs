@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use serde_json::json;
+use synod_api::codes;
 use synod_ledger::log::bench::Percentiles;
 use synod_types::TransactionId;
 
@@ -312,7 +313,7 @@ pub(crate) fn agree(network: &Network, last: u64) -> Outcome<()> {
         while tip(&mut connection)? < last {
             if begun.elapsed() > TIMEOUT {
                 return Err(Failure::failed(
-                    "bench",
+                    codes::BENCH,
                     format!("the node at {url} did not reach height {last} in time"),
                 ));
             }
@@ -323,7 +324,10 @@ pub(crate) fn agree(network: &Network, last: u64) -> Outcome<()> {
         hashes.push(block["hash"].clone());
     }
     if hashes.windows(2).any(|pair| pair[0] != pair[1]) {
-        return Err(Failure::failed("bench", format!("the nodes hold different blocks at height {last}")));
+        return Err(Failure::failed(
+            codes::BENCH,
+            format!("the nodes hold different blocks at height {last}"),
+        ));
     }
     Ok(())
 }

@@ -6,6 +6,7 @@
 //! benchmark counts duplicates but cannot prevent them.
 
 use std::time::{Duration, Instant};
+use synod_api::codes;
 
 use serde::Serialize;
 
@@ -68,7 +69,10 @@ pub(super) fn measure(mut members: Members, quorum: usize) -> Outcome<Gap> {
     })?;
     let gap = longest(lanes.iter().flat_map(|lane| lane.answers.iter().copied()).collect(), killed)
         .ok_or_else(|| {
-            Failure::failed("bench", "no payload was final before the leader was killed, or none afterwards")
+            Failure::failed(
+                codes::BENCH,
+                "no payload was final before the leader was killed, or none afterwards",
+            )
         })?;
     let sent = lanes.iter().map(|lane| lane.sent).sum();
     members.catch_up()?;

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use synod_api::codes;
 use synod_consensus::committee::{
     Attestation, Attested, Committee, EpochRecord, Evidence, Member, MemberIndex, Succession,
 };
@@ -196,8 +197,8 @@ impl Committees {
         let genesis = sources.first().map(Source::genesis).transpose()?;
         let first =
             genesis.and_then(|genesis| Committee::new(genesis.hash(), EpochRecord::first(&genesis)?).ok());
-        let newest =
-            first.ok_or_else(|| Failure::failed("bad_genesis", "the genesis does not define a committee"))?;
+        let newest = first
+            .ok_or_else(|| Failure::failed(codes::BAD_GENESIS, "the genesis does not define a committee"))?;
         Ok(Self { newest, earlier: Vec::new(), ends: sources.iter().flat_map(Source::successions).collect() })
     }
 
@@ -207,7 +208,7 @@ impl Committees {
             let next = self.ends.iter().find_map(|end| end.follow(&self.newest).ok());
             let next = next.ok_or_else(|| {
                 let problem = format!("none of the nodes can prove the committee of epoch {epoch}");
-                Failure::new(Exit::Verification, "unknown_committee", problem)
+                Failure::new(Exit::Verification, codes::UNKNOWN_COMMITTEE, problem)
                     .hint("also pass the data directory of a member that has all blocks")
             })?;
             self.earlier.push(std::mem::replace(&mut self.newest, next));

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use synod_api::codes;
 use synod_api::types::{BlockReference, ErrorCode, StatusView};
 use synod_consensus::committee::{Certificate, Succession};
 use synod_node::driver::StoredChain;
@@ -52,7 +53,7 @@ impl Source {
 
     fn read(name: String, folder: &Path) -> Outcome<Self> {
         let chain = StoredChain::read(folder)
-            .map_err(|error| Failure::failed("unreadable_folder", error.to_string()))?;
+            .map_err(|error| Failure::failed(codes::UNREADABLE_FOLDER, error.to_string()))?;
         if !chain.genesis().ordering.has_committee() {
             return Err(no_committee(&name));
         }
@@ -71,7 +72,7 @@ impl Source {
     pub(super) fn genesis(&self) -> Outcome<Genesis> {
         match &self.kind {
             Kind::Node(node, _) => Genesis::from_json(&node.genesis().settle()?.to_string())
-                .map_err(|error| Failure::failed("bad_genesis", format!("{}: {error}", self.name))),
+                .map_err(|error| Failure::failed(codes::BAD_GENESIS, format!("{}: {error}", self.name))),
             Kind::Folder(chain) => Ok(chain.genesis().clone()),
         }
     }
@@ -147,6 +148,6 @@ impl Source {
 }
 
 fn no_committee(name: &str) -> Failure {
-    Failure::usage("no_committee", format!("{name} uses proof of work, which has no certificates"))
+    Failure::usage(codes::NO_COMMITTEE, format!("{name} uses proof of work, which has no certificates"))
         .hint("use `synod chain diff` to compare two proof-of-work nodes")
 }

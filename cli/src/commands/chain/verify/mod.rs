@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_client::proof_file::payment::{Expected, ProvenPayment};
 use synod_client::proof_file::trust::{TrustBasis, TrustError, Weakest};
 use synod_client::proof_file::{LENGTH_LIMIT, ProofError, ProofFile, ProofSubject, refuted};
@@ -88,7 +89,7 @@ impl Verify {
         let text = files::read_input(&self.file, LENGTH_LIMIT)?;
         let proof = ProofFile::parse(&text).map_err(|error| match error {
             ProofError::Malformed(problem) => {
-                Failure::usage("malformed", format!("{} is not a proof: {problem}", self.file.display()))
+                Failure::usage(codes::MALFORMED, format!("{} is not a proof: {problem}", self.file.display()))
                     .hint("create a proof with `synod chain proof ACCOUNT --out FILE`")
             }
             ProofError::Refuted(problem) => refuted(problem),
@@ -142,7 +143,7 @@ impl Verify {
 }
 
 fn bad_genesis(problem: String) -> Failure {
-    Failure::usage("bad_genesis", problem)
+    Failure::usage(codes::BAD_GENESIS, problem)
 }
 
 /// Words a reason to distrust the proof's block in terms of the command's flags.

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use synod_api::codes;
 use synod_client::TokenTransfer;
 use synod_client::proof_file::payment::{ProvenPayment, recipient};
 use synod_types::address::format_address;
@@ -21,10 +22,10 @@ const MOST_DECIMALS: usize = 77;
 /// has. That number is taken from the amount's exponent, as in `12.5e18`, or else from the wallet's records.
 pub(super) fn parse_expected_amount(context: &Context, text: &str, token: Option<Address>) -> Outcome<U256> {
     let Some(token) = token else {
-        return parse_amount(text).map_err(|error| Failure::usage("bad_amount", error.to_string()));
+        return parse_amount(text).map_err(|error| Failure::usage(codes::BAD_AMOUNT, error.to_string()));
     };
     let bad_amount = |problem: String| {
-        Failure::usage("bad_amount", problem).hint("give the decimals as an exponent: 12.5e18 for 12.5 tokens with 18 decimals, 500e0 for 500 of the smallest unit")
+        Failure::usage(codes::BAD_AMOUNT, problem).hint("give the decimals as an exponent: 12.5e18 for 12.5 tokens with 18 decimals, 500e0 for 500 of the smallest unit")
     };
     let (digits, decimals) = match text.trim().split_once(['e', 'E']) {
         Some((digits, exponent)) => (digits, exponent.parse().ok()),

@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::Path;
 
 use serde::Serialize;
+use synod_api::codes;
 use synod_consensus::sim::scene::{GamePosition, Puzzle, Refusal, Verdict};
 
 use crate::commands::sim::show::{read_script_file, refused, with_possible_moves};
@@ -27,12 +28,14 @@ pub(super) fn mark(puzzle: &Puzzle, solution: Option<&Path>, context: &Context) 
     let source = solution.unwrap_or(Path::new(&puzzle.name)).display();
     match refusal {
         Some(refusal) => Err(with_possible_moves(
-            Failure::failed("illegal_move", format!("{source}, {refusal}")),
+            Failure::failed(codes::ILLEGAL_MOVE, format!("{source}, {refusal}")),
             &refusal,
         )),
         None if verdict.solved => Ok(()),
-        None => Err(Failure::failed("not_solved", format!("the moves in {source} do not reach the goal"))
-            .hint("to watch the moves, paste them into the playground's Script box")),
+        None => {
+            Err(Failure::failed(codes::NOT_SOLVED, format!("the moves in {source} do not reach the goal"))
+                .hint("to watch the moves, paste them into the playground's Script box"))
+        }
     }
 }
 
@@ -40,7 +43,7 @@ pub(super) fn mark(puzzle: &Puzzle, solution: Option<&Path>, context: &Context) 
 fn play_own_sections(puzzle: &Puzzle) -> Outcome<GamePosition> {
     let name = &puzzle.name;
     if puzzle.solution().is_none() {
-        return Err(Failure::usage("scene", format!("{name} has no solution of its own")).hint(
+        return Err(Failure::usage(codes::SCENE, format!("{name} has no solution of its own")).hint(
             "name a file of moves after --check, or add a `solution` line and the moves to the puzzle",
         ));
     }
@@ -50,7 +53,7 @@ fn play_own_sections(puzzle: &Puzzle) -> Outcome<GamePosition> {
         }
         if let Some(unmet) = companion.story.unmet.first() {
             return Err(
-                Failure::usage("scene", format!("{name}, {unmet}")).hint("correct the companion scene")
+                Failure::usage(codes::SCENE, format!("{name}, {unmet}")).hint("correct the companion scene")
             );
         }
     }

@@ -5,6 +5,7 @@ use std::io;
 use std::net::{Ipv4Addr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
+use synod_api::codes;
 
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -26,7 +27,7 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 pub(super) fn listen(port: Option<u16>) -> Outcome<TcpListener> {
     let bind = |port| {
         TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
-            Failure::failed("no_port", format!("the playground cannot listen on port {port}: {error}"))
+            Failure::failed(codes::NO_PORT, format!("the playground cannot listen on port {port}: {error}"))
                 .hint("leave out --port to use a free port")
         })
     };

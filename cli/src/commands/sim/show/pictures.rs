@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use synod_api::codes;
 use synod_consensus::sim::Report;
 use synod_consensus::sim::scene::Story;
 
@@ -33,11 +34,11 @@ impl Pictures {
     /// `--all` without one of those two flags.
     pub(in crate::commands::sim) fn check(&self, is_one_run: bool) -> Outcome<()> {
         if self.are_wanted() && !is_one_run {
-            return Err(Failure::usage("seed", "--svg and --html draw one run: give --seed N"));
+            return Err(Failure::usage(codes::SEED, "--svg and --html draw one run: give --seed N"));
         }
         if self.all && !self.are_wanted() {
             return Err(Failure::usage(
-                "all",
+                codes::ALL,
                 "--all requires --svg or --html; a trace always includes every event",
             ));
         }
@@ -49,7 +50,9 @@ impl Pictures {
         let Ok(script) = script.canonicalize() else { return Ok(()) };
         match self.svg.iter().chain(&self.html).find(|path| path.canonicalize().is_ok_and(|it| it == script))
         {
-            Some(path) => Err(Failure::usage("file", format!("{} is the script itself", path.display()))),
+            Some(path) => {
+                Err(Failure::usage(codes::FILE, format!("{} is the script itself", path.display())))
+            }
             None => Ok(()),
         }
     }
@@ -63,7 +66,7 @@ impl Pictures {
     /// simulation. The HTML page contains all of them, and the SVG diagram only the first.
     pub(super) fn draw(&self, stories: &[Story], context: &Context) -> Outcome<()> {
         if self.svg.is_some() && self.svg == self.html {
-            return Err(Failure::usage("file", "--svg and --html need two files"));
+            return Err(Failure::usage(codes::FILE, "--svg and --html need two files"));
         }
         let svg = self.svg.iter().map(|path| (path, diagram::draw(&stories[0])));
         for (path, text) in svg.chain(self.html.iter().map(|path| (path, player::standalone_page(stories)))) {

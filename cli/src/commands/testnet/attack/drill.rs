@@ -7,6 +7,7 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
+use synod_api::codes;
 use synod_node::attack::Attack;
 use synod_testnet::accounts::DEV_ACCOUNTS;
 use synod_testnet::folder::Endpoint;
@@ -57,7 +58,7 @@ pub(super) fn run(
     let lost: u64 = shown.drills.iter().map(|drill| drill.paid.lost).sum();
     if lost > 0 {
         let message = format!("{} did not become final", count(lost, "payment"));
-        return Err(Failure::new(Exit::Verification, "attack", message));
+        return Err(Failure::new(Exit::Verification, codes::ATTACK, message));
     }
     Ok(())
 }
@@ -72,7 +73,7 @@ fn leader(testnet: &Testnet) -> Outcome<Endpoint> {
         members.into_iter().find(|member| u64::from(member.index) == leader).map(|member| member.name)
     };
     let name = nodes.iter().find_map(ask).ok_or_else(|| {
-        Failure::failed("not_running", "no node knows who leads")
+        Failure::failed(codes::NOT_RUNNING, "no node knows who leads")
             .hint("start the network with `synod testnet up`; proof of work has no leader")
     })?;
     testnet.find(&name).map_err(failure)
@@ -127,7 +128,7 @@ fn until(what: &str, holds: impl Fn() -> Outcome<bool>) -> Outcome<()> {
     let begun = Instant::now();
     while !holds()? {
         if begun.elapsed() > TIMEOUT {
-            return Err(Failure::failed("too_slow", format!("waited {TIMEOUT:?} for {what}")));
+            return Err(Failure::failed(codes::TOO_SLOW, format!("waited {TIMEOUT:?} for {what}")));
         }
         std::thread::sleep(PAUSE);
     }

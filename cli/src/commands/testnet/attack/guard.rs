@@ -1,5 +1,6 @@
 //! Rejects attacks outside a local test network, and attacks that exceed the committee's fault tolerance.
 
+use synod_api::codes;
 use synod_api::types::CommitteeView;
 use synod_node::attack::Attack;
 use synod_node::driver::is_lying;
@@ -19,24 +20,24 @@ use crate::failure::{Exit, Failure, Outcome};
 /// # Errors
 /// Fails if the attack is not allowed. Nothing has been changed in that case.
 pub(super) fn check(testnet: &Testnet, liar: &Endpoint, force: bool) -> Outcome<CommitteeView> {
-    let damaged = |error: String| Failure::failed("damaged", error);
+    let damaged = |error: String| Failure::failed(codes::DAMAGED, error);
     let config = liar.settings().map_err(|error| damaged(error.to_string()))?;
     let genesis = home::read_genesis(&liar.folder).map_err(|error| damaged(error.to_string()))?;
     Attack::check(&config, &genesis)
-        .map_err(|refused| Failure::new(Exit::Refused, "no_attack", refused.to_string()))?;
+        .map_err(|refused| Failure::new(Exit::Refused, codes::NO_ATTACK, refused.to_string()))?;
 
     let nodes = testnet.endpoints().map_err(failure)?.nodes;
     let others: Vec<Endpoint> = nodes.into_iter().filter(|node| node.name != liar.name).collect();
     let ask = |node: &Endpoint| client(node).ok()?.validators().ok();
     let Some(committee) = others.iter().find_map(ask) else {
         return Err(Failure::failed(
-            "not_running",
+            codes::NOT_RUNNING,
             "no other node answers, so the network could not continue during an attack",
         )
         .hint("start the network with `synod testnet up`"));
     };
     match untolerated(&committee, &others) {
-        Some(problem) if !force => Err(Failure::new(Exit::Refused, "not_tolerated", problem).hint(
+        Some(problem) if !force => Err(Failure::new(Exit::Refused, codes::NOT_TOLERATED, problem).hint(
             "--force runs the attack anyway; if the members disagree afterwards, `synod testnet \
              reset` creates a new network",
         )),

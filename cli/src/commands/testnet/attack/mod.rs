@@ -19,6 +19,7 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::PossibleValue;
 use serde::Serialize;
+use synod_api::codes;
 use synod_node::attack::Attack;
 use synod_node::driver::has_lied;
 use synod_testnet::folder::Endpoint;
@@ -134,7 +135,7 @@ fn begin(testnet: &Testnet, liar: &Endpoint, kind: Attack) -> Outcome<()> {
         Ok(false) => {
             end(testnet, liar)?;
             let message = format!("{} has no vote, so it cannot attack", liar.name);
-            Err(Failure::new(Exit::Refused, "no_vote", message)
+            Err(Failure::new(Exit::Refused, codes::NO_VOTE, message)
                 .hint(format!("restore its vote with `synod validator rejoin {}`", liar.name)))
         }
         Err(error) => {

@@ -7,6 +7,7 @@
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_testnet::accounts::dev_key;
 use synod_testnet::folder::Endpoint;
@@ -49,7 +50,7 @@ pub(super) fn pay(nodes: &[&Endpoint], leader: &Endpoint, length: Duration) -> O
             payers.map(|(account, node)| scope.spawn(move || Payer::new(account, node, leader)?.pay(until)));
         let payers: Vec<_> = payers.collect();
         payers.into_iter().try_fold(Paid::default(), |all, payer| {
-            let paid = payer.join().map_err(|_| Failure::failed("system", "a thread panicked"))??;
+            let paid = payer.join().map_err(|_| Failure::failed(codes::SYSTEM, "a thread panicked"))??;
             Ok(Paid {
                 payments: all.payments + paid.payments,
                 lost: all.lost + paid.lost,
@@ -66,8 +67,12 @@ pub(super) fn pay(nodes: &[&Endpoint], leader: &Endpoint, length: Duration) -> O
 pub(super) fn pay_once(payer: u8, node: &Endpoint) -> Outcome<()> {
     let payer = Payer::new(PAYERS.start + payer, node, node)?;
     let (id, payment) = payer.sign(payer.nonce()?)?;
-    let late =
-        || Failure::failed("too_slow", format!("a payment was not final at {} after {TIMEOUT:?}", node.name));
+    let late = || {
+        Failure::failed(
+            codes::TOO_SLOW,
+            format!("a payment was not final at {} after {TIMEOUT:?}", node.name),
+        )
+    };
     payer.wait(id, &payment)?.map(drop).ok_or_else(late)
 }
 

@@ -9,6 +9,7 @@
 use std::fmt;
 
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::{BlockReference, CertificateView};
 use synod_node::driver::void_votes;
 use synod_testnet::folder::Endpoint;
@@ -36,12 +37,12 @@ pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<
     let (liars, honest) = members.split_at(2 * committee.quorum as usize - members.len());
     if honest.is_empty() {
         let message = "every decision of this committee needs all members, so the committee cannot be split";
-        return Err(Failure::new(Exit::Refused, "no_attack", message));
+        return Err(Failure::new(Exit::Refused, codes::NO_ATTACK, message));
     }
     if !force {
         let liars = count(liars.len() as u64, "liar");
         let message = format!("{liars} among {} members will break this chain", members.len());
-        return Err(Failure::new(Exit::Refused, "not_tolerated", message)
+        return Err(Failure::new(Exit::Refused, codes::NOT_TOLERATED, message)
             .hint("add --force to proceed; the network is saved in a snapshot first"));
     }
     let progress = context.output.progress("saving the network");
@@ -62,13 +63,13 @@ pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<
     let blocks = decide(0, one).and_then(|first| Ok([first, decide(1, other)?]));
     testnet.down(false).map_err(failure)?;
     for liar in liars {
-        void_votes(&liar.folder).map_err(|error| Failure::failed("file", error.to_string()))?;
+        void_votes(&liar.folder).map_err(|error| Failure::failed(codes::FILE, error.to_string()))?;
     }
     let way_back = format!("`synod testnet restore {snapshot}` goes back to the chain before the attack");
     let blocks = blocks.map_err(|failure| failure.hint(way_back.clone()))?;
     if blocks[0].block_hash == blocks[1].block_hash {
         let message = "both sides decided a payment that was in flight before; try again on an idle chain";
-        return Err(Failure::failed("still_agree", message).hint(way_back));
+        return Err(Failure::failed(codes::STILL_AGREE, message).hint(way_back));
     }
     let liars = blocks[0].signers.iter().filter(|name| blocks[1].signers.contains(name)).cloned().collect();
     drop(progress);
@@ -85,7 +86,7 @@ fn voter(testnet: &Testnet, name: &str) -> Outcome<Endpoint> {
     }
     Err(Failure::new(
         Exit::Refused,
-        "no_vote",
+        codes::NO_VOTE,
         format!("{name} has been Byzantine or has no vote, but --split needs all members"),
     )
     .hint(format!("restore its vote with `synod validator rejoin {name}`")))

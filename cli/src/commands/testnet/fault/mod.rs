@@ -21,6 +21,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use clap::Subcommand;
+use synod_api::codes;
 use synod_testnet::error::TestnetError;
 use synod_testnet::folder::{Endpoint, Folder, read_endpoints};
 use synod_testnet::network::Testnet;
@@ -161,7 +162,7 @@ impl Fault {
                 links("bandwidth", Effect::Bandwidth(kilobits), places, lasting)
             }
             Self::Duplicate(_) | Self::Reorder(_) if !has_committee => Err(Failure::usage(
-                "no_committee",
+                codes::NO_COMMITTEE,
                 "only the members of a committee can get messages twice or out of order",
             )
             .hint("create a network with a committee, or try `synod testnet fault loss` and `delay`")),
@@ -226,7 +227,7 @@ fn begin(
 fn running(nodes: Vec<usize>, endpoints: &[Endpoint]) -> Outcome<Vec<usize>> {
     match nodes.iter().find(|node| running_pid(&endpoints[**node]).is_none()) {
         None => Ok(nodes),
-        Some(node) => Err(Failure::failed("not_running", format!("node{node} is not running"))
+        Some(node) => Err(Failure::failed(codes::NOT_RUNNING, format!("node{node} is not running"))
             .hint(format!("start it with `synod testnet start {node}`"))),
     }
 }
@@ -259,7 +260,7 @@ fn wait_for(nodes: &[&Endpoint]) {
 /// Fails if there is no test network, or if a port is in use.
 pub(super) fn run_proxy(root: &Path) -> Outcome<()> {
     let network = Folder::read_network(root).map_err(failure)?;
-    let system = |error: std::io::Error| Failure::failed("system", error.to_string());
+    let system = |error: std::io::Error| Failure::failed(codes::SYSTEM, error.to_string());
     let nodes = Nodes::new(&std::env::current_exe().map_err(system)?, root);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(system)?;
     let served = runtime.block_on(proxy::serve(network.links, Some(nodes), |control| {
@@ -268,7 +269,7 @@ pub(super) fn run_proxy(root: &Path) -> Outcome<()> {
         // error does not matter.
         let _ = writeln!(stdout, "{control}").and_then(|()| stdout.flush());
     }));
-    served.map_err(|error| Failure::failed("proxy", error.to_string()))
+    served.map_err(|error| Failure::failed(codes::PROXY, error.to_string()))
 }
 
 /// Returns the error for a link fault on a network that was created without `--faults`.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use synod_api::codes;
 use synod_testnet::plan::Link;
 
 use super::{LEADER, no_proxy};
@@ -123,12 +124,12 @@ impl Places {
 }
 
 fn wrong(problem: String) -> Failure {
-    Failure::usage("place", problem)
+    Failure::usage(codes::PLACE, problem)
         .hint("specify nodes (2), links (0-1), or one direction of a link (0:1, from node0 to node1)")
 }
 
 fn wrong_groups(problem: String) -> Failure {
-    Failure::usage("groups", problem).hint("specify groups of node numbers, for example: 0,1 2,3")
+    Failure::usage(codes::GROUPS, problem).hint("specify groups of node numbers, for example: 0,1 2,3")
 }
 
 /// Parses a clock offset such as `+1h` or `-90s` into milliseconds.

@@ -4,6 +4,7 @@
 //! nobody could pay for another change afterwards. Warnings list the nodes and accounts that would lose
 //! access.
 
+use synod_api::codes;
 use synod_api::types::{FollowerView, MemberAnswer, ReadinessView, ReadyMemberView, RulesView};
 use synod_ledger::execution::amend::Constitution;
 use synod_ledger::execution::lists::Register;
@@ -35,7 +36,7 @@ pub(in crate::commands::validator) fn review(
     amended: Option<&Amended>,
 ) -> Outcome<Vec<String>> {
     let rules = match current.rules(Some(COMMITTEE_ADDRESS)) {
-        Err(failure) if failure.code() == "old_release" => return Ok(Vec::new()),
+        Err(failure) if failure.code() == codes::OLD_RELEASE => return Ok(Vec::new()),
         rules => rules?,
     };
     let members = current.session.node.validators().settle()?.members.into_iter();
@@ -78,7 +79,7 @@ impl Amended {
             issued: before.issued,
         };
         let after = present.amended(&amendments, Height(0)).map_err(|error| {
-            let failure = Failure::new(Exit::Refused, "bad_rules", error.to_string());
+            let failure = Failure::new(Exit::Refused, codes::BAD_RULES, error.to_string());
             match error {
                 RuleError::FreeForAll if !present.settings.free => failure.hint(
                     "list the senders with `synod validator allow account`, then set both: free=true senders=listed",
@@ -111,7 +112,7 @@ impl Amended {
                 asked.iter().copied().filter(|member| !member.rules.contains(&name)).collect();
             if !lacking.is_empty() {
                 let message = format!("the release of {} does not know the rule {name}", names(&lacking));
-                return Err(Failure::new(Exit::Refused, "old_release", message)
+                return Err(Failure::new(Exit::Refused, codes::OLD_RELEASE, message)
                     .hint("update synod on each of those nodes, restart it, and try again"));
             }
         }
@@ -227,7 +228,7 @@ impl Amended {
         let after = &self.after.settings;
         let refused = |problem: String, hint: &str| {
             let message = format!("{problem}, so there may be no account that can pay to revert this change");
-            Err(Failure::new(Exit::Refused, "no_way_back", message).hint(hint))
+            Err(Failure::new(Exit::Refused, codes::NO_WAY_BACK, message).hint(hint))
         };
         if !self.makes_changes_harder() {
             return Ok(());

@@ -8,6 +8,7 @@ pub(super) mod consequences;
 pub(super) mod descriptions;
 
 use clap::{Args, Subcommand};
+use synod_api::codes;
 use synod_api::types::RulesView;
 use synod_types::amount::parse_amount;
 use synod_types::committee::CHANGE_LIMIT;
@@ -161,7 +162,7 @@ impl Mint {
     pub(super) fn run(mut self, context: &Context) -> Outcome<()> {
         if self.reference.name.is_some() && self.options.out.is_some() {
             return Err(Failure::usage(
-                "usage",
+                codes::USAGE,
                 "--reference names a mint that this command sends, but --out only writes a file",
             )
             .hint(
@@ -206,7 +207,7 @@ impl Request {
         if synod_types::committee::SignedChange::new(change.clone()).to_bytes().len() + approvals
             > CHANGE_LIMIT
         {
-            let failure = Failure::usage("too_large", "too many accounts for one change");
+            let failure = Failure::usage(codes::TOO_LARGE, "too many accounts for one change");
             return Err(failure.hint("split the accounts into several changes; 100 always fit into one"));
         }
         options.sign_and_submit(context, current, change, &what)
@@ -244,12 +245,11 @@ impl Request {
                 match rules.nodes.iter().find(|node| node.name == name) {
                     Some(node) if node.peer_id == id => Err(nothing(format!("{name} is listed already"))),
                     // Reusing the name would replace the other node's entry and disconnect that node.
-                    Some(other) => {
-                        Err(Failure::usage("name_taken", format!("{name} is the name of {}", other.peer_id))
-                            .hint(format!(
-                                "choose another name, or first run: synod validator deny node {name}"
-                            )))
-                    }
+                    Some(other) => Err(Failure::usage(
+                        codes::NAME_TAKEN,
+                        format!("{name} is the name of {}", other.peer_id),
+                    )
+                    .hint(format!("choose another name, or first run: synod validator deny node {name}"))),
                     None => Ok(vec![Amendment::AllowNode(name, id)]),
                 }
             }
@@ -263,14 +263,15 @@ impl Request {
                     }
                     Err(_) => "`synod chain rules` shows the listed nodes",
                 };
-                let unknown =
-                    || Failure::usage("not_listed", format!("no listed node is called {name}")).hint(hint);
+                let unknown = || {
+                    Failure::usage(codes::NOT_LISTED, format!("no listed node is called {name}")).hint(hint)
+                };
                 Ok(vec![Amendment::DenyNode(found.ok_or_else(unknown)?)])
             }
             Self::Accounts(accounts, role) => relisted(current, rules, &accounts, role),
             Self::Mint(wei, _) if wei.is_zero() => Err(nothing("the amount is 0".to_owned())),
             Self::Mint(wei, _) if wei.bit_len() > 128 => {
-                Err(Failure::usage("bad_amount", "the amount is too large"))
+                Err(Failure::usage(codes::BAD_AMOUNT, "the amount is too large"))
             }
             Self::Mint(wei, to) => {
                 Ok(vec![Amendment::Mint(current.session.names.account(&to)?.address, wei)])
@@ -287,7 +288,7 @@ fn news(mut settings: Vec<Setting>, rules: &RulesView) -> Outcome<Vec<Amendment>
     let is_repeated =
         |(at, one): &(usize, &Setting)| settings[..*at].iter().any(|other| other.key() == one.key());
     if let Some((_, repeated)) = settings.iter().enumerate().find(is_repeated) {
-        return Err(Failure::usage("repeated_rule", format!("{} is given twice", repeated.key())));
+        return Err(Failure::usage(codes::REPEATED_RULE, format!("{} is given twice", repeated.key())));
     }
     let present = rules.settings.all();
     let names_deployers = settings.iter().any(|setting| matches!(setting, Setting::Deployers(_)));
@@ -324,7 +325,9 @@ fn relisted(
                 }
                 Who::Listed => "`synod chain rules` shows the listed accounts",
             };
-            return Err(Failure::usage("not_listed", format!("{} is not listed", shown(text))).hint(hint));
+            return Err(
+                Failure::usage(codes::NOT_LISTED, format!("{} is not listed", shown(text))).hint(hint)
+            );
         }
         if present != role && !changed.contains(&address) {
             changed.push(address);
@@ -342,7 +345,7 @@ fn peer_of_local_node(context: &Context, name: &str) -> Outcome<NodeId> {
     let endpoints = synod_testnet::folder::read_endpoints(&context.home()?.testnet()).ok();
     let node = endpoints.into_iter().flat_map(|endpoints| endpoints.nodes).find(|node| node.name == name);
     node.and_then(|node| parse_peer(&node.peer_id).ok()).ok_or_else(|| {
-        Failure::usage("peer_needed", format!("there is no node {name} in the local network")).hint(
+        Failure::usage(codes::PEER_NEEDED, format!("there is no node {name} in the local network")).hint(
             "pass the node's peer id with --peer; it appears in the output of `synod init` and in \
              the log of a rejected node",
         )
@@ -350,6 +353,6 @@ fn peer_of_local_node(context: &Context, name: &str) -> Outcome<NodeId> {
 }
 
 fn nothing(why: String) -> Failure {
-    Failure::new(Exit::Refused, "no_change", format!("nothing would change: {why}"))
+    Failure::new(Exit::Refused, codes::NO_CHANGE, format!("nothing would change: {why}"))
         .hint("`synod chain rules` shows the rules")
 }

@@ -10,6 +10,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_api::types::{HistoryItem, HistoryKinds, HistoryPage, PoolEntry};
 use synod_types::address::format_address;
 use synod_types::{Address, Height};
@@ -85,7 +86,7 @@ impl History {
         let period = self.period()?;
         if self.csv && context.output.is_json() {
             return Err(Failure::usage(
-                "usage",
+                codes::USAGE,
                 "--csv and --json cannot be used together; choose one format",
             ));
         }
@@ -136,7 +137,7 @@ impl History {
         if start < end {
             Ok(start..end)
         } else {
-            Err(Failure::usage("usage", "--since is later than --until"))
+            Err(Failure::usage(codes::USAGE, "--since is later than --until"))
         }
     }
 

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use synod_api::codes;
 use synod_api::types::{AccountView, BlockReference, CallRequest, ErrorCode};
 use synod_node::mempool::Rejection;
 use synod_types::rules::Who;
@@ -65,7 +66,7 @@ impl Paying<'_> {
         if self.signer.signs_as_ethereum() && !settings.ethereum_transactions {
             let message = "this network does not accept transactions from Ethereum accounts";
             return Err(
-                Failure::new(Exit::Refused, "not_permitted", message).hint("pay from a native account")
+                Failure::new(Exit::Refused, codes::NOT_PERMITTED, message).hint("pay from a native account")
             );
         }
         let max_fee = self.fees.max_fee;
@@ -99,7 +100,7 @@ impl Paying<'_> {
             let force = self.command.force;
             match payment_gas(&self.payment, from, &to, entry.transfer.amount, fees, force) {
                 Ok(gas) => entry.gas = gas,
-                Err(failure) if matches!(failure.code(), "would_fail" | "no_code") => {
+                Err(failure) if matches!(failure.code(), codes::WOULD_FAIL | codes::NO_CODE) => {
                     faults.add(entry.row, failure);
                 }
                 Err(failure) => return Err(failure),
@@ -153,7 +154,7 @@ impl Paying<'_> {
                     token_warning(token, &entry.transfer, &view, self.command.force)
                 } else {
                     let reason = directory.reason(&view.output, view.reason.as_deref(), request.to, None);
-                    Err(Failure::new(Exit::Refused, "would_fail", format!("this would fail: {reason}")))
+                    Err(Failure::new(Exit::Refused, codes::WOULD_FAIL, format!("this would fail: {reason}")))
                 };
                 let Ok(doubt) = tried.map_err(|failure| faults.add(entry.row, failure)) else { continue };
                 doubts.extend(doubt.map(|doubt| (entry.row, doubt)));

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use serde_json::json;
+use synod_api::codes;
 use synod_api::types::AccountView;
 
 use super::Paying;
@@ -64,7 +65,7 @@ impl Paying<'_> {
         if !twins.iter().any(|(_, twin)| is_held(twin)) {
             hint += "; if you have abandoned that run, add --force, which gives up its equal rows";
         }
-        Err(Failure::new(Exit::Indeterminate, "run_pending", message)
+        Err(Failure::new(Exit::Indeterminate, codes::RUN_PENDING, message)
             .hint(hint)
             .details(json!({"run": run, "rows": rows})))
     }

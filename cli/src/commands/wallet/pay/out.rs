@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
+use synod_api::codes;
 use synod_files::write::{Existing, write_private};
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
@@ -39,7 +40,7 @@ impl ResultsFile {
             return Ok(Self(existing));
         }
         Err(Failure::failed(
-            "file",
+            codes::FILE,
             format!("{} exists, and --out replaces only its own results", path.display()),
         )
         .hint("choose another file with --out"))

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::Serialize;
+use synod_api::codes;
 use synod_client::Check;
 use synod_types::Epoch;
 use synod_types::address::format_address;
@@ -183,7 +184,7 @@ pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
             let step = first_ambiguous.as_ref().and_then(first_step).unwrap_or_default();
             (
                 Exit::Indeterminate,
-                "outcome_ambiguous",
+                codes::OUTCOME_AMBIGUOUS,
                 format!("{step}; then run the same command again"),
             )
         }
@@ -194,18 +195,18 @@ pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
                  `synod wallet resolve --run {run} --paid` or `synod wallet resolve --run {run} --not-paid`; \
                  `synod wallet payments` lists the rows' ids"
             );
-            (Exit::Indeterminate, "outcome_unknown", hint)
+            (Exit::Indeterminate, codes::OUTCOME_UNKNOWN, hint)
         }
         [Some(_), ..] => (
             Exit::Indeterminate,
-            "outcome_unknown",
+            codes::OUTCOME_UNKNOWN,
             "run the same command with --rpc and a node that has all blocks; if there is none, `synod wallet payments` says how to decide".to_owned(),
         ),
-        [_, Some(first), ..] => (Exit::Indeterminate, "outcome_unclear", traced(first, BY_HAND)),
-        [_, _, Some(first), None] => (Exit::Refused, "transaction_failed", traced(first, BY_HAND)),
+        [_, Some(first), ..] => (Exit::Indeterminate, codes::OUTCOME_UNCLEAR, traced(first, BY_HAND)),
+        [_, _, Some(first), None] => (Exit::Refused, codes::TRANSACTION_FAILED, traced(first, BY_HAND)),
         [.., Some(first)] => (
             Exit::Refused,
-            "transaction_failed",
+            codes::TRANSACTION_FAILED,
             traced(first, "repeating the command retries only the failed rows"),
         ),
         _ => return Ok(()),

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::json;
+use synod_api::codes;
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::keyfile::AccountKey;
 
@@ -41,7 +42,7 @@ impl Payer<'_> {
             "nothing was cancelled, because that would fill a nonce gap, and could pay {}",
             self.names(&released)
         );
-        let failure = Failure::failed("would_release", message).details(json!({"runs": runs}));
+        let failure = Failure::failed(codes::WOULD_RELEASE, message).details(json!({"runs": runs}));
         Err(PaymentError::new(failure, Remedy::CancelRuns(Vec::from_iter(runs))))
     }
 
@@ -118,14 +119,14 @@ impl Cancellation {
                 "too late: the chain has executed {} before the cancellation",
                 payments(&self.executed)
             );
-            return Err(Failure::new(Exit::Refused, "too_late", message));
+            return Err(Failure::new(Exit::Refused, codes::TOO_LATE, message));
         }
         if !self.undecided.is_empty() {
             let message = format!(
                 "{} may be paid anyway, because another transaction competes for the nonce, or may be the same debt",
                 payments(&self.undecided)
             );
-            return Err(Failure::new(Exit::Indeterminate, "not_cancelled", message));
+            return Err(Failure::new(Exit::Indeterminate, codes::NOT_CANCELLED, message));
         }
         Ok(())
     }

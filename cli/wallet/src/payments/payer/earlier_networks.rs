@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::json;
+use synod_api::codes;
 use synod_client::failure::{Exit, Failure, Outcome};
 
 use super::Payer;
@@ -42,7 +43,9 @@ impl Payer<'_> {
         if self.is_linked(network) {
             let message =
                 format!("the payments of network {network} are already linked, which cannot be undone");
-            return Err(Failure::failed("already_linked", message).hint("use new names for new payments"));
+            return Err(
+                Failure::failed(codes::ALREADY_LINKED, message).hint("use new names for new payments")
+            );
         }
         self.store.update(|journal| {
             journal.account.earlier_networks.insert(network.to_owned(), false);
@@ -142,7 +145,7 @@ impl Payer<'_> {
                 "nothing was sent, because this network has carried over the account from an earlier one, and the \
                  wallet's journal for network {network} {finding}"
             );
-            let failure = Failure::new(Exit::Indeterminate, "earlier_network", message)
+            let failure = Failure::new(Exit::Indeterminate, codes::EARLIER_NETWORK, message)
                 .details(json!({"network": network}));
             return Err(PaymentError::new(failure, Remedy::DecideNetwork(network)));
         }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::json;
+use synod_api::codes;
 use synod_api::types::{ErrorCode, Refusal};
 use synod_client::failure::{Exit, Failure};
 use synod_client::node::refused;
@@ -97,7 +98,8 @@ impl Payer<'_> {
     }
 
     pub(super) fn progress_message(&self, waited: Duration) -> String {
-        if let Some(problem) = self.latest.problem.as_ref().filter(|problem| problem.code() != "not_checked")
+        if let Some(problem) =
+            self.latest.problem.as_ref().filter(|problem| problem.code() != codes::NOT_CHECKED)
         {
             return format!("{problem}; trying again");
         }
@@ -137,7 +139,7 @@ impl Payer<'_> {
                 PaymentError::new(failure, Remedy::AwaitCommand(id))
             }
             Stop::ReferenceTaken => Failure::usage(
-                "reference_taken",
+                codes::REFERENCE_TAKEN,
                 "nothing was sent, because this reference belongs to a different payment",
             )
             .hint("use a new reference for a new payment")
@@ -146,7 +148,7 @@ impl Payer<'_> {
             Stop::Blocked { id, position } => PaymentError::blocked(id, refusal(position)),
             Stop::TooLate => Failure::new(
                 Exit::Refused,
-                "too_late",
+                codes::TOO_LATE,
                 "too late: the payment was made before it could be cancelled",
             )
             .into(),
@@ -165,26 +167,26 @@ impl Payer<'_> {
                 let message = "nothing was sent, because this reference belongs to a different payment that \
                                is still owed";
                 PaymentError::new(
-                    Failure::usage("reference_taken", message),
+                    Failure::usage(codes::REFERENCE_TAKEN, message),
                     Remedy::FreeReference(self.journal().id_of(payment)),
                 )
             }
             Stop::Cancelled(key) => {
                 let id = self.journal().id(key).to_string();
-                Failure::new(Exit::Refused, "cancelled", format!("the payment was cancelled: {id}"))
+                Failure::new(Exit::Refused, codes::CANCELLED, format!("the payment was cancelled: {id}"))
                     .details(json!({"id": id}))
                     .into()
             }
             Stop::RolledBack { id, height } => other_chain(
                 self.sender,
-                "rolled_back",
+                codes::ROLLED_BACK,
                 "the network was rolled back, and its chain contradicts",
                 id,
                 height,
             ),
             Stop::ChainBehind { id, height } => other_chain(
                 self.sender,
-                "chain_behind",
+                codes::CHAIN_BEHIND,
                 "the node is behind or was rolled back, and lacks",
                 id,
                 height,
@@ -193,7 +195,7 @@ impl Payer<'_> {
                 let message = "nothing was sent, because the damaged journal has lost payments that no node \
                                has shown, and this may be one of them";
                 PaymentError::new(
-                    Failure::new(Exit::Indeterminate, "journal_incomplete", message),
+                    Failure::new(Exit::Indeterminate, codes::JOURNAL_INCOMPLETE, message),
                     Remedy::Salvage(self.sender),
                 )
             }
@@ -212,7 +214,7 @@ impl Payer<'_> {
         let earlier = equal_payment(journal.record(payment));
         let message =
             format!("nothing was sent, because this may be a repeat of {earlier}, which {status}: {id}");
-        let failure = Failure::new(Exit::Indeterminate, "equal_payment", message)
+        let failure = Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
             .details(json!({"id": id.to_string()}));
         PaymentError::new(failure, Remedy::ResumeOrRepeat(id))
     }
@@ -264,7 +266,8 @@ impl Payer<'_> {
         let seconds = self.timeout.as_secs();
         let origin = self.engine.request(request).and_then(|request| request.payment.origin.as_ref());
         let row = origin.and_then(|origin| origin.row).filter(|_| self.is_list());
-        let still_pending = |message: String| Failure::new(Exit::Indeterminate, "still_pending", message);
+        let still_pending =
+            |message: String| Failure::new(Exit::Indeterminate, codes::STILL_PENDING, message);
         let Some(key) = self.engine.payment(request) else {
             let problem = self.latest.problem.clone();
             let problem = problem.unwrap_or_else(|| {
@@ -286,7 +289,7 @@ impl Payer<'_> {
             }
             None if journal.is_displaced(key) => Failure::new(
                 Exit::Indeterminate,
-                "outcome_unknown",
+                codes::OUTCOME_UNKNOWN,
                 format!("the payment {id} may still be made: {reason}"),
             ),
             None if depth == 0 => {
@@ -350,7 +353,7 @@ impl Payer<'_> {
         );
         let refusal = self.latest.refusals.iter().flatten().next().map(refused);
         // A network that has stopped, or a fee that is too low, is the better explanation.
-        if matches!(found.code.as_str(), "undecided" | "no_block" | "passed_over") && !is_included {
+        if matches!(found.code.as_str(), codes::UNDECIDED | "no_block" | "passed_over") && !is_included {
             if let Some(problem) = &self.latest.problem {
                 found = Diagnosis::new(problem.code(), problem.to_string(), Remedy::AsHinted);
             } else if let Some(refusal) = refusal {

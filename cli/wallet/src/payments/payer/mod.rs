@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use synod_api::client::Answers;
+use synod_api::codes;
 use synod_api::types::{Refusal, SubmitView, TransactionStatusView};
 use synod_client::Checked;
 use synod_client::check::not_checked;
@@ -341,7 +342,7 @@ impl<'a> Payer<'a> {
             Ok(Err(stop)) => self.explain(stop).map_or(Ok(false), Err),
             Err(failure) => Err(match self.engine.payment(0) {
                 Some(_) if self.is_list() => failure.with_payment_in_flight().into(),
-                Some(key) if failure.code() != "file" => {
+                Some(key) if failure.code() != codes::FILE => {
                     PaymentError::while_pending(failure, self.journal().id(key))
                 }
                 None if self.has_pending_equal_payment() => failure.with_payment_in_flight().into(),

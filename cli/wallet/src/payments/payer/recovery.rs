@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use synod_api::codes;
 use synod_api::types::TransactionView;
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_client::node::Node;
@@ -86,7 +87,7 @@ impl<'a> Payer<'a> {
         let node = &self.session.node;
         // A lagging node would hide the newest payments, which are the most likely to be repeated.
         if let Some(lag) = self.session.lag() {
-            let failure = Failure::new(Exit::Indeterminate, "chain_behind", lag);
+            let failure = Failure::new(Exit::Indeterminate, codes::CHAIN_BEHIND, lag);
             return Err(failure.hint("repeat the command with a node that is up to date"));
         }
         let next_nonce =

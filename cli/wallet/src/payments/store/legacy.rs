@@ -11,6 +11,7 @@ use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
 use serde::Deserialize;
+use synod_api::codes;
 use synod_api::types::text;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::read::read_bytes;
@@ -294,7 +295,7 @@ fn payment_with(slot: &mut Slot, call: Call) -> usize {
 
 fn read_outbox_record(path: &Path, network: &Network) -> Outcome<(OutboxRecord, Signed)> {
     let damaged = |problem: &dyn std::fmt::Display| {
-        Failure::failed("record_damaged", format!("{}: {problem}", path.display())).hint(
+        Failure::failed(codes::RECORD_DAMAGED, format!("{}: {problem}", path.display())).hint(
             "the file holds a payment that may be pending; remove it only if you know that the payment is \
              settled",
         )

@@ -9,6 +9,7 @@ use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 
 use crate::payments::journal::Record;
@@ -203,7 +204,7 @@ impl Log {
 /// Builds the error for a damaged payment journal.
 pub(super) fn damaged(path: &Path, problem: &str) -> Failure {
     let account = path.file_stem().unwrap_or_default().display();
-    Failure::failed("journal_damaged", format!("{}: {problem}", path.display())).hint(format!(
+    Failure::failed(codes::JOURNAL_DAMAGED, format!("{}: {problem}", path.display())).hint(format!(
         "without this journal, payments could be repeated; restore a backup if you have one, and in any case run \
          `synod wallet salvage --from {account}`"
     ))

@@ -5,6 +5,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::write::{Existing, sync_folder, write_private};
 use synod_types::Address;
@@ -29,7 +30,7 @@ impl Store {
         let (path, _) = locate(wallet, network, sender);
         match Self::load(&path, false).and_then(|mut store| store.discard_index()) {
             Ok(()) => return Ok(None),
-            Err(failure) if failure.code() != "journal_damaged" && path.exists() => return Err(failure),
+            Err(failure) if failure.code() != codes::JOURNAL_DAMAGED && path.exists() => return Err(failure),
             Err(_) => {}
         }
         let mut store = Self::of_intact_records(&path)?;
@@ -65,7 +66,7 @@ impl Store {
         let whole = Self::read_other_network(wallet, network, sender)
             .and_then(|mut store| store.load_from(0).map(|()| store));
         match whole {
-            Err(failure) if failure.code() == "journal_damaged" => {
+            Err(failure) if failure.code() == codes::JOURNAL_DAMAGED => {
                 Self::of_intact_records(&locate_on(wallet, network, sender).0)
             }
             whole => whole,

@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 use synod_ledger::log::bench::Percentiles;
 
 use super::{LANES, OrderingResult, PAYLOAD, Window};
@@ -119,7 +120,7 @@ fn step(address: SocketAddr, in_flight: u32, steady: Duration, drive: Drive) -> 
 }
 
 fn failed(name: &str, address: SocketAddr, problem: impl std::fmt::Display) -> Failure {
-    Failure::failed("bench", format!("{name} at {address}: {problem}"))
+    Failure::failed(codes::BENCH, format!("{name} at {address}: {problem}"))
 }
 
 impl OtherSystemResult {
