@@ -13,7 +13,7 @@ use synod_vm::{Estimate, Execution, Host, Refusal, Status, Transaction};
 
 use crate::block_log::BlockHistory;
 use crate::call_at_block::{At, Below, Bounds, CallError, OnParent};
-use crate::execution::contract::for_machine;
+use crate::execution::contract::to_vm_transaction;
 use crate::execution::{Draft, Parent, Proposal, Roots, execute, receipts_root, seal};
 use crate::overrides::CallQuery;
 use crate::reader::Reader;
@@ -183,7 +183,7 @@ impl Run<'_> {
             if body.nonce > expected {
                 return Ok(());
             }
-            let mut transaction = for_machine(&body, sender);
+            let mut transaction = to_vm_transaction(&body, sender);
             // Raise the fee cap, because a transaction that is waiting for a lower base fee will still run
             // before the call.
             transaction.max_fee_per_gas =

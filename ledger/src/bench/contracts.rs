@@ -17,7 +17,7 @@ use synod_vm::{Account, Host, Vm, World};
 
 use super::{ApplyLoad, BenchError, Crowd, Vouching, failed, median_ms, milliseconds, public};
 use crate::disk::Disk;
-use crate::execution::contract::{BlockHost, environment, for_machine};
+use crate::execution::contract::{BlockHost, environment, to_vm_transaction};
 use crate::state::DiffBuilder;
 use crate::state::leaves;
 use crate::testing::unsigned;
@@ -175,7 +175,7 @@ fn machine_alone<D: Disk>(
     let base_fee = ledger.base_fee_at(time);
     let block = environment(ledger.rules(), height, &head.hash, time, base_fee, Address::ZERO);
     let calls: Vec<synod_vm::Transaction> =
-        transactions.iter().map(|one| for_machine(&one.body(), one.sender())).collect();
+        transactions.iter().map(|one| to_vm_transaction(&one.body(), one.sender())).collect();
     let changes = DiffBuilder::new(&head.view);
     let recording = Recording { inner: BlockHost::new(&changes, &()), read: RefCell::default() };
     let mut vm = Vm::new();

@@ -7,7 +7,7 @@ use synod_types::committee::COMMITTEE_ADDRESS;
 use synod_types::rules::{Amendment, NODES_LIMIT, RuleError, Settings};
 use synod_types::{Height, U256};
 
-use super::charge::MONEY_FITS;
+use super::block_builder::MONEY_FITS;
 use super::lists::{self, Register};
 use super::{Payment, Rules};
 use crate::state::{DiffBuilder, StateRead};
@@ -80,7 +80,7 @@ impl Constitution {
 /// [`COMMITTEE_ADDRESS`].
 ///
 /// `next` holds the amended rules, and `index` is the position of the amending transaction in its block.
-pub(super) fn write<S: StateRead + ?Sized>(
+pub(super) fn apply_amendments<S: StateRead + ?Sized>(
     amendments: &[Amendment],
     next: &Constitution,
     since: Height,

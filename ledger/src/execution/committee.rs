@@ -34,7 +34,7 @@ pub const CHANGE_GAS: u64 = synod_vm::inclusion::CHANGE_GAS;
 pub(crate) const RECORD_SLOT: B256 = B256::ZERO;
 
 /// A validated committee change, which defines the next epoch.
-pub(super) struct Next {
+pub(super) struct ValidatedChange {
     /// The committee and consensus protocol of the next epoch.
     pub(super) record: EpochRecord,
     pub(super) amendments: Vec<Amendment>,
@@ -85,17 +85,17 @@ pub fn position_in(record: Option<&EpochRecord>, height: Height) -> Position {
 /// Validates a transaction that changes the committee in the block at `height`. `current` describes the
 /// committee that must have approved it. On failure, returns the reason to store in the transaction's
 /// receipt.
-pub(super) fn judge<S: StateRead + ?Sized>(
+pub(super) fn validate_committee_change<S: StateRead + ?Sized>(
     rules: &Rules,
     state: &S,
     current: &EpochRecord,
     body: &Body<'_>,
     height: Height,
-) -> Result<Next, ChangeFailure> {
+) -> Result<ValidatedChange, ChangeFailure> {
     if !body.value.is_zero() {
         return Err(ChangeFailure::CarriesValue);
     }
-    let judged = SignedChange::from_bytes(body.data).and_then(|signed| {
+    let validated = SignedChange::from_bytes(body.data).and_then(|signed| {
         let record = signed.apply(current, rules.genesis, height)?;
         let amendments = signed.change.amendments();
         let is_early = || record_in_force(rules, state).is_some_and(|open| open.epoch != current.epoch);
@@ -105,9 +105,13 @@ pub(super) fn judge<S: StateRead + ?Sized>(
             return Err(ChangeError::Ordering(signed.change.ordering));
         }
         let amended = Constitution::of(rules, state).amended(&amendments, Height(height.0.saturating_add(1)));
-        Ok(Next { record, amendments, constitution: amended.map_err(|_| ChangeError::Amendments)? })
+        Ok(ValidatedChange {
+            record,
+            amendments,
+            constitution: amended.map_err(|_| ChangeError::Amendments)?,
+        })
     });
-    judged.map_err(|error| ChangeFailure::new(error, body.data))
+    validated.map_err(|error| ChangeFailure::new(error, body.data))
 }
 
 /// Searches `transactions` for a quorum-signed committee change that names a consensus protocol or chain rule
@@ -128,12 +132,12 @@ pub fn unknown_ordering<'a>(
 
 /// Writes a validated committee change to the state, and returns the coins that it mints. `index` is the
 /// position of the change's transaction in the block.
-pub(super) fn write<S: StateRead + ?Sized>(
-    next: &Next,
+pub(super) fn apply_committee_change<S: StateRead + ?Sized>(
+    next: &ValidatedChange,
     index: u32,
     changes: &mut DiffBuilder<'_, S>,
 ) -> Vec<Payment> {
-    let Next { record, amendments, constitution } = next;
+    let ValidatedChange { record, amendments, constitution } = next;
     let was_amended = |setting: &Setting| constitution.register.since.contains_key(setting.key());
     let amended = constitution.settings.all().into_iter().filter(was_amended);
     let terms =
@@ -142,11 +146,11 @@ pub(super) fn write<S: StateRead + ?Sized>(
     let hash = stored.hash();
     changes.add_code(hash, Bytes::from(stored.to_bytes()));
     changes.set_slot(&COMMITTEE_ADDRESS, RECORD_SLOT, U256::from_be_bytes(hash.0));
-    amend::write(amendments, constitution, Height(record.base.0.saturating_add(1)), index, changes)
+    amend::apply_amendments(amendments, constitution, Height(record.base.0.saturating_add(1)), index, changes)
 }
 
 /// Encodes a failure reason as a Solidity `Error(string)` revert.
-pub(super) fn reason_bytes(failure: &ChangeFailure) -> Bytes {
+pub(super) fn encode_revert_reason(failure: &ChangeFailure) -> Bytes {
     const ERROR: [u8; 4] = [0x08, 0xc3, 0x79, 0xa0];
     let reason = failure.receipt_text();
     let word = |number: usize| B256::left_padding_from(&number.to_be_bytes()).0;

@@ -86,7 +86,7 @@ pub fn prev_randao(parent: &BlockHash) -> B256 {
 }
 
 /// Converts a transaction body to the VM's transaction type.
-pub(crate) fn for_machine(body: &Body<'_>, sender: Address) -> Transaction {
+pub(crate) fn to_vm_transaction(body: &Body<'_>, sender: Address) -> Transaction {
     let listed = |slots: &[B256]| slots.iter().map(|slot| U256::from_be_bytes(slot.0)).collect();
     Transaction {
         sender,
@@ -167,7 +167,10 @@ impl<S: StateRead + ?Sized> Host for BlockHost<'_, '_, S> {
 }
 
 /// Merges a transaction's state changes into the block's changes.
-pub(super) fn take_over<S: StateRead + ?Sized>(execution: &Execution, changes: &mut DiffBuilder<'_, S>) {
+pub(super) fn apply_execution<S: StateRead + ?Sized>(
+    execution: &Execution,
+    changes: &mut DiffBuilder<'_, S>,
+) {
     for (hash, code) in &execution.diff.code {
         changes.add_code(*hash, code.clone());
     }
@@ -179,7 +182,7 @@ pub(super) fn take_over<S: StateRead + ?Sized>(execution: &Execution, changes: &
     }
     changes.moved.clone_from(&execution.transfers);
     let system = changes.system();
-    system.burnt = system.burnt.checked_add(execution.burnt.total()).expect(super::charge::MONEY_FITS);
+    system.burnt = system.burnt.checked_add(execution.burnt.total()).expect(super::block_builder::MONEY_FITS);
 }
 
 fn account(account: synod_vm::Account) -> Account {

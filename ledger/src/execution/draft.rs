@@ -4,7 +4,7 @@
 use synod_types::{Address, Height, UnixMillis, VerifiedTransaction};
 use synod_vm::{Execution, Vm};
 
-use super::charge::BlockBuilder;
+use super::block_builder::BlockBuilder;
 use super::contract::{self, Ancestors, BlockHost};
 use super::permission::Permissions;
 use super::{Parent, Rules, committee, fees, rewards};
@@ -30,8 +30,8 @@ impl<'a, S: StateRead + ?Sized> Draft<'a, S> {
         let height = parent.height.next().expect("no chain is 2^64 blocks long");
         let rules = &*rules.in_force(state);
         let mut changes = DiffBuilder::new(state);
-        rewards::mature(rules, height, &mut changes);
-        let base_fee = fees::open_period(rules, time, changes.system());
+        rewards::credit_matured(rules, height, &mut changes);
+        let base_fee = fees::advance_fee_period(rules, time, changes.system());
         let environment = contract::environment(rules, height, &parent.hash, time, base_fee, fee_recipient);
         Self { changes, environment, ancestors: parent.ancestors, permissions: rules.permissions }
     }
@@ -53,7 +53,7 @@ impl<'a, S: StateRead + ?Sized> Draft<'a, S> {
         let time = UnixMillis(time_seconds * 1000);
         let mut builder = BlockBuilder::new(rules, parent, record, time, base_fee.to(), coinbase);
         for transaction in transactions {
-            let _left_out = builder.run(vm, transaction, &mut self.changes);
+            let _left_out = builder.execute_transaction(vm, transaction, &mut self.changes);
         }
     }
 
@@ -79,6 +79,6 @@ impl<'a, S: StateRead + ?Sized> Draft<'a, S> {
 
     /// Applies the state changes of an executed transaction to the simulated block.
     pub fn take_over(&mut self, execution: &Execution) {
-        contract::take_over(execution, &mut self.changes);
+        contract::apply_execution(execution, &mut self.changes);
     }
 }

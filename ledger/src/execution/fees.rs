@@ -29,18 +29,19 @@ use crate::state::System;
 /// after the parent block, and `rules` must be the rules in force for the new block.
 pub fn base_fee_at(rules: &Rules, time: UnixMillis, system: &System) -> u128 {
     let mut system = *system;
-    open_period(rules, time, &mut system)
+    advance_fee_period(rules, time, &mut system)
 }
 
 /// Returns the base fee of a new block at `time`. The fee changes once per fixed period of time, so this
 /// function first adjusts the fee in `system` for each period that has ended since the parent block.
-pub(super) fn open_period(rules: &Rules, time: UnixMillis, system: &mut System) -> u128 {
+pub(super) fn advance_fee_period(rules: &Rules, time: UnixMillis, system: &mut System) -> u128 {
     let since_genesis = time.0.saturating_sub(rules.genesis_time.0);
     let period = since_genesis / rules.fees.period_ms;
     if period > system.period {
         let idle_periods = period - system.period - 1;
-        let moved = after_period(rules, system.base_fee, system.period_gas);
-        system.base_fee = if rules.free { 0 } else { after_idle_periods(rules, moved, idle_periods) };
+        let moved = base_fee_after_period(rules, system.base_fee, system.period_gas);
+        system.base_fee =
+            if rules.free { 0 } else { base_fee_after_idle_periods(rules, moved, idle_periods) };
         system.period = period;
         system.period_gas = 0;
     }
@@ -49,13 +50,13 @@ pub(super) fn open_period(rules: &Rules, time: UnixMillis, system: &mut System) 
 
 /// Adds a block's gas to the total for the current time period. This total determines the next period's base
 /// fee.
-pub(super) fn close_block(gas_used: Gas, system: &mut System) {
+pub(super) fn add_block_gas(gas_used: Gas, system: &mut System) {
     system.period_gas = system.period_gas.saturating_add(gas_used.0);
 }
 
 /// Resets the base fee to its new minimum if the amended settings `next` change the fee rules. The count of
 /// gas used in the current fee period also restarts.
-pub(super) fn carry_over(rules: &Rules, next: &Settings, time: UnixMillis, system: &mut System) {
+pub(super) fn apply_fee_amendments(rules: &Rules, next: &Settings, time: UnixMillis, system: &mut System) {
     if (next.free, &next.fees) != (rules.free, &rules.fees) {
         system.period = time.0.saturating_sub(rules.genesis_time.0) / next.fees.period_ms;
         system.base_fee = next.least_base_fee();
@@ -70,7 +71,7 @@ pub fn target_gas(rules: &Rules) -> u64 {
     u64::try_from(product / 1000).unwrap_or(u64::MAX).max(1)
 }
 
-fn after_period(rules: &Rules, base_fee: u128, gas: u64) -> u128 {
+fn base_fee_after_period(rules: &Rules, base_fee: u128, gas: u64) -> u128 {
     let target = target_gas(rules);
     let floor = u128::from(rules.fees.base_fee_floor);
     let share = |part: u64| {
@@ -86,13 +87,13 @@ fn after_period(rules: &Rules, base_fee: u128, gas: u64) -> u128 {
 
 /// Returns the base fee after `periods` fee adjustment periods without any gas use. The loop is short,
 /// because any 128-bit fee decays to the minimum in fewer than 800 steps.
-fn after_idle_periods(rules: &Rules, mut base_fee: u128, periods: u64) -> u128 {
+fn base_fee_after_idle_periods(rules: &Rules, mut base_fee: u128, periods: u64) -> u128 {
     let floor = u128::from(rules.fees.base_fee_floor);
     for _ in 0..periods {
         if base_fee <= floor {
             break;
         }
-        base_fee = after_period(rules, base_fee, 0);
+        base_fee = base_fee_after_period(rules, base_fee, 0);
     }
     base_fee
 }

@@ -59,7 +59,7 @@ pub fn genesis_entries(genesis: &Genesis) -> Entries {
             filled.map(|(slot, value)| (RecordKey::Slot(*address, *slot), Record::Slot((*value).into()))),
         );
     }
-    let (slots, register) = super::lists::first(&genesis.consortium);
+    let (slots, register) = super::lists::genesis_storage(&genesis.consortium);
     records.extend(
         slots
             .into_iter()

@@ -69,12 +69,12 @@ impl Register {
     }
 
     pub(super) fn write<S: StateRead + ?Sized>(&self, changes: &mut DiffBuilder<'_, S>) {
-        let (hash, bytes) = self.stored();
+        let (hash, bytes) = self.encode_with_hash();
         changes.add_code(hash, bytes);
         changes.set_slot(&COMMITTEE_ADDRESS, REGISTER_SLOT, hash.into());
     }
 
-    fn stored(&self) -> Stored {
+    fn encode_with_hash(&self) -> EncodedRegister {
         let bytes = codec::encode(self);
         (Self::hash_of(&bytes), bytes.into())
     }
@@ -125,29 +125,29 @@ pub(super) fn allow<S: StateRead + ?Sized>(
     changes: &mut DiffBuilder<'_, S>,
 ) {
     let count: u64 = changes.slot(&COMMITTEE_ADDRESS, &COUNT_SLOT).saturating_to();
-    let place = listing(account, changes).map_or(count, |listed| listed.place);
-    put(account, Listing { role, since, place }, changes);
+    let place = read_listing(account, changes).map_or(count, |listed| listed.place);
+    write_listing(account, Listing { role, since, place }, changes);
     changes.set_slot(&COMMITTEE_ADDRESS, COUNT_SLOT, U256::from(count.max(place + 1)));
 }
 
 /// Removes an account from the allowlist, if it is listed.
 pub(super) fn deny<S: StateRead + ?Sized>(account: &Address, changes: &mut DiffBuilder<'_, S>) {
-    let Some(Listing { place, .. }) = listing(account, changes) else { return };
+    let Some(Listing { place, .. }) = read_listing(account, changes) else { return };
     let end = changes.slot(&COMMITTEE_ADDRESS, &COUNT_SLOT).saturating_to::<u64>() - 1;
     let last = Address::from_word(changes.slot(&COMMITTEE_ADDRESS, &place_slot(end)).into());
-    let moved = listing(&last, changes).expect("each place has a listed account");
-    put(&last, Listing { place, ..moved }, changes);
+    let moved = read_listing(&last, changes).expect("each place has a listed account");
+    write_listing(&last, Listing { place, ..moved }, changes);
     for (slot, value) in [(account_slot(account), 0), (place_slot(end), 0), (COUNT_SLOT, end)] {
         changes.set_slot(&COMMITTEE_ADDRESS, slot, U256::from(value));
     }
 }
 
 /// The hash and encoded bytes of a `Register` (the node allowlist and the heights of rule amendments).
-type Stored = (B256, Bytes);
+type EncodedRegister = (B256, Bytes);
 
 /// Converts the allowlists in the genesis into initial state. Returns the storage slots to set, and the
 /// encoded node allowlist with its hash. Both are empty if the genesis has no allowlists.
-pub(super) fn first(consortium: &Consortium) -> (Vec<(B256, U256)>, Option<Stored>) {
+pub(super) fn genesis_storage(consortium: &Consortium) -> (Vec<(B256, U256)>, Option<EncodedRegister>) {
     let listed = consortium.accounts.iter().zip(0..);
     let mut slots: Vec<_> = listed
         .flat_map(|((account, role), place)| {
@@ -156,17 +156,22 @@ pub(super) fn first(consortium: &Consortium) -> (Vec<(B256, U256)>, Option<Store
         .collect();
     slots.push((COUNT_SLOT, U256::from(consortium.accounts.len())));
     let nodes = consortium.nodes.iter().map(|(name, id)| (name.clone(), (*id, Height(0)))).collect();
-    let register = (!consortium.nodes.is_empty()).then(|| Register { nodes, ..Register::default() }.stored());
+    let register =
+        (!consortium.nodes.is_empty()).then(|| Register { nodes, ..Register::default() }.encode_with_hash());
     slots.extend(register.iter().map(|(hash, _)| (REGISTER_SLOT, (*hash).into())));
     slots.retain(|(_, value)| !value.is_zero());
     (slots, register)
 }
 
-fn listing<S: StateRead + ?Sized>(account: &Address, changes: &DiffBuilder<'_, S>) -> Option<Listing> {
+fn read_listing<S: StateRead + ?Sized>(account: &Address, changes: &DiffBuilder<'_, S>) -> Option<Listing> {
     Listing::from_word(changes.slot(&COMMITTEE_ADDRESS, &account_slot(account)))
 }
 
-fn put<S: StateRead + ?Sized>(account: &Address, listing: Listing, changes: &mut DiffBuilder<'_, S>) {
+fn write_listing<S: StateRead + ?Sized>(
+    account: &Address,
+    listing: Listing,
+    changes: &mut DiffBuilder<'_, S>,
+) {
     for (slot, value) in slots_of(account, listing) {
         changes.set_slot(&COMMITTEE_ADDRESS, slot, value);
     }
@@ -202,6 +207,6 @@ mod tests {
             since: rules.iter().map(|rule| (rule.key().to_owned(), Height(1))).collect(),
             nodes: (0..NODES_LIMIT).map(node).collect(),
         };
-        assert_eq!(codec::decode::<Register, REGISTER_LIMIT>(&register.stored().1), Ok(register));
+        assert_eq!(codec::decode::<Register, REGISTER_LIMIT>(&register.encode_with_hash().1), Ok(register));
     }
 }

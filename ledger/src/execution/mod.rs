@@ -26,7 +26,7 @@
 //! coins must have grown by exactly the issued amount. Otherwise the process panics.
 
 pub mod amend;
-mod charge;
+mod block_builder;
 pub mod committee;
 pub mod contract;
 mod draft;
@@ -42,7 +42,7 @@ mod seal;
 mod tests;
 mod trace;
 
-pub use charge::{INIT_CODE_LIMIT, intrinsic_gas};
+pub use block_builder::{INIT_CODE_LIMIT, intrinsic_gas};
 pub use contract::{Ancestors, BLOCK_HASHES, RECEIPT_OUTPUT_LIMIT};
 pub use draft::Draft;
 pub use genesis::{Beginning, genesis_block, genesis_entries};
@@ -133,7 +133,7 @@ pub fn execute<S: StateRead + ?Sized>(
     let rules = &*rules.in_force(state);
     let time = seal::clamp_time(proposal.time);
     let mut changes = DiffBuilder::new(state);
-    changes.fetch(named_accounts(&proposal));
+    changes.fetch(accounts_to_prefetch(&proposal));
     let mut block = open_block(rules, parent, time, proposal.fee_recipient, &mut changes);
     let height = block.height();
     let base_fee = block.base_fee();
@@ -142,11 +142,11 @@ pub fn execute<S: StateRead + ?Sized>(
     let mut left_out = Vec::new();
     let mut payments = Vec::new();
     for transaction in proposal.transactions {
-        match block.run(vm, &transaction, &mut changes) {
+        match block.execute_transaction(vm, &transaction, &mut changes) {
             Ok(receipt) => {
                 let index = receipts.len() as u32;
                 let moved = std::mem::take(&mut changes.moved);
-                payments.extend(payments::within(index, &transaction, moved));
+                payments.extend(payments::internal_payments(index, &transaction, moved));
                 payments.append(&mut block.minted);
                 receipts.push(receipt);
                 included.push(transaction);
@@ -157,14 +157,14 @@ pub fn execute<S: StateRead + ?Sized>(
     // The receipts stay in memory with the block, and most of the proposal may have been left out.
     receipts.shrink_to_fit();
     let gas_used = block.gas_used();
-    let (position, next) = block.close();
-    fees::close_block(gas_used, changes.system());
+    let (position, next) = block.finish();
+    fees::add_block_gas(gas_used, changes.system());
     if let Some(next) = &next {
-        fees::carry_over(rules, &next.constitution.settings, time, changes.system());
+        fees::apply_fee_amendments(rules, &next.constitution.settings, time, changes.system());
     }
     rewards::issue(rules, height, proposal.fee_recipient, &mut changes);
     let diff = changes.finish();
-    check_books(&diff);
+    assert_supply_conserved(&diff);
     Outcome {
         height,
         position,
@@ -185,7 +185,7 @@ pub fn execute<S: StateRead + ?Sized>(
 
 /// Returns the senders, the recipients and the fee recipient of a proposal, so that their accounts can be
 /// prefetched.
-fn named_accounts(proposal: &Proposal) -> Vec<Address> {
+fn accounts_to_prefetch(proposal: &Proposal) -> Vec<Address> {
     let mut named = Vec::with_capacity(2 * proposal.transactions.len() + 1);
     for transaction in &proposal.transactions {
         named.push(transaction.sender());
@@ -203,17 +203,17 @@ fn open_block<'a, S: StateRead + ?Sized>(
     time: UnixMillis,
     fee_recipient: Address,
     changes: &mut DiffBuilder<'_, S>,
-) -> charge::BlockBuilder<'a> {
+) -> block_builder::BlockBuilder<'a> {
     let height = parent.height.next().expect("no chain is 2^64 blocks long");
-    rewards::mature(rules, height, changes);
-    let base_fee = fees::open_period(rules, time, changes.system());
+    rewards::credit_matured(rules, height, changes);
+    let base_fee = fees::advance_fee_period(rules, time, changes.system());
     let record = committee::record_in_force(rules, changes.parent());
-    charge::BlockBuilder::new(rules, parent, record, time, base_fee, fee_recipient)
+    block_builder::BlockBuilder::new(rules, parent, record, time, base_fee, fee_recipient)
 }
 
 /// Asserts that a block conserves the coin supply, looking only at the changed accounts. The sum of balances,
 /// immature rewards and burnt coins must have grown by exactly the issued amount.
-fn check_books(diff: &Diff) {
+fn assert_supply_conserved(diff: &Diff) {
     let add = |sum: U256, more: U256| sum.checked_add(more).expect("all money together is below 2^192");
     let (before, after) = diff.system;
     let mut left = add(add(before.immature, before.burnt), after.issued);

@@ -25,7 +25,7 @@ pub struct Payment {
 
 /// Converts the VM's `transfers` for a transaction into internal payments, omitting the value of the
 /// top-level call.
-pub(super) fn within(
+pub(super) fn internal_payments(
     index: u32,
     transaction: &VerifiedTransaction,
     transfers: Vec<Transfer>,

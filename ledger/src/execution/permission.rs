@@ -63,7 +63,7 @@ pub fn check<S: StateRead + ?Sized>(
         // affect validity.
         !signed.approvals.is_empty()
             && signed.check_approvals(&current, rules.genesis).is_ok()
-            && committee::judge(rules, state, &current, &body, Height(0)).is_ok()
+            && committee::validate_committee_change(rules, state, &current, &body, Height(0)).is_ok()
     };
     if !rules.permissions.may_send(state, &sender) && !is_valid_change() {
         return Err(LeftOut::MayNotSend);

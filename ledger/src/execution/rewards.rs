@@ -13,7 +13,11 @@ use crate::state::{DiffBuilder, Reward, StateRead};
 
 /// Credits a miner with the reward that becomes spendable at `height`. The reward was earned `settled_depth`
 /// blocks earlier.
-pub(super) fn mature<S: StateRead + ?Sized>(rules: &Rules, height: Height, changes: &mut DiffBuilder<'_, S>) {
+pub(super) fn credit_matured<S: StateRead + ?Sized>(
+    rules: &Rules,
+    height: Height,
+    changes: &mut DiffBuilder<'_, S>,
+) {
     let Some(issued_at) = height.0.checked_sub(rules.pow.settled_depth).map(Height) else {
         return;
     };

@@ -7,7 +7,7 @@ use synod_types::genesis::Fees;
 use synod_types::transaction::AccessListItem;
 use synod_types::{B256, Bytes, NativeTransaction, TransactionId};
 
-use super::fees::{base_fee_at, close_block, open_period, target_gas};
+use super::fees::{add_block_gas, advance_fee_period, base_fee_at, target_gas};
 use super::*;
 use crate::state::{State, System, View};
 use crate::testing::{account, genesis, key, signed, unsigned};
@@ -186,7 +186,7 @@ fn pow_10_a_reward_matures_at_the_settled_depth() {
 fn a4_made_money_stops_the_process() {
     let mut diff = one(|_| {}).diff;
     diff.accounts[0].after.balance += U256::ONE;
-    check_books(&diff);
+    assert_supply_conserved(&diff);
 }
 
 #[test]
@@ -233,13 +233,13 @@ fn metered(fees: Fees) -> (Rules, System) {
 #[test]
 fn a_burst_of_blocks_moves_the_fee_by_an_eighth_a_period() {
     let (rules, mut system) = metered(Fees::default());
-    let mut last = open_period(&rules, rules.genesis_time, &mut system);
+    let mut last = advance_fee_period(&rules, rules.genesis_time, &mut system);
     for period in 0..40 {
         for block in 0..50 {
             let time = UnixMillis(rules.genesis_time.0 + period * rules.fees.period_ms + block * 40);
-            let fee = open_period(&rules, time, &mut system);
+            let fee = advance_fee_period(&rules, time, &mut system);
             assert!(fee <= last + last / 8 && (block == 0 || fee == last), "period {period}");
-            close_block(Gas(u64::MAX / 100), &mut system);
+            add_block_gas(Gas(u64::MAX / 100), &mut system);
             last = fee;
         }
     }
@@ -276,8 +276,8 @@ fn the_fee_does_not_depend_on_how_gas_is_cut_into_blocks() {
         for period in 0..10 {
             for block in 0..blocks {
                 let time = UnixMillis(rules.genesis_time.0 + period * 2_000 + block);
-                open_period(&rules, time, &mut system);
-                close_block(Gas(180_000_000 / blocks), &mut system);
+                advance_fee_period(&rules, time, &mut system);
+                add_block_gas(Gas(180_000_000 / blocks), &mut system);
             }
         }
         base_fee_at(&rules, UnixMillis(rules.genesis_time.0 + 20_000), &system)

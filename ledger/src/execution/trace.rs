@@ -44,10 +44,10 @@ pub fn trace<S: StateRead + ?Sized, T: Tracer>(
         if !go_on() {
             return Ok(None);
         }
-        builder.run(vm, transaction, &mut changes)?;
+        builder.execute_transaction(vm, transaction, &mut changes)?;
     }
-    builder.check(last, &mut changes)?;
-    Ok(Some(builder.watch(vm, last, &changes, tracer)))
+    builder.check_inclusion(last, &mut changes)?;
+    Ok(Some(builder.execute_with_tracer(vm, last, &changes, tracer)))
 }
 
 /// Executes all transactions of a block in order, calling `each` before every transaction until it returns
@@ -68,11 +68,11 @@ pub(crate) fn trace_each<S: StateRead + ?Sized, T: Tracer>(
     let mut builder =
         open_block(rules, parent, seal::clamp_time(block.time), block.fee_recipient, &mut changes);
     for transaction in &block.transactions {
-        builder.check(transaction, &mut changes)?;
-        if !each(transaction, &mut |tracer| builder.watch(vm, transaction, &changes, tracer)) {
+        builder.check_inclusion(transaction, &mut changes)?;
+        if !each(transaction, &mut |tracer| builder.execute_with_tracer(vm, transaction, &changes, tracer)) {
             break;
         }
-        builder.run(vm, transaction, &mut changes)?;
+        builder.execute_transaction(vm, transaction, &mut changes)?;
     }
     Ok(())
 }

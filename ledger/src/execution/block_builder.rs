@@ -30,7 +30,7 @@ use synod_vm::inclusion::{self, BlockTerms, LeftOut, Sender};
 use synod_vm::tracer::{NoTracer, Tracer};
 use synod_vm::{Execution, Vm, gas};
 
-use super::committee::{self, Next};
+use super::committee::{self, ValidatedChange};
 use super::contract::{self, BlockHost};
 use super::{Parent, Payment, Rules, permission};
 use crate::state::{DiffBuilder, StateRead};
@@ -69,7 +69,7 @@ pub(super) struct BlockBuilder<'a> {
     /// The committee and consensus protocol of the current epoch, or `None` under proof of work.
     record: Option<EpochRecord>,
     /// The valid committee change in this block, if any.
-    next: Option<Next>,
+    committee_change: Option<ValidatedChange>,
     /// The coins minted by the most recently executed transaction.
     pub(super) minted: Vec<Payment>,
     base_fee: u128,
@@ -78,7 +78,7 @@ pub(super) struct BlockBuilder<'a> {
     gas_used: u64,
     gas_left: u64,
     bytes_left: usize,
-    count: u32,
+    transaction_count: u32,
 }
 
 impl<'a> BlockBuilder<'a> {
@@ -98,7 +98,7 @@ impl<'a> BlockBuilder<'a> {
             parent: *parent,
             height,
             record,
-            next: None,
+            committee_change: None,
             minted: Vec::new(),
             base_fee,
             fee_recipient,
@@ -106,7 +106,7 @@ impl<'a> BlockBuilder<'a> {
             gas_used: 0,
             gas_left: rules.limits.block_gas.0,
             bytes_left: rules.limits.block_bytes as usize,
-            count: 0,
+            transaction_count: 0,
         }
     }
 
@@ -127,34 +127,34 @@ impl<'a> BlockBuilder<'a> {
 
     /// Finishes the block. Returns its position (its epoch and its sequence number in that epoch), and the
     /// committee change that it contains, if any.
-    pub(super) fn close(self) -> (Position, Option<Next>) {
-        (committee::position_in(self.record.as_ref(), self.height), self.next)
+    pub(super) fn finish(self) -> (Position, Option<ValidatedChange>) {
+        (committee::position_in(self.record.as_ref(), self.height), self.committee_change)
     }
 
     /// Executes one transaction and returns its receipt. If the transaction cannot be included, returns the
     /// reason and changes nothing.
-    pub(super) fn run<S: StateRead + ?Sized>(
+    pub(super) fn execute_transaction<S: StateRead + ?Sized>(
         &mut self,
         vm: &mut Vm,
         transaction: &VerifiedTransaction,
         changes: &mut DiffBuilder<'_, S>,
     ) -> Result<Receipt, LeftOut> {
         let body = &transaction.body();
-        let (bytes, gas) = self.check(transaction, changes)?;
+        let (bytes, gas) = self.check_inclusion(transaction, changes)?;
         let tip = if self.rules.free { 0 } else { gas::price_of(body, self.base_fee) - self.base_fee };
         let receipt = if committee::is_change(self.rules, body) {
             let verdict = self.change_committee(body, changes);
-            self.pay(body, &transaction.sender(), gas, tip, U256::ZERO, changes);
+            self.charge_and_transfer(body, &transaction.sender(), gas, tip, U256::ZERO, changes);
             self.receipt_of_change(transaction.id(), gas, tip, verdict)
         } else if contract::runs_code(self.fork, body, changes) {
-            let execution = self.watch(vm, transaction, changes, &mut NoTracer);
-            contract::take_over(&execution, changes);
+            let execution = self.execute_with_tracer(vm, transaction, changes, &mut NoTracer);
+            contract::apply_execution(&execution, changes);
             contract::receipt(transaction.id(), execution, self.base_fee + tip)
         } else {
-            self.pay(body, &transaction.sender(), gas, tip, body.value, changes);
+            self.charge_and_transfer(body, &transaction.sender(), gas, tip, body.value, changes);
             self.receipt_of_transfer(transaction.id(), gas, tip)
         };
-        self.count += 1;
+        self.transaction_count += 1;
         self.gas_used += receipt.gas_used.0;
         // Capacity is counted by gas limit instead of gas used, so a payload can be filled without executing
         // it.
@@ -165,13 +165,13 @@ impl<'a> BlockBuilder<'a> {
 
     /// Checks that a transaction can be included in the block. Returns its encoded length, and the gas that
     /// it uses if it runs no code.
-    pub(super) fn check<S: StateRead + ?Sized>(
+    pub(super) fn check_inclusion<S: StateRead + ?Sized>(
         &self,
         transaction: &VerifiedTransaction,
         changes: &mut DiffBuilder<'_, S>,
     ) -> Result<(usize, u64), LeftOut> {
-        if self.count >= self.rules.limits.block_transactions {
-            return Err(LeftOut::BlockCount(self.count));
+        if self.transaction_count >= self.rules.limits.block_transactions {
+            return Err(LeftOut::BlockCount(self.transaction_count));
         }
         self.check_permission(transaction, changes.parent())?;
         let account = changes.account(&transaction.sender()).clone();
@@ -179,11 +179,11 @@ impl<'a> BlockBuilder<'a> {
             inclusion::forbids_signing(&changes.code(&hash).unwrap_or_default(), self.fork, transaction)
         });
         let sender = Sender { nonce: account.nonce, balance: account.balance, is_contract };
-        let gas = inclusion::validate(transaction, &self.terms(), &sender)?;
+        let gas = inclusion::validate(transaction, &self.inclusion_terms(), &sender)?;
         Ok((transaction.transaction().encoded_length(), gas.0))
     }
 
-    fn terms(&self) -> BlockTerms {
+    fn inclusion_terms(&self) -> BlockTerms {
         BlockTerms {
             height: self.height,
             fork: self.fork,
@@ -206,7 +206,8 @@ impl<'a> BlockBuilder<'a> {
     ) -> Result<(), LeftOut> {
         // A valid committee change is exempt from the sender allowlist. A block can have only one, so the
         // exemption ends after the first.
-        if self.next.is_some() && !self.rules.permissions.may_send(parent, &transaction.sender()) {
+        if self.committee_change.is_some() && !self.rules.permissions.may_send(parent, &transaction.sender())
+        {
             return Err(LeftOut::MayNotSend);
         }
         permission::check(self.rules, parent, transaction)
@@ -214,7 +215,7 @@ impl<'a> BlockBuilder<'a> {
 
     /// Executes a validated transaction in the VM with a tracer, and returns the result without applying it
     /// to the state.
-    pub(super) fn watch<S: StateRead + ?Sized, T: Tracer>(
+    pub(super) fn execute_with_tracer<S: StateRead + ?Sized, T: Tracer>(
         &self,
         vm: &mut Vm,
         transaction: &VerifiedTransaction,
@@ -222,7 +223,7 @@ impl<'a> BlockBuilder<'a> {
         tracer: &mut T,
     ) -> Execution {
         let host = BlockHost::new(changes, self.parent.ancestors).with(self.rules.permissions);
-        let wanted = contract::for_machine(&transaction.body(), transaction.sender());
+        let wanted = contract::to_vm_transaction(&transaction.body(), transaction.sender());
         let execution = vm.execute_traced(&host, &self.environment, &wanted, tracer);
         execution.expect("the earlier checks refuse everything that the VM refuses")
     }
@@ -234,19 +235,20 @@ impl<'a> BlockBuilder<'a> {
         body: &Body<'_>,
         changes: &mut DiffBuilder<'_, S>,
     ) -> Result<(), ChangeFailure> {
-        let current = self.next.as_ref().map(|next| &next.record).or(self.record.as_ref());
+        let current = self.committee_change.as_ref().map(|next| &next.record).or(self.record.as_ref());
         let current = current.expect("a change needs a committee");
-        let next = committee::judge(self.rules, changes.parent(), current, body, self.height)?;
-        if self.next.is_some() {
+        let next =
+            committee::validate_committee_change(self.rules, changes.parent(), current, body, self.height)?;
+        if self.committee_change.is_some() {
             return Err(ChangeFailure::EpochEnded);
         }
-        self.minted = committee::write(&next, self.count, changes);
-        self.next = Some(next);
+        self.minted = committee::apply_committee_change(&next, self.transaction_count, changes);
+        self.committee_change = Some(next);
         Ok(())
     }
 
     /// Charges the fee and transfers the value of a transaction that does not need the VM.
-    fn pay<S: StateRead + ?Sized>(
+    fn charge_and_transfer<S: StateRead + ?Sized>(
         &self,
         body: &Body<'_>,
         sender: &Address,
@@ -280,7 +282,7 @@ impl<'a> BlockBuilder<'a> {
         let mut receipt = self.receipt_of_transfer(transaction, gas, tip);
         if let Err(reason) = verdict {
             receipt.succeeded = false;
-            receipt.output = committee::reason_bytes(&reason);
+            receipt.output = committee::encode_revert_reason(&reason);
         }
         receipt
     }
