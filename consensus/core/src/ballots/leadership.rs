@@ -194,7 +194,7 @@ impl<V> Leadership<V> {
             common.persist(P::promised(ballot), cx);
         }
         self.role = Role::Preparing { ballot, phase1 };
-        common.repeats.begin_anew();
+        common.retransmission.reset_back_off();
         self.timers.attempt_began(common.limits(), cx);
         true
     }
@@ -427,7 +427,7 @@ impl<V> Leadership<V> {
     }
 
     /// Describes what an unfinished election attempt is waiting for, for the status report.
-    pub(crate) fn attempt(&self, common: &Common) -> Option<String> {
+    pub(crate) fn describe_leader_change(&self, common: &Common) -> Option<String> {
         let quorum = common.quorum();
         match &self.role {
             Role::Probing { ballot, willing } => {

@@ -19,7 +19,7 @@ use synod_types::Slot;
 
 use self::leadership::{Leadership, Role, Turn};
 use self::promises::{Accepted, Phase1, Promise};
-use crate::committee::fault::check_speaker;
+use crate::committee::fault::check_sender_is_author;
 use crate::committee::rules::Rules;
 use crate::committee::{Committee, Common, Fault, MemberIndex, SyncStatus};
 use crate::effects::Context;
@@ -55,7 +55,7 @@ impl Ballot {
 
     /// Checks the ballot, and that it belongs to the sender.
     pub(crate) fn check_own(self, from: MemberIndex, committee: &Committee) -> Result<(), Fault> {
-        check_speaker(from, self.member)?;
+        check_sender_is_author(from, self.member)?;
         self.check(committee)
     }
 }
@@ -222,7 +222,7 @@ pub(crate) trait ByBallots: Rules {
     /// Sends a lagging member the chosen values that it lacks, and the newest certificate.
     fn on_status(&mut self, from: MemberIndex, sync_status: SyncStatus, cx: &mut Context<'_, Self>) {
         let common = self.common_mut();
-        if !common.may_help(from.peer(), cx.now()) {
+        if !common.may_respond_to_status(from.peer(), cx.now()) {
             return;
         }
         for ahead in 1..=CHOSEN {
@@ -230,7 +230,7 @@ pub(crate) trait ByBallots: Rules {
             let Some(digest) = common.decided(slot) else { break };
             cx.send(from.peer(), Self::chosen(slot, digest));
         }
-        common.show_certificate(from.peer(), sync_status.certified, cx);
+        common.send_newer_certificate(from.peer(), sync_status.certified, cx);
     }
 }
 

@@ -21,7 +21,7 @@ impl Bpcon {
     pub(super) fn on_pre_prepare(&mut self, vote: Vote, body: Option<Payload>, cx: &mut Cx<'_>) {
         let Choice { view: ballot, slot, .. } = vote.choice;
         if ballot < self.ballot {
-            return self.show_ballot(vote.member.peer(), cx);
+            return self.send_ballot_proof(vote.member.peer(), cx);
         }
         if !self.common.is_buffered(slot) {
             return;
@@ -42,7 +42,7 @@ impl Bpcon {
         if is_news {
             let mut waited = body.map(|body| self.common.bodies.hold(body, slot)).unwrap_or_default();
             waited.insert(slot);
-            self.go_on(waited, cx);
+            self.resume_slots(waited, cx);
         }
     }
 
@@ -57,7 +57,7 @@ impl Bpcon {
         match state.in_ballot(vote.choice.view) {
             Some(known) if known.choice == vote.choice => true,
             Some(known) if !mutant!("bpx-1-echo-all") => {
-                self.common.catch(evidence::of_votes(&known, &vote), cx);
+                self.common.report_equivocation(evidence::of_votes(&known, &vote), cx);
                 false
             }
             _ => {
@@ -69,7 +69,7 @@ impl Bpcon {
     }
 
     /// Resumes voting on the log slots in `waited`, whose missing transaction batch has now arrived.
-    pub(super) fn go_on(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
+    pub(super) fn resume_slots(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
         for slot in waited {
             self.try_vote(slot, cx);
         }
@@ -95,7 +95,7 @@ impl Bpcon {
         if is_proven || has_echoed || state.echoed == Some(vote) {
             return;
         }
-        let is_fresh = slot > self.replanned;
+        let is_fresh = slot > self.last_carried_slot;
         match vote.choice.digest {
             // Empty payloads only fill gaps at the beginning of a ballot. A primary never proposes new ones.
             None if is_fresh => {}
@@ -109,7 +109,7 @@ impl Bpcon {
     fn lacks_body(&mut self, digest: B256, slot: Slot, cx: &mut Cx<'_>) -> bool {
         let is_here = self.common.bodies.get(digest).is_some();
         if is_here || mutant!("bpx-1-no-body") {
-            self.common.bodies.extend_to(digest, slot);
+            self.common.bodies.retain_through(digest, slot);
             return false;
         }
         self.want_body(digest, slot, cx);
@@ -143,7 +143,7 @@ impl Bpcon {
     /// finality certificate if a PROMISE after a restart would need it to report the vote.
     fn keep_body(&mut self, choice: Choice, cx: &mut Cx<'_>) {
         let Choice { slot, digest, .. } = choice;
-        self.anchor(slot, cx);
+        self.persist_checkpoint_for(slot, cx);
         if let Some(payload) = digest.and_then(|digest| self.common.bodies.begin_journalling(digest)) {
             self.persist(Record::Body { slot, payload }, cx);
         }
@@ -159,14 +159,14 @@ impl Bpcon {
     /// As primary, counts another member's ECHO (first-round vote) for a proposal.
     pub(super) fn on_echo(&mut self, vote: Vote, cx: &mut Cx<'_>) {
         if vote.choice.view < self.ballot {
-            self.show_ballot(vote.member.peer(), cx);
-        } else if self.take_vote(vote, |state| &mut state.echoes, cx) {
+            self.send_ballot_proof(vote.member.peer(), cx);
+        } else if self.record_vote(vote, |state| &mut state.echoes, cx) {
             self.check_proven(vote.choice.slot, cx);
         }
     }
 
     /// Counts a vote. Returns whether it is new.
-    fn take_vote(
+    fn record_vote(
         &mut self,
         vote: Vote,
         votes: fn(&mut SlotState) -> &mut Votes<Phase>,
@@ -180,7 +180,7 @@ impl Bpcon {
             Cast::Counted => true,
             Cast::Old => false,
             Cast::Contradicts(known) => {
-                self.common.catch(evidence::of_votes(&known, &vote), cx);
+                self.common.report_equivocation(evidence::of_votes(&known, &vote), cx);
                 false
             }
         }
@@ -210,7 +210,7 @@ impl Bpcon {
     pub(super) fn on_prepare(&mut self, from: MemberIndex, proof: Proof, cx: &mut Cx<'_>) {
         let Choice { view: ballot, slot, .. } = proof.choice();
         if ballot < self.ballot {
-            return self.show_ballot(from.peer(), cx);
+            return self.send_ballot_proof(from.peer(), cx);
         }
         if !self.is_under_way(ballot) || !self.common.is_buffered(slot) {
             return;
@@ -248,10 +248,10 @@ impl Bpcon {
     /// Counts an ACCEPTED vote. These votes normally go to the primary, and are broadcast only if the primary
     /// withholds the commit certificate (BPX-7).
     pub(super) fn on_accepted(&mut self, vote: Vote, cx: &mut Cx<'_>) {
-        if self.take_vote(vote, |state| &mut state.acceptances, cx) {
+        if self.record_vote(vote, |state| &mut state.acceptances, cx) {
             let promise = self.promises.get(&vote.member);
             if let Some(promise) = promise.filter(|promise| evidence::is_forgotten(&promise.content, &vote)) {
-                self.common.catch(evidence::of_forgotten(promise, &vote), cx);
+                self.common.report_equivocation(evidence::of_forgotten(promise, &vote), cx);
             }
             self.check_decided(vote.choice.slot, cx);
         }

@@ -8,7 +8,7 @@ use super::{Bpcon, Cx};
 use crate::protocol::Peer;
 
 /// The maximum number of commit certificates in one response to a lagging member.
-const DECISIONS: u64 = 8;
+const DECISIONS_PER_RESPONSE: u64 = 8;
 
 impl Bpcon {
     pub(super) fn sync_status(&self) -> ViewStatus {
@@ -21,28 +21,28 @@ impl Bpcon {
     }
 
     pub(super) fn on_status(&mut self, from: Peer, sync_status: ViewStatus, cx: &mut Cx<'_>) {
-        if !self.common.may_help(from, cx.now()) {
+        if !self.common.may_respond_to_status(from, cx.now()) {
             return;
         }
         let is_behind =
             sync_status.view < self.ballot || (sync_status.view == self.ballot && !sync_status.is_active);
         if is_behind {
-            self.show_ballot(from, cx);
+            self.send_ballot_proof(from, cx);
         }
-        for ahead in 1..=DECISIONS {
+        for ahead in 1..=DECISIONS_PER_RESPONSE {
             let slot = Slot(sync_status.executed.0.saturating_add(ahead));
             let decision = self.slots.get(&slot).and_then(|state| state.decision.clone());
             let Some(decision) = decision else { break };
             cx.send(from, Message::Committed(decision));
         }
-        self.common.show_certificate(from, sync_status.certified, cx);
+        self.common.send_newer_certificate(from, sync_status.certified, cx);
     }
 
     /// Sends the current NEW-BALLOT to a member that is in a lower ballot. During a ballot change, sends this
     /// member's PROMISE instead (PBFT-14).
-    pub(super) fn show_ballot(&mut self, to: Peer, cx: &mut Cx<'_>) {
+    pub(super) fn send_ballot_proof(&mut self, to: Peer, cx: &mut Cx<'_>) {
         let pause_ms = self.common.limits().base_timeout_ms / 8;
-        let is_soon = self.shown.get(&to).is_some_and(|at| at.plus_ms(pause_ms) > cx.now());
+        let is_soon = self.proof_sent_at.get(&to).is_some_and(|at| at.plus_ms(pause_ms) > cx.now());
         if is_soon || mutant!("bpx-7-show-nothing") {
             return;
         }
@@ -53,7 +53,7 @@ impl Bpcon {
             own.filter(|own| own.view() == self.ballot).cloned().map(Message::Promise)
         };
         if let Some(proof) = proof {
-            self.shown.insert(to, cx.now());
+            self.proof_sent_at.insert(to, cx.now());
             cx.send(to, proof);
         }
     }

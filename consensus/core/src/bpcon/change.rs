@@ -23,7 +23,7 @@ impl Bpcon {
     /// Decides whether the primary should be replaced. Broadcasts a complaint (a request for a new primary)
     /// if the timeout or other members' complaints call for one, and leaves the ballot once a quorum has
     /// complained.
-    pub(super) fn weigh_complaints(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn act_on_complaints(&mut self, cx: &mut Cx<'_>) {
         loop {
             self.common.progress.open_since = self.open_since();
             let ballot = self.ballot;
@@ -33,18 +33,18 @@ impl Bpcon {
             match self.complaints.weigh(ballot, deadline, has_left, &self.common, cx.now()) {
                 Verdict::Stay => return,
                 Verdict::Complain => return cx.broadcast(Message::Complaint(ballot)),
-                Verdict::Leave => self.leave_for(ballot.next(), cx),
+                Verdict::Leave => self.start_ballot_change(ballot.next(), cx),
             }
         }
     }
 
     /// Leaves the current ballot for `ballot`.
-    fn leave_for(&mut self, ballot: Ballot, cx: &mut Cx<'_>) {
+    fn start_ballot_change(&mut self, ballot: Ballot, cx: &mut Cx<'_>) {
         let is_another = ballot > self.ballot;
         self.ballot = ballot;
         self.is_active = false;
         self.timers.view_left();
-        self.common.repeats.hurry(cx.now());
+        self.common.retransmission.schedule_now(cx.now());
         // The highest ballot has no successor. A member reaches it only if more members are Byzantine than
         // the committee tolerates. The member then sends no second promise for this ballot, because that
         // would be equivocation.
@@ -80,37 +80,37 @@ impl Bpcon {
         if let Some(known) = self.promises.get(&member) {
             // Two signatures of the same content are no contradiction.
             if known.view() == ballot && known.content != promise.content {
-                return self.common.catch(evidence::of_view_changes(known, &promise), cx);
+                return self.common.report_equivocation(evidence::of_view_changes(known, &promise), cx);
             }
             if known.view() >= ballot {
                 return;
             }
         }
-        self.look_for_lies(&promise, cx);
+        self.report_false_promise(&promise, cx);
         self.promises.insert(member, promise);
         if ballot <= self.ballot && self.is_active {
             // The sender is late, or alone in leaving this ballot. The NEW-BALLOT brings it back (PBFT-14).
-            return self.show_ballot(member.peer(), cx);
+            return self.send_ballot_proof(member.peer(), cx);
         }
-        self.join(cx);
+        self.join_higher_ballot(cx);
         self.consider_promises(cx);
     }
 
     /// Searches a PROMISE for evidence of Byzantine behaviour. A PROMISE lists the proposals that its sender
     /// received or accepted in earlier ballots, and these may contradict signed messages that this member
     /// holds.
-    pub(super) fn look_for_lies(&mut self, promise: &Promise, cx: &mut Cx<'_>) {
+    pub(super) fn report_false_promise(&mut self, promise: &Promise, cx: &mut Cx<'_>) {
         let accepted = self.slots.values().filter_map(|state| state.acceptances.get(&promise.member));
         let forgotten = accepted.copied().find(|vote| evidence::is_forgotten(&promise.content, vote));
         if let Some(vote) = forgotten {
-            self.common.catch(evidence::of_forgotten(promise, &vote), cx);
+            self.common.report_equivocation(evidence::of_forgotten(promise, &vote), cx);
         }
         let double = promise.content.pre_prepares().find_map(|vote| {
             let known = self.known_otherwise(vote, promise)?;
             Some(evidence::of_votes(&known, vote))
         });
         if let Some(evidence) = double {
-            self.common.catch(evidence, cx);
+            self.common.report_equivocation(evidence, cx);
         }
     }
 
@@ -125,13 +125,13 @@ impl Bpcon {
     }
 
     /// If f + 1 other members have requested higher ballots, moves to the lowest of those ballots (PBFT-12).
-    fn join(&mut self, cx: &mut Cx<'_>) {
+    fn join_higher_ballot(&mut self, cx: &mut Cx<'_>) {
         let me = self.common.me();
         let others = self.promises.values().filter(|promise| Some(promise.member) != me);
         let higher: Vec<Ballot> = others.map(Promise::view).filter(|ballot| *ballot > self.ballot).collect();
         let is_led = higher.len() > self.common.config.committee.faults() && !mutant!("bpx-7-join-off");
         if let Some(lowest) = higher.into_iter().min().filter(|_| is_led) {
-            self.leave_for(lowest, cx);
+            self.start_ballot_change(lowest, cx);
         }
     }
 
@@ -155,7 +155,7 @@ impl Bpcon {
         let Some(signer) = self.common.config.signer.as_ref() else { return };
         // A ballot begins only once. This matters for the highest one: a member can leave it, but it has no
         // successor.
-        if self.has_begun(ballot) || self.primary() != signer.index() {
+        if self.has_entered(ballot) || self.primary() != signer.index() {
             return;
         }
         let wanting = self.promises.values().filter(|promise| promise.view() == ballot);
@@ -170,20 +170,20 @@ impl Bpcon {
         self.enter_ballot(new_ballot, cx);
     }
 
-    fn has_begun(&self, ballot: Ballot) -> bool {
+    fn has_entered(&self, ballot: Ballot) -> bool {
         self.begun.as_ref().is_some_and(|known| known.view == ballot)
     }
 
     pub(super) fn on_new_ballot(&mut self, new_ballot: NewBallot, cx: &mut Cx<'_>) {
         let ballot = new_ballot.view;
-        let is_awaited = ballot == self.ballot && !self.is_active && !self.has_begun(ballot);
+        let is_awaited = ballot == self.ballot && !self.is_active && !self.has_entered(ballot);
         if ballot > self.ballot || is_awaited {
             return self.enter_ballot(new_ballot, cx);
         }
         let known = self.begun.as_ref().filter(|known| known.view == ballot);
         if let Some(known) = known.filter(|known| known.signed_content() != new_ballot.signed_content()) {
             let evidence = evidence::of_new_views(known, &new_ballot, &self.common.config.committee);
-            self.common.catch(evidence, cx);
+            self.common.report_equivocation(evidence, cx);
         }
     }
 
@@ -196,7 +196,7 @@ impl Bpcon {
         for promise in &new_ballot.view_changes {
             // Promises that arrived separately were checked on arrival.
             if self.promises.get(&promise.member) != Some(promise) {
-                self.look_for_lies(promise, cx);
+                self.report_false_promise(promise, cx);
             }
         }
         let plan = plan(&new_ballot.view_changes);
@@ -204,12 +204,12 @@ impl Bpcon {
         cx.tell(Event::LeaderChanged { view: self.ballot.0, leader: self.primary().0.into() });
         self.timers.view_entered();
         self.common.progress.note_new_leader(cx.now());
-        self.common.repeats.begin_anew();
+        self.common.retransmission.reset_back_off();
         if let Some(certificate) = plan.stable {
             self.adopt_certificate(certificate, cx);
         }
         self.abandon_proposals(cx);
-        self.vote_for_all(cx);
+        self.retry_delayed_proposals(cx);
     }
 
     /// Applies a NEW-BALLOT to the state. Also used when the journal is replayed after a restart.
@@ -217,7 +217,7 @@ impl Bpcon {
         self.ballot = new_ballot.view;
         self.is_active = true;
         self.common.collector = Some(self.primary());
-        self.replanned = plan.last();
+        self.last_carried_slot = plan.last();
         self.common.proposing.next = Slot(plan.last().0 + 1);
         for vote in &new_ballot.pre_prepares {
             if vote.choice.slot > self.common.floor() {
@@ -243,6 +243,6 @@ impl Bpcon {
             slot <= low || decided.or(carried) == Some(Some(digest))
         };
         let lost = self.common.proposing.retain(is_kept);
-        self.common.give_up(lost, cx);
+        self.common.abandon_payloads(lost, cx);
     }
 }

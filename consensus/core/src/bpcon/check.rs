@@ -7,7 +7,7 @@
 use synod_types::{codec, mutant};
 
 use super::messages::{CarriedOver, Choice, Decision, Message, NewBallot, Phase, Promise, Proof, Vote};
-use crate::committee::fault::{check_digest, check_speaker};
+use crate::committee::fault::{check_digest, check_sender_is_author};
 use crate::committee::{Committee, Config, Fault, MemberIndex, Signer};
 use crate::views::messages::{Carried as _, Phase as _};
 use crate::views::plan::plan;
@@ -41,7 +41,7 @@ pub(super) fn awaits(config: &Config, message: &Message) -> bool {
 pub(super) fn check(config: &Config, from: MemberIndex, message: &Message) -> Result<(), Fault> {
     match message {
         Message::PrePrepare { vote, body } => {
-            check_speaker(from, vote.member)?;
+            check_sender_is_author(from, vote.member)?;
             check_digest(vote.choice.digest, body.as_ref())?;
             check_pre_prepare(config, vote)
         }
@@ -51,7 +51,7 @@ pub(super) fn check(config: &Config, from: MemberIndex, message: &Message) -> Re
         Message::Prepare(proof) => check_proof(config, proof),
         Message::Committed(decision) => check_decision(&config.committee, decision),
         Message::Promise(promise) => {
-            check_speaker(from, promise.member)?;
+            check_sender_is_author(from, promise.member)?;
             check_promise(config, promise)
         }
         Message::NewBallot(new_ballot) => check_new_ballot(config, new_ballot),
@@ -69,7 +69,7 @@ fn wrong_role() -> Fault {
 }
 
 fn check_vote(config: &Config, from: MemberIndex, vote: &Vote, phase: Phase) -> Result<(), Fault> {
-    check_speaker(from, vote.member)?;
+    check_sender_is_author(from, vote.member)?;
     if vote.phase == phase { check_signature(config, vote) } else { Err(wrong_role()) }
 }
 

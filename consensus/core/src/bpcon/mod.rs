@@ -53,7 +53,6 @@ mod change;
 mod check;
 mod config;
 pub mod evidence;
-mod memory;
 pub mod messages;
 mod rules;
 mod settle;
@@ -61,6 +60,7 @@ mod slots;
 #[cfg(any(test, feature = "mutants"))]
 pub(crate) mod stage;
 mod status;
+mod vote_journal;
 
 use std::collections::BTreeMap;
 
@@ -93,7 +93,7 @@ pub struct Bpcon {
     begun: Option<NewBallot>,
     /// The last log slot that the latest NEW-BALLOT message carried over from earlier ballots. Higher slots
     /// hold new proposals.
-    replanned: Slot,
+    last_carried_slot: Slot,
     slots: BTreeMap<Slot, SlotState>,
     /// Each member's promise for its highest ballot (GEN-9).
     promises: BTreeMap<MemberIndex, Promise>,
@@ -103,10 +103,10 @@ pub struct Bpcon {
     /// first block after it was executed.
     settled_at: Time,
     /// When this member last sent its ballot to each other member.
-    shown: BTreeMap<Peer, Time>,
+    proof_sent_at: BTreeMap<Peer, Time>,
     /// The slot of the highest finality certificate that is guaranteed to survive a restart. This member
     /// never votes more than `Limits::window` slots past it.
-    anchored: Slot,
+    durable_checkpoint: Slot,
 }
 
 #[cfg(test)]

@@ -58,38 +58,38 @@ impl Rules for Bpcon {
             ballot: Ballot(0),
             is_active: true,
             begun: None,
-            replanned: Slot(0),
+            last_carried_slot: Slot(0),
             slots: BTreeMap::new(),
             promises: BTreeMap::new(),
             timers: Timers::new(cx.now()),
             complaints: Complaints::default(),
             settled_at: cx.now(),
-            shown: BTreeMap::new(),
-            anchored: Slot(0),
+            proof_sent_at: BTreeMap::new(),
+            durable_checkpoint: Slot(0),
         };
         machine.common.collector = Some(machine.primary());
         for record in records {
-            machine.remember(record);
+            machine.replay_record(record);
         }
-        machine.anchored = machine.common.certified();
-        machine.common.restore_blocks(history, cx);
+        machine.durable_checkpoint = machine.common.certified();
+        machine.common.attest_uncertified_blocks(history, cx);
         let next = Slot(machine.common.executed.0 + 1);
         machine.common.proposing.next = machine.common.proposing.next.max(next);
-        machine.forget_old();
+        machine.prune_old_slots();
         machine.restore_votes();
-        machine.vote_for_all(cx);
+        machine.retry_delayed_proposals(cx);
         machine.common.show_horizon();
         machine
     }
 
     fn compacted_records(&mut self) -> Vec<Record> {
-        self.anchored = self.common.certified();
+        self.durable_checkpoint = self.common.certified();
         let stable = self.common.attestations.newest().cloned().map(Record::Stable);
         let begun = self.begun.as_ref().map(|begun| begun.view);
         let own = self.common.me().and_then(|me| self.promises.get(&me));
         let own = own.filter(|own| begun.is_none_or(|begun| own.view() > begun)).cloned();
         // An executed block without a certificate may have to be proposed again, and this may be its last copy.
-        let bodies = self.common.bodies.begin_anew_above(self.common.done());
+        let bodies = self.common.bodies.compact_above(self.common.executed_and_certified());
         let mut records: Vec<Record> = stable
             .into_iter()
             .chain(self.begun.clone().map(Record::NewBallot))
@@ -119,7 +119,7 @@ impl Rules for Bpcon {
         self.describe()
     }
 
-    fn hear(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
+    fn handle_message(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
         match message {
             Message::PrePrepare { vote, body } => self.on_pre_prepare(vote, body, cx),
             Message::Echo(vote) => self.on_echo(vote, cx),
@@ -132,14 +132,14 @@ impl Rules for Bpcon {
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => {
                 let waited = self.common.bodies.hold_wanted(body);
-                self.go_on(waited, cx);
+                self.resume_slots(waited, cx);
             }
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
             Message::Standing(sync_status) => {
                 self.complaints.record_status(from, sync_status);
                 self.on_status(from.peer(), sync_status, cx);
             }
-            Message::Complaint(ballot) if ballot < self.ballot => self.show_ballot(from.peer(), cx),
+            Message::Complaint(ballot) if ballot < self.ballot => self.send_ballot_proof(from.peer(), cx),
             Message::Complaint(ballot) => self.complaints.hear(from, ballot, cx.now()),
         }
     }
@@ -150,49 +150,49 @@ impl Rules for Bpcon {
     fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let slot = self.common.proposing.next;
         let digest = payload.digest();
-        let may_propose = self.may_propose() && self.common.has_room_at(slot);
+        let may_propose = self.may_propose() && self.common.may_propose_at(slot);
         let choice = Choice { view: self.ballot, slot, digest: Some(digest) };
         let Some(vote) = self.sign(Phase::PrePrepare, choice).filter(|_| may_propose) else {
-            return self.common.give_up([digest], cx);
+            return self.common.abandon_payloads([digest], cx);
         };
         self.common.proposing.next = Slot(slot.0 + 1);
-        let waited = self.common.place(&payload, slot, cx);
+        let waited = self.common.record_own_proposal(&payload, slot, cx);
         let state = self.slots.entry(slot).or_default();
         state.pre_prepare = Some(vote);
         state.since = Some(cx.now());
         cx.broadcast(Message::PrePrepare { vote, body: Some(payload) });
         self.echo(vote, cx);
-        self.go_on(waited, cx);
+        self.resume_slots(waited, cx);
     }
 
-    fn on_moved(&mut self, has_settled: bool, cx: &mut Cx<'_>) {
+    fn on_blocks_stored(&mut self, has_new_certificate: bool, cx: &mut Cx<'_>) {
         if self.common.executed.0 <= self.common.certified().0 + 1 {
             self.settled_at = cx.now();
         }
-        if has_settled {
-            self.on_settled(cx);
+        if has_new_certificate {
+            self.on_new_certificate(cx);
         }
-        self.forget_old();
+        self.prune_old_slots();
         self.deliver(cx);
     }
 
     /// Handles a new finality certificate: prunes old log slots, and votes on proposals that were too far
     /// ahead until now.
-    fn on_settled(&mut self, cx: &mut Cx<'_>) {
+    fn on_new_certificate(&mut self, cx: &mut Cx<'_>) {
         self.settled_at = cx.now();
         self.timers.certificate_came(cx.now());
-        self.forget_old();
-        self.vote_for_all(cx);
+        self.prune_old_slots();
+        self.retry_delayed_proposals(cx);
     }
 
-    fn pursue(&mut self, cx: &mut Cx<'_>) {
-        self.weigh_complaints(cx);
+    fn after_input(&mut self, cx: &mut Cx<'_>) {
+        self.act_on_complaints(cx);
         self.common.show_horizon();
         if self.may_propose() {
-            self.common.ask_pool_as_leader(self.common.proposing.next, cx);
+            self.common.request_payload_as_leader(self.common.proposing.next, cx);
         }
         if let Some(at) = self.waits_for_primary_until().filter(|at| *at > cx.now()) {
-            self.common.repeats.come_by(at);
+            self.common.retransmission.schedule_by(at);
         }
     }
 
@@ -214,7 +214,7 @@ impl Rules for Bpcon {
 
     /// Returns the messages to retransmit. They include this member's last vote in each undecided slot of the
     /// current ballot, unless the vote was sent only recently.
-    fn pending(&mut self, _: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
+    fn pending_messages(&mut self, _: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         let ballot = self.ballot;
         let limits = self.common.limits();
         let mut messages = vec![Message::Standing(self.sync_status())];
@@ -245,7 +245,7 @@ impl Rules for Bpcon {
         messages
     }
 
-    fn repeat(&mut self, cx: &mut Cx<'_>) {
+    fn on_retransmission_due(&mut self, cx: &mut Cx<'_>) {
         let primary = self.primary();
         let is_kept_waiting = self.waits_for_primary_until().is_some_and(|at| at <= cx.now());
         if !self.is_active || self.common.me() == Some(primary) || is_kept_waiting {
@@ -291,7 +291,7 @@ impl Bpcon {
         let half_ms = self.timers.timeout_ms(self.common.limits()) / 2;
         let is_uncertified = self.common.executed > self.common.certified();
         let uncertified = is_uncertified.then_some(self.settled_at);
-        let since = [uncertified, self.common.owed_since()].into_iter().flatten().min()?;
+        let since = [uncertified, self.common.block_expected_since()].into_iter().flatten().min()?;
         Some(since.plus_ms(half_ms)).filter(|_| !mutant!("bpx-7-trust-the-primary"))
     }
 }

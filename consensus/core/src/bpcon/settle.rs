@@ -24,7 +24,7 @@ impl Bpcon {
 
     /// Retries the votes that were postponed because a proposal's slot was too far ahead, its transaction
     /// batch was missing, or its timestamp was in the future.
-    pub(super) fn vote_for_all(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn retry_delayed_proposals(&mut self, cx: &mut Cx<'_>) {
         let ballot = self.ballot;
         let open = self.slots.range(Slot(self.common.certified().0 + 1)..);
         let open = open
@@ -34,9 +34,9 @@ impl Bpcon {
         }
     }
 
-    pub(super) fn forget_old(&mut self) {
+    pub(super) fn prune_old_slots(&mut self) {
         let floor = self.common.floor();
         self.slots = self.slots.split_off(&Slot(floor.0 + 1));
-        self.common.forget(self.common.done(), floor);
+        self.common.prune(self.common.executed_and_certified(), floor);
     }
 }

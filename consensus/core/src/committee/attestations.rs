@@ -20,15 +20,15 @@ use crate::protocol::Peer;
 
 /// The number of slots below the newest finality certificate for which late block signatures are still
 /// counted, so that those blocks can get their own certificates.
-const LATE: u64 = 16;
+const LATE_SLOTS: u64 = 16;
 
 /// The attestations (members' signatures on stored blocks) that this member has collected in the current
 /// epoch.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Attestations {
-    pub(super) said: BTreeMap<Slot, BTreeMap<MemberIndex, Attestation>>,
+    pub(super) by_slot: BTreeMap<Slot, BTreeMap<MemberIndex, Attestation>>,
     /// The hashes of this member's recent blocks, by slot.
-    pub(super) hashes: BTreeMap<Slot, BlockHash>,
+    pub(super) own_hashes: BTreeMap<Slot, BlockHash>,
     /// The highest block certificate that this member knows.
     pub(super) newest: Option<Certificate>,
 }
@@ -55,48 +55,48 @@ impl Attestations {
     /// Returns this member's attestations (signatures on stored blocks) for blocks that are not final yet,
     /// oldest first.
     pub(crate) fn uncertified_by(&self, me: MemberIndex) -> impl Iterator<Item = Attestation> {
-        let above = self.said.range(Slot(self.certified().0 + 1)..);
+        let above = self.by_slot.range(Slot(self.certified().0 + 1)..);
         above.filter_map(move |(_, said)| said.get(&me).copied())
     }
 
     /// Drops block hashes up to `floor`, and attestations that are too old to count.
-    pub(crate) fn forget(&mut self, floor: Slot) {
-        self.hashes = self.hashes.split_off(&Slot(floor.0 + 1));
-        let late = self.certified().0.saturating_sub(LATE);
-        self.said = self.said.split_off(&Slot(late + 1));
+    pub(crate) fn prune(&mut self, floor: Slot) {
+        self.own_hashes = self.own_hashes.split_off(&Slot(floor.0 + 1));
+        let late = self.certified().0.saturating_sub(LATE_SLOTS);
+        self.by_slot = self.by_slot.split_off(&Slot(late + 1));
     }
 }
 
 impl Common {
     /// Records the hash of this member's block for a slot. Halts the member if the newest finality
     /// certificate names a different block for that slot.
-    pub(super) fn note_block<P: CommitteeProtocol>(
+    pub(super) fn record_own_block<P: CommitteeProtocol>(
         &mut self,
         slot: Slot,
         block_hash: BlockHash,
         cx: &mut Context<'_, P>,
     ) {
-        self.attestations.hashes.insert(slot, block_hash);
-        for early in self.attestations.said.get(&slot).into_iter().flat_map(BTreeMap::values) {
+        self.attestations.own_hashes.insert(slot, block_hash);
+        for early in self.attestations.by_slot.get(&slot).into_iter().flat_map(BTreeMap::values) {
             self.report_dissent(early, cx);
         }
         let newest = self.attestations.newest().filter(|newest| newest.slot() == slot);
         if let Some(statement) = newest.map(|newest| newest.statement) {
-            self.compare(&statement, cx);
+            self.halt_if_block_differs(&statement, cx);
         }
     }
 
     /// Halts this member if its block differs from the certified block of the same slot.
-    fn compare<P: CommitteeProtocol>(&mut self, certified: &Attested, cx: &mut Context<'_, P>) {
+    fn halt_if_block_differs<P: CommitteeProtocol>(&mut self, certified: &Attested, cx: &mut Context<'_, P>) {
         let slot = certified.position.slot;
         let theirs = certified.block_hash;
-        if let Some(ours) = self.attestations.hashes.get(&slot).filter(|ours| **ours != theirs) {
-            self.diverge(slot, ours.to_string(), theirs.to_string(), cx);
+        if let Some(ours) = self.attestations.own_hashes.get(&slot).filter(|ours| **ours != theirs) {
+            self.halt_on_divergence(slot, ours.to_string(), theirs.to_string(), cx);
         }
     }
 
     /// Halts this member, and reports the reason.
-    pub(crate) fn diverge<P: CommitteeProtocol>(
+    pub(crate) fn halt_on_divergence<P: CommitteeProtocol>(
         &mut self,
         slot: Slot,
         ours: String,
@@ -111,7 +111,7 @@ impl Common {
 
     /// Signs an attestation that a block is locally durable. A halted member signs nothing, because its
     /// signature could help to certify a wrong result.
-    fn sign(&self, slot: Slot, block_hash: BlockHash) -> Option<Attestation> {
+    fn sign_attestation(&self, slot: Slot, block_hash: BlockHash) -> Option<Attestation> {
         let signer = self.config.signer.as_ref().filter(|_| self.halted.is_none())?;
         let statement = Attested { position: self.position(slot), height: self.height(slot), block_hash };
         Some(Attestation::new(&self.config.committee, signer, statement))
@@ -126,7 +126,7 @@ impl Common {
         block_hash: BlockHash,
         cx: &mut Context<'_, P>,
     ) -> bool {
-        let Some(attestation) = self.sign(slot, block_hash) else { return false };
+        let Some(attestation) = self.sign_attestation(slot, block_hash) else { return false };
         match self.collector {
             None => cx.broadcast(P::Message::attestation(attestation)),
             Some(collector) if self.me() != Some(collector) => {
@@ -134,7 +134,7 @@ impl Common {
             }
             Some(_) => {}
         }
-        self.count(attestation, cx)
+        self.record_attestation(attestation, cx)
     }
 
     /// Marks a slot as the last of a group of blocks that share one finality certificate. Returns whether
@@ -148,7 +148,7 @@ impl Common {
             ends.insert(slot);
         }
         let is_late = slot <= self.executed && slot > self.certified();
-        let block_hash = self.attestations.hashes.get(&slot).copied().filter(|_| is_late);
+        let block_hash = self.attestations.own_hashes.get(&slot).copied().filter(|_| is_late);
         block_hash.is_some_and(|block_hash| self.attest(slot, block_hash, cx))
     }
 
@@ -157,7 +157,7 @@ impl Common {
     ///
     /// If there are many such blocks, only the newest are attested, because their certificate covers all
     /// earlier blocks. The attestations are sent with the first retransmission.
-    pub(crate) fn restore_blocks<P: CommitteeProtocol>(
+    pub(crate) fn attest_uncertified_blocks<P: CommitteeProtocol>(
         &mut self,
         history: &History,
         cx: &mut Context<'_, P>,
@@ -165,26 +165,26 @@ impl Common {
         let bound = usize::try_from(self.config.limits.window.saturating_mul(2)).unwrap_or(usize::MAX);
         let newest = &history.uncertified[history.uncertified.len().saturating_sub(bound)..];
         let first = self.executed.0.saturating_sub(newest.len() as u64).saturating_add(1);
-        let mut has_settled = false;
+        let mut has_new_certificate = false;
         for (slot, block_hash) in (first..).map(Slot).zip(newest) {
-            self.note_block(slot, *block_hash, cx);
+            self.record_own_block(slot, *block_hash, cx);
             if self.is_attested(slot)
-                && let Some(attestation) = self.sign(slot, *block_hash)
+                && let Some(attestation) = self.sign_attestation(slot, *block_hash)
             {
-                has_settled |= self.count(attestation, cx);
+                has_new_certificate |= self.record_attestation(attestation, cx);
             }
         }
         if self.executed.0 > 0 {
-            self.note_block(self.executed, history.block_hash, cx);
+            self.record_own_block(self.executed, history.block_hash, cx);
         }
-        self.watch_for_lag(cx.now());
-        has_settled
+        self.schedule_fetch_if_behind(cx.now());
+        has_new_certificate
     }
 
     /// Counts a member's verified attestation (signature on a stored block), and returns whether it completed
     /// a newer finality certificate. Ignores slots far below the newest certificate, and slots more than
     /// twice `Limits::window` above the last certified or locally executed slot.
-    pub(crate) fn count<P: CommitteeProtocol>(
+    pub(crate) fn record_attestation<P: CommitteeProtocol>(
         &mut self,
         attestation: Attestation,
         cx: &mut Context<'_, P>,
@@ -195,14 +195,14 @@ impl Common {
         let low = self.certified();
         let quorum = self.quorum();
         let high = low.max(self.executed).0.saturating_add(self.config.limits.window.saturating_mul(2));
-        if slot.0.saturating_add(LATE) <= low.0 || slot.0 > high {
+        if slot.0.saturating_add(LATE_SLOTS) <= low.0 || slot.0 > high {
             return false;
         }
-        let said = self.attestations.said.entry(slot).or_default();
+        let said = self.attestations.by_slot.entry(slot).or_default();
         if let Some(known) = said.get(&member) {
             if known.statement != statement {
                 let evidence = Evidence { member, first: known.into(), second: (&attestation).into() };
-                self.catch(evidence, cx);
+                self.report_equivocation(evidence, cx);
             }
             return false;
         }
@@ -219,13 +219,17 @@ impl Common {
             }
             return self.adopt(certificate, cx);
         }
-        self.compare(&statement, cx);
+        self.halt_if_block_differs(&statement, cx);
         cx.tell(Event::Certified(certificate));
         false
     }
 
     /// Reports a member that signed two conflicting statements.
-    pub(crate) fn catch<P: CommitteeProtocol>(&self, evidence: Evidence, cx: &mut Context<'_, P>) {
+    pub(crate) fn report_equivocation<P: CommitteeProtocol>(
+        &self,
+        evidence: Evidence,
+        cx: &mut Context<'_, P>,
+    ) {
         cx.accuse(evidence.member.peer(), Fault::Contradiction);
         cx.tell(Event::Caught(evidence));
     }
@@ -242,13 +246,13 @@ impl Common {
         }
         let statement = certificate.statement;
         cx.tell(Event::Certified(certificate));
-        self.compare(&statement, cx);
-        self.watch_for_lag(cx.now());
+        self.halt_if_block_differs(&statement, cx);
+        self.schedule_fetch_if_behind(cx.now());
         self.halted.is_none()
     }
 
     /// Sends the newest certificate to a peer, if it certifies a slot higher than `above`.
-    pub(crate) fn show_certificate<P: CommitteeProtocol>(
+    pub(crate) fn send_newer_certificate<P: CommitteeProtocol>(
         &self,
         to: Peer,
         above: Slot,

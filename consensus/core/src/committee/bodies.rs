@@ -17,10 +17,10 @@ use crate::time::Time;
 
 /// The maximum number of proposed transaction batches that this member keeps in memory without having voted
 /// for them.
-const LOOSE: usize = 64;
+const UNVOTED_LIMIT: usize = 64;
 
 #[derive(Debug, Clone)]
-struct Held {
+struct HeldPayload {
     payload: Payload,
     /// The highest slot for which the payload was proposed.
     slot: Slot,
@@ -32,17 +32,17 @@ struct Held {
 
 /// The request state of a missing payload.
 #[derive(Debug, Clone, Default)]
-struct Wanted {
+struct MissingPayload {
     slots: BTreeSet<Slot>,
     /// The number of times that the payload has been requested.
-    asked: usize,
+    request_count: usize,
     /// When the payload was first found to be missing, or was last requested.
     since: Option<Time>,
 }
 
 /// The payloads served to one member within one timeout, for rate limiting.
 #[derive(Debug, Clone)]
-struct Share {
+struct ServedQuota {
     since: Time,
     bytes: usize,
     bodies: BTreeSet<B256>,
@@ -52,9 +52,9 @@ struct Share {
 /// digest.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Bodies {
-    held: BTreeMap<B256, Held>,
-    wanted: BTreeMap<B256, Wanted>,
-    shares: BTreeMap<Peer, Share>,
+    held: BTreeMap<B256, HeldPayload>,
+    wanted: BTreeMap<B256, MissingPayload>,
+    quotas: BTreeMap<Peer, ServedQuota>,
 }
 
 impl Bodies {
@@ -71,12 +71,12 @@ impl Bodies {
             return waited;
         }
         let loose = self.held.iter().filter(|(_, held)| !held.is_voted_for);
-        if loose.clone().count() >= LOOSE
+        if loose.clone().count() >= UNVOTED_LIMIT
             && let Some(last) = loose.max_by_key(|(_, held)| held.slot).map(|(digest, _)| *digest)
         {
             self.held.remove(&last);
         }
-        self.held.insert(digest, Held { payload, slot, is_voted_for: false, is_journalled: false });
+        self.held.insert(digest, HeldPayload { payload, slot, is_voted_for: false, is_journalled: false });
         waited
     }
 
@@ -93,7 +93,7 @@ impl Bodies {
 
     /// Records that log slot `slot` also needs the transaction batch with this digest, so that the batch is
     /// not pruned before that slot.
-    pub(crate) fn extend_to(&mut self, digest: B256, slot: Slot) {
+    pub(crate) fn retain_through(&mut self, digest: B256, slot: Slot) {
         if let Some(held) = self.held.get_mut(&digest) {
             held.slot = held.slot.max(slot);
         }
@@ -101,7 +101,7 @@ impl Bodies {
 
     /// Records the log slot of a transaction batch whose position was still unknown when it was proposed, as
     /// under EPaxos.
-    pub(crate) fn place(&mut self, digest: B256, slot: Slot) {
+    pub(crate) fn assign_slot(&mut self, digest: B256, slot: Slot) {
         if let Some(held) = self.held.get_mut(&digest) {
             held.slot = slot;
         }
@@ -120,13 +120,13 @@ impl Bodies {
 
     /// Restores a payload from the journal.
     pub(crate) fn restore(&mut self, payload: Payload, slot: Slot) {
-        let held = Held { slot, is_voted_for: true, is_journalled: true, payload };
+        let held = HeldPayload { slot, is_voted_for: true, is_journalled: true, payload };
         self.held.insert(held.payload.digest(), held);
     }
 
     /// Returns the payloads to keep when the journal is compacted: those that this member voted for in slots
     /// above `slot`. Any other payload is journalled again if the member later votes for it.
-    pub(crate) fn begin_anew_above(&mut self, slot: Slot) -> impl Iterator<Item = (Slot, Payload)> {
+    pub(crate) fn compact_above(&mut self, slot: Slot) -> impl Iterator<Item = (Slot, Payload)> {
         for held in self.held.values_mut() {
             let is_needed = held.is_voted_for && held.slot > slot;
             held.is_journalled = is_needed || (held.is_journalled && mutant!("gen-13-body-was-journalled"));
@@ -137,7 +137,7 @@ impl Bodies {
 
     /// Prunes the stored transaction batches. Batches of slots up to `floor` are always dropped. Batches of
     /// slots up to `executed` are dropped, oldest first, until at most `retained` bytes of them remain.
-    pub(crate) fn forget(&mut self, executed: Slot, floor: Slot, retained: usize) {
+    pub(crate) fn prune(&mut self, executed: Slot, floor: Slot, retained: usize) {
         self.held.retain(|_, held| held.slot > floor);
         // Members drop the bodies of slots up to the floor. These slots are fetched as blocks.
         let needed_above = executed.max(floor);
@@ -192,7 +192,7 @@ impl Bodies {
     }
 
     /// Cancels all payload requests, because the proposals that needed the payloads were abandoned.
-    pub(crate) fn want_nothing(&mut self) {
+    pub(crate) fn cancel_requests(&mut self) {
         self.wanted.clear();
     }
 }
@@ -218,14 +218,14 @@ impl Common {
             return;
         }
         wanted.since = Some(now);
-        if wanted.asked >= holders.len() {
+        if wanted.request_count >= holders.len() {
             holders.extend(all);
         }
         holders.retain(|holder| Some(*holder) != me);
-        if let Some(holder) = holders.get(wanted.asked % holders.len().max(1)) {
+        if let Some(holder) = holders.get(wanted.request_count % holders.len().max(1)) {
             cx.send(holder.peer(), P::Message::ask_body(digest));
         }
-        wanted.asked += 1;
+        wanted.request_count += 1;
     }
 
     /// True if the request for a payload must not be repeated, because this member is catching up by fetching
@@ -236,8 +236,8 @@ impl Common {
     fn awaits_block_fetch(&self, digest: B256) -> bool {
         let Some(wanted) = self.bodies.wanted.get(&digest) else { return false };
         let is_certified = wanted.slots.last().is_some_and(|slot| *slot <= self.certified());
-        let is_fetched = self.fetching.is_some() || is_certified && !self.repeats.has_fetch_failed();
-        wanted.asked > 0 && is_fetched
+        let is_fetched = self.fetching.is_some() || is_certified && !self.retransmission.has_fetch_failed();
+        wanted.request_count > 0 && is_fetched
     }
 
     /// Sends a transaction batch to the member that requested it, subject to a rate limit (PBFT-17).
@@ -253,14 +253,14 @@ impl Common {
     ) {
         let now = cx.now();
         let limits = &self.config.limits;
-        if self.in_flight.since(digest).is_some_and(|at| now < at.plus_ms(2 * self.transit_ms(now))) {
+        if self.in_flight.proposed_at(digest).is_some_and(|at| now < at.plus_ms(2 * self.transit_ms(now))) {
             // The proposal is probably still in transit to the requester.
             return;
         }
         let full = limits.batch_bytes.saturating_mul(limits.in_flight as usize);
         let Some(held) = self.bodies.held.get(&digest) else { return };
-        let fresh = || Share { since: now, bytes: 0, bodies: BTreeSet::new() };
-        let share = self.bodies.shares.entry(to).or_insert_with(fresh);
+        let fresh = || ServedQuota { since: now, bytes: 0, bodies: BTreeSet::new() };
+        let share = self.bodies.quotas.entry(to).or_insert_with(fresh);
         if share.since.plus_ms(limits.base_timeout_ms) <= now {
             *share = fresh();
         }

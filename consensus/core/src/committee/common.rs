@@ -7,10 +7,10 @@
 //! - `delivery`: passing decided slots to the ledger, and fetching blocks.
 //! - `attestations`: forming certificates.
 //! - `dissent`: reporting members that attest other blocks.
-//! - `repeats`: retransmission.
+//! - `retransmission`: retransmission.
 //! - `timeout`: the adaptive timeout.
 //! - `in_flight`: the size of payloads.
-//! - `watch`: how long the sender that must be served next has waited.
+//! - `censorship`: how long the sender that must be served next has waited.
 //! - `progress`: detecting a stalled leader or a stuck ledger.
 //!
 //! The protocol supplies the decided slots, the messages to retransmit, and the slot up to which state can be
@@ -23,12 +23,12 @@ use synod_types::{Height, Position, Slot, mutant};
 
 use super::attestations::Attestations;
 use super::bodies::Bodies;
+use super::censorship::CensorshipTimers;
 use super::in_flight::InFlightWindow;
-use super::progress::Progress;
-use super::proposing::Proposing;
-use super::repeats::Repeats;
+use super::progress::ProgressTimers;
+use super::proposing::ProposerState;
+use super::retransmission::RetransmissionTimers;
 use super::timeout::AdaptiveTimeout;
-use super::watch::Watch;
 use super::{Certificate, CommitteeProtocol, Config, History, Limits, MemberIndex, SyncStatus};
 use crate::effects::Context;
 use crate::protocol::{Peer, Status};
@@ -38,17 +38,17 @@ use crate::time::Time;
 #[derive(Debug, Clone)]
 pub struct Common {
     pub(crate) config: Config,
-    pub(crate) proposing: Proposing,
+    pub(crate) proposing: ProposerState,
     pub(crate) bodies: Bodies,
     pub(crate) attestations: Attestations,
     /// The member that collects attestations and broadcasts the certificate; `None` if every member collects
     /// them.
     pub(crate) collector: Option<MemberIndex>,
-    pub(crate) repeats: Repeats,
+    pub(crate) retransmission: RetransmissionTimers,
     pub(crate) timeout: AdaptiveTimeout,
     pub(crate) in_flight: InFlightWindow,
-    pub(super) watch: Watch,
-    pub(crate) progress: Progress,
+    pub(super) censorship: CensorshipTimers,
+    pub(crate) progress: ProgressTimers,
     /// The last slot whose block is durable.
     pub(crate) executed: Slot,
     /// The last slot that was passed to the ledger.
@@ -63,10 +63,10 @@ pub struct Common {
     /// Members then form finality certificates only for these slots and for the epoch's last slot.
     pub(crate) group_ends: Option<BTreeSet<Slot>>,
     /// When this member last responded to each peer's progress report, for rate limiting.
-    helped: BTreeMap<Peer, Time>,
+    status_responded_at: BTreeMap<Peer, Time>,
     /// The bytes of vote journal records read at startup and written since, used to trigger compaction. Short
     /// records count with a minimum size. Compaction resets the count to 0.
-    pub(super) journalled: usize,
+    pub(super) journalled_bytes: usize,
     /// The reason why this member halted.
     pub(super) halted: Option<String>,
 }
@@ -76,23 +76,23 @@ impl Common {
     pub(crate) fn new(config: Config, history: &History, now: Time) -> Self {
         let executed = history.executed;
         let mut common = Self {
-            proposing: Proposing::starting_at(Slot(executed.0 + 1), now),
+            proposing: ProposerState::starting_at(Slot(executed.0 + 1), now),
             timeout: AdaptiveTimeout::new(&config.limits),
             in_flight: InFlightWindow::new(&config.limits),
-            watch: Watch::default(),
-            progress: Progress::new(now),
+            censorship: CensorshipTimers::default(),
+            progress: ProgressTimers::new(now),
             bodies: Bodies::default(),
             attestations: Attestations { newest: history.certificate.clone(), ..Attestations::default() },
             collector: None,
-            repeats: Repeats::new(now),
+            retransmission: RetransmissionTimers::new(now),
             executed,
             delivered: executed,
             decided: BTreeMap::new(),
             fetching: None,
             ended_at: history.has_ended.then_some(executed),
             group_ends: None,
-            helped: BTreeMap::new(),
-            journalled: 0,
+            status_responded_at: BTreeMap::new(),
+            journalled_bytes: 0,
             halted: None,
             config,
         };
@@ -199,7 +199,7 @@ impl Common {
     /// Returns the numbers of held payloads, missing payloads, and slots with attestations.
     pub fn sizes(&self) -> [usize; 3] {
         let (bodies, wanted) = self.bodies.sizes();
-        [bodies, wanted, self.attestations.said.len()]
+        [bodies, wanted, self.attestations.by_slot.len()]
     }
 
     /// True if the last executed slot differs from the last certified slot, or a payload is missing.
@@ -208,7 +208,7 @@ impl Common {
     }
 
     /// Returns the last slot that is both locally executed and certified.
-    pub(crate) fn done(&self) -> Slot {
+    pub(crate) fn executed_and_certified(&self) -> Slot {
         self.executed.min(self.certified())
     }
 
@@ -219,20 +219,20 @@ impl Common {
     pub(crate) fn floor(&self) -> Slot {
         let certified = self.certified();
         let limits = &self.config.limits;
-        let done = self.done().0.saturating_sub(limits.retained_slots);
+        let done = self.executed_and_certified().0.saturating_sub(limits.retained_slots);
         let far = certified.0.saturating_sub(limits.window.max(limits.retained_slots));
         Slot(if mutant!("gen-9-keep-all") { done } else { done.max(far) })
     }
 
     /// Discards the consensus state of log slots up to `floor`. The transaction batches of slots up to `done`
     /// are kept only for lagging members, and are also discarded once they exceed `Limits::retained_bytes`.
-    pub(crate) fn forget(&mut self, done: Slot, floor: Slot) {
+    pub(crate) fn prune(&mut self, done: Slot, floor: Slot) {
         self.decided = self.decided.split_off(&Slot(floor.0 + 1));
         if let Some(ends) = &mut self.group_ends {
             *ends = ends.split_off(&floor);
         }
-        self.attestations.forget(floor);
-        self.bodies.forget(done, floor, self.config.limits.retained_bytes);
+        self.attestations.prune(floor);
+        self.bodies.prune(done, floor, self.config.limits.retained_bytes);
     }
 
     /// Returns this member's progress report: its last executed and last certified slots.
@@ -242,27 +242,28 @@ impl Common {
 
     /// True if this member may respond to a peer's progress report now. Each peer gets at most one response
     /// per sixteenth of the timeout.
-    pub(crate) fn may_help(&mut self, member: Peer, now: Time) -> bool {
+    pub(crate) fn may_respond_to_status(&mut self, member: Peer, now: Time) -> bool {
         let pause_ms = self.config.limits.base_timeout_ms / 16;
-        let is_soon = self.helped.get(&member).is_some_and(|at| at.plus_ms(pause_ms) > now);
+        let is_soon = self.status_responded_at.get(&member).is_some_and(|at| at.plus_ms(pause_ms) > now);
         if !is_soon {
-            self.helped.insert(member, now);
+            self.status_responded_at.insert(member, now);
         }
         !is_soon
     }
 
     /// Appends a record to the vote journal, and counts its size towards the next compaction.
     pub(crate) fn persist<P: CommitteeProtocol>(&mut self, record: P::Record, cx: &mut Context<'_, P>) {
-        self.journalled = self.journalled.saturating_add(self.config.limits.journal_weight(&record));
+        self.journalled_bytes =
+            self.journalled_bytes.saturating_add(self.config.limits.journal_weight(&record));
         cx.persist(record);
     }
 
     /// Returns true, and resets the size count, if the journal must be compacted (GEN-13). At least
     /// `journal_bytes` are therefore written between two compactions, however large the compacted state is.
     pub(crate) fn take_compaction_due(&mut self) -> bool {
-        let is_long = self.journalled > self.config.limits.journal_bytes;
+        let is_long = self.journalled_bytes > self.config.limits.journal_bytes;
         if is_long {
-            self.journalled = 0;
+            self.journalled_bytes = 0;
         }
         is_long
     }
@@ -314,7 +315,7 @@ impl Common {
         Status {
             protocol: P::NAME,
             position: self.position(self.executed),
-            block_hash: self.attestations.hashes.get(&self.executed).copied().unwrap_or_default(),
+            block_hash: self.attestations.own_hashes.get(&self.executed).copied().unwrap_or_default(),
             settled: self.position(self.executed),
             best_height: self.height(self.executed.max(self.certified())),
             waits_for,

@@ -20,14 +20,14 @@ impl Common {
     ) -> Option<B256> {
         let known = *self.decided.entry(slot).or_insert(digest);
         if known != digest {
-            self.diverge(slot, format!("{known:?}"), format!("{digest:?}"), cx);
+            self.halt_on_divergence(slot, format!("{known:?}"), format!("{digest:?}"), cx);
             return None;
         }
         let digest = digest?;
         if slot > self.delivered && self.bodies.get(digest).is_none() {
             return Some(digest);
         }
-        self.bodies.extend_to(digest, slot);
+        self.bodies.retain_through(digest, slot);
         None
     }
 
@@ -39,14 +39,14 @@ impl Common {
 
     /// True if some log slot is decided but has not been passed to the ledger, for example because an earlier
     /// slot is still undecided.
-    pub(crate) fn holds_back(&self) -> bool {
+    pub(crate) fn has_undelivered_decision(&self) -> bool {
         let mut later = self.decided.range(Slot(self.delivered.0 + 1)..);
         later.next().is_some_and(|(slot, _)| !self.is_past_end(*slot))
     }
 
     /// Returns the slots and digests of decided payloads that the ledger still needs but this member does not
     /// hold. A payload that this member has not voted for may have been evicted before it could be delivered.
-    pub(super) fn lacking(&self) -> Vec<(Slot, B256)> {
+    pub(super) fn missing_decided_payloads(&self) -> Vec<(Slot, B256)> {
         let later = self.decided.range(Slot(self.delivered.0 + 1)..);
         let later = later.filter_map(|(slot, digest)| Some((*slot, (*digest)?)));
         later.filter(|(_, digest)| self.bodies.get(*digest).is_none()).collect()
@@ -64,12 +64,12 @@ impl Common {
             let Some(body) = self.body_of(digest) else { break };
             let position = self.position(slot);
             cx.effect(Effect::Append { position, block_hash: None, body, digest, settled: position });
-            self.watch_delivery(cx.now());
+            self.note_delivery(cx.now());
             if let Some(digest) = digest {
                 self.payload_arrived(digest, cx.now());
             }
             self.delivered = slot;
-            self.repeats.begin_anew();
+            self.retransmission.reset_back_off();
         }
         self.delivered > before
     }
@@ -92,17 +92,17 @@ impl Common {
         let slot = position.slot;
         let is_next = slot.0 == self.executed.0 + 1 && position.epoch == self.config.committee.epoch();
         assert!(is_next, "the block log appends slots in order: {position} after slot {}", self.executed);
-        self.proposing.note_execution(self.watch.busy_since, cx.now());
-        self.watch_execution(cx.now());
+        self.proposing.note_execution(self.censorship.busy_since, cx.now());
+        self.note_execution(cx.now());
         self.progress.note_block();
-        self.repeats.note_fetch(true);
+        self.retransmission.note_fetch(true);
         self.proposing.block_at = cx.now();
         self.executed = slot;
         self.delivered = self.delivered.max(slot);
-        self.repeats.begin_anew();
-        let lost = self.proposing.executed(slot, self.decided(slot).flatten());
-        self.give_up(lost, cx);
-        self.note_block(slot, block_hash, cx);
+        self.retransmission.reset_back_off();
+        let lost = self.proposing.on_executed(slot, self.decided(slot).flatten());
+        self.abandon_payloads(lost, cx);
+        self.record_own_block(slot, block_hash, cx);
         self.is_attested(slot) && self.attest(slot, block_hash, cx)
     }
 
@@ -115,41 +115,41 @@ impl Common {
         cx: &mut Context<'_, P>,
     ) {
         self.fetching = None;
-        self.repeats.end_fetch(&self.config.limits, cx.now());
+        self.retransmission.end_fetch(&self.config.limits, cx.now());
         let slot = position.slot;
         let has_block = position.epoch == self.config.committee.epoch() && slot > self.executed;
-        self.repeats.note_fetch(has_block || mutant!("gen-8-no-fetch-back-off"));
+        self.retransmission.note_fetch(has_block || mutant!("gen-8-no-fetch-back-off"));
         if has_block {
             self.executed = slot;
             self.delivered = slot;
             self.proposing.block_at = cx.now();
-            self.watch.moved_at = cx.now();
-            self.repeats.begin_anew();
-            let lost = self.proposing.skipped(slot);
-            self.give_up(lost, cx);
-            self.note_block(slot, block_hash, cx);
+            self.censorship.moved_at = cx.now();
+            self.retransmission.reset_back_off();
+            let lost = self.proposing.skip_through(slot);
+            self.abandon_payloads(lost, cx);
+            self.record_own_block(slot, block_hash, cx);
         }
-        self.watch_for_lag(cx.now());
+        self.schedule_fetch_if_behind(cx.now());
     }
 
     /// Schedules a fetch of certified blocks that are not yet executed locally. A voting member delays the
     /// fetch, because the blocks may still arrive through the protocol. A non-voting node has no other source,
     /// so it waits only after a failed fetch.
-    pub(crate) fn watch_for_lag(&mut self, now: Time) {
+    pub(crate) fn schedule_fetch_if_behind(&mut self, now: Time) {
         if self.certified() <= self.executed {
             return;
         }
-        if self.votes() || self.repeats.has_fetch_failed() || mutant!("gen-8-learner-waits") {
+        if self.votes() || self.retransmission.has_fetch_failed() || mutant!("gen-8-learner-waits") {
             self.fetch_later(now);
         } else {
-            self.repeats.fetch_by(now);
+            self.retransmission.fetch_by(now);
         }
     }
 
     fn fetch_later(&mut self, now: Time) {
         let wait_ms = (self.limits().base_timeout_ms / 4).saturating_add(self.transit_ms(now));
-        let wait_ms = wait_ms.max(self.repeats.fetch_back_off_ms(self.limits()));
-        self.repeats.fetch_by(now.plus_ms(wait_ms));
+        let wait_ms = wait_ms.max(self.retransmission.fetch_back_off_ms(self.limits()));
+        self.retransmission.fetch_by(now.plus_ms(wait_ms));
     }
 
     /// True if a block fetch may begin: no fetch is running, and the ledger has executed all delivered slots.
@@ -176,7 +176,7 @@ impl Common {
 
     pub(crate) fn fetch<P: CommitteeProtocol>(&mut self, certificate: Certificate, cx: &mut Context<'_, P>) {
         self.fetching = Some(certificate.slot());
-        self.repeats.begin_fetch(cx.now());
+        self.retransmission.begin_fetch(cx.now());
         cx.effect(Effect::Start(Job::Fetch { certificate }));
     }
 }

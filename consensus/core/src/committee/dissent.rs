@@ -20,7 +20,7 @@ impl Common {
     ) {
         let slot = attestation.statement.position.slot;
         let theirs = attestation.statement.block_hash;
-        if let Some(&ours) = self.attestations.hashes.get(&slot)
+        if let Some(&ours) = self.attestations.own_hashes.get(&slot)
             && ours != theirs
         {
             cx.tell(Event::Dissent { member: attestation.member, height: self.height(slot), ours, theirs });
@@ -41,9 +41,9 @@ impl Common {
         let tolerated =
             if mutant!("gen-21-any-dissent") { 0 } else { self.config.committee.len() - self.quorum() };
         let certified = if mutant!("gen-21-never-cleared") { Slot(0) } else { self.certified() };
-        self.attestations.said.range(Slot(certified.0.saturating_add(1))..).find_map(
+        self.attestations.by_slot.range(Slot(certified.0.saturating_add(1))..).find_map(
             |(slot, attestations)| {
-                let ours = self.attestations.hashes.get(slot)?;
+                let ours = self.attestations.own_hashes.get(slot)?;
                 let differing = attestations.values().filter(|one| one.statement.block_hash != *ours);
                 let members: Vec<MemberIndex> = differing.map(|one| one.member).collect();
                 (members.len() > tolerated).then_some((*slot, members))

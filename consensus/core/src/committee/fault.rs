@@ -56,7 +56,7 @@ impl Fault {
 
 /// Checks that the sender is the author of the statement. Members retransmit their own statements, so
 /// forwarding is never needed (S-B13).
-pub(crate) fn check_speaker(from: MemberIndex, member: MemberIndex) -> Result<(), Fault> {
+pub(crate) fn check_sender_is_author(from: MemberIndex, member: MemberIndex) -> Result<(), Fault> {
     if from == member { Ok(()) } else { Err(Fault::Impersonation(member)) }
 }
 

@@ -31,9 +31,9 @@ impl fmt::Display for MemberIndex {
 
 /// The committee (validator set) of one epoch of one network. Clones share their data.
 #[derive(Clone)]
-pub struct Committee(Arc<Inner>);
+pub struct Committee(Arc<CommitteeData>);
 
-struct Inner {
+struct CommitteeData {
     genesis: B256,
     record: EpochRecord,
     quorums: Quorums,
@@ -54,7 +54,7 @@ impl Committee {
     pub fn new(genesis: B256, record: EpochRecord) -> Result<Self, RecordError> {
         let quorums = record.check()?;
         let keys = record.members.iter().map(|member| TabledKey::new(&member.key)).collect();
-        Ok(Self(Arc::new(Inner { genesis, record, quorums, keys })))
+        Ok(Self(Arc::new(CommitteeData { genesis, record, quorums, keys })))
     }
 
     /// Returns the epoch in which this committee votes.

@@ -16,6 +16,7 @@
 
 pub(crate) mod attestations;
 pub(crate) mod bodies;
+pub(crate) mod censorship;
 pub mod certificate;
 pub mod common;
 pub mod config;
@@ -32,13 +33,12 @@ pub mod payload;
 pub(crate) mod progress;
 pub(crate) mod proposing;
 pub mod reads;
-pub(crate) mod repeats;
+pub(crate) mod retransmission;
 pub(crate) mod rules;
 #[cfg(any(test, feature = "mutants"))]
 pub(crate) mod stage;
 pub mod succession;
 pub mod timeout;
-pub(crate) mod watch;
 
 #[allow(deprecated)]
 pub use crate::deprecated::committee::{attestation, evidence, pace, pace::Surroundings, signatures};

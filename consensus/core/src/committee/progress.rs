@@ -25,21 +25,21 @@ const TIMEOUT_FACTOR: u64 = 8;
 
 /// The timestamps used to detect a stalled leader or a stuck ledger.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Progress {
+pub(crate) struct ProgressTimers {
     /// When the current leader took over, or when this member started.
     leader_began: Time,
     /// The time since which a proposal of the current leader has been undecided at this member.
     pub(crate) open_since: Option<Time>,
     /// When each other member last sent a progress report that showed it to be at least as far along the
     /// chain as this member.
-    answered_at: BTreeMap<MemberIndex, Time>,
+    reported_at: BTreeMap<MemberIndex, Time>,
     /// The deadline for the local ledger to finish its next block. After the deadline, the ledger is assumed
     /// to have hung.
     pub(super) stuck_at: Option<Time>,
     is_stuck: bool,
 }
 
-impl Progress {
+impl ProgressTimers {
     pub(super) fn new(now: Time) -> Self {
         Self { leader_began: now, ..Self::default() }
     }
@@ -77,9 +77,9 @@ impl Common {
     ///
     /// The wait restarts when a proposal arrives, because the leader may have received the transactions later
     /// than this member.
-    pub(crate) fn owed_since(&self) -> Option<Time> {
+    pub(crate) fn block_expected_since(&self) -> Option<Time> {
         let waiting = self.progress.open_since.or(self.proposing.demand.oldest_since);
-        let waiting = waiting.or_else(|| self.heartbeat_owed_since(self.watch.leader()?));
+        let waiting = waiting.or_else(|| self.heartbeat_overdue_since(self.censorship.leader()?));
         let waiting = waiting.or_else(|| mutant!("pbft-18-no-lull").then_some(self.progress.leader_began));
         let waiting = waiting.filter(|_| self.may_blame_leader() && !self.is_executing())?;
         Some(waiting.max(self.progress_at()))
@@ -89,7 +89,7 @@ impl Common {
     /// leader. If recent blocks were slow to execute, the deadline is extended so that the leader can execute
     /// them too.
     pub(crate) fn progress_deadline(&self, ms: u64) -> Option<Time> {
-        Some(self.owed_since()?.plus_ms(ms).plus_ms(self.execution_ms() / 2))
+        Some(self.block_expected_since()?.plus_ms(ms).plus_ms(self.execution_ms() / 2))
     }
 
     /// Returns the time at which this member gives up on an elected leader that is alive but makes no
@@ -101,7 +101,7 @@ impl Common {
 
     /// Returns the time of the last progress: a slot delivered or executed, or a change of leader.
     pub(crate) fn progress_at(&self) -> Time {
-        self.watch.moved_at.max(self.progress.leader_began)
+        self.censorship.moved_at.max(self.progress.leader_began)
     }
 
     /// True if a delay can be blamed on the leader: this member votes, has all certified blocks, and the
@@ -113,9 +113,9 @@ impl Common {
     /// Returns when `proposer` can be blamed for a missing heartbeat block (the periodic empty block of an
     /// idle chain). The block must be overdue, and `proposer` must also have missed two of its periodic
     /// progress reports.
-    pub(super) fn heartbeat_owed_since(&self, proposer: MemberIndex) -> Option<Time> {
+    pub(super) fn heartbeat_overdue_since(&self, proposer: MemberIndex) -> Option<Time> {
         let idle_ms = self.limits().idle_block_ms.filter(|_| !mutant!("gen-18-no-heartbeat-owed"))?;
-        let answered_at = self.progress.answered_at.get(&proposer).copied().unwrap_or_default();
+        let answered_at = self.progress.reported_at.get(&proposer).copied().unwrap_or_default();
         let silence_ms = self.limits().heartbeat_ms.saturating_mul(5) / 2;
         let silent_at = answered_at.max(self.progress_at()).plus_ms(silence_ms);
         Some(self.proposing.block_at.plus_ms(idle_ms).max(silent_at))
@@ -123,15 +123,15 @@ impl Common {
 
     /// Records a member's progress report as a sign of life. The report is ignored if the sender lacks
     /// blocks, because such a sender cannot produce the next block.
-    pub(super) fn note_answer(&mut self, member: MemberIndex, executed: Slot, now: Time) {
+    pub(super) fn note_status_report(&mut self, member: MemberIndex, executed: Slot, now: Time) {
         if executed >= self.executed && !mutant!("gen-18-answers-ignored") {
-            self.progress.answered_at.insert(member, now);
+            self.progress.reported_at.insert(member, now);
         }
     }
 
     /// Checks whether the local ledger has hung on blocks that a quorum has already finished. The ledger may
     /// take three times as long as the quorum needed for those blocks, plus two leader timeouts.
-    pub(super) fn watch_ledger(&mut self, now: Time) {
+    pub(super) fn detect_stuck_ledger(&mut self, now: Time) {
         // The ledger may sync all of its blocks together, so the quorum must have finished them all.
         let last = self.delivered.min(Slot(self.executed.0.saturating_add(self.limits().in_flight)));
         let is_outrun = self.certified() >= last || mutant!("gen-19-heavy-is-stuck");
@@ -139,7 +139,7 @@ impl Common {
             self.progress.stuck_at = None;
             return;
         }
-        let needed_ms = now.ms_since(self.watch.busy_since).max(self.execution_ms());
+        let needed_ms = now.ms_since(self.censorship.busy_since).max(self.execution_ms());
         let grace_ms = needed_ms.saturating_add(self.limits().base_timeout_ms).saturating_mul(2);
         self.progress.stuck_at.get_or_insert(now.plus_ms(grace_ms));
         self.progress.is_stuck = self.progress.stuck_at.take_if(|at| *at <= now).is_some();

@@ -35,7 +35,7 @@ const LONGEST_LINGER_MS: u64 = 150;
 
 /// The mempool's latest report on its pending transactions.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Demand {
+pub(crate) struct MempoolDemand {
     /// The time since which the oldest executable transaction has been pending.
     pub(crate) oldest_since: Option<Time>,
     /// The time since which the next sender in the mempool's queue has been waiting to be served.
@@ -49,8 +49,8 @@ pub(crate) struct Demand {
 
 /// The state of this member as a proposer.
 #[derive(Debug, Clone)]
-pub(crate) struct Proposing {
-    pub(crate) demand: Demand,
+pub(crate) struct ProposerState {
+    pub(crate) demand: MempoolDemand,
     /// The slot of the next proposal.
     pub(crate) next: Slot,
     /// True while a payload request to the mempool is outstanding.
@@ -71,9 +71,9 @@ pub(crate) struct Proposing {
     pub(super) due: Option<Time>,
 }
 
-impl Proposing {
+impl ProposerState {
     pub(crate) fn starting_at(next: Slot, now: Time) -> Self {
-        let demand = Demand::default();
+        let demand = MempoolDemand::default();
         let own = BTreeMap::new();
         Self {
             demand,
@@ -98,7 +98,7 @@ impl Proposing {
     }
 
     /// Handles the mempool's response to a payload request.
-    pub(super) fn assembled(&mut self, payload: Option<&Payload>, limits: &Limits, now: Time) {
+    pub(super) fn on_assembled(&mut self, payload: Option<&Payload>, limits: &Limits, now: Time) {
         self.is_assembling = false;
         self.proposed_at = payload.map(|_| now).or(self.proposed_at);
         if payload.is_some_and(|payload| payload.bytes().len() >= limits.linger_after_bytes) {
@@ -121,13 +121,13 @@ impl Proposing {
     }
 
     /// Whether this member has a proposal that is not executed yet.
-    pub(crate) fn has_own(&self) -> bool {
+    pub(crate) fn has_open_proposal(&self) -> bool {
         !self.own.is_empty()
     }
 
     /// Skips the slots up to `slot`, whose blocks were fetched from peers. Returns the digests of this
     /// member's proposals for those slots.
-    pub(super) fn skipped(&mut self, slot: Slot) -> Vec<B256> {
+    pub(super) fn skip_through(&mut self, slot: Slot) -> Vec<B256> {
         self.next = self.next.max(Slot(slot.0 + 1));
         self.retain(|own, _| own > slot)
     }
@@ -143,7 +143,7 @@ impl Proposing {
     ///
     /// The next proposal must use a higher slot. A proposal in an executed slot would be neither decided nor
     /// abandoned, so its transactions would never return to the mempool.
-    pub(super) fn executed(&mut self, slot: Slot, decided: Option<B256>) -> Option<B256> {
+    pub(super) fn on_executed(&mut self, slot: Slot, decided: Option<B256>) -> Option<B256> {
         self.next = self.next.max(Slot(slot.0 + 1));
         self.own.remove(&slot).filter(|digest| Some(*digest) != decided)
     }
@@ -152,7 +152,7 @@ impl Proposing {
 impl Common {
     /// True if log slot `next` may be proposed: it is neither too far ahead of the last executed block nor
     /// too far ahead of the last final block (PBFT-5, PBFT-22).
-    pub(crate) fn has_room_at(&self, next: Slot) -> bool {
+    pub(crate) fn may_propose_at(&self, next: Slot) -> bool {
         let limits = &self.config.limits;
         next.0 <= self.executed.0.saturating_add(limits.in_flight)
             && next.0 <= self.certified().0.saturating_add(limits.window)
@@ -160,12 +160,12 @@ impl Common {
 
     /// Requests a payload for the next slot from the mempool, if enough bytes are pending and another
     /// instance may begin.
-    pub(crate) fn ask_pool<P: CommitteeProtocol>(&mut self, next: Slot, cx: &mut Context<'_, P>) {
+    pub(crate) fn request_payload<P: CommitteeProtocol>(&mut self, next: Slot, cx: &mut Context<'_, P>) {
         let is_busy = next.0 > self.delivered.0 + 1;
         if !is_busy {
             self.in_flight.clear();
         }
-        if self.proposing.is_assembling || !self.has_room_at(next) {
+        if self.proposing.is_assembling || !self.may_propose_at(next) {
             return;
         }
         let Some(pause_ms) = self.pause_before_proposal(is_busy) else { return };
@@ -174,7 +174,7 @@ impl Common {
             let limits = &self.config.limits;
             let max_bytes = self.in_flight.payload_bytes(limits);
             let max_transactions = limits.batch_transactions;
-            self.request(Job::Assemble { max_bytes, max_transactions }, cx);
+            self.start_assembly(Job::Assemble { max_bytes, max_transactions }, cx);
         }
     }
 
@@ -191,7 +191,8 @@ impl Common {
         if !is_busy || self.has_batch() {
             return Some(interval_ms);
         }
-        let distance_ms = self.timeout.distance_ms().filter(|_| !mutant!("gen-15-one-small-payload"))?;
+        let distance_ms =
+            self.timeout.slow_round_trip_ms().filter(|_| !mutant!("gen-15-one-small-payload"))?;
         Some(interval_ms.max(distance_ms / SMALL_PAYLOADS))
     }
 
@@ -202,7 +203,7 @@ impl Common {
     }
 
     /// True if the leader should delay its next proposal so that the payload can fill up (GEN-15).
-    fn lingers(&mut self, next: Slot, now: Time) -> bool {
+    fn should_linger(&mut self, next: Slot, now: Time) -> bool {
         let Some(since) = self.proposing.large_at else { return false };
         let mut longest_ms = LONGEST_LINGER_MS.min(self.config.limits.shortest_timeout_ms / 2);
         if !mutant!("gen-15-lingers-for-the-network") {
@@ -219,46 +220,50 @@ impl Common {
     }
 
     /// Requests an empty payload if no block has been produced for the heartbeat interval (GEN-17).
-    pub(crate) fn keep_time<P: CommitteeProtocol>(&mut self, next: Slot, cx: &mut Context<'_, P>) {
+    pub(crate) fn request_heartbeat<P: CommitteeProtocol>(&mut self, next: Slot, cx: &mut Context<'_, P>) {
         let is_idle =
-            next.0 == self.executed.0 + 1 && self.has_room_at(next) && !self.proposing.is_assembling;
+            next.0 == self.executed.0 + 1 && self.may_propose_at(next) && !self.proposing.is_assembling;
         let Some(idle_ms) = self.config.limits.idle_block_ms.filter(|_| is_idle) else { return };
         let last = self.proposing.block_at.max(self.proposing.proposed_at.unwrap_or_default());
         if self.proposing.is_due(last.plus_ms(idle_ms), cx.now()) && !mutant!("gen-17-no-heartbeat") {
-            self.request(Job::Heartbeat, cx);
+            self.start_assembly(Job::Heartbeat, cx);
         }
     }
 
     /// Proposes the heartbeat block (the periodic empty block of an idle chain) if `proposer` has failed to
     /// do so. Used in protocols where every member may propose (GEN-18). Each member waits for a different
     /// time, so that only one of them steps in.
-    pub(crate) fn keep_time_for<P: CommitteeProtocol>(
+    pub(crate) fn request_heartbeat_for<P: CommitteeProtocol>(
         &mut self,
         proposer: MemberIndex,
         next: Slot,
         cx: &mut Context<'_, P>,
     ) {
-        let Some((since, me)) = self.heartbeat_owed_since(proposer).zip(self.me()) else { return };
+        let Some((since, me)) = self.heartbeat_overdue_since(proposer).zip(self.me()) else { return };
         let wait_ms = self.limits().base_timeout_ms.saturating_mul(me.0.into());
         if self.proposing.is_due(since.plus_ms(wait_ms), cx.now()) {
-            self.keep_time(next, cx);
+            self.request_heartbeat(next, cx);
         }
     }
 
     /// Requests the leader's next transaction batch from the mempool. The request waits until the proposals
     /// inherited from an earlier leader are executed, because the mempool would otherwise return their
     /// transactions a second time.
-    pub(crate) fn ask_pool_as_leader<P: CommitteeProtocol>(&mut self, next: Slot, cx: &mut Context<'_, P>) {
+    pub(crate) fn request_payload_as_leader<P: CommitteeProtocol>(
+        &mut self,
+        next: Slot,
+        cx: &mut Context<'_, P>,
+    ) {
         let open = next.0.saturating_sub(self.executed.0 + 1);
         if open <= self.proposing.own.len() as u64 || mutant!("gen-15-proposes-beside-carried") {
-            if !self.lingers(next, cx.now()) {
-                self.ask_pool(next, cx);
+            if !self.should_linger(next, cx.now()) {
+                self.request_payload(next, cx);
             }
-            self.keep_time(next, cx);
+            self.request_heartbeat(next, cx);
         }
     }
 
-    fn request<P: CommitteeProtocol>(&mut self, job: Job, cx: &mut Context<'_, P>) {
+    fn start_assembly<P: CommitteeProtocol>(&mut self, job: Job, cx: &mut Context<'_, P>) {
         self.proposing.is_assembling = true;
         self.proposing.demand.is_newer = false;
         cx.effect(Effect::Start(job));
@@ -268,30 +273,30 @@ impl Common {
     /// adjusts the size of later payloads.
     pub(crate) fn payload_arrived(&mut self, digest: B256, now: Time) {
         let target_ms = self.timeout.measured_ms(now) * 3 / 4;
-        self.in_flight.decided(digest, target_ms, &self.config.limits, now);
+        self.in_flight.on_decided(digest, target_ms, &self.config.limits, now);
     }
 
     /// Records this member's proposal for a slot. Returns the slots that were waiting for the same payload.
-    pub(crate) fn place<P: CommitteeProtocol>(
+    pub(crate) fn record_own_proposal<P: CommitteeProtocol>(
         &mut self,
         payload: &Payload,
         slot: Slot,
         cx: &mut Context<'_, P>,
     ) -> BTreeSet<Slot> {
         let earlier = self.proposing.own.insert(slot, payload.digest());
-        self.give_up(earlier, cx);
+        self.abandon_payloads(earlier, cx);
         self.bodies.hold(payload.clone(), slot)
     }
 
     /// Abandons payloads of this member that will not be decided in their slots, so that their transactions
     /// return to the mempool.
-    pub(crate) fn give_up<P: CommitteeProtocol>(
+    pub(crate) fn abandon_payloads<P: CommitteeProtocol>(
         &mut self,
         digests: impl IntoIterator<Item = B256>,
         cx: &mut Context<'_, P>,
     ) {
         for digest in digests {
-            self.in_flight.given_up(digest);
+            self.in_flight.on_abandoned(digest);
             cx.tell(Event::Abandoned { digest });
         }
     }

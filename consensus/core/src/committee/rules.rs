@@ -13,8 +13,8 @@ use serde::de::DeserializeOwned;
 use synod_types::{Slot, mutant};
 
 use super::common::Common;
-use super::fault::check_speaker;
-use super::proposing::Demand;
+use super::fault::check_sender_is_author;
+use super::proposing::MempoolDemand;
 use super::{
     Attestation, Certificate, CommitteeMessage, Config, Event, Fault, FaultModel, History, Job, MemberIndex,
     Outcome, Payload,
@@ -67,18 +67,18 @@ pub trait Rules: Sized + Debug {
     fn describe(&self) -> Status;
 
     /// Handles a member's message.
-    fn hear(&mut self, from: MemberIndex, message: Self::Message, cx: &mut Context<'_, Self>);
+    fn handle_message(&mut self, from: MemberIndex, message: Self::Message, cx: &mut Context<'_, Self>);
     /// Proposes a payload built from the mempool.
     fn propose(&mut self, payload: Payload, cx: &mut Context<'_, Self>);
-    /// Handles blocks that this member has just stored durably. `has_settled` is true if this member's
+    /// Handles blocks that this member has just stored durably. `has_new_certificate` is true if this member's
     /// signature on them completed a new finality certificate.
-    fn on_moved(&mut self, has_settled: bool, cx: &mut Context<'_, Self>);
+    fn on_blocks_stored(&mut self, has_new_certificate: bool, cx: &mut Context<'_, Self>);
     /// Handles a block certificate that is higher than any known before.
-    fn on_settled(&mut self, cx: &mut Context<'_, Self>);
+    fn on_new_certificate(&mut self, cx: &mut Context<'_, Self>);
     /// Handles a member that connected or disconnected.
     fn on_link(&mut self, _peer: Peer, _is_there: bool, _cx: &mut Context<'_, Self>) {}
     /// Runs after every input, to request new proposals and announce decisions.
-    fn pursue(&mut self, cx: &mut Context<'_, Self>);
+    fn after_input(&mut self, cx: &mut Context<'_, Self>);
 
     /// Returns the current leader if it is the only member that may propose.
     fn proposer(&self) -> Option<MemberIndex> {
@@ -97,9 +97,9 @@ pub trait Rules: Sized + Debug {
     /// True if this member is still waiting for responses, and so has messages to retransmit.
     fn is_pending(&self) -> bool;
     /// Returns the unacknowledged messages to retransmit to `to`, or to all members if `to` is `None`.
-    fn pending(&mut self, to: Option<Peer>, cx: &mut Context<'_, Self>) -> Vec<Self::Message>;
+    fn pending_messages(&mut self, to: Option<Peer>, cx: &mut Context<'_, Self>) -> Vec<Self::Message>;
     /// Retransmits the pending messages when the retransmission timer expires.
-    fn repeat(&mut self, cx: &mut Context<'_, Self>) {
+    fn on_retransmission_due(&mut self, cx: &mut Context<'_, Self>) {
         self.retransmit(None, cx);
     }
     /// Returns the members that should have a missing payload. They are queried first.
@@ -110,10 +110,10 @@ pub trait Rules: Sized + Debug {
     /// Retransmits the unacknowledged messages, and this member's signatures on blocks that are not final
     /// yet. The recipient is `to`, or every member if `to` is `None`.
     fn retransmit(&mut self, to: Option<Peer>, cx: &mut Context<'_, Self>) {
-        for (slot, digest) in self.common().lacking() {
+        for (slot, digest) in self.common().missing_decided_payloads() {
             self.want_body(digest, slot, cx);
         }
-        let mut messages = self.pending(to, cx);
+        let mut messages = self.pending_messages(to, cx);
         for digest in self.common().bodies.missing() {
             self.ask_for_body(digest, cx);
         }
@@ -143,7 +143,7 @@ pub trait Rules: Sized + Debug {
     }
 
     /// Handles one input.
-    fn take(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+    fn handle_input(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         let common = self.common_mut();
         match input {
             Input::Message { from, message } => {
@@ -151,35 +151,35 @@ pub trait Rules: Sized + Debug {
                 let message = message.into_inner();
                 if let Some(member) = member {
                     if let Some(executed) = message.executed() {
-                        common.note_answer(member, executed, cx.now());
+                        common.note_status_report(member, executed, cx.now());
                     }
-                    self.hear(member, message, cx);
+                    self.handle_message(member, message, cx);
                 } else if let Some(certificate) = message.as_certified() {
                     // A certificate is self-authenticating, so any node may send it.
                     self.adopt_certificate(certificate.clone(), cx);
                 }
             }
             Input::Connected(peer) => {
-                common.repeats.fetch_again(cx.now());
+                common.retransmission.end_fetch_back_off(cx.now());
                 self.retransmit(Some(peer), cx);
                 self.on_link(peer, true, cx);
             }
             Input::Disconnected(peer) => self.on_link(peer, false, cx),
             Input::Demand { oldest_since, turn_since, bytes } => {
-                common.proposing.demand = Demand { oldest_since, turn_since, bytes, is_newer: true };
+                common.proposing.demand = MempoolDemand { oldest_since, turn_since, bytes, is_newer: true };
             }
             Input::Executed { position, block_hash } => {
-                let has_settled = common.on_executed(position, block_hash, cx);
+                let has_new_certificate = common.on_executed(position, block_hash, cx);
                 if common.halted().is_none() {
-                    self.on_moved(has_settled, cx);
+                    self.on_blocks_stored(has_new_certificate, cx);
                 }
             }
             Input::Refused { reason, .. } => {
                 let slot = Slot(common.executed.0 + 1);
-                common.diverge(slot, format!("a refusal ({reason})"), "a decision".to_owned(), cx);
+                common.halt_on_divergence(slot, format!("a refusal ({reason})"), "a decision".to_owned(), cx);
             }
             Input::Done(Outcome::Assembled(payload)) => {
-                common.proposing.assembled(payload.as_ref(), &common.config.limits, cx.now());
+                common.proposing.on_assembled(payload.as_ref(), &common.config.limits, cx.now());
                 if let Some(payload) = payload {
                     common.in_flight.add(&payload, cx.now());
                     self.propose(payload, cx);
@@ -188,12 +188,12 @@ pub trait Rules: Sized + Debug {
             Input::Done(Outcome::Installed { position, block_hash }) => {
                 common.on_installed(position, block_hash, cx);
                 if common.halted().is_none() {
-                    self.on_moved(false, cx);
+                    self.on_blocks_stored(false, cx);
                 }
             }
             Input::Done(Outcome::Ended { position }) => common.ended_at = Some(position.slot),
             Input::Done(Outcome::Measured(measurements)) => {
-                common.timeout.measured(measurements, common.quorum(), cx.now());
+                common.timeout.record_measurements(measurements, common.quorum(), cx.now());
             }
             Input::Wake => self.wake(cx),
             Input::Loaded { .. } => {}
@@ -202,7 +202,7 @@ pub trait Rules: Sized + Debug {
 
     /// Acts on the deadlines that have passed.
     fn wake(&mut self, cx: &mut Context<'_, Self>) {
-        let (repeats, fetches) = self.common_mut().repeats.take_due(cx.now());
+        let (repeats, fetches) = self.common_mut().retransmission.take_due(cx.now());
         self.on_wake(cx);
         if fetches {
             self.fetch(cx);
@@ -210,9 +210,9 @@ pub trait Rules: Sized + Debug {
         if repeats {
             let is_pending = self.is_pending();
             let common = self.common_mut();
-            common.repeats.go_on(is_pending, &common.config.limits, cx);
+            common.retransmission.schedule_next(is_pending, &common.config.limits, cx);
             if !mutant!("gen-8-no-retransmit") {
-                self.repeat(cx);
+                self.on_retransmission_due(cx);
             }
         }
     }
@@ -220,14 +220,14 @@ pub trait Rules: Sized + Debug {
     /// Handles a verified block certificate from any sender.
     fn adopt_certificate(&mut self, certificate: Certificate, cx: &mut Context<'_, Self>) {
         if self.common_mut().adopt(certificate, cx) {
-            self.on_settled(cx);
+            self.on_new_certificate(cx);
         }
     }
 
     /// Counts a member's attestation.
     fn count_attestation(&mut self, attestation: Attestation, cx: &mut Context<'_, Self>) {
-        if self.common_mut().count(attestation, cx) {
-            self.on_settled(cx);
+        if self.common_mut().record_attestation(attestation, cx) {
+            self.on_new_certificate(cx);
         }
     }
 }
@@ -256,7 +256,7 @@ impl<R: Rules> Protocol for R {
         }
         let from = committee.member(from).ok_or(Fault::NotAMember)?;
         if let Some(attestation) = message.as_attestation() {
-            check_speaker(from, attestation.member)?;
+            check_sender_is_author(from, attestation.member)?;
             config.horizon.check_once("attestation", attestation, || {
                 if attestation.is_valid(committee) { Ok(()) } else { Err(Fault::BadSignature(from)) }
             })?;
@@ -287,7 +287,7 @@ impl<R: Rules> Protocol for R {
         let mut member = Self::start(config, records, &history, cx);
         if !synod_types::mutant!("gen-13-start-counts-nothing") {
             let common = member.common_mut();
-            common.journalled = common.journalled.saturating_add(read);
+            common.journalled_bytes = common.journalled_bytes.saturating_add(read);
         }
         member
     }
@@ -295,22 +295,22 @@ impl<R: Rules> Protocol for R {
     /// Processes one input, and then updates the timers and the journal. A halted member ignores all inputs.
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if self.common().halted().is_none() {
-            self.take(input, cx);
+            self.handle_input(input, cx);
         }
         if self.common().halted().is_some() {
             return;
         }
         let common = self.common_mut();
         common.adapt_limits(cx.now());
-        common.watch_ledger(cx.now());
+        common.detect_stuck_ledger(cx.now());
         common.proposing.due = None;
-        self.pursue(cx);
-        let is_pending = self.common().repeats.is_idle() && self.is_pending();
+        self.after_input(cx);
+        let is_pending = self.common().retransmission.is_idle() && self.is_pending();
         let proposer = self.proposer();
         let common = self.common_mut();
-        common.urge(proposer, cx);
+        common.urge_leader_if_due(proposer, cx);
         if is_pending {
-            common.repeats.begin(&common.config, cx);
+            common.retransmission.schedule_first(&common.config, cx);
         }
         if common.take_compaction_due() {
             cx.restate(self.compacted_records());
@@ -320,9 +320,9 @@ impl<R: Rules> Protocol for R {
     fn wake_at(&self) -> Option<Time> {
         let common = self.common();
         let all = [
-            Some(common.repeats.next()),
+            Some(common.retransmission.next_deadline()),
             common.proposing.due,
-            common.watch.due,
+            common.censorship.due,
             common.progress.stuck_at,
             self.deadline(),
         ];

@@ -58,12 +58,12 @@ impl Reach {
 
 /// The highest recent value of a measurement, which decays linearly over time.
 #[derive(Debug, Clone, Copy, Default)]
-struct Peak {
+struct DecayingPeak {
     value: u64,
     at: Time,
 }
 
-impl Peak {
+impl DecayingPeak {
     fn value(self, now: Time) -> u64 {
         let left_ms = FADING_MS.saturating_sub(now.ms_since(self.at));
         self.value.saturating_mul(left_ms) / FADING_MS
@@ -86,11 +86,11 @@ pub(crate) struct AdaptiveTimeout {
     measurements: Measurements,
     /// The recent peak of the time that a consensus decision needs, as estimated from the round-trip and disk
     /// sync times of the fastest quorum.
-    needed: Peak,
+    estimated_decision: DecayingPeak,
     /// The round-trip time within which a quorum responds, in milliseconds.
     round_trip_ms: u64,
     /// The longest time that a recent decision has taken.
-    taken: Peak,
+    observed_decision: DecayingPeak,
 }
 
 impl AdaptiveTimeout {
@@ -99,15 +99,15 @@ impl AdaptiveTimeout {
             floor_ms: limits.base_timeout_ms,
             ceiling_ms: (limits.timeout_cap_ms / 4).max(limits.base_timeout_ms),
             measurements: Measurements::default(),
-            needed: Peak::default(),
+            estimated_decision: DecayingPeak::default(),
             round_trip_ms: 0,
-            taken: Peak::default(),
+            observed_decision: DecayingPeak::default(),
         }
     }
 
     /// Records new network and disk latencies. Only the fastest quorum of members counts, so f faulty members
     /// cannot inflate the timeout.
-    pub(crate) fn measured(&mut self, measurements: Measurements, quorum: usize, now: Time) {
+    pub(crate) fn record_measurements(&mut self, measurements: Measurements, quorum: usize, now: Time) {
         let of_quorum = |of: fn(&Reach) -> u64| {
             let mut all: Vec<u64> = measurements.members.iter().map(of).chain([0]).collect();
             all.sort_unstable();
@@ -117,23 +117,25 @@ impl AdaptiveTimeout {
         let others = of_quorum(|reach| needed_ms(reach.round_trip_ms, reach.sync_ms));
         self.round_trip_ms = of_quorum(|reach| reach.round_trip_ms).min(self.ceiling_ms);
         let needed = others.max(needed_ms(self.round_trip_ms, measurements.sync_ms));
-        self.needed.note(needed.min(self.ceiling_ms), now);
+        self.estimated_decision.note(needed.min(self.ceiling_ms), now);
         self.measurements = measurements;
     }
 
     /// Records how long a pending transaction waited for the latest consensus decision. Long waits raise the
     /// timeout.
-    pub(crate) fn decided_after(&mut self, waited_ms: u64, now: Time) {
-        self.taken.note(waited_ms.min(self.ceiling_ms).min(self.stretched_ms(now) / 2), now);
+    pub(crate) fn record_decision_time(&mut self, waited_ms: u64, now: Time) {
+        self.observed_decision.note(waited_ms.min(self.ceiling_ms).min(self.stretch_limit_ms(now) / 2), now);
     }
 
     /// Returns the timeout that follows from the measured network and disk latencies alone.
     pub(crate) fn measured_ms(&self, now: Time) -> u64 {
-        (self.floor_ms / 2).saturating_add(self.needed.value(now)).clamp(self.floor_ms, self.ceiling_ms)
+        (self.floor_ms / 2)
+            .saturating_add(self.estimated_decision.value(now))
+            .clamp(self.floor_ms, self.ceiling_ms)
     }
 
     /// Returns the maximum to which slow decisions can raise the timeout.
-    fn stretched_ms(&self, now: Time) -> u64 {
+    fn stretch_limit_ms(&self, now: Time) -> u64 {
         if mutant!("gen-14-leader-stretches") { u64::MAX } else { self.measured_ms(now).saturating_mul(2) }
     }
 
@@ -142,7 +144,7 @@ impl AdaptiveTimeout {
         if mutant!("gen-14-fixed-timeout") {
             return self.floor_ms;
         }
-        self.measured_ms(now).max(2 * self.taken.value(now)).min(self.ceiling_ms)
+        self.measured_ms(now).max(2 * self.observed_decision.value(now)).min(self.ceiling_ms)
     }
 
     /// Returns the amount by which the timeout exceeds its configured minimum. The result is 0 on a fast
@@ -163,13 +165,13 @@ impl AdaptiveTimeout {
     }
 
     /// Returns the round-trip time to a quorum on a high-latency network, and `None` on a fast network.
-    pub(crate) fn distance_ms(&self) -> Option<u64> {
+    pub(crate) fn slow_round_trip_ms(&self) -> Option<u64> {
         Some(self.round_trip_ms).filter(|ms| *ms >= FAR_MS)
     }
 
     /// Returns the longest round-trip time to any member. A Byzantine member can inflate this value, so only
     /// crash-fault-tolerant protocols use it.
-    pub(crate) fn farthest_ms(&self) -> u64 {
+    pub(crate) fn longest_round_trip_ms(&self) -> u64 {
         let all = self.measurements.members.iter().map(|reach| reach.round_trip_ms);
         all.max().unwrap_or(0).min(self.ceiling_ms)
     }

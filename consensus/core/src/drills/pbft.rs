@@ -301,10 +301,10 @@ pub fn a_body_left_out_is_written_again() -> bool {
     let payload = body("one");
     let waited = bodies.hold(payload.clone(), Slot(1));
     let is_written = bodies.begin_journalling(payload.digest()).is_some();
-    let is_left_out = bodies.begin_anew_above(Slot(1)).count() == 0;
-    bodies.extend_to(payload.digest(), Slot(2));
+    let is_left_out = bodies.compact_above(Slot(1)).count() == 0;
+    bodies.retain_through(payload.digest(), Slot(2));
     let is_written_again = bodies.begin_journalling(payload.digest()).is_some();
-    let is_kept = bodies.begin_anew_above(Slot(1)).count() == 1;
+    let is_kept = bodies.compact_above(Slot(1)).count() == 1;
     waited.is_empty()
         && is_written
         && is_left_out

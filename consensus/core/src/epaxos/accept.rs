@@ -50,7 +50,7 @@ impl EPaxos {
             self.open.insert(id, Instance::new(State::default(), recover_at, cx.now()));
             if self.is_gone(id.at.member, cx.now()) {
                 // The coordinator is gone and will send no commit, but another member may have the commit.
-                self.common.repeats.hurry(cx.now());
+                self.common.retransmission.schedule_now(cx.now());
             }
         }
         true
@@ -64,7 +64,7 @@ impl EPaxos {
         let state = instance.state.clone();
         let command = state.value.as_ref().map(|value| &value.command);
         if let Some(Command::Payload(digest)) = command {
-            self.common.bodies.place(*digest, NO_SLOT);
+            self.common.bodies.assign_slot(*digest, NO_SLOT);
             if let Some(payload) = self.common.bodies.begin_journalling(*digest) {
                 self.persist(Record::Body { slot: NO_SLOT, payload }, cx);
             }
@@ -196,7 +196,7 @@ impl EPaxos {
             if state.value.as_ref() != Some(&value) {
                 let ours = format!("{:?} as {id}", state.value);
                 let slot = Slot(self.common.delivered.0 + 1);
-                self.common.diverge(slot, ours, format!("{value:?}"), cx);
+                self.common.halt_on_divergence(slot, ours, format!("{value:?}"), cx);
             }
             return;
         }
@@ -212,7 +212,7 @@ impl EPaxos {
             && is_given_up
             && Some(id.at.member) == self.common.me()
         {
-            self.common.give_up([lost], cx);
+            self.common.abandon_payloads([lost], cx);
         }
         self.expect_dependencies(cx);
     }

@@ -20,13 +20,13 @@ impl EPaxos {
     }
 
     pub(super) fn on_status(&mut self, from: MemberIndex, sync_status: SyncStatus, cx: &mut Cx<'_>) {
-        if !self.common.may_help(from.peer(), cx.now()) {
+        if !self.common.may_respond_to_status(from.peer(), cx.now()) {
             return;
         }
         if sync_status.executed < self.newest().last() {
             self.show_cuts(from.peer(), sync_status.executed, cx);
         }
-        self.common.show_certificate(from.peer(), sync_status.certified, cx);
+        self.common.send_newer_certificate(from.peer(), sync_status.certified, cx);
     }
 }
 

@@ -4,7 +4,7 @@
 use super::Ballot;
 use super::messages::{Command, Cut, Id, Kind, Message, State, Value};
 use super::vector::Vector;
-use crate::committee::fault::check_speaker;
+use crate::committee::fault::check_sender_is_author;
 use crate::committee::{Committee, Fault, MemberIndex, Payload};
 
 /// The highest valid instance or slot number. It is too large to be reached by incrementing.
@@ -17,7 +17,7 @@ const PAYLOADS: usize = 1 << 14;
 pub(super) fn check(committee: &Committee, from: MemberIndex, message: &Message) -> Result<(), Fault> {
     match message {
         Message::PreAccept { id, initial, body } => {
-            check_speaker(from, id.at.member)?;
+            check_sender_is_author(from, id.at.member)?;
             check_value(*id, initial, committee)?;
             if initial.command == Command::Nop || initial.deps.of(id.at.member) != id.at.number - 1 {
                 return Err(Fault::wrong(
@@ -98,7 +98,7 @@ fn check_ballot(ballot: Ballot, committee: &Committee) -> Result<(), Fault> {
 
 fn check_own(id: Id, ballot: Ballot, from: MemberIndex, committee: &Committee) -> Result<(), Fault> {
     if ballot == Ballot::default() {
-        check_speaker(from, id.at.member)
+        check_sender_is_author(from, id.at.member)
     } else {
         ballot.check_own(from, committee)
     }

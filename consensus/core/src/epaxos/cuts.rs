@@ -42,13 +42,13 @@ impl EPaxos {
         self.give_slots(&cut, cx);
         self.claim(own, &cut, cx);
         if !cut.payloads.is_empty() && self.common.end_group(cut.last(), cx) {
-            self.on_settled(cx);
+            self.on_new_certificate(cx);
         }
         self.failed = self.failed.saturating_sub(1);
         self.unsealed_since = None;
         self.has_news = true;
         self.expect_dependencies(cx);
-        self.common.repeats.begin_anew();
+        self.common.retransmission.reset_back_off();
         if let Some(ahead) = self.ahead.take() {
             self.on_cut(ahead, cx);
         }
@@ -60,7 +60,7 @@ impl EPaxos {
     pub(super) fn take_in(&mut self, mut cut: Cut) -> Vec<B256> {
         let last = cut.last();
         for (slot, digest) in cut.slots() {
-            self.common.bodies.place(digest, slot);
+            self.common.bodies.assign_slot(digest, slot);
         }
         let is_covered = |id: &Id| match id.kind {
             Kind::Payload => cut.covered.covers(id.at),
@@ -72,7 +72,7 @@ impl EPaxos {
             let Some(digest) = instance.payload() else { continue };
             let is_elsewhere = || self.open.values().any(|other| other.payload() == Some(digest));
             if !cut.payloads.contains(&digest) && !is_elsewhere() {
-                self.common.bodies.place(digest, last);
+                self.common.bodies.assign_slot(digest, last);
             }
             if Some(id.at.member) == self.common.me() && !instance.is_given_up() {
                 own.push(digest);
@@ -100,8 +100,8 @@ impl EPaxos {
             let slot =
                 cut.slots().find(|(slot, payload)| *payload == digest && *slot > self.common.delivered);
             match (slot, self.common.bodies.get(digest).cloned()) {
-                (Some((slot, _)), Some(body)) => drop(self.common.place(&body, slot, cx)),
-                _ => self.common.give_up([digest], cx),
+                (Some((slot, _)), Some(body)) => drop(self.common.record_own_proposal(&body, slot, cx)),
+                _ => self.common.abandon_payloads([digest], cx),
             }
         }
     }
@@ -141,7 +141,7 @@ impl EPaxos {
         } else if self.ahead.as_ref().is_none_or(|ahead| ahead.last() < cut.last()) {
             self.ahead = Some(cut);
             // The next retransmission requests the earlier cuts.
-            self.common.repeats.hurry(cx.now());
+            self.common.retransmission.schedule_now(cx.now());
         }
     }
 
@@ -155,7 +155,7 @@ impl EPaxos {
             return;
         }
         if let Some(cut) = self.cuts.get(&self.common.certified()) {
-            self.common.show_certificate(to, here, cx);
+            self.common.send_newer_certificate(to, here, cx);
             cx.send(to, Message::Cut(cut.clone()));
         }
     }

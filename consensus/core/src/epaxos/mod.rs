@@ -75,7 +75,6 @@ mod cuts;
 #[cfg(test)]
 mod explored;
 pub(crate) mod graph;
-mod memory;
 pub mod messages;
 mod propose;
 mod quorums;
@@ -86,6 +85,7 @@ mod seal;
 pub(crate) mod stage;
 mod status;
 mod vector;
+mod vote_journal;
 
 use std::collections::{BTreeMap, BTreeSet};
 

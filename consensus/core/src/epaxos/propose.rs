@@ -58,7 +58,7 @@ impl EPaxos {
     pub(super) fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let digest = payload.digest();
         if !self.may_propose() {
-            return self.common.give_up([digest], cx);
+            return self.common.abandon_payloads([digest], cx);
         }
         self.hold(payload, cx);
         self.submit(Kind::Payload, Command::Payload(digest), cx);

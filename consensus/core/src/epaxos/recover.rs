@@ -73,7 +73,7 @@ impl EPaxos {
             .common
             .limits()
             .timeout_ms(self.failed)
-            .saturating_add(2 * self.common.timeout.farthest_ms());
+            .saturating_add(2 * self.common.timeout.longest_round_trip_ms());
         cx.now().plus_ms(timeout_ms.saturating_add(cx.random().below(timeout_ms / 2 + 1)))
     }
 

@@ -67,11 +67,11 @@ impl Rules for EPaxos {
             figures: Figures::default(),
         };
         for record in records {
-            machine.remember(record, cx);
+            machine.replay_record(record, cx);
         }
         machine.go_on_after_start(cx);
-        machine.common.restore_blocks(history, cx);
-        machine.on_settled(cx);
+        machine.common.attest_uncertified_blocks(history, cx);
+        machine.on_new_certificate(cx);
         machine
     }
 
@@ -79,7 +79,7 @@ impl Rules for EPaxos {
     /// later `Cut` record assigns log slots to batches that must already be loaded.
     fn compacted_records(&mut self) -> Vec<Record> {
         let stable = self.common.attestations.newest().cloned().map(Record::Stable);
-        let bodies = self.common.bodies.begin_anew_above(self.common.done());
+        let bodies = self.common.bodies.compact_above(self.common.executed_and_certified());
         let bodies = bodies.map(|(slot, payload)| Record::Body { slot, payload });
         let cuts = self.cuts.values().cloned().map(Record::Cut);
         let open = self.open.iter().map(|(id, instance)| (*id, instance.state.clone()));
@@ -110,7 +110,7 @@ impl Rules for EPaxos {
         self.describe()
     }
 
-    fn hear(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
+    fn handle_message(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
         // A message may overtake the report of its connection.
         self.links.entry(from).or_insert(true);
         match message {
@@ -142,8 +142,8 @@ impl Rules for EPaxos {
         self.propose(payload, cx);
     }
 
-    fn on_moved(&mut self, _: bool, cx: &mut Cx<'_>) {
-        self.on_settled(cx);
+    fn on_blocks_stored(&mut self, _: bool, cx: &mut Cx<'_>) {
+        self.on_new_certificate(cx);
         if let Some(ahead) = self.ahead.take() {
             self.on_cut(ahead, cx);
         }
@@ -155,27 +155,27 @@ impl Rules for EPaxos {
 
     /// Prunes old transaction batches and the records of their order, once their blocks are final and no
     /// longer retained for lagging members.
-    fn on_settled(&mut self, _: &mut Cx<'_>) {
+    fn on_new_certificate(&mut self, _: &mut Cx<'_>) {
         let floor = self.common.floor();
         let newest = self.newest().last();
         self.cuts = self.cuts.split_off(&floor.min(newest));
-        self.common.forget(self.common.done(), floor);
+        self.common.prune(self.common.executed_and_certified(), floor);
     }
 
     fn on_link(&mut self, peer: Peer, is_there: bool, cx: &mut Cx<'_>) {
         self.on_link(peer, is_there, cx);
     }
 
-    fn pursue(&mut self, cx: &mut Cx<'_>) {
+    fn after_input(&mut self, cx: &mut Cx<'_>) {
         self.now = cx.now();
         self.execute(cx);
         self.tell_pickup(cx);
         if self.may_propose() {
             let next = Slot(self.common.delivered.0 + 1 + self.own_open(Kind::Payload) as u64);
-            self.common.ask_pool(next, cx);
+            self.common.request_payload(next, cx);
             match self.lowest(cx.now()).filter(|lowest| Some(*lowest) != self.common.me()) {
-                None => self.common.keep_time(next, cx),
-                Some(lowest) => self.common.keep_time_for(lowest, next, cx),
+                None => self.common.request_heartbeat(next, cx),
+                Some(lowest) => self.common.request_heartbeat_for(lowest, next, cx),
             }
         }
     }
@@ -200,12 +200,14 @@ impl Rules for EPaxos {
 
     fn is_pending(&self) -> bool {
         let is_open = self.is_lost() || self.ahead.is_some() || !self.open.is_empty();
-        self.common.is_lagging() || self.common.holds_back() || (is_open && self.common.ended_at.is_none())
+        self.common.is_lagging()
+            || self.common.has_undelivered_decision()
+            || (is_open && self.common.ended_at.is_none())
     }
 
     /// Resends the requests of open instances to the members that have not responded, and returns the other
     /// messages to retransmit.
-    fn pending(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
+    fn pending_messages(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         let me = self.common.me();
         for (id, instance) in &self.open {
             let Some((message, answered)) = instance.query(*id) else { continue };
@@ -230,7 +232,7 @@ impl Rules for EPaxos {
     }
 
     /// Moves instances whose responses are overdue to the slow path, and retransmits pending messages.
-    fn repeat(&mut self, cx: &mut Cx<'_>) {
+    fn on_retransmission_due(&mut self, cx: &mut Cx<'_>) {
         // Between distant continents, a response takes a quarter of a second.
         let now = cx.now();
         let late_ms = self.common.limits().base_timeout_ms * 5 / 8;

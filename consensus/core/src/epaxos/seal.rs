@@ -122,7 +122,7 @@ impl EPaxos {
     /// never waits.
     pub(super) fn seal_waits_until(&self, now: Time) -> Option<Time> {
         let since = self.unsealed_since?;
-        let half_ms = self.common.timeout.distance_ms()? / 2;
+        let half_ms = self.common.timeout.slow_round_trip_ms()? / 2;
         let is_close = since.ms_since(self.common.in_flight.last_sent()?) >= half_ms;
         Some(since.plus_ms(half_ms))
             .filter(|until| is_close && now < *until && !mutant!("gen-15-seal-never-waits"))

@@ -72,7 +72,7 @@ impl FastPaxos {
     pub(super) fn coordinate(&mut self, vote: Vote, body: Option<Payload>, cx: &mut Cx<'_>) {
         self.slot(vote.slot, cx).proposed = Some(vote);
         cx.broadcast(Message::Accept { vote, body });
-        self.go_on([vote.slot].into(), cx);
+        self.resume_slots([vote.slot].into(), cx);
     }
 
     /// True if enough members have recently responded to this leader to form a fast quorum (FPX-13).
@@ -101,13 +101,13 @@ impl FastPaxos {
     /// for a fast quorum, a gap in a lower slot, or a payload whose only holder has crashed.
     fn end_what_waits(&mut self, cx: &mut Cx<'_>) {
         let now = cx.now();
-        let late_ms = self.common.limits().base_timeout_ms / 4 + self.common.timeout.farthest_ms();
+        let late_ms = self.common.limits().base_timeout_ms / 4 + self.common.timeout.longest_round_trip_ms();
         let next = Slot(self.common.delivered.0 + 1);
         let open = self.slots.range(next..).filter(|(slot, _)| self.common.decided(**slot).is_none());
         let late = open.filter(|(_, state)| state.since.is_some_and(|at| now.ms_since(at) >= late_ms));
         let late: Vec<Slot> = late.map(|(slot, _)| *slot).collect();
         let is_gap = self.common.decided(next).is_none() && !self.slots.contains_key(&next);
-        if is_gap && (!late.is_empty() || self.common.holds_back()) && self.is_open(next) {
+        if is_gap && (!late.is_empty() || self.common.has_undelivered_decision()) && self.is_open(next) {
             self.propose_no_op(next, cx);
         }
         for slot in late {

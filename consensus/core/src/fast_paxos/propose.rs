@@ -29,7 +29,9 @@ impl FastPaxos {
     pub(super) fn place_to_propose(&self, now: Time) -> Option<Slot> {
         let may_propose = self.common.votes() && self.common.ended_at.is_none();
         let slot = match self.next_open() {
-            Some(slot) => (!self.common.proposing.has_own() || self.may_overlap(now)).then_some(slot),
+            Some(slot) => {
+                (!self.common.proposing.has_open_proposal() || self.may_overlap(now)).then_some(slot)
+            }
             None => self.leadership.leads_by().map(|_| self.common.proposing.next),
         };
         slot.filter(|_| may_propose)
@@ -41,7 +43,7 @@ impl FastPaxos {
     fn may_overlap(&self, now: Time) -> bool {
         let is_calm =
             |distance_ms| self.rival_at.is_none_or(|at| now.ms_since(at) / CALM_ROUND_TRIPS >= distance_ms);
-        self.common.timeout.distance_ms().is_some_and(is_calm) && !mutant!("gen-15-one-fast-payload")
+        self.common.timeout.slow_round_trip_ms().is_some_and(is_calm) && !mutant!("gen-15-one-fast-payload")
     }
 
     /// Notifies the driver if this member's delay for proposing other nodes' transactions has changed. A
@@ -61,10 +63,11 @@ impl FastPaxos {
     /// Proposes a payload built from the mempool.
     pub(super) fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let digest = payload.digest();
-        let Some(slot) = self.place_to_propose(cx.now()).filter(|slot| self.common.has_room_at(*slot)) else {
-            return self.common.give_up([digest], cx);
+        let Some(slot) = self.place_to_propose(cx.now()).filter(|slot| self.common.may_propose_at(*slot))
+        else {
+            return self.common.abandon_payloads([digest], cx);
         };
-        let waited = self.common.place(&payload, slot, cx);
+        let waited = self.common.record_own_proposal(&payload, slot, cx);
         match self.leadership.leads_by().filter(|_| !self.is_open(slot)) {
             Some(ballot) => {
                 self.common.proposing.next = Slot(slot.0 + 1);
@@ -76,6 +79,6 @@ impl FastPaxos {
                 self.on_propose(slot, Some(payload), cx);
             }
         }
-        self.go_on(waited, cx);
+        self.resume_slots(waited, cx);
     }
 }

@@ -44,7 +44,8 @@ impl FastPaxos {
             return;
         }
         if !is_coordinated && !is_picked && silent > 0 && !mutant!("fpx-8-any-quorum") {
-            let timeout_ms = self.common.limits().base_timeout_ms * 3 / 4 + self.common.timeout.farthest_ms();
+            let timeout_ms =
+                self.common.limits().base_timeout_ms * 3 / 4 + self.common.timeout.longest_round_trip_ms();
             let is_long = state.since.is_some_and(|at| cx.now().ms_since(at) >= timeout_ms);
             if leads && (self.misses_a_member || (is_late && is_long)) {
                 self.fall_back(ballot, cx);
@@ -59,7 +60,7 @@ impl FastPaxos {
             self.coordinate(vote, None, cx);
         } else {
             self.slot(slot, cx).proposed = Some(vote);
-            self.go_on([slot].into(), cx);
+            self.resume_slots([slot].into(), cx);
         }
         if leads && is_collision {
             self.cool_down(ballot, cx);
@@ -88,7 +89,7 @@ impl FastPaxos {
     /// Returns until when the leader suspends fast rounds after a fast round has failed. On a low-latency
     /// network, the result is the current time.
     fn far_calm_until(&self, cx: &Cx<'_>) -> Time {
-        cx.now().plus_ms(self.common.timeout.distance_ms().unwrap_or(0) * CALM_ROUND_TRIPS)
+        cx.now().plus_ms(self.common.timeout.slow_round_trip_ms().unwrap_or(0) * CALM_ROUND_TRIPS)
     }
 
     pub(super) fn note_decision(&mut self, round: Round) {

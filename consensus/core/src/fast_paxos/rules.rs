@@ -96,14 +96,14 @@ impl Rules for FastPaxos {
         };
         let is_restart = !records.is_empty();
         for record in records {
-            machine.remember(record, cx);
+            machine.replay_record(record, cx);
         }
         if is_restart {
             // Another member probably leads by now.
             machine.leadership.wait_for_leader(&machine.common, cx);
         }
-        machine.common.restore_blocks(history, cx);
-        machine.on_settled(cx);
+        machine.common.attest_uncertified_blocks(history, cx);
+        machine.on_new_certificate(cx);
         machine
     }
 
@@ -112,7 +112,7 @@ impl Rules for FastPaxos {
     fn compacted_records(&mut self) -> Vec<Record> {
         let stable = self.common.attestations.newest().cloned().map(Record::Stable);
         let promised = Record::Promised(self.leadership.promised());
-        let bodies = self.common.bodies.begin_anew_above(self.common.done());
+        let bodies = self.common.bodies.compact_above(self.common.executed_and_certified());
         let bodies = bodies.map(|(slot, payload)| Record::Body { slot, payload });
         let open = self.slots.range(Slot(self.common.attestations.certified().0 + 1)..);
         let votes = open.filter_map(|(_, state)| state.voted).map(Record::Voted);
@@ -135,7 +135,7 @@ impl Rules for FastPaxos {
         self.describe()
     }
 
-    fn hear(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
+    fn handle_message(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
         self.heard.entry(from).and_modify(|heard| *heard = Some(cx.now()));
         match message {
             Message::Probe { ballot } => self.on_election(from, Election::Probe(ballot), cx),
@@ -165,7 +165,7 @@ impl Rules for FastPaxos {
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => {
                 let waited = self.common.bodies.hold_wanted(body);
-                self.go_on(waited, cx);
+                self.resume_slots(waited, cx);
             }
             Message::Attestation(attestation) => self.count_attestation(attestation, cx),
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
@@ -177,17 +177,17 @@ impl Rules for FastPaxos {
         self.propose(payload, cx);
     }
 
-    fn on_moved(&mut self, _: bool, cx: &mut Cx<'_>) {
+    fn on_blocks_stored(&mut self, _: bool, cx: &mut Cx<'_>) {
         self.leadership.made_progress();
-        self.on_settled(cx);
+        self.on_new_certificate(cx);
         self.deliver(cx);
     }
 
     /// Drops slots and payloads that no member needs any more.
-    fn on_settled(&mut self, _: &mut Cx<'_>) {
+    fn on_new_certificate(&mut self, _: &mut Cx<'_>) {
         let floor = self.common.floor();
         self.slots = self.slots.split_off(&Slot(floor.0 + 1));
-        self.common.forget(self.common.done(), floor);
+        self.common.prune(self.common.executed_and_certified(), floor);
     }
 
     fn on_link(&mut self, peer: Peer, is_there: bool, cx: &mut Cx<'_>) {
@@ -197,7 +197,7 @@ impl Rules for FastPaxos {
         self.misses_a_member = !is_there;
     }
 
-    fn pursue(&mut self, cx: &mut Cx<'_>) {
+    fn after_input(&mut self, cx: &mut Cx<'_>) {
         let open = self.slots.range(Slot(self.common.delivered.0 + 1)..);
         let mut votes = open.filter_map(|(_, state)| state.voted);
         let is_open = votes.any(|vote| Some(vote.round.ballot) == self.leadership.leader());
@@ -206,11 +206,11 @@ impl Rules for FastPaxos {
         let Some(slot) = self.place_to_propose(cx.now()) else { return };
         self.common.in_flight.is_one_at_a_time = self.is_open(slot);
         if !self.is_open(slot) {
-            return self.common.ask_pool_as_leader(slot, cx);
+            return self.common.request_payload_as_leader(slot, cx);
         }
-        self.common.ask_pool(slot, cx);
+        self.common.request_payload(slot, cx);
         if self.leadership.leads_by().is_some() {
-            self.common.keep_time(slot, cx);
+            self.common.request_heartbeat(slot, cx);
         }
     }
 
@@ -233,14 +233,14 @@ impl Rules for FastPaxos {
         let mut open = self.slots.range(Slot(common.delivered.0 + 1)..);
         self.leadership.is_asking()
             || common.is_lagging()
-            || common.holds_back()
+            || common.has_undelivered_decision()
             || open.any(|(slot, _)| !common.is_past_end(*slot))
     }
 
     /// Returns the messages to retransmit. They include this member's votes, and its proposals as leader, for
     /// up to `Limits::in_flight` slots that are not final yet. Slots that this member has decided are
     /// included, because other members may still lack votes for them.
-    fn pending(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
+    fn pending_messages(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         let query = self.ask_again(to, cx);
         let mut messages = vec![Message::Standing(self.common.sync_status())];
         messages.extend(query);
@@ -264,14 +264,14 @@ impl Rules for FastPaxos {
 }
 
 impl FastPaxos {
-    fn remember(&mut self, record: Record, cx: &Cx<'_>) {
+    fn replay_record(&mut self, record: Record, cx: &Cx<'_>) {
         match record {
             Record::Promised(ballot) => self.leadership.remember(ballot),
             Record::Body { slot, payload } => self.common.bodies.restore(payload, slot),
             Record::Voted(vote) => {
                 self.leadership.remember(vote.round.ballot);
                 if let Some(digest) = vote.digest {
-                    self.common.bodies.extend_to(digest, vote.slot);
+                    self.common.bodies.retain_through(digest, vote.slot);
                 }
                 let me = self.common.me();
                 let state = self.slot(vote.slot, cx);

@@ -59,7 +59,7 @@ impl FastPaxos {
             ("collisions", collisions.to_string()),
             ("recoveries", recoveries.to_string()),
         ];
-        let waits_for = self.common.waits_for(self.leadership.attempt(&self.common));
+        let waits_for = self.common.waits_for(self.leadership.describe_leader_change(&self.common));
         let waits_for = waits_for.unwrap_or_else(|| self.waits_for());
         let own = self.leadership.facts().into_iter().chain(own);
         self.common.status::<Self>(waits_for, own, self.leadership.back_off(&self.common))

@@ -25,7 +25,7 @@ impl FastPaxos {
         if self.open != Some(open) {
             self.open = Some(open);
             let known: BTreeSet<Slot> = self.slots.range(open.from..).map(|(slot, _)| *slot).collect();
-            self.go_on(known, cx);
+            self.resume_slots(known, cx);
         }
     }
 
@@ -62,7 +62,7 @@ impl FastPaxos {
         }
         if vote.slot <= self.common.certified() {
             // The proposer lacks the certificate that makes the slot final.
-            return self.common.show_certificate(from.peer(), Slot(0), cx);
+            return self.common.send_newer_certificate(from.peer(), Slot(0), cx);
         }
         if self.common.is_within_reach(vote.slot) {
             self.slot(vote.slot, cx).proposed = Some(vote);
@@ -80,11 +80,11 @@ impl FastPaxos {
     fn go_on_with(&mut self, slot: Slot, body: Option<Payload>, cx: &mut Cx<'_>) {
         let mut waited = body.map(|body| self.common.bodies.hold(body, slot)).unwrap_or_default();
         waited.insert(slot);
-        self.go_on(waited, cx);
+        self.resume_slots(waited, cx);
     }
 
     /// Resumes voting on slots that may have been waiting for a message or a payload.
-    pub(super) fn go_on(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
+    pub(super) fn resume_slots(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
         for slot in waited {
             self.try_vote(slot, cx);
         }
@@ -117,7 +117,7 @@ impl FastPaxos {
         }
         let Some(me) = self.common.me() else { return };
         if let Some(digest) = vote.digest {
-            self.common.bodies.extend_to(digest, slot);
+            self.common.bodies.retain_through(digest, slot);
             if let Some(payload) = self.common.bodies.begin_journalling(digest) {
                 self.persist(Record::Body { slot, payload }, cx);
             }

@@ -43,7 +43,7 @@ impl Paxos {
         }
         if vote.slot <= self.common.certified() {
             // The proposer lacks the certificate that settles the slot.
-            return self.common.show_certificate(from.peer(), Slot(0), cx);
+            return self.common.send_newer_certificate(from.peer(), Slot(0), cx);
         }
         if !self.common.is_within_reach(vote.slot) {
             return;
@@ -51,7 +51,7 @@ impl Paxos {
         self.slots.entry(vote.slot).or_default().heard = Some(vote);
         let mut waited = body.map(|body| self.common.bodies.hold(body, vote.slot)).unwrap_or_default();
         waited.insert(vote.slot);
-        self.go_on(waited, cx);
+        self.resume_slots(waited, cx);
         let (ballot, through) = self.commit;
         if ballot == vote.ballot && vote.slot <= through {
             self.choose(vote.slot, vote.digest, cx);
@@ -87,7 +87,7 @@ impl Paxos {
     fn accept(&mut self, vote: Vote, cx: &mut Cx<'_>) {
         let slot = vote.slot;
         if let Some(digest) = vote.digest {
-            self.common.bodies.extend_to(digest, slot);
+            self.common.bodies.retain_through(digest, slot);
             if let Some(payload) = self.common.bodies.begin_journalling(digest) {
                 self.persist(Record::Body { slot, payload }, cx);
             }

@@ -71,7 +71,7 @@ impl Paxos {
 
     /// Resumes the log slots in `waited`, whose missing transaction batch has arrived: votes in them, and
     /// passes decided ones to the ledger. This must happen now, because the batch is not sent again.
-    pub(super) fn go_on(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
+    pub(super) fn resume_slots(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
         for slot in waited {
             self.try_accept(slot, cx);
         }

@@ -82,14 +82,14 @@ impl Rules for Paxos {
         };
         let is_restart = !records.is_empty();
         for record in records {
-            machine.remember(record);
+            machine.replay_record(record);
         }
         if is_restart {
             // Another member probably leads by now.
             machine.leadership.wait_for_leader(&machine.common, cx);
         }
-        machine.common.restore_blocks(history, cx);
-        machine.on_settled(cx);
+        machine.common.attest_uncertified_blocks(history, cx);
+        machine.on_new_certificate(cx);
         machine
     }
 
@@ -98,7 +98,7 @@ impl Rules for Paxos {
     fn compacted_records(&mut self) -> Vec<Record> {
         let stable = self.common.attestations.newest().cloned().map(Record::Stable);
         let promised = Record::Promised(self.leadership.promised());
-        let bodies = self.common.bodies.begin_anew_above(self.common.done());
+        let bodies = self.common.bodies.compact_above(self.common.executed_and_certified());
         let bodies = bodies.map(|(slot, payload)| Record::Body { slot, payload });
         let open = self.slots.range(Slot(self.common.attestations.certified().0 + 1)..);
         let accepted = open.filter_map(|(_, state)| state.accepted).map(Record::Accepted);
@@ -121,7 +121,7 @@ impl Rules for Paxos {
         self.describe()
     }
 
-    fn hear(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
+    fn handle_message(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
         match message {
             Message::Probe { ballot } => self.on_election(from, Election::Probe(ballot), cx),
             Message::Willing { ballot } => self.on_election(from, Election::Willing(ballot), cx),
@@ -141,7 +141,7 @@ impl Rules for Paxos {
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => {
                 let waited = self.common.bodies.hold_wanted(body);
-                self.go_on(waited, cx);
+                self.resume_slots(waited, cx);
             }
             Message::Attestation(attestation) => self.count_attestation(attestation, cx),
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
@@ -152,38 +152,38 @@ impl Rules for Paxos {
     fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let slot = self.common.proposing.next;
         let digest = payload.digest();
-        let Some(ballot) = self.may_propose().filter(|_| self.common.has_room_at(slot)) else {
-            return self.common.give_up([digest], cx);
+        let Some(ballot) = self.may_propose().filter(|_| self.common.may_propose_at(slot)) else {
+            return self.common.abandon_payloads([digest], cx);
         };
         self.common.proposing.next = Slot(slot.0 + 1);
-        let waited = self.common.place(&payload, slot, cx);
+        let waited = self.common.record_own_proposal(&payload, slot, cx);
         self.propose_vote(Vote { ballot, slot, digest: Some(digest) }, Some(payload), cx);
-        self.go_on(waited, cx);
+        self.resume_slots(waited, cx);
     }
 
-    fn on_moved(&mut self, has_settled: bool, cx: &mut Cx<'_>) {
+    fn on_blocks_stored(&mut self, has_new_certificate: bool, cx: &mut Cx<'_>) {
         self.leadership.made_progress();
-        if has_settled {
-            self.on_settled(cx);
+        if has_new_certificate {
+            self.on_new_certificate(cx);
         }
-        self.forget_old();
+        self.prune_old_slots();
         self.deliver(cx);
     }
 
     /// Drops old state after a new block certificate, and moves the next proposal above the certified slot.
-    fn on_settled(&mut self, _: &mut Cx<'_>) {
-        self.forget_old();
+    fn on_new_certificate(&mut self, _: &mut Cx<'_>) {
+        self.prune_old_slots();
         let next = Slot(self.common.certified().0 + 1);
         self.common.proposing.next = self.common.proposing.next.max(next);
     }
 
-    fn pursue(&mut self, cx: &mut Cx<'_>) {
+    fn after_input(&mut self, cx: &mut Cx<'_>) {
         let open = self.slots.range(Slot(self.common.delivered.0 + 1)..);
         let mut votes = open.filter_map(|(_, state)| state.heard);
         let is_open = votes.any(|vote| Some(vote.ballot) == self.leadership.leader());
         self.common.progress.note_open(is_open, cx.now());
         if self.may_propose().is_some() {
-            self.common.ask_pool_as_leader(self.common.proposing.next, cx);
+            self.common.request_payload_as_leader(self.common.proposing.next, cx);
         }
         self.announce(cx);
     }
@@ -205,14 +205,14 @@ impl Rules for Paxos {
         let mut open = self.slots.range(Slot(common.delivered.0 + 1)..);
         self.leadership.is_asking()
             || common.is_lagging()
-            || common.holds_back()
+            || common.has_undelivered_decision()
             || (self.commit.1 > common.delivered && common.ended_at.is_none())
             || open.any(|(slot, state)| state.heard.is_some() && !common.is_past_end(*slot))
     }
 
     /// Returns the messages to retransmit. The leader's undecided proposals are included unless they were
     /// sent only recently.
-    fn pending(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
+    fn pending_messages(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         let query = self.ask_again(to, cx);
         let mut messages = vec![Message::Standing(self.common.sync_status())];
         messages.extend(query);
@@ -239,14 +239,14 @@ impl Rules for Paxos {
 }
 
 impl Paxos {
-    fn remember(&mut self, record: Record) {
+    fn replay_record(&mut self, record: Record) {
         match record {
             Record::Promised(ballot) => self.leadership.remember(ballot),
             Record::Body { slot, payload } => self.common.bodies.restore(payload, slot),
             Record::Accepted(vote) => {
                 self.leadership.remember(vote.ballot);
                 if let Some(digest) = vote.digest {
-                    self.common.bodies.extend_to(digest, vote.slot);
+                    self.common.bodies.retain_through(digest, vote.slot);
                 }
                 let state = self.slots.entry(vote.slot).or_default();
                 state.accepted = Some(vote);
@@ -260,9 +260,9 @@ impl Paxos {
         self.common.persist(record, cx);
     }
 
-    fn forget_old(&mut self) {
+    fn prune_old_slots(&mut self) {
         let floor = self.common.floor();
         self.slots = self.slots.split_off(&Slot(floor.0 + 1));
-        self.common.forget(self.common.done(), floor);
+        self.common.prune(self.common.executed_and_certified(), floor);
     }
 }

@@ -45,7 +45,7 @@ impl Paxos {
     }
 
     pub(super) fn describe(&self) -> Status {
-        let waits_for = self.common.waits_for(self.leadership.attempt(&self.common));
+        let waits_for = self.common.waits_for(self.leadership.describe_leader_change(&self.common));
         let waits_for = waits_for.unwrap_or_else(|| self.waits_for());
         self.common.status::<Self>(waits_for, self.leadership.facts(), self.leadership.back_off(&self.common))
     }

@@ -19,7 +19,7 @@ impl Pbft {
     pub(super) fn on_pre_prepare(&mut self, vote: Vote, body: Option<Payload>, cx: &mut Cx<'_>) {
         let Choice { view, slot, .. } = vote.choice;
         if view < self.view {
-            return self.show_view(vote.member.peer(), cx);
+            return self.send_view_proof(vote.member.peer(), cx);
         }
         if !self.common.is_buffered(slot) {
             return;
@@ -32,13 +32,13 @@ impl Pbft {
             if state.early.is_none_or(|early| early.choice.view < current || view < early.choice.view) {
                 state.early = Some(vote);
                 let waited = self.hold_body(slot, body);
-                self.go_on(waited, cx);
+                self.resume_slots(waited, cx);
             }
             return;
         }
         match state.in_view(view) {
             Some(known) if evidence::is_double(&known, &vote) && !mutant!("pbft-2-two-digests") => {
-                return self.common.catch(evidence::of_votes(&known, &vote), cx);
+                return self.common.report_equivocation(evidence::of_votes(&known, &vote), cx);
             }
             Some(known) if known == vote && state.accepted_in(view).is_some() => return,
             Some(known) if known.choice == vote.choice => {}
@@ -49,12 +49,12 @@ impl Pbft {
         }
         let mut waited = self.hold_body(slot, body);
         waited.insert(slot);
-        self.go_on(waited, cx);
+        self.resume_slots(waited, cx);
     }
 
     /// Resumes the log slots in `waited`, whose missing transaction batch has arrived: votes in them, and
     /// passes decided ones to the ledger. This must happen now, because the batch is not sent again.
-    pub(super) fn go_on(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
+    pub(super) fn resume_slots(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
         for slot in waited {
             self.try_accept(slot, cx);
         }
@@ -85,7 +85,7 @@ impl Pbft {
         {
             return;
         }
-        let is_fresh = slot > self.replanned;
+        let is_fresh = slot > self.last_carried_slot;
         let Some(digest) = vote.choice.digest else {
             if !is_fresh {
                 self.accept(vote, cx);
@@ -98,7 +98,7 @@ impl Pbft {
             // waits.
             Some(body) if is_fresh && body.is_ahead_of(cx.wall()) => {}
             _ => {
-                self.common.bodies.extend_to(digest, slot);
+                self.common.bodies.retain_through(digest, slot);
                 self.accept(vote, cx);
             }
         }
@@ -109,7 +109,7 @@ impl Pbft {
     pub(super) fn accept(&mut self, vote: Vote, cx: &mut Cx<'_>) {
         let Choice { slot, digest, .. } = vote.choice;
         let Some(me) = self.common.me() else { return };
-        self.anchor(slot, cx);
+        self.persist_checkpoint_for(slot, cx);
         if let Some(body) = digest.and_then(|digest| self.common.bodies.begin_journalling(digest)) {
             self.persist(Record::Body { slot, payload: body }, cx);
         }
@@ -129,30 +129,30 @@ impl Pbft {
     }
 
     pub(super) fn on_prepare(&mut self, vote: Vote, cx: &mut Cx<'_>) {
-        if self.take_vote(vote, |state| &mut state.prepares, cx) {
+        if self.record_vote(vote, |state| &mut state.prepares, cx) {
             self.check_prepared(vote.choice.slot, cx);
         }
     }
 
     pub(super) fn on_commit(&mut self, vote: Vote, cx: &mut Cx<'_>) {
-        if self.take_vote(vote, |state| &mut state.commits, cx) {
+        if self.record_vote(vote, |state| &mut state.commits, cx) {
             let change = self.view_changes.get(&vote.member);
             if let Some(change) = change.filter(|change| evidence::is_forgotten(&change.content, &vote)) {
-                self.common.catch(evidence::of_forgotten(change, &vote), cx);
+                self.common.report_equivocation(evidence::of_forgotten(change, &vote), cx);
             }
             self.check_decided(vote.choice.slot, cx);
         }
     }
 
     /// Counts a vote, and returns whether it is new.
-    fn take_vote(
+    fn record_vote(
         &mut self,
         vote: Vote,
         votes: fn(&mut SlotState) -> &mut Votes<Phase>,
         cx: &mut Cx<'_>,
     ) -> bool {
         if vote.choice.view < self.view && vote.phase == Phase::Prepare {
-            self.show_view(vote.member.peer(), cx);
+            self.send_view_proof(vote.member.peer(), cx);
             return false;
         }
         if !self.common.is_buffered(vote.choice.slot) {
@@ -163,7 +163,7 @@ impl Pbft {
             Cast::Counted => true,
             Cast::Old => false,
             Cast::Contradicts(known) => {
-                self.common.catch(evidence::of_votes(&known, &vote), cx);
+                self.common.report_equivocation(evidence::of_votes(&known, &vote), cx);
                 false
             }
         }
@@ -178,7 +178,7 @@ impl Pbft {
         if state.prepared.as_ref().is_some_and(|prepared| prepared.choice().view == view) {
             return;
         }
-        let Some(prepared) = state.certificate(accepted, self.common.quorum()) else { return };
+        let Some(prepared) = state.prepared_certificate(accepted, self.common.quorum()) else { return };
         let Some(commit) = self.sign(Phase::Commit, accepted.choice) else { return };
         let state = self.slots.entry(slot).or_default();
         state.prepared = Some(prepared.clone());

@@ -4,7 +4,7 @@
 use synod_types::{Slot, codec, mutant};
 
 use super::messages::{Choice, Decision, Message, NEW_VIEW_TAG, NewView, Phase, Prepared, ViewChange, Vote};
-use crate::committee::fault::{check_digest, check_speaker};
+use crate::committee::fault::{check_digest, check_sender_is_author};
 use crate::committee::{Committee, Config, Fault, MemberIndex, Payload};
 use crate::views::plan::plan;
 
@@ -41,7 +41,7 @@ pub(super) fn check(config: &Config, from: MemberIndex, message: &Message) -> Re
         Message::Commit(vote) if vote.phase != Phase::Commit => Err(wrong_role()),
         Message::Commit(vote) => check_vote(config, from, vote),
         Message::ViewChange(change) => {
-            check_speaker(from, change.member)?;
+            check_sender_is_author(from, change.member)?;
             check_view_change(config, change)
         }
         Message::NewView(new_view) => check_new_view(config, new_view),
@@ -60,7 +60,7 @@ fn wrong_role() -> Fault {
 }
 
 fn check_vote(config: &Config, from: MemberIndex, vote: &Vote) -> Result<(), Fault> {
-    check_speaker(from, vote.member)?;
+    check_sender_is_author(from, vote.member)?;
     if mutant!("pbft-16-trust-links") {
         return Ok(());
     }

@@ -25,7 +25,7 @@ impl Pbft {
 
     /// Retries the proposals that were delayed by the high watermark, a missing payload, or a payload
     /// timestamp in the future.
-    pub(super) fn accept_all(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn retry_delayed_proposals(&mut self, cx: &mut Cx<'_>) {
         let low = self.common.certified();
         let open: Vec<Slot> = self
             .slots
@@ -38,9 +38,9 @@ impl Pbft {
         }
     }
 
-    pub(super) fn forget_old(&mut self) {
+    pub(super) fn prune_old_slots(&mut self) {
         let floor = self.common.floor();
         self.slots = self.slots.split_off(&Slot(floor.0 + 1));
-        self.common.forget(self.common.done(), floor);
+        self.common.prune(self.common.executed_and_certified(), floor);
     }
 }

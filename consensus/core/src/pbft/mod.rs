@@ -44,7 +44,6 @@ mod catch_up;
 mod check;
 mod checkpoint;
 pub mod evidence;
-mod memory;
 pub mod messages;
 mod new_view;
 mod rules;
@@ -53,6 +52,7 @@ mod slots;
 pub(crate) mod stage;
 mod status;
 mod view_change;
+mod vote_journal;
 mod window;
 
 use std::collections::BTreeMap;
@@ -89,17 +89,17 @@ pub struct Pbft {
     new_view: Option<NewView>,
     /// The last log slot that the latest NEW-VIEW message carried over from earlier views. Higher slots hold
     /// new proposals.
-    replanned: Slot,
+    last_carried_slot: Slot,
     slots: BTreeMap<Slot, SlotState>,
     /// Each member's VIEW-CHANGE to the highest view (GEN-9).
     view_changes: BTreeMap<MemberIndex, ViewChange>,
     timers: Timers,
     complaints: Complaints,
     /// When this member last sent its NEW-VIEW or VIEW-CHANGE to each lagging peer, for rate limiting.
-    shown: BTreeMap<Peer, Time>,
+    proof_sent_at: BTreeMap<Peer, Time>,
     /// The slot of the highest stable checkpoint that is guaranteed to survive a restart. This member never
     /// votes more than `Limits::window` slots past it.
-    anchored: Slot,
+    durable_checkpoint: Slot,
 }
 
 #[cfg(test)]

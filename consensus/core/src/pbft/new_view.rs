@@ -17,7 +17,7 @@ impl Pbft {
         let committee = self.common.config.committee.clone();
         let view = self.view;
         let Some(signer) = self.common.config.signer.clone() else { return };
-        if self.is_active || self.has_begun(view) || view.primary(&committee) != signer.index() {
+        if self.is_active || self.has_entered(view) || view.primary(&committee) != signer.index() {
             return;
         }
         let wanting = self.view_changes.values().filter(|change| change.view() == view);
@@ -34,12 +34,12 @@ impl Pbft {
 
     /// True if `view` is the last view that this member entered. A member enters a view only once, and never
     /// returns after leaving it.
-    fn has_begun(&self, view: View) -> bool {
+    fn has_entered(&self, view: View) -> bool {
         self.new_view.as_ref().is_some_and(|known| known.view == view)
     }
 
     pub(super) fn on_new_view(&mut self, new_view: NewView, cx: &mut Cx<'_>) {
-        let is_awaited = new_view.view == self.view && !self.is_active && !self.has_begun(new_view.view);
+        let is_awaited = new_view.view == self.view && !self.is_active && !self.has_entered(new_view.view);
         let is_news = new_view.view > self.view || is_awaited;
         let lacks_body = |vote: &Vote| !self.has_body(vote.choice);
         if mutant!("pbft-10-bodies-first") && new_view.pre_prepares.iter().any(lacks_body) {
@@ -51,7 +51,7 @@ impl Pbft {
         let begun = self.new_view.as_ref().filter(|known| known.view == new_view.view);
         if let Some(known) = begun.filter(|known| known.signed_content() != new_view.signed_content()) {
             let evidence = evidence::of_new_views(known, &new_view, &self.common.config.committee);
-            self.common.catch(evidence, cx);
+            self.common.report_equivocation(evidence, cx);
         }
     }
 
@@ -67,19 +67,19 @@ impl Pbft {
         self.adopt_view(new_view, &plan);
         self.timers.view_entered();
         self.common.progress.note_new_leader(cx.now());
-        self.common.repeats.begin_anew();
+        self.common.retransmission.reset_back_off();
         if let Some(certificate) = plan.stable {
             self.adopt_certificate(certificate, cx);
         }
         self.abandon_proposals(cx);
-        self.accept_all(cx);
+        self.retry_delayed_proposals(cx);
     }
 
     /// Applies a NEW-VIEW to the state. Also used when the journal is replayed after a restart.
     pub(super) fn adopt_view(&mut self, new_view: NewView, plan: &Plan) {
         self.view = new_view.view;
         self.is_active = true;
-        self.replanned = plan.last();
+        self.last_carried_slot = plan.last();
         self.common.proposing.next = Slot(plan.last().0 + 1);
         for vote in &new_view.pre_prepares {
             if vote.choice.slot > self.common.floor() {
@@ -106,6 +106,6 @@ impl Pbft {
             slot <= low || decided.or(carried) == Some(Some(digest))
         };
         let lost = self.common.proposing.retain(is_kept);
-        self.common.give_up(lost, cx);
+        self.common.abandon_payloads(lost, cx);
     }
 }

@@ -52,30 +52,30 @@ impl Rules for Pbft {
             view: View(0),
             is_active: true,
             new_view: None,
-            replanned: Slot(0),
+            last_carried_slot: Slot(0),
             slots: BTreeMap::new(),
             view_changes: BTreeMap::new(),
             timers: Timers::new(cx.now()),
             complaints: Complaints::default(),
-            shown: BTreeMap::new(),
-            anchored: Slot(0),
+            proof_sent_at: BTreeMap::new(),
+            durable_checkpoint: Slot(0),
         };
         for record in records {
-            machine.remember(record);
+            machine.replay_record(record);
         }
-        machine.anchored = machine.common.certified();
-        machine.common.restore_blocks(history, cx);
+        machine.durable_checkpoint = machine.common.certified();
+        machine.common.attest_uncertified_blocks(history, cx);
         let next = Slot(machine.common.executed.0 + 1);
         machine.common.proposing.next = machine.common.proposing.next.max(next);
-        machine.forget_old();
+        machine.prune_old_slots();
         machine.restore_votes();
-        machine.accept_all(cx);
+        machine.retry_delayed_proposals(cx);
         machine.common.show_horizon();
         machine
     }
 
     fn compacted_records(&mut self) -> Vec<Record> {
-        self.anchored = self.common.certified();
+        self.durable_checkpoint = self.common.certified();
         let stable = self.common.attestations.newest().cloned().map(Record::Stable);
         let begun = self.new_view.as_ref().map(|new_view| new_view.view);
         let own = self.common.me().and_then(|me| self.view_changes.get(&me));
@@ -83,8 +83,8 @@ impl Rules for Pbft {
         let new_view = self.new_view.clone().map(Record::NewView);
         // An executed block without a certificate may have to be proposed again, and this may be its last copy.
         let is_dropped = mutant!("gen-13-drop-executed-bodies");
-        let needed = if is_dropped { self.common.executed } else { self.common.done() };
-        let bodies = self.common.bodies.begin_anew_above(needed);
+        let needed = if is_dropped { self.common.executed } else { self.common.executed_and_certified() };
+        let bodies = self.common.bodies.compact_above(needed);
         let mut records: Vec<Record> = stable
             .into_iter()
             .chain(new_view)
@@ -114,7 +114,7 @@ impl Rules for Pbft {
         self.describe()
     }
 
-    fn hear(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
+    fn handle_message(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
         match message {
             Message::PrePrepare { vote, body } => self.on_pre_prepare(vote, body, cx),
             Message::Prepare(vote) => self.on_prepare(vote, cx),
@@ -125,7 +125,7 @@ impl Rules for Pbft {
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => {
                 let waited = self.common.bodies.hold_wanted(body);
-                self.go_on(waited, cx);
+                self.resume_slots(waited, cx);
             }
             Message::Decided(decision) => self.decide(decision, cx),
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
@@ -133,7 +133,7 @@ impl Rules for Pbft {
                 self.complaints.record_status(from, sync_status);
                 self.on_status(from.peer(), sync_status, cx);
             }
-            Message::Complaint(view) if view < self.view => self.show_view(from.peer(), cx),
+            Message::Complaint(view) if view < self.view => self.send_view_proof(from.peer(), cx),
             Message::Complaint(view) => self.complaints.hear(from, view, cx.now()),
         }
     }
@@ -144,41 +144,41 @@ impl Rules for Pbft {
     fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let slot = self.common.proposing.next;
         let digest = payload.digest();
-        let may_propose = self.may_propose() && self.common.has_room_at(slot);
+        let may_propose = self.may_propose() && self.common.may_propose_at(slot);
         let choice = Choice { view: self.view, slot, digest: Some(digest) };
         let Some(vote) = self.sign(Phase::PrePrepare, choice).filter(|_| may_propose) else {
-            return self.common.give_up([digest], cx);
+            return self.common.abandon_payloads([digest], cx);
         };
         self.common.proposing.next = Slot(slot.0 + 1);
-        let waited = self.common.place(&payload, slot, cx);
+        let waited = self.common.record_own_proposal(&payload, slot, cx);
         let state = self.slots.entry(slot).or_default();
         state.pre_prepare = Some(vote);
         state.since = Some(cx.now());
         cx.broadcast(Message::PrePrepare { vote, body: Some(payload) });
         self.accept(vote, cx);
-        self.go_on(waited, cx);
+        self.resume_slots(waited, cx);
     }
 
-    fn on_moved(&mut self, has_settled: bool, cx: &mut Cx<'_>) {
-        if has_settled {
-            self.on_settled(cx);
+    fn on_blocks_stored(&mut self, has_new_certificate: bool, cx: &mut Cx<'_>) {
+        if has_new_certificate {
+            self.on_new_certificate(cx);
         }
-        self.forget_old();
+        self.prune_old_slots();
         self.deliver(cx);
     }
 
     /// Advances the low watermark after a new stable checkpoint.
-    fn on_settled(&mut self, cx: &mut Cx<'_>) {
+    fn on_new_certificate(&mut self, cx: &mut Cx<'_>) {
         self.timers.certificate_came(cx.now());
-        self.forget_old();
-        self.accept_all(cx);
+        self.prune_old_slots();
+        self.retry_delayed_proposals(cx);
     }
 
-    fn pursue(&mut self, cx: &mut Cx<'_>) {
-        self.weigh_complaints(cx);
+    fn after_input(&mut self, cx: &mut Cx<'_>) {
+        self.act_on_complaints(cx);
         self.common.show_horizon();
         if self.may_propose() {
-            self.common.ask_pool_as_leader(self.common.proposing.next, cx);
+            self.common.request_payload_as_leader(self.common.proposing.next, cx);
         }
     }
 
@@ -200,7 +200,7 @@ impl Rules for Pbft {
 
     /// Returns the messages to retransmit. They include this member's votes in the current view's undecided
     /// slots, unless the votes were sent only recently.
-    fn pending(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
+    fn pending_messages(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         let view = self.view;
         let limits = self.common.limits();
         let mut messages = vec![Message::Standing(self.sync_status())];

@@ -57,7 +57,7 @@ impl SlotState {
 
     /// Builds the prepared certificate for the accepted proposal, once `quorum - 1` backups have sent PREPARE
     /// for it (PBFT-3).
-    pub(super) fn certificate(&self, accepted: Vote, quorum: usize) -> Option<Prepared> {
+    pub(super) fn prepared_certificate(&self, accepted: Vote, quorum: usize) -> Option<Prepared> {
         let is_other_ballot = mutant!("gen-7-other-ballot");
         let matching = self.prepares.values().filter(|vote| {
             (vote.choice == accepted.choice || is_other_ballot && vote.choice.slot == accepted.choice.slot)

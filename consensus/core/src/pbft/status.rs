@@ -75,12 +75,12 @@ impl Pbft {
             ("failed_views", self.timers.failed().to_string()),
             ("timeout_ms", self.timers.timeout_ms(self.common.limits()).to_string()),
         ];
-        let waits_for = self.common.waits_for(self.attempt());
+        let waits_for = self.common.waits_for(self.describe_leader_change());
         self.common.status::<Self>(waits_for.unwrap_or_else(|| self.waits_for()), own, back_off)
     }
 
     /// Describes what the view change is waiting for, or returns `None` if no view change is in progress.
-    fn attempt(&self) -> Option<String> {
+    fn describe_leader_change(&self) -> Option<String> {
         let quorum = self.common.quorum();
         let view = self.view;
         if self.is_active {

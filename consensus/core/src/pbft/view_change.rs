@@ -19,7 +19,7 @@ impl Pbft {
     /// Decides whether the primary should be replaced. Broadcasts a complaint (a request for a new primary)
     /// if the timeout or other members' complaints call for one, and leaves the view once a quorum has
     /// complained.
-    pub(super) fn weigh_complaints(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn act_on_complaints(&mut self, cx: &mut Cx<'_>) {
         loop {
             self.common.progress.open_since = self.open_since();
             let view = self.view;
@@ -29,7 +29,7 @@ impl Pbft {
             match self.complaints.weigh(view, deadline, has_left, &self.common, cx.now()) {
                 Verdict::Stay => return,
                 Verdict::Complain => return cx.broadcast(Message::Complaint(view)),
-                Verdict::Leave => self.leave_for(view.next(), cx),
+                Verdict::Leave => self.start_view_change(view.next(), cx),
             }
         }
     }
@@ -43,12 +43,12 @@ impl Pbft {
     }
 
     /// Leaves the current view for `view`.
-    fn leave_for(&mut self, view: View, cx: &mut Cx<'_>) {
+    fn start_view_change(&mut self, view: View, cx: &mut Cx<'_>) {
         let is_another = view > self.view;
         self.view = view;
         self.is_active = false;
         self.timers.view_left();
-        self.common.repeats.hurry(cx.now());
+        self.common.retransmission.schedule_now(cx.now());
         // The highest view has no successor. A member reaches it only if more members are Byzantine than the
         // committee tolerates. The member then sends no second VIEW-CHANGE for that view, because that would
         // be equivocation.
@@ -75,11 +75,11 @@ impl Pbft {
 
     pub(super) fn on_view_change(&mut self, change: ViewChange, cx: &mut Cx<'_>) {
         let member = change.member;
-        self.look_for_forgotten(&change, cx);
+        self.report_omitted_commit(&change, cx);
         if let Some(known) = self.view_changes.get(&member) {
             // Another signature of the same content is not a contradiction.
             if known.view() == change.view() && known.content != change.content {
-                return self.common.catch(evidence::of_view_changes(known, &change), cx);
+                return self.common.report_equivocation(evidence::of_view_changes(known, &change), cx);
             }
             if known.view() >= change.view() {
                 return;
@@ -90,21 +90,21 @@ impl Pbft {
         if view <= self.view && self.is_active {
             // The sender is late, or is the only member that left. The NEW-VIEW brings it into this view
             // (PBFT-14).
-            return self.show_view(member.peer(), cx);
+            return self.send_view_proof(member.peer(), cx);
         }
-        self.join(cx);
+        self.join_higher_view(cx);
         self.consider_view_changes(cx);
     }
 
     /// If f + 1 other members have requested higher views, moves to the lowest of those views (PBFT-12).
-    fn join(&mut self, cx: &mut Cx<'_>) {
+    fn join_higher_view(&mut self, cx: &mut Cx<'_>) {
         let me = self.common.me();
         let higher = self.view_changes.values().filter(|change| change.view() > self.view);
         let others = higher.filter(|change| Some(change.member) != me);
         let views: Vec<View> = others.map(ViewChange::view).collect();
         if views.len() > self.common.config.committee.faults() && !mutant!("pbft-12-join-off") {
             let smallest = views.into_iter().min().expect("f + 1 is at least one");
-            self.leave_for(smallest, cx);
+            self.start_view_change(smallest, cx);
         }
     }
 
@@ -124,11 +124,11 @@ impl Pbft {
 
     /// Reports a member whose VIEW-CHANGE omits a proposal for which it had sent COMMIT, which proves that
     /// the member is faulty.
-    fn look_for_forgotten(&mut self, change: &ViewChange, cx: &mut Cx<'_>) {
+    fn report_omitted_commit(&mut self, change: &ViewChange, cx: &mut Cx<'_>) {
         let commits = self.slots.values().filter_map(|state| state.commits.get(&change.member));
         let forgotten = commits.copied().find(|commit| evidence::is_forgotten(&change.content, commit));
         if let Some(commit) = forgotten {
-            self.common.catch(evidence::of_forgotten(change, &commit), cx);
+            self.common.report_equivocation(evidence::of_forgotten(change, &commit), cx);
         }
     }
 }

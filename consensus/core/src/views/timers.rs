@@ -99,7 +99,7 @@ impl Common {
     /// transactions first.
     fn suspicion_deadline(&self, timers: &Timers) -> Option<Time> {
         let timeout_ms = timers.timeout_ms(&self.config.limits).saturating_mul(TIMEOUT_FACTOR);
-        let due = self.turn_has_waited(timeout_ms, self.progress.leader_began());
+        let due = self.turn_deadline(timeout_ms, self.progress.leader_began());
         due.filter(|_| self.may_blame_leader() && !mutant!("pbft-18-patient"))
     }
 

@@ -36,11 +36,11 @@ impl Zab {
     pub(super) fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let slot = Slot(self.log.last().slot.0 + 1);
         let digest = payload.digest();
-        let Some(zxid) = self.next_zxid().filter(|_| self.common.has_room_at(slot)) else {
-            return self.common.give_up([digest], cx);
+        let Some(zxid) = self.next_zxid().filter(|_| self.common.may_propose_at(slot)) else {
+            return self.common.abandon_payloads([digest], cx);
         };
         // A leader has all payloads of its log, so no slot waits for one.
-        drop(self.common.place(&payload, slot, cx));
+        drop(self.common.record_own_proposal(&payload, slot, cx));
         let entry = Entry { slot, zxid, digest };
         let me = self.common.me();
         self.log_entry(entry, cx);
@@ -59,7 +59,7 @@ impl Zab {
 
     /// Appends a transaction to the log, journalling its payload first.
     pub(super) fn log_entry(&mut self, entry: Entry, cx: &mut Cx<'_>) {
-        self.common.bodies.extend_to(entry.digest, entry.slot);
+        self.common.bodies.retain_through(entry.digest, entry.slot);
         if let Some(payload) = self.common.bodies.begin_journalling(entry.digest) {
             self.persist(Record::Body { slot: entry.slot, payload }, cx);
         }
@@ -76,7 +76,9 @@ impl Zab {
         if following.is_synced && slot <= self.log.last().slot {
             return match self.log.get(slot).filter(|known| *known != entry) {
                 // A leader uses each zxid only once (ZAB-7).
-                Some(known) => self.common.diverge(slot, format!("{known:?}"), format!("{entry:?}"), cx),
+                Some(known) => {
+                    self.common.halt_on_divergence(slot, format!("{known:?}"), format!("{entry:?}"), cx)
+                }
                 None => self.acknowledge(cx),
             };
         }

@@ -46,8 +46,8 @@ impl Zab {
         if let Role::Following(left) = std::mem::replace(&mut self.role, role) {
             self.keep_what_was_left(left, cx);
         }
-        self.common.bodies.want_nothing();
-        self.common.repeats.begin_anew();
+        self.common.bodies.cancel_requests();
+        self.common.retransmission.reset_back_off();
         self.timers.attempt_began(self.common.limits(), cx);
     }
 
@@ -99,7 +99,7 @@ impl Zab {
         through: Option<Slot>,
         now: Time,
     ) -> bool {
-        let is_owed = self.common.owed_since().is_some_and(|at| at <= now);
+        let is_owed = self.common.block_expected_since().is_some_and(|at| at <= now);
         self.given_up == Some((epoch, from)) && through <= Some(self.committed) && is_owed
     }
 

@@ -66,11 +66,11 @@ impl Rules for Zab {
             is_beyond_log: false,
         };
         for record in records {
-            machine.remember(record);
+            machine.replay_record(record);
         }
         machine.commit_again(cx);
-        machine.common.restore_blocks(history, cx);
-        machine.on_settled(cx);
+        machine.common.attest_uncertified_blocks(history, cx);
+        machine.on_new_certificate(cx);
         machine
     }
 
@@ -79,7 +79,7 @@ impl Rules for Zab {
         let base =
             self.settled.clone().map(|certificate| Record::Base { point: self.log.base(), certificate });
         let settled = self.common.executed.min(self.settled());
-        let bodies = self.common.bodies.begin_anew_above(settled);
+        let bodies = self.common.bodies.compact_above(settled);
         let bodies = bodies.map(|(slot, payload)| Record::Body { slot, payload });
         let log = self.log.above(Slot(0)).map(Record::Logged);
         let (epoch, leader) = self.accepted;
@@ -105,7 +105,7 @@ impl Rules for Zab {
         self.describe()
     }
 
-    fn hear(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
+    fn handle_message(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
         let is_shared = message.epoch().is_some_and(|epoch| self.shares_epoch(from, epoch, cx));
         match message {
             Message::Vote(vote) => self.on_vote(from, vote, cx),
@@ -119,8 +119,8 @@ impl Rules for Zab {
             Message::Attestation(attestation) => self.count_attestation(attestation, cx),
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
             Message::Standing(sync_status) => {
-                if self.common.may_help(from.peer(), cx.now()) {
-                    self.common.show_certificate(from.peer(), sync_status.certified, cx);
+                if self.common.may_respond_to_status(from.peer(), cx.now()) {
+                    self.common.send_newer_certificate(from.peer(), sync_status.certified, cx);
                 }
             }
             // All other messages count only between a leader and its followers.
@@ -142,14 +142,14 @@ impl Rules for Zab {
         self.propose(payload, cx);
     }
 
-    fn on_moved(&mut self, _: bool, cx: &mut Cx<'_>) {
+    fn on_blocks_stored(&mut self, _: bool, cx: &mut Cx<'_>) {
         self.timers.made_progress();
-        self.on_settled(cx);
+        self.on_new_certificate(cx);
     }
 
     /// Trims the log using the newest certificate for a locally committed slot. A certificate beyond the
     /// commit index is kept until its slot is committed, even if newer certificates arrive.
-    fn on_settled(&mut self, _: &mut Cx<'_>) {
+    fn on_new_certificate(&mut self, _: &mut Cx<'_>) {
         for _ in 0..2 {
             let newest = || self.common.attestations.newest().cloned();
             let next = self.unsettled.take().or_else(newest).filter(|next| next.slot() > self.settled());
@@ -161,10 +161,10 @@ impl Rules for Zab {
         let done = self.common.executed.min(self.settled());
         let floor = Slot(done.0.saturating_sub(self.common.limits().retained_slots));
         self.log.trim(floor);
-        self.common.forget(done, floor);
+        self.common.prune(done, floor);
     }
 
-    fn pursue(&mut self, cx: &mut Cx<'_>) {
+    fn after_input(&mut self, cx: &mut Cx<'_>) {
         self.take_history(cx);
         self.log_waiting(cx);
         if self.common.deliver(cx) {
@@ -175,7 +175,7 @@ impl Rules for Zab {
         self.common.progress.note_open(last > self.committed, cx.now());
         self.give_up_stalled_leader(cx);
         if self.next_zxid().is_some() {
-            self.common.ask_pool_as_leader(Slot(last.0 + 1), cx);
+            self.common.request_payload_as_leader(Slot(last.0 + 1), cx);
         } else if self.may_propose() && last <= self.common.delivered && !mutant!("zab-1-epoch-without-end") {
             // The counter is used up, and so is the epoch (ZAB-1).
             self.look(cx);
@@ -206,7 +206,7 @@ impl Rules for Zab {
             return;
         }
         let Some(certificate) = self.missing_blocks(cx.now()).cloned() else {
-            return self.common.watch_for_lag(cx.now());
+            return self.common.schedule_fetch_if_behind(cx.now());
         };
         // The log may lack these blocks, or have others. So a restart must not take it for what was executed.
         if !std::mem::replace(&mut self.is_beyond_log, true) {
@@ -233,7 +233,7 @@ impl Rules for Zab {
 
     /// Retransmits the election, follower or leader messages of this member's current role. The function
     /// sends those itself, so it returns only this member's progress report for the caller to send.
-    fn pending(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
+    fn pending_messages(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         match &mut self.role {
             Role::Looking(looking) => {
                 looking.said = None;
@@ -252,7 +252,7 @@ impl Rules for Zab {
 }
 
 impl Zab {
-    fn remember(&mut self, record: Record) {
+    fn replay_record(&mut self, record: Record) {
         match record {
             Record::Accepted { epoch, leader } => self.accepted = (epoch, leader),
             Record::Body { slot, payload } => self.common.bodies.restore(payload, slot),
@@ -264,7 +264,7 @@ impl Zab {
             }
             Record::Fetching => self.is_beyond_log = true,
             Record::Logged(entry) => {
-                self.common.bodies.extend_to(entry.digest, entry.slot);
+                self.common.bodies.retain_through(entry.digest, entry.slot);
                 self.log.push(entry);
             }
             Record::Current(epoch) => (self.current, self.is_beyond_log) = (epoch, false),

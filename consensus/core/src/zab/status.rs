@@ -97,13 +97,13 @@ impl Zab {
             ("failed_attempts", self.timers.failed.to_string()),
             ("timeout_ms", self.timers.timeout_ms(self.common.limits()).to_string()),
         ];
-        let waits_for = self.common.waits_for(self.attempt());
+        let waits_for = self.common.waits_for(self.describe_leader_change());
         self.common.status::<Self>(waits_for.unwrap_or_else(|| self.waits_for()), own, back_off)
     }
 
     /// Describes what election, discovery or synchronisation is waiting for. Returns `None` in the broadcast
     /// phase.
-    fn attempt(&self) -> Option<String> {
+    fn describe_leader_change(&self) -> Option<String> {
         let phase = self.phase();
         let quorum = self.common.quorum();
         if phase == "broadcast" {

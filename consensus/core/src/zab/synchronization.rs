@@ -76,7 +76,7 @@ impl Zab {
             // A quorum had these transactions, so no leader's history may lack them (ZAB-8).
             let slot = self.committed;
             let theirs = format!("a history that leaves it at {}", basis.point());
-            return self.common.diverge(slot, "a committed transaction".to_owned(), theirs, cx);
+            return self.common.halt_on_divergence(slot, "a committed transaction".to_owned(), theirs, cx);
         }
         if mutant!("zab-4643-epoch-before-log") {
             self.persist(Record::Current(epoch), cx);
@@ -85,7 +85,7 @@ impl Zab {
             if self.common.bodies.get(entry.digest).is_none() {
                 self.want_body(entry.digest, entry.slot, cx);
             }
-            self.common.bodies.extend_to(entry.digest, entry.slot);
+            self.common.bodies.retain_through(entry.digest, entry.slot);
         }
         if let Role::Following(following) = &mut self.role {
             following.staged = Some(Staged { basis, entries, since });
@@ -150,7 +150,7 @@ impl Zab {
             |slot, digest| slot <= base || log.get(slot).is_some_and(|entry| entry.digest == digest);
         let lost = self.common.proposing.retain(is_kept);
         if !mutant!("zab-8-cut-off-and-not-free") {
-            self.common.give_up(lost, cx);
+            self.common.abandon_payloads(lost, cx);
         }
         let is_whole = self.log.has(end) || end.slot <= self.log.base().slot;
         assert!(is_whole, "the epoch is written after the history: {end} is missing");

@@ -15,7 +15,7 @@ use crate::time::Time;
 /// The timers of censorship detection. They determine when this member forwards an overdue transaction to the
 /// leader, and exclude time spent executing slow blocks.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Watch {
+pub(crate) struct CensorshipTimers {
     /// When a slot was last passed to the ledger, or executed.
     pub(super) moved_at: Time,
     /// When the ledger began executing its current blocks.
@@ -33,7 +33,7 @@ pub(crate) struct Watch {
     pub(super) due: Option<Time>,
 }
 
-impl Watch {
+impl CensorshipTimers {
     /// Returns the current leader, or `None` if this member leads or there is no single proposer.
     pub(super) fn leader(&self) -> Option<MemberIndex> {
         self.leader.map(|(leader, _)| leader)
@@ -49,42 +49,42 @@ impl Common {
     /// Returns how long the ledger took to execute its last blocks. The leader needs about as long before it
     /// can propose again.
     pub(crate) fn execution_ms(&self) -> u64 {
-        self.watch.busy_ms
+        self.censorship.busy_ms
     }
 
     /// Updates the progress timers when a decided block is passed to the ledger for execution.
-    pub(super) fn watch_delivery(&mut self, now: Time) {
+    pub(super) fn note_delivery(&mut self, now: Time) {
         if self.delivered == self.executed {
-            self.watch.busy_since = now;
-            self.watch.busy_ms = 0;
+            self.censorship.busy_since = now;
+            self.censorship.busy_ms = 0;
             if let Some(oldest) = self.proposing.demand.oldest_since {
-                self.timeout.decided_after(now.ms_since(oldest.max(self.watch.moved_at)), now);
+                self.timeout.record_decision_time(now.ms_since(oldest.max(self.censorship.moved_at)), now);
             }
         }
-        self.watch.moved_at = now;
+        self.censorship.moved_at = now;
     }
 
     /// Updates the progress timers when the ledger has executed a block and stored it durably.
-    pub(super) fn watch_execution(&mut self, now: Time) {
-        let took_ms = now.ms_since(self.watch.busy_since);
-        if took_ms >= self.heavy_ms() && !mutant!("gen-14-timers-run-on") {
+    pub(super) fn note_execution(&mut self, now: Time) {
+        let took_ms = now.ms_since(self.censorship.busy_since);
+        if took_ms >= self.slow_block_ms() && !mutant!("gen-14-timers-run-on") {
             let from = self.turn_since().unwrap_or(now);
-            self.watch.excused_until = from.plus_ms(took_ms).min(now);
-            self.watch.busy_ms = took_ms.min(self.limits().timeout_cap_ms);
+            self.censorship.excused_until = from.plus_ms(took_ms).min(now);
+            self.censorship.busy_ms = took_ms.min(self.limits().timeout_cap_ms);
         }
-        self.watch.busy_since = now;
-        self.watch.moved_at = now;
+        self.censorship.busy_since = now;
+        self.censorship.moved_at = now;
     }
 
     /// Returns the execution time from which a block extends the leader's deadline for including pending
     /// transactions. Faster blocks do not extend it, or a Byzantine leader could postpone the deadline for
     /// free with empty blocks.
-    fn heavy_ms(&self) -> u64 {
+    fn slow_block_ms(&self) -> u64 {
         (self.limits().base_timeout_ms / 4).max(1)
     }
 
     fn turn_since(&self) -> Option<Time> {
-        self.proposing.demand.turn_since.map(|since| since.max(self.watch.excused_until))
+        self.proposing.demand.turn_since.map(|since| since.max(self.censorship.excused_until))
     }
 
     /// Returns when the longest-waiting sender in the mempool will have waited `ms`, counted from no earlier
@@ -92,37 +92,38 @@ impl Common {
     ///
     /// Returns `None` if no sender is waiting, or if the timer is paused because this member is executing a
     /// slow block.
-    pub(crate) fn turn_has_waited(&self, ms: u64, began: Time) -> Option<Time> {
+    pub(crate) fn turn_deadline(&self, ms: u64, began: Time) -> Option<Time> {
         let due = self.turn_since()?.max(began).plus_ms(ms);
-        let is_paused = self.is_executing() && self.watch.busy_since.plus_ms(self.heavy_ms()) <= due;
+        let is_paused =
+            self.is_executing() && self.censorship.busy_since.plus_ms(self.slow_block_ms()) <= due;
         (!is_paused).then_some(due)
     }
 
     /// Asks the node to forward the longest-waiting sender's transaction to the leader, so that the leader
     /// has no excuse to omit it. This happens after half a timeout of waiting, and then once per timeout.
-    pub(super) fn urge<P: CommitteeProtocol>(
+    pub(super) fn urge_leader_if_due<P: CommitteeProtocol>(
         &mut self,
         leader: Option<MemberIndex>,
         cx: &mut Context<'_, P>,
     ) {
         let now = cx.now();
         let timeout_ms = self.limits().base_timeout_ms.max(1);
-        self.watch.due = None;
+        self.censorship.due = None;
         let is_asked = self.votes() && self.ended_at.is_none() && !mutant!("gen-16-no-urge");
         let Some(leader) = leader.filter(|leader| is_asked && Some(*leader) != self.me()) else {
-            self.watch.leader = None;
+            self.censorship.leader = None;
             return;
         };
-        self.watch.leader.take_if(|(known, _)| *known != leader);
-        let (_, began) = *self.watch.leader.get_or_insert((leader, now));
-        let Some(first) = self.turn_has_waited(timeout_ms / 2, began) else { return };
-        let again = self.watch.urged_at.filter(|at| *at >= first).map(|at| at.plus_ms(timeout_ms));
+        self.censorship.leader.take_if(|(known, _)| *known != leader);
+        let (_, began) = *self.censorship.leader.get_or_insert((leader, now));
+        let Some(first) = self.turn_deadline(timeout_ms / 2, began) else { return };
+        let again = self.censorship.urged_at.filter(|at| *at >= first).map(|at| at.plus_ms(timeout_ms));
         let mut due = again.unwrap_or(first);
         if due <= now {
             cx.tell(Event::Urge { leader });
-            self.watch.urged_at = Some(now);
+            self.censorship.urged_at = Some(now);
             due = now.plus_ms(timeout_ms);
         }
-        self.watch.due = Some(due);
+        self.censorship.due = Some(due);
     }
 }

@@ -14,7 +14,7 @@ use crate::time::Time;
 
 /// The deadlines for retransmissions and block fetches.
 #[derive(Debug, Clone)]
-pub(crate) struct Repeats {
+pub(crate) struct RetransmissionTimers {
     /// The time of the next retransmission or progress report.
     tick_at: Time,
     /// The current retransmission interval in milliseconds, or 0 if no retransmission is scheduled.
@@ -28,13 +28,13 @@ pub(crate) struct Repeats {
     fetching_since: Option<Time>,
 }
 
-impl Repeats {
+impl RetransmissionTimers {
     pub(crate) fn new(now: Time) -> Self {
         Self { tick_at: now, pause_ms: 0, fetch_at: None, failed_fetches: 0, fetching_since: None }
     }
 
     /// Returns the earlier of the retransmission deadline and the fetch deadline.
-    pub(crate) fn next(&self) -> Time {
+    pub(crate) fn next_deadline(&self) -> Time {
         self.fetch_at.map_or(self.tick_at, |at| at.min(self.tick_at))
     }
 
@@ -45,18 +45,18 @@ impl Repeats {
     }
 
     /// Resets the retransmission back-off, after progress or when different messages become pending.
-    pub(crate) fn begin_anew(&mut self) {
+    pub(crate) fn reset_back_off(&mut self) {
         self.pause_ms = 0;
     }
 
     /// Makes the next retransmission due immediately.
-    pub(crate) fn hurry(&mut self, now: Time) {
+    pub(crate) fn schedule_now(&mut self, now: Time) {
         self.pause_ms = 0;
         self.tick_at = self.tick_at.min(now);
     }
 
     /// Schedules the next retransmission no later than `at`.
-    pub(crate) fn come_by(&mut self, at: Time) {
+    pub(crate) fn schedule_by(&mut self, at: Time) {
         self.tick_at = self.tick_at.min(at);
     }
 
@@ -66,14 +66,19 @@ impl Repeats {
     }
 
     /// Schedules the first retransmission of newly pending messages.
-    pub(crate) fn begin<P: Protocol>(&mut self, config: &Config, cx: &mut Context<'_, P>) {
+    pub(crate) fn schedule_first<P: Protocol>(&mut self, config: &Config, cx: &mut Context<'_, P>) {
         self.pause_ms = first_pause_ms(&config.limits, config.committee.len());
         self.tick_at = self.tick_at.min(cx.now().plus_ms(jittered(self.pause_ms, cx.random())));
     }
 
     /// Schedules the next retransmission with a doubled interval, or the next progress report if nothing is
     /// pending.
-    pub(crate) fn go_on<P: Protocol>(&mut self, is_pending: bool, limits: &Limits, cx: &mut Context<'_, P>) {
+    pub(crate) fn schedule_next<P: Protocol>(
+        &mut self,
+        is_pending: bool,
+        limits: &Limits,
+        cx: &mut Context<'_, P>,
+    ) {
         let cap_ms = (limits.pulse_ms() / 2).max(1);
         self.pause_ms = if is_pending { self.pause_ms.saturating_mul(2).clamp(1, cap_ms) } else { 0 };
         let wait_ms = if is_pending { self.pause_ms } else { limits.heartbeat_ms };
@@ -95,7 +100,7 @@ impl Repeats {
     pub(crate) fn end_fetch(&mut self, limits: &Limits, now: Time) {
         let usual_ms = limits.pulse_ms() / 2;
         if self.pause_for_fetch_ms(limits, now) > usual_ms {
-            self.come_by(now.plus_ms(usual_ms));
+            self.schedule_by(now.plus_ms(usual_ms));
         }
         self.fetching_since = None;
     }
@@ -117,7 +122,7 @@ impl Repeats {
     }
 
     /// Ends the fetch back-off early, because a member that has just connected may have the missing blocks.
-    pub(crate) fn fetch_again(&mut self, now: Time) {
+    pub(crate) fn end_fetch_back_off(&mut self, now: Time) {
         if self.failed_fetches > 0 {
             self.fetch_at = self.fetch_at.map(|at| at.min(now));
         }
@@ -155,11 +160,11 @@ mod tests {
     #[test]
     fn a_long_fetch_makes_retransmissions_rare_until_it_ends() {
         let limits = Limits::default();
-        let mut repeats = Repeats::new(Time(0).plus_ms(100_000));
+        let mut repeats = RetransmissionTimers::new(Time(0).plus_ms(100_000));
         repeats.begin_fetch(Time(0));
         let pauses = [100, 4_000, 60_000].map(|ms| repeats.pause_for_fetch_ms(&limits, Time(0).plus_ms(ms)));
         assert_eq!(pauses, [50, 2_000, 6_400]);
         repeats.end_fetch(&limits, Time(0).plus_ms(60_000));
-        assert_eq!(repeats.next(), Time(0).plus_ms(60_200));
+        assert_eq!(repeats.next_deadline(), Time(0).plus_ms(60_200));
     }
 }

@@ -10,7 +10,7 @@ use super::{Bpcon, Cx};
 use crate::views::plan::plan;
 
 impl Bpcon {
-    pub(super) fn remember(&mut self, record: Record) {
+    pub(super) fn replay_record(&mut self, record: Record) {
         match record {
             Record::Body { slot, payload } => self.common.bodies.restore(payload, slot),
             Record::Echoed(vote) => {
@@ -48,7 +48,7 @@ impl Bpcon {
     fn remember_vote(&mut self, vote: &Vote) -> Slot {
         let slot = vote.choice.slot;
         if let Some(digest) = vote.choice.digest {
-            self.common.bodies.extend_to(digest, slot);
+            self.common.bodies.retain_through(digest, slot);
         }
         // A rewritten journal starts with the NEW-BALLOT. Older proposals do not replace those of the ballot.
         let state = self.slots.entry(slot).or_default();
@@ -83,13 +83,13 @@ impl Bpcon {
     /// A PROMISE can report only votes within `window` slots of its certificate. Without this write, a
     /// restarted member might be unable to report its vote, because certificates are otherwise stored only
     /// with the block log, which may lag.
-    pub(super) fn anchor(&mut self, slot: Slot, cx: &mut Cx<'_>) {
-        let reach = self.anchored.0.saturating_add(self.common.limits().window);
+    pub(super) fn persist_checkpoint_for(&mut self, slot: Slot, cx: &mut Cx<'_>) {
+        let reach = self.durable_checkpoint.0.saturating_add(self.common.limits().window);
         if slot.0 <= reach || mutant!("bpx-4-no-anchor") {
             return;
         }
         if let Some(stable) = self.common.attestations.newest().cloned() {
-            self.anchored = stable.slot();
+            self.durable_checkpoint = stable.slot();
             self.persist(Record::Stable(stable), cx);
         }
     }

@@ -9,7 +9,7 @@ use super::{Cx, EPaxos, Instance, Lead, Touched};
 use crate::committee::Payload;
 
 impl EPaxos {
-    pub(super) fn remember(&mut self, record: Record, cx: &mut Cx<'_>) {
+    pub(super) fn replay_record(&mut self, record: Record, cx: &mut Cx<'_>) {
         match record {
             Record::Body { slot, payload } => self.common.bodies.restore(payload, slot),
             Record::Instance { id, state } => {

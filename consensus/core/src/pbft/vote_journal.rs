@@ -11,13 +11,13 @@ use super::{Cx, Pbft};
 use crate::views::plan::plan;
 
 impl Pbft {
-    pub(super) fn remember(&mut self, record: Record) {
+    pub(super) fn replay_record(&mut self, record: Record) {
         match record {
             Record::Body { slot, payload } => self.common.bodies.restore(payload, slot),
             Record::Accepted(vote) => {
                 let slot = vote.choice.slot;
                 if let Some(digest) = vote.choice.digest {
-                    self.common.bodies.extend_to(digest, slot);
+                    self.common.bodies.retain_through(digest, slot);
                 }
                 let state = self.slots.entry(slot).or_default();
                 state.accepted = Some(vote);
@@ -81,13 +81,13 @@ impl Pbft {
     /// A VIEW-CHANGE can report only votes within `window` slots of its checkpoint. Without this write, a
     /// restarted member might be unable to report its vote, because checkpoints are otherwise stored only
     /// with the block log, which may lag.
-    pub(super) fn anchor(&mut self, slot: Slot, cx: &mut Cx<'_>) {
-        let reach = self.anchored.0.saturating_add(self.common.limits().window);
+    pub(super) fn persist_checkpoint_for(&mut self, slot: Slot, cx: &mut Cx<'_>) {
+        let reach = self.durable_checkpoint.0.saturating_add(self.common.limits().window);
         if slot.0 <= reach || mutant!("pbft-7-no-anchor") {
             return;
         }
         if let Some(stable) = self.common.attestations.newest().cloned() {
-            self.anchored = stable.slot();
+            self.durable_checkpoint = stable.slot();
             self.persist(Record::Stable(stable), cx);
         }
     }
