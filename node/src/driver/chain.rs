@@ -16,43 +16,43 @@ use tokio::sync::watch;
 
 use super::abandoned::AbandonedBranches;
 use super::clock::Clock;
-use super::recent::Recent;
+use super::recent::RecentChanges;
 use super::storage::block_log::SharedBlocks;
 use super::storage::disk::NodeDisk;
-use super::storage::jobs::Jobs;
+use super::storage::jobs::JobTracker;
 use super::storage::watched::{WatchedBlock, WatchedBlocks, WatchedFile};
 use crate::rpc::backend::Tips;
 use crate::rpc::changes::BlockTree;
 use crate::rpc::types::Cursor;
 
 /// Read access to the chain, shared between the node's threads.
-pub(super) struct Chain {
+pub(super) struct SharedChain {
     reader: Reader<SharedBlocks<NodeDisk>>,
     blocks: SharedBlocks<NodeDisk>,
     tips: watch::Sender<Tips>,
     /// Serialises the notifications of the head block and the last settled block. Both the consensus thread
     /// and the execution thread send them, and an older value must not overwrite a newer one.
     publishing: Mutex<()>,
-    settling: Settling,
+    settling: SettlementRule,
     /// The height up to which the best chain is synced to disk. Readers see a block before its sync.
     durable: AtomicU64,
     /// The recent leader changes and recently reverted blocks.
-    pub(super) recent: Recent,
+    pub(super) recent: RecentChanges,
     pub(super) abandoned: AbandonedBranches,
     /// Tracks failures of the background storage jobs.
-    pub(super) jobs: Jobs,
+    pub(super) jobs: JobTracker,
 }
 
 /// The rule that decides when a block counts as settled.
-enum Settling {
+enum SettlementRule {
     /// Under proof of work, blocks settle by depth and work, which does not prevent a deeper reorganisation.
-    Mined(Box<Mined>),
+    Mined(Box<PowSettlement>),
     /// Under a committee, blocks are final up to this height, which is that of the latest certificate.
     Certified(AtomicU64),
 }
 
 /// The state of settling under proof of work.
-struct Mined {
+struct PowSettlement {
     /// Covers all appended blocks, even before they are durable.
     settlement: RwLock<Settlement>,
     /// The heights as of the last commit.
@@ -60,7 +60,7 @@ struct Mined {
     watched_file: Mutex<WatchedFile>,
 }
 
-impl Mined {
+impl PowSettlement {
     fn reported(&self) -> MutexGuard<'_, SettledHeights> {
         self.reported.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -99,7 +99,7 @@ impl Mined {
     }
 }
 
-impl Chain {
+impl SharedChain {
     /// Creates a view of the chain in `reader`, whose data directory is `folder`. Under proof of work, `headers`
     /// must contain all headers from height 1 on.
     pub(super) fn new(
@@ -109,8 +109,8 @@ impl Chain {
         folder: &Path,
     ) -> Self {
         let settling = match reader.rules().ordering.has_committee() {
-            true => Settling::Certified(AtomicU64::new(0)),
-            false => Settling::Mined(Box::new(Mined::open(&reader, headers, folder))),
+            true => SettlementRule::Certified(AtomicU64::new(0)),
+            false => SettlementRule::Mined(Box::new(PowSettlement::open(&reader, headers, folder))),
         };
         let head = reader.head();
         let start = Cursor { height: head.height(), hash: head.hash };
@@ -121,9 +121,9 @@ impl Chain {
             publishing: Mutex::default(),
             settling,
             durable: AtomicU64::new(start.height.0),
-            recent: Recent::default(),
+            recent: RecentChanges::default(),
             abandoned: AbandonedBranches::default(),
-            jobs: Jobs::default(),
+            jobs: JobTracker::default(),
         };
         chain.publish();
         chain
@@ -140,8 +140,8 @@ impl Chain {
     }
 
     /// Updates the cumulative work after a block was appended.
-    pub(super) fn appended(&self, header: &Header, clock: &Clock) {
-        if let Settling::Mined(mined) = &self.settling {
+    pub(super) fn on_appended(&self, header: &Header, clock: &Clock) {
+        if let SettlementRule::Mined(mined) = &self.settling {
             mined.settlement_mut().append(header, clock.now(), clock.wall());
         }
     }
@@ -158,9 +158,9 @@ impl Chain {
     }
 
     /// Updates the cumulative work and the settled heights after all blocks above `height` were reverted.
-    pub(super) fn rewound(&self, height: Height) {
+    pub(super) fn on_rewound(&self, height: Height) {
         self.durable.fetch_min(height.0, Atomic::AcqRel);
-        let Settling::Mined(mined) = &self.settling else { return };
+        let SettlementRule::Mined(mined) = &self.settling else { return };
         mined.settlement_mut().rewind(height);
         // The remaining blocks need not be durable yet, so no height may rise here.
         let left = mined.settlement().heights();
@@ -172,16 +172,16 @@ impl Chain {
 
     /// Records that all appended blocks are durable, and notifies subscribers. Only the thread that owns the
     /// ledger may call this.
-    pub(super) fn committed(&self) {
+    pub(super) fn on_committed(&self) {
         self.durable.store(self.reader.head().height().0, Atomic::Release);
-        if let Settling::Mined(mined) = &self.settling {
+        if let SettlementRule::Mined(mined) = &self.settling {
             self.store_watched_blocks(mined);
             *mined.reported() = mined.settlement().heights();
         }
         self.publish();
     }
 
-    fn store_watched_blocks(&self, mined: &Mined) {
+    fn store_watched_blocks(&self, mined: &PowSettlement) {
         let Some(watched) = mined.settlement().watched() else { return };
         let block = |height| Some(WatchedBlock { height, hash: self.hash_at(height)? });
         if let (Some(safe), Some(settled)) = (block(watched.safe), block(watched.settled)) {
@@ -217,38 +217,40 @@ impl Chain {
     /// Returns the height of the last settled block.
     pub(super) fn settled_height(&self) -> Height {
         match &self.settling {
-            Settling::Mined(mined) => mined.reported().settled.min(self.durable_height()),
+            SettlementRule::Mined(mined) => mined.reported().settled.min(self.durable_height()),
             // The other members can certify a block before this node has synced it. A power failure would then
             // take a block from this node that it has reported as final.
-            Settling::Certified(height) => self.durable_height().min(Height(height.load(Atomic::Acquire))),
+            SettlementRule::Certified(height) => {
+                self.durable_height().min(Height(height.load(Atomic::Acquire)))
+            }
         }
     }
 
     /// Returns the height of the last settled block, without those that proof of work has settled only by time.
     pub(super) fn firmly_settled_height(&self) -> Height {
         match &self.settling {
-            Settling::Mined(mined) => mined.reported().settled_by_work.min(self.durable_height()),
-            Settling::Certified(_) => self.settled_height(),
+            SettlementRule::Mined(mined) => mined.reported().settled_by_work.min(self.durable_height()),
+            SettlementRule::Certified(_) => self.settled_height(),
         }
     }
 
     /// Returns the height of the `safe` block, which under a committee is the last certified block.
     pub(super) fn safe_height(&self) -> Height {
         match &self.settling {
-            Settling::Mined(mined) => mined.reported().safe.min(self.durable_height()),
-            Settling::Certified(_) => self.settled_height(),
+            SettlementRule::Mined(mined) => mined.reported().safe.min(self.durable_height()),
+            SettlementRule::Certified(_) => self.settled_height(),
         }
     }
 
     /// Returns the number of blocks that have the settled depth under proof of work, but lack the work.
     pub(super) fn blocks_lacking_work(&self) -> u64 {
-        let Settling::Mined(mined) = &self.settling else { return 0 };
+        let SettlementRule::Mined(mined) = &self.settling else { return 0 };
         mined.settlement().blocks_lacking_work()
     }
 
     /// Records that the committee has certified all blocks up to `height`, and notifies subscribers.
-    pub(super) fn certified(&self, height: Height) {
-        if let Settling::Certified(known) = &self.settling
+    pub(super) fn on_certified(&self, height: Height) {
+        if let SettlementRule::Certified(known) = &self.settling
             && known.fetch_max(height.0, Atomic::AcqRel) < height.0
         {
             self.publish();
@@ -257,7 +259,7 @@ impl Chain {
 
     /// Returns the cumulative work of the best chain up to `height`.
     pub(super) fn work_at(&self, height: Height) -> Option<U256> {
-        let Settling::Mined(mined) = &self.settling else { return Some(U256::ZERO) };
+        let SettlementRule::Mined(mined) = &self.settling else { return Some(U256::ZERO) };
         let settlement = mined.settlement();
         let recorded = height.min(settlement.height());
         let below = settlement.work_at(recorded)?.0;
@@ -286,7 +288,7 @@ impl Chain {
     }
 }
 
-impl Chain {
+impl SharedChain {
     /// Looks up a block by hash, including reverted blocks that are still in the log.
     ///
     /// # Errors
@@ -304,7 +306,7 @@ impl Chain {
     }
 }
 
-impl BlockTree for Chain {
+impl BlockTree for SharedChain {
     fn parent(&self, hash: BlockHash) -> Option<(Height, BlockHash)> {
         if let Some(block) = self.reader.recent_block(&hash) {
             return Some((block.height(), block.header.parent));
@@ -360,16 +362,16 @@ mod tests {
     fn a_certified_block_is_neither_final_nor_announced_before_its_sync() {
         let folder = tempfile::tempdir().unwrap();
         let (mut ledger, blocks) = open_ledger(&folder);
-        let chain = Chain::new(ledger.reader(), blocks, &[], folder.path());
+        let chain = SharedChain::new(ledger.reader(), blocks, &[], folder.path());
         let reported = || {
             let tips = *chain.tips().borrow();
             [chain.settled_height(), chain.safe_height(), tips.settled.height, tips.head.height]
         };
         append_empty_block(&mut ledger);
-        chain.certified(Height(1));
+        chain.on_certified(Height(1));
         assert_eq!(reported(), [Height(0); 4]);
         ledger.commit().unwrap();
-        chain.committed();
+        chain.on_committed();
         assert_eq!(reported(), [Height(1); 4]);
     }
 
@@ -382,11 +384,11 @@ mod tests {
             ledger.commit().unwrap();
         }
         for _ in 0..200 {
-            let chain = Chain::new(ledger.reader(), blocks.clone(), &[], folder.path());
+            let chain = SharedChain::new(ledger.reader(), blocks.clone(), &[], folder.path());
             std::thread::scope(|scope| {
                 let ordering = scope.spawn(|| {
                     for height in (1..=200).map(Height) {
-                        chain.certified(height);
+                        chain.on_certified(height);
                         assert_eq!(chain.tips().borrow().settled.height, height);
                     }
                 });

@@ -15,15 +15,15 @@ const BATCHES_AHEAD: usize = 2;
 
 /// Precomputed signature verification results, in the order in which the ledger requests them. The ledger
 /// itself verifies any transaction that has no matching result.
-pub(super) struct Checked<I>(RefCell<I>);
+pub(super) struct PrecomputedVerdicts<I>(RefCell<I>);
 
-impl<I> Checked<I> {
+impl<I> PrecomputedVerdicts<I> {
     pub(super) fn new(verdicts: impl IntoIterator<IntoIter = I>) -> Self {
         Self(RefCell::new(verdicts.into_iter()))
     }
 }
 
-impl<E, I: Iterator<Item = Result<VerifiedTransaction, E>>> AlreadyVerified for Checked<I> {
+impl<E, I: Iterator<Item = Result<VerifiedTransaction, E>>> AlreadyVerified for PrecomputedVerdicts<I> {
     fn verified(&self, transaction: &Transaction) -> Option<VerifiedTransaction> {
         self.0.borrow_mut().next()?.ok().filter(|checked| checked.transaction() == transaction)
     }
@@ -51,7 +51,7 @@ pub(super) fn check_ahead<'a, T>(
     std::thread::scope(|scope| {
         // If the thread cannot be spawned, the ledger verifies all signatures itself.
         let _thread = std::thread::Builder::new().spawn_scoped(scope, check);
-        execute(&Checked::new(batches.into_iter().flatten()))
+        execute(&PrecomputedVerdicts::new(batches.into_iter().flatten()))
     })
 }
 

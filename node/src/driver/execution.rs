@@ -3,7 +3,7 @@
 //! Commands arrive in order through one bounded queue. Blocks that are appended together are committed as a
 //! group, with one sync. Only after the sync is the mempool moved to the new tip, and are subscribers and the
 //! consensus thread notified, so `Executed` implies durable. Protocol-specific tasks are handled by a
-//! [`Worker`]: `pow::execution` under proof of work, and `committee::execution` under a committee.
+//! [`LedgerWorker`]: `pow::execution` under proof of work, and `committee::execution` under a committee.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -16,11 +16,11 @@ use synod_types::{
     Address, B256, BlockHash, Height, Position, Transaction, TransactionId, VerifiedTransaction,
 };
 
-use super::chain::Chain;
-use super::check_ahead::Checked;
+use super::chain::SharedChain;
+use super::check_ahead::PrecomputedVerdicts;
 use super::clock::Clock;
 use super::intake::Intake;
-use super::stop::Stop;
+use super::stop::StopHandle;
 use super::storage::block_log::SharedBlocks;
 use super::storage::disk::NodeDisk;
 use super::tip_log::TipLog;
@@ -31,7 +31,7 @@ use crate::mempool::Changed;
 pub(super) const COMMAND_QUEUE: usize = 256;
 
 /// A command for the ledger's thread.
-pub(super) enum Command<T> {
+pub(super) enum LedgerCommand<T> {
     /// A protocol-specific task, such as appending a block.
     Task(T),
     /// Requests a Merkle proof of an account at the chain tip.
@@ -69,7 +69,7 @@ pub(super) enum ExecutionError {
 }
 
 /// The protocol-specific part of the ledger's thread.
-pub(super) trait Worker: Send + 'static {
+pub(super) trait LedgerWorker: Send + 'static {
     type Protocol: Protocol;
     type Task: Send + 'static;
 
@@ -88,29 +88,29 @@ pub(super) trait Worker: Send + 'static {
 pub(super) struct LedgerContext<P: Protocol> {
     pub(super) ledger: Ledger<SharedBlocks<NodeDisk>>,
     /// The shared read-only view of the chain.
-    pub(super) chain: Arc<Chain>,
+    pub(super) chain: Arc<SharedChain>,
     pub(super) intake: Intake,
     /// Sends task results to the consensus thread.
     pub(super) answers: Sender<Input<P>>,
     pub(super) clock: Clock,
     /// Executed blocks that are not committed yet.
-    pub(super) group: Group,
+    pub(super) uncommitted: UncommittedBlocks,
     pub(super) tip_log: TipLog,
 }
 
 /// The thread that owns the ledger and executes blocks.
-pub(super) struct ExecutionThread<W: Worker> {
+pub(super) struct ExecutionThread<W: LedgerWorker> {
     pub(super) context: LedgerContext<W::Protocol>,
     pub(super) worker: W,
-    pub(super) commands: Receiver<Command<W::Task>>,
+    pub(super) commands: Receiver<LedgerCommand<W::Task>>,
     /// The node's shutdown handle.
-    pub(super) stop: Stop,
+    pub(super) stop: StopHandle,
 }
 
 /// The chain changes made since the last disk sync: appended blocks and, after a reorganisation, reverted
 /// ones. They are committed together.
 #[derive(Default)]
-pub(super) struct Group {
+pub(super) struct UncommittedBlocks {
     executed: Vec<(Position, BlockHash)>,
     included: Vec<(Address, TransactionId)>,
     reverted: Vec<VerifiedTransaction>,
@@ -118,23 +118,23 @@ pub(super) struct Group {
     /// proposals until the commit has removed their transactions, so that no transaction is proposed twice.
     payloads: Vec<B256>,
     /// The accounts that the uncommitted blocks modified.
-    written: Written,
+    written: ModifiedAccounts,
     changed: bool,
 }
 
 /// The accounts that a group of blocks modified, if known.
-enum Written {
+enum ModifiedAccounts {
     These(Vec<Address>),
     Unknown,
 }
 
-impl Default for Written {
+impl Default for ModifiedAccounts {
     fn default() -> Self {
         Self::These(Vec::new())
     }
 }
 
-impl Written {
+impl ModifiedAccounts {
     fn add(&mut self, executed: &Executed) {
         match (&mut *self, &executed.diff) {
             (Self::These(accounts), Some(diff)) => {
@@ -147,7 +147,7 @@ impl Written {
 
 impl<W> ExecutionThread<W>
 where
-    W: Worker,
+    W: LedgerWorker,
     Input<W::Protocol>: Send,
 {
     /// Starts the `execution` thread. When it exits normally, the results of all commands that it performed
@@ -169,7 +169,7 @@ where
         }
     }
 
-    fn next_command(&self) -> Option<Command<W::Task>> {
+    fn next_command(&self) -> Option<LedgerCommand<W::Task>> {
         select! {
             recv(self.commands) -> command => command.ok(),
             recv(self.stop.signal()) -> _ => None,
@@ -184,11 +184,11 @@ where
         Ok(())
     }
 
-    fn carry_out(&mut self, command: Command<W::Task>) -> Result<(), ExecutionError> {
+    fn carry_out(&mut self, command: LedgerCommand<W::Task>) -> Result<(), ExecutionError> {
         match command {
-            Command::Task(task) => self.worker.carry_out(task, &mut self.context),
+            LedgerCommand::Task(task) => self.worker.carry_out(task, &mut self.context),
             // Commit first, so that the proof never refers to a block that is not durable.
-            Command::Prove { address, reply } => {
+            LedgerCommand::Prove { address, reply } => {
                 self.context.commit()?;
                 // The reader may have disconnected.
                 let _ = reply.send(self.context.ledger.proof(&address));
@@ -204,39 +204,39 @@ where
 {
     /// Records a newly appended tip block for the next commit. `asked` is the block's epoch and slot if the
     /// consensus thread requested the append. That thread is then notified once the block is durable.
-    pub(super) fn appended(&mut self, executed: &Executed, asked: Option<Position>) {
-        self.group.included.extend(executed.transactions.iter().map(|one| (one.sender, one.id)));
-        self.group.executed.extend(asked.map(|position| (position, executed.hash)));
-        self.group.written.add(executed);
-        self.group.changed = true;
-        self.chain.appended(&executed.header, &self.clock);
+    pub(super) fn note_appended(&mut self, executed: &Executed, asked: Option<Position>) {
+        self.uncommitted.included.extend(executed.transactions.iter().map(|one| (one.sender, one.id)));
+        self.uncommitted.executed.extend(asked.map(|position| (position, executed.hash)));
+        self.uncommitted.written.add(executed);
+        self.uncommitted.changed = true;
+        self.chain.on_appended(&executed.header, &self.clock);
     }
 
     /// Records the digest of the proposal from which the new tip block was built, so that the mempool stops
     /// tracking the proposal at the next commit.
-    pub(super) fn decided(&mut self, digest: B256) {
-        self.group.payloads.push(digest);
+    pub(super) fn note_decided(&mut self, digest: B256) {
+        self.uncommitted.payloads.push(digest);
     }
 
     /// Records that all blocks above `height` were reverted. `reverted` holds their transactions.
-    pub(super) fn rewound(&mut self, height: Height, reverted: Vec<VerifiedTransaction>) {
-        self.chain.rewound(height);
-        self.group.reverted.extend(reverted);
-        self.group.written = Written::Unknown;
-        self.group.changed = true;
+    pub(super) fn note_rewound(&mut self, height: Height, reverted: Vec<VerifiedTransaction>) {
+        self.chain.on_rewound(height);
+        self.uncommitted.reverted.extend(reverted);
+        self.uncommitted.written = ModifiedAccounts::Unknown;
+        self.uncommitted.changed = true;
     }
 
     /// Syncs the uncommitted blocks to disk, and then notifies the mempool, subscribers and the consensus
     /// thread.
     pub(super) fn commit(&mut self) -> Result<(), ExecutionError> {
-        if !self.group.changed {
+        if !self.uncommitted.changed {
             return Ok(());
         }
         self.ledger.commit()?;
-        let group = std::mem::take(&mut self.group);
+        let group = std::mem::take(&mut self.uncommitted);
         self.publish(&group.included, group.reverted, group.written, &group.payloads);
         for (position, block_hash) in group.executed {
-            self.answer(Input::Executed { position, block_hash });
+            self.send_result(Input::Executed { position, block_hash });
         }
         Ok(())
     }
@@ -245,36 +245,36 @@ where
         &mut self,
         included: &[(Address, TransactionId)],
         reverted: Vec<VerifiedTransaction>,
-        written: Written,
+        written: ModifiedAccounts,
         payloads: &[B256],
     ) {
         let head = self.ledger.head();
         let changed = match &written {
-            Written::These(accounts) => Changed::Accounts(accounts),
-            Written::Unknown => Changed::Unknown,
+            ModifiedAccounts::These(accounts) => Changed::Accounts(accounts),
+            ModifiedAccounts::Unknown => Changed::Unknown,
         };
         if !self.intake.pool.reset(&head.view, head.height(), included, reverted, changed).returned.is_empty()
         {
             self.intake.demand.report();
         }
-        payloads.iter().for_each(|digest| self.intake.pool.offer_ended(*digest));
-        self.chain.committed();
+        payloads.iter().for_each(|digest| self.intake.pool.end_proposal(*digest));
+        self.chain.on_committed();
         if self.ledger.rules().ordering.has_committee() {
             // A committee's timers depend on which transactions are still pending.
             self.intake.demand.report();
         }
-        self.tip_log.tell(&head);
+        self.tip_log.log_tip(&head);
     }
 
     /// Sends a task's result to the consensus thread.
-    pub(super) fn answer(&self, input: Input<P>) {
+    pub(super) fn send_result(&self, input: Input<P>) {
         // The send fails only if the node is shutting down.
         let _ = self.answers.send(input);
     }
 
     /// Verifies signatures with the mempool's verifier, which caches the transactions that it has already
     /// seen.
-    pub(super) fn checked(&self, transactions: Vec<Transaction>) -> impl AlreadyVerified + use<P> {
-        Checked::new(self.intake.signatures.verify(transactions))
+    pub(super) fn verify_signatures(&self, transactions: Vec<Transaction>) -> impl AlreadyVerified + use<P> {
+        PrecomputedVerdicts::new(self.intake.signatures.verify(transactions))
     }
 }

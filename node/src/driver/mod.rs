@@ -20,7 +20,7 @@
 //! | [`pow`], [`committee`] | the parts specific to proof of work and to committees |
 //! | [`intake`], [`execution`], [`shared`] | mempool admission; the thread that owns the ledger; shared handles |
 //! | [`storage`], [`chain`] | the logs on disk; read access to the chain |
-//! | [`error`], [`stop`], [`guard`], [`clock`], [`peers`], [`ordering`], [`views`] | startup errors; shutdown; the consensus thread; conversions to RPC types |
+//! | [`error`], [`stop`], [`supervisor`], [`clock`], [`peers`], [`ordering`], [`views`] | startup errors; shutdown; the consensus thread; conversions to RPC types |
 
 mod abandoned;
 mod answers;
@@ -32,7 +32,6 @@ mod clock;
 mod committee;
 mod error;
 mod execution;
-mod guard;
 mod inspect;
 mod intake;
 mod liar;
@@ -46,6 +45,7 @@ mod shared;
 mod start;
 mod stop;
 mod storage;
+mod supervisor;
 mod tip_log;
 mod views;
 
@@ -66,7 +66,7 @@ pub use self::committee::seat::commands::{MemberMemory, begin_seat, member_memor
 pub use self::committee::seat::commands::{
     RejoinError, begin_seat_in, has_votes, journal_fits_genesis, note_next_key, prepare_rejoin,
 };
-pub use self::committee::seat::voided::{has_lied, is_lying, void_votes};
+pub use self::committee::seat::quarantine::{has_lied, is_lying, void_votes};
 pub use self::committee::{check_payload, footprint_of, payload_of, payload_room, proposal_of};
 #[doc(hidden)]
 pub use self::error::panic_message;

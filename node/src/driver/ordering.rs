@@ -21,7 +21,7 @@ use tokio::sync::watch;
 
 use super::clock::Clock;
 use super::error::NodeError;
-use super::stop::Stop;
+use super::stop::StopHandle;
 
 /// The capacity of the consensus thread's queue of network messages.
 pub(super) const NETWORK_QUEUE: usize = 4096;
@@ -29,7 +29,7 @@ pub(super) const NETWORK_QUEUE: usize = 4096;
 pub(super) const ANSWER_QUEUE: usize = 4096;
 
 /// The maximum number of additional queued inputs that are processed before the journal is synced.
-const GROUP: usize = 64;
+const INPUTS_PER_SYNC: usize = 64;
 /// The minimum average interval at which the consensus thread publishes its status for the RPC. Building the
 /// status costs as much as handling a message, so it is rate-limited.
 const STATUS_PAUSE: Duration = Duration::from_millis(25);
@@ -58,7 +58,7 @@ pub trait RecordJournal<R>: Journal + Send + 'static {
 /// A summary of the mempool's pending transactions, which tells the consensus protocol when a block is
 /// needed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Demand {
+pub(super) struct PendingSummary {
     /// The time since which the oldest executable transaction has been pending.
     pub(super) oldest_since: Option<Time>,
     /// The time since which the leader has been expected to include a transaction of the longest-waiting
@@ -69,14 +69,14 @@ pub(super) struct Demand {
 }
 
 /// The replica, journal and input queue for the next epoch.
-pub(super) struct Next<P: Protocol, J> {
+pub(super) struct NextEpoch<P: Protocol, J> {
     pub(super) replica: Replica<P>,
     pub(super) journal: J,
     /// The new replica's queue of network messages. Messages queued for the old replica are dropped.
     pub(super) network: Receiver<Input<P>>,
 }
 
-impl<P: Protocol, J> Next<P, J> {
+impl<P: Protocol, J> NextEpoch<P, J> {
     fn into_parts(self) -> (Replica<P>, Option<J>, Receiver<Input<P>>) {
         (self.replica, Some(self.journal), self.network)
     }
@@ -84,19 +84,19 @@ impl<P: Protocol, J> Next<P, J> {
 
 /// A callback that starts the consensus state machine of the next epoch. It is called after the old epoch's
 /// vote journal has been closed, because the new epoch may reopen the same files.
-pub(super) type Begin<P, J> = Box<dyn FnOnce() -> Result<Next<P, J>, NodeError> + Send>;
+pub(super) type BeginEpoch<P, J> = Box<dyn FnOnce() -> Result<NextEpoch<P, J>, NodeError> + Send>;
 
 /// A callback that checks, after each consensus step, whether the current epoch has ended. If so, it returns
 /// a function that starts the next epoch's state machine. Any actions of the old state machine that are still
 /// waiting for queue space are then discarded.
-pub(super) type Successor<P, J> = Box<dyn FnMut(&Replica<P>) -> Option<Begin<P, J>> + Send>;
+pub(super) type EpochEndHook<P, J> = Box<dyn FnMut(&Replica<P>) -> Option<BeginEpoch<P, J>> + Send>;
 
 /// A mailbox through which the mempool tells the consensus thread the size and age of its pending
 /// transactions. It holds one value, so the newest report is never dropped as it could be from a full queue.
 /// With a stale report, a validator might expect a block from a leader that has nothing to propose.
 #[derive(Debug, Clone)]
 pub(super) struct DemandBoard {
-    newest: Arc<Mutex<Option<Demand>>>,
+    newest: Arc<Mutex<Option<PendingSummary>>>,
     signal: Sender<()>,
 }
 
@@ -104,7 +104,7 @@ impl DemandBoard {
     /// Publishes the size and age of the pending transactions, replacing any unread report. The caller must
     /// hold a lock from reading the mempool until this call returns, so that an older report cannot overwrite
     /// a newer one.
-    pub(super) fn write(&self, demand: Demand) {
+    pub(super) fn write(&self, demand: PendingSummary) {
         *self.newest.lock().unwrap_or_else(PoisonError::into_inner) = Some(demand);
         // If the channel is full, a notification is already pending.
         let _ = self.signal.try_send(());
@@ -112,7 +112,7 @@ impl DemandBoard {
 }
 
 /// The sending ends of the consensus thread's input queues.
-pub(super) struct Inputs<P: Protocol> {
+pub(super) struct OrderingInputs<P: Protocol> {
     /// The queue for peers' messages and connection events.
     pub(super) network: Sender<Input<P>>,
     /// The queue for task results from the node's other threads.
@@ -121,26 +121,26 @@ pub(super) struct Inputs<P: Protocol> {
     pub(super) demand: DemandBoard,
 }
 
-impl<P: Protocol> Clone for Inputs<P> {
+impl<P: Protocol> Clone for OrderingInputs<P> {
     fn clone(&self) -> Self {
         Self { network: self.network.clone(), answers: self.answers.clone(), demand: self.demand.clone() }
     }
 }
 
-/// The receiving ends of [`Inputs`].
-pub(super) struct Inbox<P: Protocol> {
+/// The receiving ends of [`OrderingInputs`].
+pub(super) struct OrderingInbox<P: Protocol> {
     network: Receiver<Input<P>>,
     answers: Receiver<Input<P>>,
-    demand: Arc<Mutex<Option<Demand>>>,
+    demand: Arc<Mutex<Option<PendingSummary>>>,
     demand_signal: Receiver<()>,
 }
 
-impl<P: Protocol> Inbox<P> {
+impl<P: Protocol> OrderingInbox<P> {
     /// Takes the mempool's latest report of the size and age of its pending transactions, or returns `None`
     /// if it has already been read.
     pub(super) fn take_demand(&self) -> Option<Input<P>> {
         let newest = self.demand.lock().unwrap_or_else(PoisonError::into_inner).take();
-        newest.map(|Demand { oldest_since, turn_since, bytes }| Input::Demand {
+        newest.map(|PendingSummary { oldest_since, turn_since, bytes }| Input::Demand {
             oldest_since,
             turn_since,
             bytes,
@@ -148,15 +148,15 @@ impl<P: Protocol> Inbox<P> {
     }
 }
 
-pub(super) fn queues<P: Protocol>() -> (Inputs<P>, Inbox<P>) {
+pub(super) fn queues<P: Protocol>() -> (OrderingInputs<P>, OrderingInbox<P>) {
     let (network, network_inbox) = crossbeam_channel::bounded(NETWORK_QUEUE);
     let (answers, answers_inbox) = crossbeam_channel::bounded(ANSWER_QUEUE);
     let (signal, demand_signal) = crossbeam_channel::bounded(1);
     let newest = Arc::default();
     let demand = DemandBoard { newest: Arc::clone(&newest), signal };
     (
-        Inputs { network, answers, demand },
-        Inbox { network: network_inbox, answers: answers_inbox, demand: newest, demand_signal },
+        OrderingInputs { network, answers, demand },
+        OrderingInbox { network: network_inbox, answers: answers_inbox, demand: newest, demand_signal },
     )
 }
 
@@ -168,14 +168,14 @@ pub(super) struct OrderingThread<P: Protocol, J, O> {
     /// replica.
     pub(super) journal: Option<J>,
     pub(super) outlet: O,
-    pub(super) inbox: Inbox<P>,
+    pub(super) inbox: OrderingInbox<P>,
     pub(super) clock: Clock,
     /// Publishes the replica's status, at most [`STATUS_PAUSE`] after each step.
     pub(super) status: watch::Sender<Status>,
     /// The node's shutdown handle.
-    pub(super) stop: Stop,
+    pub(super) stop: StopHandle,
     /// The callback that checks whether the next epoch's replica should take over.
-    pub(super) successor: Successor<P, J>,
+    pub(super) successor: EpochEndHook<P, J>,
 }
 
 impl<P, J, O> OrderingThread<P, J, O>
@@ -218,7 +218,7 @@ where
         let mut backlog = VecDeque::new();
         let mut paced = Instant::now();
         loop {
-            self.release(&mut backlog);
+            self.release_effects(&mut backlog);
             // Effects that need no sync were released above. Sync now, and then release the effects that
             // depend on the records.
             if let Err(reason) = self.write_records() {
@@ -226,7 +226,7 @@ where
                 self.stop.fail(reason);
                 return;
             }
-            self.release(&mut backlog);
+            self.release_effects(&mut backlog);
             if let Some(begin) = (self.successor)(&self.replica) {
                 self.journal = None;
                 match begin() {
@@ -236,13 +236,13 @@ where
                 backlog.clear();
                 continue;
             }
-            let status_at = self.show_status(&mut paced);
+            let status_at = self.publish_status(&mut paced);
             let Some(input) = self.next_input(status_at) else { return };
             self.step(input);
             // Process the inputs that are already queued too, so that they share one journal frame and one
             // sync.
-            for _ in 0..GROUP {
-                let Some(input) = self.waiting_input() else { break };
+            for _ in 0..INPUTS_PER_SYNC {
+                let Some(input) = self.queued_input() else { break };
                 self.step(input);
             }
         }
@@ -250,7 +250,7 @@ where
 
     /// Publishes the replica's status, or returns the time to retry if the rate limit is exceeded. `paced` is
     /// the rate limiter's state, and advances by `STATUS_PAUSE` per update.
-    fn show_status(&self, paced: &mut Instant) -> Option<Instant> {
+    fn publish_status(&self, paced: &mut Instant) -> Option<Instant> {
         let now = Instant::now();
         if *paced > now + STATUS_BURST {
             return Some(now + STATUS_PAUSE);
@@ -265,7 +265,7 @@ where
     }
 
     /// Returns an input that is already queued, without blocking.
-    fn waiting_input(&self) -> Option<Input<P>> {
+    fn queued_input(&self) -> Option<Input<P>> {
         let answered = self.inbox.answers.try_recv().ok();
         answered.or_else(|| self.inbox.take_demand()).or_else(|| self.inbox.network.try_recv().ok())
     }
@@ -283,7 +283,7 @@ where
     /// Performs, in order, the actions (effects) that the consensus state machine has ready, such as sending
     /// messages. If a destination's queue is full, that effect and all later ones stay in `backlog` for the
     /// next call.
-    fn release(&mut self, backlog: &mut VecDeque<Effect<P>>) {
+    fn release_effects(&mut self, backlog: &mut VecDeque<Effect<P>>) {
         while let Some(effect) = self.replica.next_effect() {
             backlog.push_back(effect);
         }
@@ -425,7 +425,7 @@ mod tests {
         let proof = Durable::proven_by(&journal);
         let replica = Replica::recover((), Vec::new(), (), &proof, 1, Time(0), UnixMillis(0));
         let status = watch::channel(replica.status()).0;
-        let stop = Stop::new();
+        let stop = StopHandle::new();
         let thread = OrderingThread {
             replica,
             journal: Some(journal),
@@ -440,7 +440,7 @@ mod tests {
         inputs.answers.send(Input::Wake).unwrap();
         let story: Vec<_> = (0..3).map(|_| told.recv_timeout(crate::testing::DEADLINE).unwrap()).collect();
         assert_eq!(story, ["a hint", "a sync", "a vote"]);
-        stop.ask();
+        stop.request();
         thread.join().unwrap();
     }
 }

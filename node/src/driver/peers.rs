@@ -14,21 +14,21 @@ use crate::rpc::types::PeerView;
 
 /// The connected peers' connection numbers and announced heights. Clones share their state.
 #[derive(Debug, Clone, Default)]
-pub(super) struct PeerTable(Arc<Mutex<Table>>);
+pub(super) struct PeerTable(Arc<Mutex<PeerEntries>>);
 
 #[derive(Debug, Default)]
-struct Table {
+struct PeerEntries {
     numbers: BTreeMap<PeerName, Peer>,
     names: BTreeMap<Peer, PeerName>,
     heights: BTreeMap<PeerName, Height>,
     last: u64,
-    awaited: Option<Weak<TakesReply>>,
+    awaited: Option<Weak<ReplyInterceptor>>,
 }
 
-type TakesReply = dyn Fn(PeerName, &[u8]) -> bool + Send + Sync;
+type ReplyInterceptor = dyn Fn(PeerName, &[u8]) -> bool + Send + Sync;
 
 impl PeerTable {
-    fn table(&self) -> MutexGuard<'_, Table> {
+    fn table(&self) -> MutexGuard<'_, PeerEntries> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -37,15 +37,15 @@ impl PeerTable {
     pub(super) fn await_reply(
         &self,
         takes: impl Fn(PeerName, &[u8]) -> bool + Send + Sync + 'static,
-    ) -> Arc<TakesReply> {
-        let takes: Arc<TakesReply> = Arc::new(takes);
+    ) -> Arc<ReplyInterceptor> {
+        let takes: Arc<ReplyInterceptor> = Arc::new(takes);
         self.table().awaited = Some(Arc::downgrade(&takes));
         takes
     }
 
     /// Offers a peer's message to a storage repair that is waiting for a response, if there is one. Returns
     /// true if the repair consumed the message, which must then not be passed to consensus.
-    pub(super) fn takes_reply(&self, from: PeerName, data: &[u8]) -> bool {
+    pub(super) fn intercept_reply(&self, from: PeerName, data: &[u8]) -> bool {
         let awaited = self.table().awaited.as_ref().and_then(Weak::upgrade);
         awaited.is_some_and(|takes| takes(from, data))
     }
@@ -79,7 +79,7 @@ impl PeerTable {
     }
 
     /// Records the height that a peer reported.
-    pub(super) fn told_height(&self, name: PeerName, height: Height) {
+    pub(super) fn record_height(&self, name: PeerName, height: Height) {
         self.table().heights.insert(name, height);
     }
 

@@ -22,48 +22,48 @@ const COUNTED: [(LeaderReason, &str); 5] = [
 ];
 
 #[derive(Debug, Default)]
-pub(super) struct Recent(Mutex<Known>);
+pub(super) struct RecentChanges(Mutex<RecentState>);
 
 #[derive(Debug, Default)]
-struct Known {
+struct RecentState {
     view: RecentView,
     /// The members that were caught signing conflicting statements since the last leader change.
-    liars: BTreeSet<u8>,
+    equivocators: BTreeSet<u8>,
     changes: [u64; COUNTED.len()],
 }
 
-impl Recent {
-    fn known(&self) -> MutexGuard<'_, Known> {
+impl RecentChanges {
+    fn lock(&self) -> MutexGuard<'_, RecentState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn view(&self) -> RecentView {
-        self.known().view.clone()
+        self.lock().view.clone()
     }
 
     /// Returns the number of leader changes for each reason.
     pub(super) fn changes(&self) -> impl Iterator<Item = (&'static str, u64)> + use<> {
-        COUNTED.into_iter().map(|(_, label)| label).zip(self.known().changes)
+        COUNTED.into_iter().map(|(_, label)| label).zip(self.lock().changes)
     }
 
     /// Records the blocks that a reorganisation reverted.
-    pub(super) fn lost(&self, blocks: impl Iterator<Item = BlockSummary>, at: UnixMillis) {
+    pub(super) fn note_reverted(&self, blocks: impl Iterator<Item = BlockSummary>, at: UnixMillis) {
         let mut newest: Vec<LostBlock> = blocks.map(|block| LostBlock { block, at }).collect();
         newest.sort_by_key(|lost| std::cmp::Reverse(lost.block.height));
-        let lost = &mut self.known().view.lost;
+        let lost = &mut self.lock().view.lost;
         lost.retain(|old| newest.iter().all(|new| new.block.hash != old.block.hash));
         lost.splice(..0, newest);
         lost.truncate(KEPT);
     }
 
     /// Records that a member signed conflicting statements.
-    pub(super) fn caught(&self, member: MemberIndex) {
-        self.known().liars.insert(member.0);
+    pub(super) fn note_equivocation(&self, member: MemberIndex) {
+        self.lock().equivocators.insert(member.0);
     }
 
     /// Records the start of a new view or ballot, and infers why the leader changed. `is_there` returns
     /// whether a member is this node or is connected to it.
-    pub(super) fn led(
+    pub(super) fn note_leader(
         &self,
         record: &EpochRecord,
         round: u64,
@@ -76,8 +76,8 @@ impl Recent {
         else {
             return;
         };
-        let mut known = self.known();
-        let liars = std::mem::take(&mut known.liars);
+        let mut known = self.lock();
+        let liars = std::mem::take(&mut known.equivocators);
         let leaders = &mut known.view.leaders;
         let in_epoch = leaders.first().filter(|last| Epoch(last.epoch) == record.epoch);
         // Primaries rotate, and no event announces the first primary, so derive the previous one from the
@@ -133,14 +133,14 @@ mod tests {
             base: Height(0),
             members: (0..4).map(member).collect(),
         };
-        let recent = Recent::default();
+        let recent = RecentChanges::default();
         let first = record(0, "pbft");
-        let led = |round: u64| recent.led(&first, round, round % 4, |member| member.0 != 1);
+        let led = |round: u64| recent.note_leader(&first, round, round % 4, |member| member.0 != 1);
         [1, 1, 2].into_iter().for_each(led);
-        recent.caught(MemberIndex(2));
+        recent.note_equivocation(MemberIndex(2));
         [4, 8].into_iter().for_each(led);
-        recent.led(&record(1, "epaxos"), 1, 3, |_| true);
-        recent.led(&record(2, "zab"), 1, 3, |_| true);
+        recent.note_leader(&record(1, "epaxos"), 1, 3, |_| true);
+        recent.note_leader(&record(2, "zab"), 1, 3, |_| true);
         let seen: Vec<_> = recent.view().leaders.iter().rev().map(|it| (it.reason, it.skipped)).collect();
         use LeaderReason::{Disconnected, Lied, NewEpoch, NoProgress, Renewed};
         assert_eq!(seen, [(NoProgress, 0), (Disconnected, 0), (Lied, 1), (Renewed, 3), (NewEpoch, 0)]);
@@ -160,9 +160,9 @@ mod tests {
             gas_used: Gas(0),
             fee_recipient: Address::ZERO,
         };
-        let recent = Recent::default();
-        recent.lost((1..=99).map(block), UnixMillis(1));
-        recent.lost((97..=98).map(block), UnixMillis(2));
+        let recent = RecentChanges::default();
+        recent.note_reverted((1..=99).map(block), UnixMillis(1));
+        recent.note_reverted((97..=98).map(block), UnixMillis(2));
         let lost: Vec<_> = recent.view().lost.iter().map(|it| (it.block.height.0, it.at.0)).collect();
         assert_eq!((&lost[..4], lost.len()), (&[(98, 2), (97, 2), (99, 1), (96, 1)][..], KEPT));
     }

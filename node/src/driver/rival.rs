@@ -8,7 +8,7 @@ use synod_types::{Address, Block, Height, UnixMillis};
 
 use super::error::NodeError;
 use super::inspect::logs::read_blocks;
-use super::stop::Stop;
+use super::stop::StopHandle;
 use super::storage::block_log::SharedBlocks;
 use super::storage::disk::NodeDisk;
 use super::storage::open::open_own_log;
@@ -31,7 +31,7 @@ impl RivalBranch {
     pub fn fork(config: &Config, source: &Path, fork: Height) -> Result<Self, NodeError> {
         let home = Home::open(&config.folder)?;
         let log = open_own_log(config, home.genesis(), &mut |_| {})?;
-        let ledger = open_stores(config, home.genesis(), log, &Stop::new())?.ledger;
+        let ledger = open_stores(config, home.genesis(), log, &StopHandle::new())?.ledger;
         let mut branch = Self { ledger, home };
         let blocks = read_blocks(source).map_err(|error| problem_in(source, error))?.0;
         for height in (1..=fork.0).map(Height) {

@@ -6,21 +6,21 @@ use crossbeam_channel::Sender;
 use synod_consensus_core::{Input, Protocol};
 use synod_ledger::Ledger;
 
-use super::chain::Chain;
+use super::chain::SharedChain;
 use super::clock::Clock;
-use super::execution::{Group, LedgerContext};
+use super::execution::{LedgerContext, UncommittedBlocks};
 use super::intake::Intake;
 use super::peers::PeerTable;
-use super::stop::Stop;
+use super::stop::StopHandle;
 use super::storage::block_log::SharedBlocks;
 use super::storage::disk::NodeDisk;
 use crate::network::Network;
 use crate::port_mapping::NatStatus;
 
 /// The handles that most of a node's threads need.
-pub(super) struct Shared {
+pub(super) struct NodeHandles {
     /// The shared read-only view of the chain.
-    pub(super) chain: Arc<Chain>,
+    pub(super) chain: Arc<SharedChain>,
     pub(super) intake: Intake,
     pub(super) network: Network,
     pub(super) nat: NatStatus,
@@ -28,10 +28,10 @@ pub(super) struct Shared {
     pub(super) peers: PeerTable,
     pub(super) clock: Clock,
     /// The node's shutdown handle.
-    pub(super) stop: Stop,
+    pub(super) stop: StopHandle,
 }
 
-impl Shared {
+impl NodeHandles {
     /// Creates the state of the ledger's thread. `answers` is the queue that carries its results to the
     /// consensus thread.
     pub(super) fn ledger_context<P: Protocol>(
@@ -45,7 +45,7 @@ impl Shared {
             intake: self.intake.clone(),
             answers,
             clock: self.clock,
-            group: Group::default(),
+            uncommitted: UncommittedBlocks::default(),
             tip_log: Default::default(),
         }
     }

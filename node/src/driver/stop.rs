@@ -21,14 +21,14 @@ pub enum Reason {
 
 /// A cloneable handle with which any thread or task can trigger or observe the node's shutdown.
 #[derive(Debug, Clone)]
-pub(super) struct Stop {
+pub(super) struct StopHandle {
     reason: watch::Sender<Option<Reason>>,
     /// The sender that is dropped to signal shutdown, so that non-async threads can `select!` on its channel.
     sender: Arc<Mutex<Option<Sender<()>>>>,
     receiver: Receiver<()>,
 }
 
-impl Stop {
+impl StopHandle {
     /// Creates a shutdown handle in the running state.
     pub(super) fn new() -> Self {
         let (sender, receiver) = crossbeam_channel::bounded(0);
@@ -37,7 +37,7 @@ impl Stop {
     }
 
     /// Stops the node gracefully.
-    pub(super) fn ask(&self) {
+    pub(super) fn request(&self) {
         self.end(Reason::Asked);
     }
 
@@ -55,7 +55,7 @@ impl Stop {
 
     /// Restarts the node within this process. The restarted node uses only what is on disk, and nothing from
     /// memory (GEN-12).
-    pub(super) fn again(&self) {
+    pub(super) fn restart(&self) {
         self.end(Reason::Again);
     }
 
@@ -95,13 +95,13 @@ impl Stop {
     }
 }
 
-impl Default for Stop {
+impl Default for StopHandle {
     fn default() -> Self {
         Self::new()
     }
 }
 
-pub(super) fn spawn_until_stop(stop: Stop, task: impl Future<Output = ()> + Send + 'static) {
+pub(super) fn spawn_until_stop(stop: StopHandle, task: impl Future<Output = ()> + Send + 'static) {
     crate::tasks::spawn(async move {
         tokio::select! {
             () = task => {}
@@ -116,10 +116,10 @@ mod tests {
 
     #[tokio::test]
     async fn the_first_reason_stands() {
-        let stop = Stop::new();
+        let stop = StopHandle::new();
         assert!(!stop.is_stopping());
         stop.fail("the disk".to_owned());
-        stop.ask();
+        stop.request();
         assert_eq!(stop.stopped().await, Reason::Failed("the disk".to_owned()));
         assert!(stop.signal().recv().is_err());
     }

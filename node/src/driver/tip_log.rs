@@ -20,12 +20,12 @@ pub(super) struct TipLog {
 }
 
 impl TipLog {
-    pub(super) fn tell(&mut self, head: &Executed) {
+    pub(super) fn log_tip(&mut self, head: &Executed) {
         const TARGET: &str = "synod_node::driver::execution";
         let height = head.height();
         let block = head.hash;
         let transactions = head.transactions.len();
-        match self.take(Instant::now()) {
+        match self.take_permit(Instant::now()) {
             None => tracing::debug!(target: TARGET, %height, %block, transactions, "new tip"),
             Some(0) => tracing::info!(target: TARGET, %height, %block, transactions, "new tip"),
             Some(not_logged) => {
@@ -36,7 +36,7 @@ impl TipLog {
 
     /// Applies the rate limit to a new tip. If the tip may be logged, returns the number of tips skipped
     /// since the last line.
-    fn take(&mut self, now: Instant) -> Option<u64> {
+    fn take_permit(&mut self, now: Instant) -> Option<u64> {
         let until = self.paid_until.map_or(now, |until| until.max(now)) + PACE;
         if until > now + PACE * BURST {
             self.skipped += 1;
@@ -56,7 +56,7 @@ mod tests {
         let lines = |pause: Duration, tips: u32| {
             let mut log = TipLog::default();
             let start = Instant::now();
-            (0..tips).filter_map(|tip| log.take(start + pause * tip)).count()
+            (0..tips).filter_map(|tip| log.take_permit(start + pause * tip)).count()
         };
         assert_eq!(lines(Duration::from_millis(100), 36_000), 20 + 59);
         assert_eq!(lines(PACE, 1_000), 1_000);

@@ -27,10 +27,10 @@ use super::peer_history::PeerHistory;
 use super::refusals;
 use crate::catalogue_file::CatalogueFile;
 use crate::config::Config;
-use crate::driver::chain::Chain;
+use crate::driver::chain::SharedChain;
 use crate::driver::clock::Clock;
 use crate::driver::committee::CommitteeBackend;
-use crate::driver::intake::{Intake, Refused, Submitted};
+use crate::driver::intake::{AcceptedSubmission, Intake, SubmitError};
 use crate::driver::peers::PeerTable;
 use crate::driver::pow::MiningBackend;
 use crate::driver::views;
@@ -53,7 +53,7 @@ use crate::rpc::types::{
 /// How long an RPC request waits for the ledger's thread, or for a block's certificate.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay before retrying an account proof when the tip block has no finality certificate.
-const PAUSE: Duration = Duration::from_millis(10);
+const PROOF_RETRY_DELAY: Duration = Duration::from_millis(10);
 /// A pending transaction younger than this many milliseconds is assumed to be about to enter a block. An
 /// older one is not, because its age shows that the validators are busy or have high latency.
 const IMMINENT_MS: u64 = 100;
@@ -62,13 +62,13 @@ const SUGGESTED_TIP: u128 = 1_000_000_000;
 
 /// A callback that asks the ledger's thread for an account proof at the chain tip. It returns `false` if the
 /// thread is too busy.
-pub(in crate::driver) type Prove = Box<dyn Fn(Address, Sender<AccountProof>) -> bool + Send + Sync>;
+pub(in crate::driver) type RequestProof = Box<dyn Fn(Address, Sender<AccountProof>) -> bool + Send + Sync>;
 
 /// The RPC backend of a running node.
 pub(in crate::driver) struct NodeBackend {
     pub(in crate::driver) config: Config,
     pub(in crate::driver) catalogue: CatalogueFile,
-    pub(in crate::driver) chain: Arc<Chain>,
+    pub(in crate::driver) chain: Arc<SharedChain>,
     pub(in crate::driver) intake: Intake,
     pub(in crate::driver) network: Network,
     /// The connected peers' local IDs and announced chain heights.
@@ -76,7 +76,7 @@ pub(in crate::driver) struct NodeBackend {
     pub(in crate::driver) peer_history: PeerHistory,
     pub(in crate::driver) nat: NatStatus,
     pub(in crate::driver) ordering: watch::Receiver<Status>,
-    pub(in crate::driver) prove: Prove,
+    pub(in crate::driver) prove: RequestProof,
     pub(in crate::driver) rpc_backend: OrderingBackend,
     pub(in crate::driver) clock: Clock,
     pub(in crate::driver) started_at: UnixMillis,
@@ -210,7 +210,7 @@ impl Backend for NodeBackend {
         let rpc_backend = self.committee()?;
         let tip = self.chain.reader().head().height();
         let height = match at {
-            Some(at) => self.reference(at)?.0,
+            Some(at) => self.resolve_block(at)?.0,
             None => self.chain.settled_height(),
         };
         let is_durable = height <= self.chain.durable_height();
@@ -221,13 +221,13 @@ impl Backend for NodeBackend {
     }
 
     fn account(&self, address: Address, at: Option<BlockReference>) -> Result<AccountView, Refusal> {
-        let block = self.reference(at.unwrap_or(BlockReference::Latest))?;
+        let block = self.resolve_block(at.unwrap_or(BlockReference::Latest))?;
         let view = self.chain.reader().view_at(block.0).map_err(refusals::no_state)?;
         if !self.chain.is_best(block.0, block.1) {
             return Err(refusals::not_on_best_chain(block.1));
         }
         let account = view.account(&address);
-        let immature = self.immature(&view, block.0, address);
+        let immature = self.immature_rewards(&view, block.0, address);
         let pool = self.intake.pool.lock();
         Ok(AccountView {
             address,
@@ -298,7 +298,7 @@ impl Backend for NodeBackend {
             answer.reason = pool.waiting(id, self.intake.pool.base_fee()).map(|waiting| waiting.to_string());
         } else {
             answer.replaced_by = pool.replaced_by(id);
-            if let Some(kept) = self.kept_from() {
+            if let Some(kept) = self.oldest_kept_height() {
                 // The transaction may be in a block that this node does not have.
                 answer.reason = Some(refusals::pruned(kept).message);
             }
@@ -315,7 +315,7 @@ impl Backend for NodeBackend {
     }
 
     fn block(&self, reference: BlockReference, full: bool) -> Result<BlockView, Refusal> {
-        let (height, hash) = self.reference(reference)?;
+        let (height, hash) = self.resolve_block(reference)?;
         let block = self.block_of(height, hash)?;
         let is_best = self.chain.is_best(height, hash);
         let tip = self.chain.reader().head().height();
@@ -328,7 +328,7 @@ impl Backend for NodeBackend {
     }
 
     fn whole_block(&self, reference: BlockReference) -> Result<Block, Refusal> {
-        let (height, hash) = self.reference(reference)?;
+        let (height, hash) = self.resolve_block(reference)?;
         self.block_of(height, hash)
     }
 
@@ -344,7 +344,7 @@ impl Backend for NodeBackend {
         let tip = self.chain.reader().head().height();
         let end = from.0.saturating_add(u64::from(count)).min(tip.0.saturating_add(1));
         let mut headers = Vec::new();
-        if let Some(kept) = self.kept_from().filter(|kept| from < *kept && end > from.0.max(1)) {
+        if let Some(kept) = self.oldest_kept_height().filter(|kept| from < *kept && end > from.0.max(1)) {
             return Err(refusals::pruned(kept));
         }
         for height in from.0..end {
@@ -596,8 +596,9 @@ impl Backend for NodeBackend {
         let submitted = self.intake.submit(transaction).await;
         // The mempool learns of a block slightly after readers do, so a transaction that is still in the
         // mempool may already be included.
-        if let Ok(Submitted { id, is_new: false, .. }) | Err(Refused::Pool { id, .. }) = &submitted
-            && let Some(included) = self.included(*id)?
+        if let Ok(AcceptedSubmission { id, is_new: false, .. }) | Err(SubmitError::Pool { id, .. }) =
+            &submitted
+            && let Some(included) = self.response_if_included(*id)?
         {
             return Ok(included);
         }
@@ -644,11 +645,11 @@ impl NodeBackend {
             }
             let proof = answer.recv_timeout(TIMEOUT).map_err(|_| busy())?;
             let Some(rpc_backend) = self.rpc_backend.committee() else { return Ok((proof, None)) };
-            let certificate = rpc_backend.of_block(proof.commitment.height, TIMEOUT);
+            let certificate = rpc_backend.wait_for_certificate(proof.commitment.height, TIMEOUT);
             if certificate.is_some() || begun.elapsed() >= TIMEOUT {
                 return Ok((proof, certificate));
             }
-            std::thread::sleep(PAUSE);
+            std::thread::sleep(PROOF_RETRY_DELAY);
         }
     }
 }
@@ -670,7 +671,7 @@ impl NodeBackend {
     }
 
     /// Resolves a block reference to a height and a hash.
-    pub(super) fn reference(&self, reference: BlockReference) -> Result<(Height, BlockHash), Refusal> {
+    pub(super) fn resolve_block(&self, reference: BlockReference) -> Result<(Height, BlockHash), Refusal> {
         let height = match reference {
             BlockReference::Latest => {
                 let head = self.chain.reader().head();
@@ -688,24 +689,24 @@ impl NodeBackend {
                     }
                 }
                 let damage = self.chain.reader().damaged_table();
-                return Err(damage.map_or_else(|| self.missing(&reference), refusals::internal));
+                return Err(damage.map_or_else(|| self.missing_block_error(&reference), refusals::internal));
             }
         };
         let is_kept = |_: &BlockHash| height == Height(0) || height >= self.chain.reader().base();
         let header = self.chain.reader().header_at(height).map_err(refusals::internal)?;
         let hash = header.map(|header| header.hash()).filter(is_kept);
-        let hash = hash.ok_or_else(|| self.missing(&BlockReference::Height(height)))?;
+        let hash = hash.ok_or_else(|| self.missing_block_error(&BlockReference::Height(height)))?;
         Ok((height, hash))
     }
 
     /// Returns the height of the oldest stored block, or `None` if this node has the whole chain (GEN-13).
-    pub(super) fn kept_from(&self) -> Option<Height> {
+    pub(super) fn oldest_kept_height(&self) -> Option<Height> {
         Some(lowest_above(self.chain.reader().base())).filter(|lowest| *lowest > Height(0))
     }
 
     /// Returns the RPC error for a block that is pruned or unknown.
-    fn missing(&self, reference: &BlockReference) -> Refusal {
-        match (self.kept_from(), reference) {
+    fn missing_block_error(&self, reference: &BlockReference) -> Refusal {
+        match (self.oldest_kept_height(), reference) {
             (Some(kept), BlockReference::Height(height)) if *height < kept => refusals::pruned(kept),
             (Some(kept), BlockReference::Hash(_)) => {
                 let refusal = refusals::no_block(reference);
@@ -734,7 +735,7 @@ impl NodeBackend {
     fn block_of(&self, height: Height, hash: BlockHash) -> Result<Block, Refusal> {
         let reader = self.chain.reader();
         if (Height(1)..=reader.base()).contains(&height) {
-            return Err(self.missing(&BlockReference::Height(height)));
+            return Err(self.missing_block_error(&BlockReference::Height(height)));
         }
         match reader.block_at(height).map_err(refusals::internal)? {
             Some(block) if block.hash() == hash => Ok(block),
@@ -747,12 +748,12 @@ impl NodeBackend {
         block.ok_or_else(|| {
             // For the block of the snapshot that the node started from, only the header is stored.
             let height = self.chain.reader().recent_block(&hash).map(|block| block.height());
-            self.missing(&height.map_or(BlockReference::Hash(hash), BlockReference::Height))
+            self.missing_block_error(&height.map_or(BlockReference::Hash(hash), BlockReference::Height))
         })
     }
 
     /// Returns the submission response for a transaction that is already in a block, or `None` if it is not.
-    fn included(&self, id: TransactionId) -> Result<Option<SubmitView>, Refusal> {
+    fn response_if_included(&self, id: TransactionId) -> Result<Option<SubmitView>, Refusal> {
         let located = self.chain.reader().transaction(&id).map_err(refusals::internal)?;
         let tip = self.chain.reader().head().height();
         Ok(located.map(|located| SubmitView {

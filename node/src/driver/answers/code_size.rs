@@ -12,9 +12,9 @@ use crate::rpc::types::BlockReference;
 
 /// A tracer that records the second operand of the last instruction. For the `RETURN` that ends a contract
 /// creation, this operand is the code size.
-struct Returned(u64);
+struct CodeSizeTracer(u64);
 
-impl Tracer for Returned {
+impl Tracer for CodeSizeTracer {
     const STEPS: bool = true;
 
     fn step(&mut self, step: &Step<'_>) {
@@ -27,11 +27,11 @@ impl Tracer for Returned {
 impl NodeBackend {
     /// Returns a message that explains why an execution failed. `what` identifies the call or transaction, in
     /// case it must be re-executed to find the code size.
-    pub(super) fn failure(&self, ran: &Execution, what: impl FnOnce() -> Traced) -> Option<String> {
+    pub(super) fn failure_reason(&self, ran: &Execution, what: impl FnOnce() -> Traced) -> Option<String> {
         if ran.status == Status::Halt(Halt::CodeTooLong)
             && let traced = what()
             && let Some(limit) = self.code_limit_bytes(&traced)
-            && let Ok((again, Returned(size))) = self.run_traced(&traced, Returned(0))
+            && let Ok((again, CodeSizeTracer(size))) = self.run_traced(&traced, CodeSizeTracer(0))
             && again.status == ran.status
         {
             return Some(format!(
@@ -46,7 +46,7 @@ impl NodeBackend {
         let reader = self.chain.reader();
         let state_height = match traced {
             Traced::Transaction(id) => Height(reader.transaction(id).ok()??.height.0.checked_sub(1)?),
-            Traced::Trial(call) => self.reference(call.at.unwrap_or(BlockReference::Latest)).ok()?.0,
+            Traced::Trial(call) => self.resolve_block(call.at.unwrap_or(BlockReference::Latest)).ok()?.0,
         };
         let block = reader.state_at(state_height).ok()?;
         Some(reader.rules_after(&block).limits.code_limit_bytes())

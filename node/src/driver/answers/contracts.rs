@@ -54,13 +54,13 @@ impl NodeBackend {
         let query = CallQuery { call: &transaction, overrides: trial.overrides.as_ref() };
         match trial.at {
             Some(at) if at != BlockReference::Latest => {
-                let (height, hash) = self.reference(at)?;
+                let (height, hash) = self.resolve_block(at)?;
                 let ran = self.bounded(|bounds| reader.call_traced(height, query, tracer, bounds))?;
                 check_block(&ran.0, hash)?;
                 Ok(ran)
             }
             _ => {
-                let next = self.next(trial);
+                let next = self.call_context(trial);
                 self.bounded(|bounds| reader.call_next_traced(&next, query, tracer, bounds))
             }
         }
@@ -73,13 +73,13 @@ impl NodeBackend {
         let query = CallQuery { call: &transaction, overrides: trial.overrides.as_ref() };
         let tried = match trial.at {
             Some(at) if at != BlockReference::Latest => {
-                let (height, hash) = self.reference(at)?;
+                let (height, hash) = self.resolve_block(at)?;
                 let tried = self.bounded(|bounds| reader.estimate(height, query, bounds))?;
                 check_block(&tried, hash)?;
                 tried
             }
             _ => {
-                let next = self.next(trial);
+                let next = self.call_context(trial);
                 self.bounded(|bounds| reader.estimate_next(&next, query, bounds))?
             }
         };
@@ -101,7 +101,7 @@ impl NodeBackend {
     ) -> Result<Vec<SimulatedBlock>, Refusal> {
         let reader = self.chain.reader();
         let Some(at) = at else {
-            let next = self.whole_next();
+            let next = self.pending_block_context();
             return self.bounded(|bounds| {
                 let base = |host: &dyn Host, block: &_| {
                     reader.simulate(&Base { host, block, hash: B256::ZERO, now_seconds: 0 }, plan, bounds)
@@ -109,7 +109,7 @@ impl NodeBackend {
                 reader.inspect_next(&next, bounds, base)?.answer
             });
         };
-        let (height, hash) = self.reference(at)?;
+        let (height, hash) = self.resolve_block(at)?;
         let now_seconds = if at == BlockReference::Latest { self.clock.wall().seconds() } else { 0 };
         let ran = self.bounded(|bounds| {
             reader.inspect(height, |host, block| {
@@ -133,7 +133,8 @@ impl NodeBackend {
         let most = self.block_gas();
         let Some(from) = call.from.filter(|_| call.max_fee > 0) else { return most };
         let other = trial.overrides.as_ref().and_then(|overrides| overrides.accounts.get(&from)?.balance);
-        let earlier = trial.at.and_then(|at| self.chain.reader().view_at(self.reference(at).ok()?.0).ok());
+        let earlier =
+            trial.at.and_then(|at| self.chain.reader().view_at(self.resolve_block(at).ok()?.0).ok());
         let view = earlier.unwrap_or_else(|| self.chain.reader().view());
         let balance = other.unwrap_or_else(|| view.account(&from).balance);
         let waiting = if trial.at.is_none() { self.intake.pool.lock().outgoing(from) } else { U256::ZERO };
@@ -226,7 +227,7 @@ impl NodeBackend {
         address: Address,
         at: Option<BlockReference>,
     ) -> Result<CodeView, Refusal> {
-        let (height, hash) = self.reference(at.unwrap_or(BlockReference::Latest))?;
+        let (height, hash) = self.resolve_block(at.unwrap_or(BlockReference::Latest))?;
         let read = self.chain.reader().code(height, &address).map_err(refusals::no_state)?;
         if read.block_hash != hash {
             return Err(refusals::not_on_best_chain(hash));
@@ -243,7 +244,7 @@ impl NodeBackend {
         slot: B256,
         at: Option<BlockReference>,
     ) -> Result<StorageView, Refusal> {
-        let (height, hash) = self.reference(at.unwrap_or(BlockReference::Latest))?;
+        let (height, hash) = self.resolve_block(at.unwrap_or(BlockReference::Latest))?;
         let read = self.chain.reader().slot(height, &address, &slot).map_err(refusals::no_state)?;
         if read.block_hash != hash {
             return Err(refusals::not_on_best_chain(hash));

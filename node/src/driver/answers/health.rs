@@ -31,12 +31,12 @@ impl Collector for HealthFigures {
         let waited_ms = oldest.map_or(0, |since| node.clock.wall().0.saturating_sub(since.0));
         let help = "How long the oldest executable transaction has been pending";
         gauge(encoder, "synod_pool_oldest_seconds", help, waited_ms / 1_000)?;
-        let jobs = node.chain.jobs.seconds().map(|(job, seconds)| ([("task", job)], seconds));
+        let jobs = node.chain.jobs.failing_seconds().map(|(job, seconds)| ([("task", job)], seconds));
         gauges(encoder, "synod_job_failing_seconds", "How long a background job has been failing", jobs)?;
 
         let Some(rpc_backend) = node.rpc_backend.committee() else { return Ok(()) };
         members(encoder, &rpc_backend.view(&node.peers, &node.chain.reader().head()))?;
-        if let Ok(findings) = rpc_backend.findings() {
+        if let Ok(findings) = rpc_backend.evidence_count() {
             gauge(
                 encoder,
                 "synod_evidence",

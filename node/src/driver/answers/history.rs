@@ -13,7 +13,7 @@ use crate::rpc::types::{ErrorCode, HistoryItem, HistoryKind, HistoryKinds, Histo
 /// A pagination cursor for an account's history, which is listed newest first. It holds the position of the
 /// last item returned, and the account's balance before that item. A pruned node needs the balance to report
 /// what the account held at the start of the stored history.
-struct Cursor {
+struct HistoryCursor {
     place: MovementPlace,
     money: U256,
 }
@@ -27,14 +27,15 @@ impl NodeBackend {
         kinds: HistoryKinds,
     ) -> Result<HistoryPage, Refusal> {
         let reader = self.chain.reader();
-        let wanted = wanted(kinds);
+        let wanted = movement_filter(kinds);
         let head = reader.head();
         let cursor = cursor.map(|text| read_cursor(text, kinds)).transpose()?;
         let height = head.height();
         let (last, mut money) = match cursor {
             Some(cursor) => (cursor.place.previous(), cursor.money),
             None => {
-                let money = head.view.account(&account).balance + self.immature(&head.view, height, account);
+                let money =
+                    head.view.account(&account).balance + self.immature_rewards(&head.view, height, account);
                 (Some(MovementPlace::end_of(height)), money)
             }
         };
@@ -44,7 +45,7 @@ impl NodeBackend {
         let mut taken = 0;
         let mut reads = 0;
         for of_one_block in movements.chunk_by(|left, right| left.place.height == right.place.height) {
-            items.extend(self.items(of_one_block, height, &mut reads)?);
+            items.extend(self.history_items(of_one_block, height, &mut reads)?);
             taken += of_one_block.len();
             if reads > PAGE_READS {
                 break;
@@ -67,14 +68,15 @@ impl NodeBackend {
             let header = reader.header_at(base_height).map_err(refusals::internal)?;
             let (hash, seconds) =
                 header.map(|header| (header.hash(), u64::from(header.time))).unwrap_or_default();
-            let opening = blank(HistoryKind::Opening, base_height, hash, UnixMillis(seconds * 1000), height);
+            let opening =
+                blank_item(HistoryKind::Opening, base_height, hash, UnixMillis(seconds * 1000), height);
             items.push(HistoryItem { to: Some(account), value: money, ..opening });
         }
         Ok(HistoryPage { items, next_cursor, height, base_height })
     }
 
     /// Returns the total of an account's mining rewards that are not yet spendable at `height`.
-    pub(super) fn immature(&self, view: &View, height: Height, account: Address) -> U256 {
+    pub(super) fn immature_rewards(&self, view: &View, height: Height, account: Address) -> U256 {
         if view.system().immature.is_zero() {
             return U256::ZERO;
         }
@@ -87,7 +89,7 @@ impl NodeBackend {
 
     /// Builds the history items for an account's activity in one block. The block and each receipt are read
     /// only once.
-    fn items(
+    fn history_items(
         &self,
         movements: &[Movement],
         tip: Height,
@@ -131,13 +133,21 @@ impl NodeBackend {
             };
             let id = receipt.map(|receipt| receipt.transaction);
             let index = place.index.min(block.transactions.len() as u32);
-            Some(HistoryItem { id, index, sender, to, token, value, ..blank(kind, height, hash, time, tip) })
+            Some(HistoryItem {
+                id,
+                index,
+                sender,
+                to,
+                token,
+                value,
+                ..blank_item(kind, height, hash, time, tip)
+            })
         });
         Ok(items.collect())
     }
 }
 
-fn wanted(kinds: HistoryKinds) -> Movements {
+fn movement_filter(kinds: HistoryKinds) -> Movements {
     Movements {
         transactions: kinds != HistoryKinds::Tokens,
         money: matches!(kinds, HistoryKinds::Balance | HistoryKinds::All),
@@ -145,7 +155,7 @@ fn wanted(kinds: HistoryKinds) -> Movements {
     }
 }
 
-fn blank(
+fn blank_item(
     kind: HistoryKind,
     height: Height,
     block_hash: BlockHash,
@@ -171,7 +181,7 @@ fn blank(
     }
 }
 
-fn read_cursor(text: &str, kinds: HistoryKinds) -> Result<Cursor, Refusal> {
+fn read_cursor(text: &str, kinds: HistoryKinds) -> Result<HistoryCursor, Refusal> {
     let read = || {
         let (height, index, part, money) = match (kinds, &text.split('.').collect::<Vec<_>>()[..]) {
             (HistoryKinds::Transactions, [height, index]) => (*height, *index, "0", "0"),
@@ -183,7 +193,7 @@ fn read_cursor(text: &str, kinds: HistoryKinds) -> Result<Cursor, Refusal> {
             index: index.parse().ok()?,
             part: part.parse().ok()?,
         };
-        Some(Cursor { place, money: money.parse().ok()? })
+        Some(HistoryCursor { place, money: money.parse().ok()? })
     };
     read().ok_or_else(|| {
         Refusal::new(ErrorCode::Malformed, "the cursor does not come from synod_history with these kinds")

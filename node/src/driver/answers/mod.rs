@@ -31,7 +31,7 @@ mod status;
 mod traces;
 
 pub(super) use any_backend::AnyBackend;
-pub(super) use backend::{NodeBackend, OrderingBackend, Prove};
+pub(super) use backend::{NodeBackend, OrderingBackend, RequestProof};
 pub(super) use health::HealthFigures;
 pub(super) use metrics::{MinersFigures, NodeFigures};
 pub(super) use peer_history::PeerHistory;

@@ -52,7 +52,7 @@ pub(in crate::driver) struct RepairBackend {
     /// The network handle, or `None` if the node is waiting without networking.
     network: Option<Network>,
     concerns: Vec<Concern>,
-    said: watch::Receiver<String>,
+    reason: watch::Receiver<String>,
     tips: watch::Sender<Tips>,
     base: watch::Sender<Option<TemplateBase>>,
     arrivals: broadcast::Sender<TransactionId>,
@@ -65,7 +65,7 @@ impl RepairBackend {
         genesis: &Genesis,
         peer: PeerName,
         network: Option<Network>,
-        said: watch::Receiver<String>,
+        reason: watch::Receiver<String>,
     ) -> Self {
         let head = views::summary(&genesis_block(genesis));
         let start = Cursor { height: head.height, hash: head.hash };
@@ -78,7 +78,7 @@ impl RepairBackend {
             peer,
             network,
             concerns: Vec::new(),
-            said,
+            reason,
             tips: watch::channel(Tips { head: start, settled: start }).0,
             base: watch::channel(None).0,
             arrivals: broadcast::Sender::new(1),
@@ -87,7 +87,7 @@ impl RepairBackend {
     }
 
     /// Adds a problem to report in the node's status.
-    pub(in crate::driver) fn concerned_by(mut self, concern: Concern) -> Self {
+    pub(in crate::driver) fn with_concern(mut self, concern: Concern) -> Self {
         self.concerns.push(concern);
         self
     }
@@ -105,7 +105,7 @@ impl RepairBackend {
     }
 
     fn refusal(&self) -> Refusal {
-        Refusal::new(ErrorCode::NotReady, format!("the node is not ready: {}", *self.said.borrow()))
+        Refusal::new(ErrorCode::NotReady, format!("the node is not ready: {}", *self.reason.borrow()))
             .hint("use another node, or wait: `synod doctor` shows this node's progress")
     }
 
@@ -154,7 +154,7 @@ impl Backend for RepairBackend {
             tokens: self.has_tokens,
             test_time: self.genesis.testnet.then(|| Clock::start().test_time()),
             ready: false,
-            reason: Some(self.said.borrow().clone()),
+            reason: Some(self.reason.borrow().clone()),
             concerns: self.concerns.clone(),
             links: Vec::new(),
             clock: Clock::start().wall(),

@@ -23,7 +23,7 @@ impl NodeBackend {
     }
 
     /// Returns the simulation context for the full pending block.
-    pub(super) fn whole_next(&self) -> Next {
+    pub(super) fn pending_block_context(&self) -> Next {
         Next {
             block: self.next_transactions(),
             now: self.clock.wall(),
@@ -35,7 +35,7 @@ impl NodeBackend {
     /// Returns the context of a simulated call: the current time, and the pending transactions to execute
     /// before the call. The caller's own pending transactions are included only if their nonces are lower
     /// than the call's. If the request names the latest block, no pending transactions are included.
-    pub(super) fn next(&self, trial: &Trial) -> Next {
+    pub(super) fn call_context(&self, trial: &Trial) -> Next {
         let call = &trial.call;
         let as_latest = trial.at.is_some();
         let is_before = |one: &VerifiedTransaction| {
@@ -54,11 +54,11 @@ impl NodeBackend {
     /// Returns an account and one of its storage slots in the state after the pending block.
     pub(super) fn account_after_next(&self, address: Address, slot: B256) -> Result<PendingAccount, Refusal> {
         let waiting = nonces_of(&self.intake.pool.lock(), address);
-        let next = self.whole_next();
+        let next = self.pending_block_context();
         let look = |host: &dyn Host, _: &_| {
             let account = host.account(&address).unwrap_or_default();
             PendingAccount {
-                nonce: after(account.nonce, &waiting),
+                nonce: first_unused_nonce(account.nonce, &waiting),
                 balance: account.balance,
                 code: if account.has_code() { host.code(&account.code_hash) } else { Default::default() },
                 slot: host.storage(&address, &slot.into()).into(),
@@ -74,7 +74,7 @@ impl NodeBackend {
         let waiting = (!pool.sets_other_nonces()).then(|| nonces_of(&pool, address))?;
         drop(pool);
         let account = self.chain.reader().view().account(&address);
-        (!account.has_code()).then(|| after(account.nonce, &waiting))
+        (!account.has_code()).then(|| first_unused_nonce(account.nonce, &waiting))
     }
 }
 
@@ -83,6 +83,6 @@ fn nonces_of(pool: &Pool, sender: Address) -> Vec<u64> {
 }
 
 /// Returns the first nonce at or above `nonce` that is not in the sorted list `waiting`.
-fn after(nonce: u64, waiting: &[u64]) -> u64 {
+fn first_unused_nonce(nonce: u64, waiting: &[u64]) -> u64 {
     waiting.iter().fold(nonce, |next, waiting| if *waiting == next { next.saturating_add(1) } else { next })
 }

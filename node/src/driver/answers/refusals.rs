@@ -7,7 +7,7 @@ use std::fmt::Display;
 use synod_ledger::NoState;
 use synod_types::{BlockHash, Height};
 
-use crate::driver::intake::Refused;
+use crate::driver::intake::SubmitError;
 use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
 /// Logs an internal failure, and returns a generic RPC error that omits the details.
@@ -53,14 +53,14 @@ pub(super) fn no_state(error: NoState) -> Refusal {
 }
 
 /// Returns the RPC error for a rejected transaction submission.
-pub(super) fn submission(refused: &Refused) -> Refusal {
+pub(super) fn submission(refused: &SubmitError) -> Refusal {
     match refused {
-        Refused::Invalid(error) => error.into(),
-        Refused::Pool { rejection, .. } => (&**rejection).into(),
-        Refused::Busy(busy) => (*busy).into(),
-        Refused::Overloaded => Refusal::new(ErrorCode::Busy, refused.to_string())
+        SubmitError::Invalid(error) => error.into(),
+        SubmitError::Pool { rejection, .. } => (&**rejection).into(),
+        SubmitError::Busy(busy) => (*busy).into(),
+        SubmitError::Overloaded => Refusal::new(ErrorCode::Busy, refused.to_string())
             .hint("send more slowly, and submit the transaction again in a few seconds"),
-        Refused::Stopping => Refusal::new(ErrorCode::NotReady, refused.to_string())
+        SubmitError::Stopping => Refusal::new(ErrorCode::NotReady, refused.to_string())
             .hint("submit the transaction to another node"),
     }
 }

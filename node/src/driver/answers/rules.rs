@@ -17,7 +17,7 @@ impl NodeBackend {
         only: Option<Address>,
         at: Option<BlockReference>,
     ) -> Result<RulesView, Refusal> {
-        let (height, hash) = self.reference(at.unwrap_or(BlockReference::Latest))?;
+        let (height, hash) = self.resolve_block(at.unwrap_or(BlockReference::Latest))?;
         let reader = self.chain.reader();
         let block = reader.state_at(height).map_err(refusals::no_state)?;
         if block.hash != hash {

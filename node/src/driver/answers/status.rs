@@ -17,7 +17,7 @@ use crate::network::LinkInfo;
 use crate::rpc::types::{Concern, LinkView, MempoolSummary, StatusView, SyncView};
 
 /// A node that is further behind than this many blocks counts as synchronising.
-pub(super) const BEHIND: u64 = 6;
+pub(super) const SYNC_LAG_BLOCKS: u64 = 6;
 /// A node that is only a few blocks behind counts as lagging only if its tip is older than this many
 /// milliseconds. On a busy chain, every node learns of a block shortly before it has executed it.
 const STALE_MS: u64 = 2_000;
@@ -188,7 +188,7 @@ impl NodeBackend {
         let head = self.chain.reader().head();
         let announced = self.rpc_backend.committee().and_then(|rpc_backend| {
             let view = rpc_backend.view(&self.peers, &head);
-            vouched(view.members.iter().filter_map(|member| member.height).collect(), view.faults)
+            corroborated_height(view.members.iter().filter_map(|member| member.height).collect(), view.faults)
         });
         let age_ms = self.clock.wall().0.saturating_sub(head.time().0);
         Some(best.max(announced.unwrap_or_default())).filter(|best| lags(head.height(), *best, age_ms))
@@ -197,7 +197,7 @@ impl NodeBackend {
     fn syncing(&self, height: Height) -> Option<SyncView> {
         let status = self.ordering.borrow();
         let best = status.best_height;
-        (best.0 > height.0.saturating_add(BEHIND)).then(|| SyncView {
+        (best.0 > height.0.saturating_add(SYNC_LAG_BLOCKS)).then(|| SyncView {
             target_height: best,
             current_height: height,
             waiting_for: status.waits_for.clone(),
@@ -206,13 +206,13 @@ impl NodeBackend {
 }
 
 /// Returns the greatest height that more than `faults` members claim to have reached.
-pub(super) fn vouched(mut heights: Vec<Height>, faults: u32) -> Option<Height> {
+pub(super) fn corroborated_height(mut heights: Vec<Height>, faults: u32) -> Option<Height> {
     heights.sort_unstable();
     heights.into_iter().nth_back(faults as usize)
 }
 
 fn lags(tip: Height, best: Height, age_ms: u64) -> bool {
-    best.0.saturating_sub(tip.0) > if age_ms > STALE_MS { 0 } else { BEHIND }
+    best.0.saturating_sub(tip.0) > if age_ms > STALE_MS { 0 } else { SYNC_LAG_BLOCKS }
 }
 
 fn link_view(link: LinkInfo) -> LinkView {
@@ -242,7 +242,11 @@ mod tests {
         assert!(lags(17, 0) && lags(11, 2_001));
         assert!(!lags(16, 5) && !lags(10, 60_000) && !lags(3, 60_000));
         let heights = |heights: &[u64]| heights.iter().copied().map(Height).collect();
-        assert_eq!(vouched(heights(&[10, 999, 12, 11]), 1), Some(Height(12)), "one member may lie");
-        assert_eq!(vouched(heights(&[999]), 1), None);
+        assert_eq!(
+            corroborated_height(heights(&[10, 999, 12, 11]), 1),
+            Some(Height(12)),
+            "one member may lie"
+        );
+        assert_eq!(corroborated_height(heights(&[999]), 1), None);
     }
 }

@@ -27,7 +27,7 @@ impl NodeBackend {
             block_hash: watched.block_hash,
             index: watched.index,
             succeeded: *status == Status::Success,
-            reason: self.failure(&watched.execution, || Traced::Transaction(id)),
+            reason: self.failure_reason(&watched.execution, || Traced::Transaction(id)),
             gas_used: *gas_used,
             gas_refunded: *gas_refunded,
             calls: traced_calls(watched.tracer.records()),
@@ -52,7 +52,7 @@ impl NodeBackend {
     pub(super) fn simulation_failure(&self, execution: &Execution, trial: &Trial) -> Option<String> {
         let is_empty_revert = execution.status == Status::Revert && execution.output.is_empty();
         if !is_empty_revert || !trial.explains_inner_halt {
-            return self.failure(execution, || Traced::Trial(trial.clone().into()));
+            return self.failure_reason(execution, || Traced::Trial(trial.clone().into()));
         }
         let tracer = CallTracer::new(TRACE_CALLS, TRACE_BYTES).without_logs();
         let (_, tracer) = self.run(trial, tracer).ok()?;
@@ -75,7 +75,7 @@ impl NodeBackend {
     fn run_again<T: Tracer>(&self, id: TransactionId, tracer: T) -> Result<Watched<T>, Refusal> {
         let watched = self.bounded(|bounds| self.chain.reader().trace(&id, tracer, bounds))?;
         watched.ok_or_else(|| {
-            if let Some(kept) = self.kept_from() {
+            if let Some(kept) = self.oldest_kept_height() {
                 let pruned = super::refusals::pruned(kept);
                 return Refusal {
                     message: format!("this transaction is unknown, or {}", pruned.message),

@@ -6,9 +6,9 @@ use serde::Serialize;
 use synod_ledger::log::blocks::Tip;
 use synod_types::{B256, Genesis, Height};
 
-use super::proving::Prover;
+use super::proving::ChainVerifier;
 use super::{Reached, refused};
-use crate::driver::storage::archive_file::{Archive, ArchiveError, Entry};
+use crate::driver::storage::archive_file::{ArchiveEntry, ArchiveError, ArchiveReader};
 
 /// The result of checking an archive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -26,7 +26,7 @@ pub struct ArchiveCheck {
 
 /// Returns the genesis hash of the network that an archive belongs to.
 pub fn archive_network(path: &Path) -> Result<B256, ArchiveError> {
-    Archive::open_any(path).map(|(_, genesis)| genesis)
+    ArchiveReader::open_any(path).map(|(_, genesis)| genesis)
 }
 
 /// Verifies a chain archive without executing transactions. Checks the checksums and parent hashes, and that
@@ -42,15 +42,15 @@ pub fn check_archive(
     reached: Reached<'_>,
 ) -> Result<ArchiveCheck, ArchiveError> {
     let network = genesis.map_or_else(|| archive_network(path), |genesis| Ok(genesis.hash()))?;
-    let End { first, last, is_cut, is_proven, .. } =
-        End::of(Archive::open(path, network)?, genesis, reached)?;
+    let VerifiedExtent { first, last, is_cut, is_proven, .. } =
+        VerifiedExtent::of(ArchiveReader::open(path, network)?, genesis, reached)?;
     let last = last.map_or(Height(0), |last| last.height);
     Ok(ArchiveCheck { first: first.unwrap_or(Height(1)), last, is_cut, is_proven })
 }
 
 /// The extent of the verified part of an archive.
 #[derive(Clone, Copy, Default)]
-pub(super) struct End {
+pub(super) struct VerifiedExtent {
     pub(in crate::driver) first: Option<Height>,
     /// The last verified block. Under a committee, this is the last block that has a certificate.
     pub(in crate::driver) last: Option<Tip>,
@@ -60,35 +60,37 @@ pub(super) struct End {
     is_proven: bool,
 }
 
-impl End {
+impl VerifiedExtent {
     pub(in crate::driver) fn of(
-        mut archive: Archive,
+        mut archive: ArchiveReader,
         genesis: Option<&Genesis>,
         reached: Reached<'_>,
     ) -> Result<Self, ArchiveError> {
         let mut end = Self { offset: archive.offset, ..Self::default() };
         let mut next = archive.next()?;
-        let (first, mut prover) = match &next {
-            Some(Entry::Block(block)) => (block.height(), Prover::before(block, genesis, None)?),
-            Some(Entry::Certificate(one)) => return Err(refused(one.statement.height, "is missing")),
+        let (first, mut verifier) = match &next {
+            Some(ArchiveEntry::Block(block)) => {
+                (block.height(), ChainVerifier::before(block, genesis, None)?)
+            }
+            Some(ArchiveEntry::Certificate(one)) => return Err(refused(one.statement.height, "is missing")),
             None => return Ok(Self { is_cut: archive.is_cut, ..end }),
         };
         while let Some(entry) = next {
             match entry {
-                Entry::Block(block) => prover.block(&block)?,
-                Entry::Certificate(one) => prover.certificate(&one)?,
+                ArchiveEntry::Block(block) => verifier.add_block(&block)?,
+                ArchiveEntry::Certificate(one) => verifier.add_certificate(&one)?,
             }
-            reached("checking", prover.tip.height, prover.tip.height);
-            if prover.proven == prover.tip.height {
+            reached("checking", verifier.tip.height, verifier.tip.height);
+            if verifier.proven == verifier.tip.height {
                 end.first = Some(first);
-                end.last = Some(prover.tip);
+                end.last = Some(verifier.tip);
                 end.offset = archive.offset;
             }
             next = archive.next()?;
         }
         Ok(Self {
             is_cut: archive.is_cut || end.offset < archive.offset,
-            is_proven: prover.knows_rules(),
+            is_proven: verifier.knows_rules(),
             ..end
         })
     }

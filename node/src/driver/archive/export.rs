@@ -18,14 +18,14 @@ use synod_ledger::log::blocks::{ReadOnlyBlocks, Tip};
 use synod_ledger::log::sealed::{SealedSegments, Summary};
 use synod_types::{Block, Genesis, Height};
 
-use super::check::End;
-use super::proving::Prover;
-use super::{Reached, of_node, refused};
+use super::check::VerifiedExtent;
+use super::proving::ChainVerifier;
+use super::{Reached, node_error, refused};
 use crate::driver::committee::proofs::epoch_ends::{next_record, stored_ends};
 use crate::driver::committee::proofs::sealed_certificates::all_in;
 use crate::driver::inspect::logs::{has_lost_blocks, known_height, read_blocks, read_certificates};
 use crate::driver::storage::archive_file::{
-    Archive, ArchiveError, BLOCK, CERTIFICATE, beginning, entry, failed,
+    ArchiveError, ArchiveReader, BLOCK, CERTIFICATE, beginning, entry, failed,
 };
 use crate::home::{is_locked, read_genesis};
 
@@ -76,12 +76,12 @@ pub fn export_chain(
     selection: &Selection,
     reached: Reached<'_>,
 ) -> Result<Exported, ArchiveError> {
-    let genesis = read_genesis(folder).map_err(of_node)?;
+    let genesis = read_genesis(folder).map_err(node_error)?;
     let mut source =
-        Source::read(folder, &genesis).map_err(|error| ArchiveError::Damaged(error.to_string()))?;
+        ExportSource::read(folder, &genesis).map_err(|error| ArchiveError::Damaged(error.to_string()))?;
     let blocks = &source.blocks;
     let is_there = path.metadata().is_ok_and(|file| file.len() > 0);
-    let end_of = |path: &Path| End::of(Archive::open(path, genesis.hash())?, None, reached);
+    let end_of = |path: &Path| VerifiedExtent::of(ArchiveReader::open(path, genesis.hash())?, None, reached);
     let own = is_there.then(|| end_of(path)).transpose()?;
     let other = selection.after.as_deref().map(end_of).transpose()?;
     // Resume after the output file's last verified block, or else after the archive given in
@@ -98,11 +98,12 @@ pub fn export_chain(
             "this archive continues at block {from}: leave out --from, or export to a new file"
         )));
     }
-    check_joins(blocks, from, before)?;
+    check_continues_archive(blocks, from, before)?;
     let file =
         OpenOptions::new().write(true).create(true).truncate(false).open(path).map_err(failed(path))?;
     file.try_lock().map_err(|_| failed(path)(std::io::Error::other("another export is writing it")))?;
-    let mut out = Output::new(file, path, own.map_or(0, |own| own.offset), &genesis).map_err(failed(path))?;
+    let mut out =
+        ArchiveWriter::new(file, path, own.map_or(0, |own| own.offset), &genesis).map_err(failed(path))?;
     let wanted = selection.to.unwrap_or(Height(u64::MAX));
     let copied = source.copy(from..=wanted, &genesis, &mut out, reached);
     let last = out.last.unwrap_or(Height(from.0 - 1));
@@ -131,7 +132,7 @@ pub fn export_chain(
 
 /// Checks that the node stores the chain from height `from`, and that this chain continues the archive that
 /// ends at `before`.
-fn check_joins(
+fn check_continues_archive(
     blocks: &ReadOnlyBlocks<RealDisk>,
     from: Height,
     before: Option<Tip>,
@@ -163,9 +164,9 @@ fn check_joins(
 }
 
 /// A node's chain as it was when the export began.
-struct Source {
+struct ExportSource {
     blocks: ReadOnlyBlocks<RealDisk>,
-    certificates: Option<Certified>,
+    certificates: Option<CertificateReader>,
     ends: Vec<Succession>,
     /// The highest block that may be exported. With a validator committee, this is the tip. Under proof of
     /// work, it is the last block with enough confirmations to count as settled.
@@ -174,11 +175,11 @@ struct Source {
     is_cut: bool,
 }
 
-impl Source {
+impl ExportSource {
     fn read(folder: &Path, genesis: &Genesis) -> Result<Self, ArchiveError> {
         // Read the certificates before the blocks, so that the blocks they refer to are already in the log.
         let mut certificates =
-            genesis.ordering.has_committee().then(|| Certified::read(folder)).transpose()?;
+            genesis.ordering.has_committee().then(|| CertificateReader::read(folder)).transpose()?;
         let known = known_height(folder).0.max(certificates.as_ref().map_or(0, |all| all.newest));
         let mut blocks = read_blocks(folder)?.0;
         for _ in 0..CERTIFICATE_TRIES {
@@ -192,7 +193,7 @@ impl Source {
         for _ in 0..CERTIFICATE_TRIES {
             if let Some(all) = certificates.as_mut().filter(|all| all.newest < tip) {
                 std::thread::sleep(CERTIFICATE_PAUSE);
-                *all = Certified::read(folder)?;
+                *all = CertificateReader::read(folder)?;
             }
         }
         let unsettled = if certificates.is_some() { 0 } else { genesis.pow.settled_depth.saturating_sub(1) };
@@ -223,14 +224,17 @@ impl Source {
             .map_err(|error| refused(height, format!("cannot be decoded: {error}")))
     }
 
-    fn prover(&self, from: Height, genesis: &Genesis) -> Result<Prover, ArchiveError> {
+    fn verifier(&self, from: Height, genesis: &Genesis) -> Result<ChainVerifier, ArchiveError> {
         let first = self.block(from)?;
         let base = Height(from.0.saturating_sub(first.commitment.position.slot.0));
         let stored = self.ends.iter().find(|end| end.next.base == base).map(|end| end.next.clone());
-        let prover =
-            Prover::before(&first, Some(genesis), stored.or_else(|| next_record(&self.block(base).ok()?)))?;
-        if prover.knows_rules() {
-            Ok(prover)
+        let verifier = ChainVerifier::before(
+            &first,
+            Some(genesis),
+            stored.or_else(|| next_record(&self.block(base).ok()?)),
+        )?;
+        if verifier.knows_rules() {
+            Ok(verifier)
         } else {
             Err(refused(from, "belongs to a committee whose record is lost"))
         }
@@ -242,7 +246,7 @@ impl Source {
         &mut self,
         range: std::ops::RangeInclusive<Height>,
         genesis: &Genesis,
-        out: &mut Output,
+        out: &mut ArchiveWriter,
         reached: Reached<'_>,
     ) -> Result<(), ArchiveError> {
         let from = *range.start();
@@ -250,20 +254,20 @@ impl Source {
         if from > wanted {
             return Ok(());
         }
-        let mut prover = self.prover(from, genesis)?;
-        while prover.proven < wanted && prover.tip.height < self.settled {
-            let height = Height(prover.tip.height.0 + 1);
+        let mut verifier = self.verifier(from, genesis)?;
+        while verifier.proven < wanted && verifier.tip.height < self.settled {
+            let height = Height(verifier.tip.height.0 + 1);
             let block = self.block(height)?;
-            prover.block(&block)?;
+            verifier.add_block(&block)?;
             out.write(BLOCK, &block.to_bytes())?;
             let of_end =
                 || self.ends.iter().find(|end| end.next.base == height).map(|end| end.certificate.clone());
             let own = self.certificates.as_mut().and_then(|all| all.take(height)).or_else(of_end);
-            if let Some(own) = own.filter(|own| own.statement.block_hash == prover.tip.hash) {
-                prover.certificate(&own)?;
+            if let Some(own) = own.filter(|own| own.statement.block_hash == verifier.tip.hash) {
+                verifier.add_certificate(&own)?;
                 out.write(CERTIFICATE, &own.to_bytes())?;
             }
-            if prover.proven == height {
+            if verifier.proven == height {
                 out.last = Some(height);
                 out.proven = out.written;
             }
@@ -273,7 +277,7 @@ impl Source {
     }
 }
 
-struct Output {
+struct ArchiveWriter {
     file: BufWriter<File>,
     path: PathBuf,
     /// The height of the last block that has been written and verified.
@@ -284,7 +288,7 @@ struct Output {
     proven: u64,
 }
 
-impl Output {
+impl ArchiveWriter {
     fn new(mut file: File, path: &Path, offset: u64, genesis: &Genesis) -> std::io::Result<Self> {
         file.set_len(offset)?;
         file.seek(SeekFrom::Start(offset))?;
@@ -317,7 +321,7 @@ impl Output {
 }
 
 /// Reads a data directory's certificates in ascending order of height.
-struct Certified {
+struct CertificateReader {
     sealed: SealedSegments<RealDisk>,
     /// The log segments that have not been read yet, in descending order of height.
     ahead: Vec<Summary>,
@@ -325,7 +329,7 @@ struct Certified {
     newest: u64,
 }
 
-impl Certified {
+impl CertificateReader {
     fn read(folder: &Path) -> Result<Self, ArchiveError> {
         let (sealed, tail, _) = read_certificates(folder)?;
         let read: BTreeMap<_, _> = tail.into_iter().map(|one| (one.statement.height, one)).collect();

@@ -18,15 +18,15 @@ use synod_ledger::log::blocks::{
 use synod_ledger::{AlreadyVerified, AppendError, Floor, Ledger, Reader};
 use synod_types::{B256, Block, Genesis, Height, Transaction};
 
-use super::proving::Prover;
-use super::{Reached, of_node, refused};
+use super::proving::ChainVerifier;
+use super::{Reached, node_error, refused};
 use crate::config::Config;
 use crate::driver::check_ahead::check_ahead;
-use crate::driver::committee::proofs::certificates::{Certificates, GROUP, open_certificates};
+use crate::driver::committee::proofs::certificates::{CertificateStore, GROUP, open_certificates};
 use crate::driver::committee::seat::imported::{ChainEnd, LatestSignatures};
 use crate::driver::error::{NodeError, panic_message};
-use crate::driver::stop::Stop;
-use crate::driver::storage::archive_file::{Archive, ArchiveError, Entry};
+use crate::driver::stop::StopHandle;
+use crate::driver::storage::archive_file::{ArchiveEntry, ArchiveError, ArchiveReader};
 use crate::driver::storage::block_log::{BLOCKS, SharedBlocks, open_log};
 use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::open::open_own_log;
@@ -79,15 +79,16 @@ pub fn import_chain(
     paths: &[PathBuf],
     reached: Reached<'_>,
 ) -> Result<Imported, ArchiveError> {
-    let home = Home::open(folder).map_err(of_node)?;
+    let home = Home::open(folder).map_err(node_error)?;
     // The ledger panics when it cannot read its index, which also happens when the disk is full.
     let outcome = catch_unwind(AssertUnwindSafe(|| import_into(&home, paths, reached)));
     let error = match outcome {
         Ok(Ok(imported)) => return Ok(imported),
         Ok(Err(error)) => error,
-        Err(panic) => {
-            of_node(NodeError::Folder { path: folder.to_owned(), problem: panic_message(&*panic).to_owned() })
-        }
+        Err(panic) => node_error(NodeError::Folder {
+            path: folder.to_owned(),
+            problem: panic_message(&*panic).to_owned(),
+        }),
     };
     let is_disk_full =
         matches!(&error, ArchiveError::Node(error) if error.is_of_a_disk()) && space::is_full(folder);
@@ -105,25 +106,26 @@ fn remove_copies(folder: &Path) {
 fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<Imported, ArchiveError> {
     let folder = home.folder();
     let genesis = home.genesis();
-    let config = Config::read(&folder.join("node.toml")).map_err(of_node)?;
+    let config = Config::read(&folder.join("node.toml")).map_err(node_error)?;
     let archives = Archives::sorted(paths, genesis.hash(), config.threads())?;
     let log = open_own_log(&config, genesis, &mut |_| {})?;
-    let stores = open_stores(&config, genesis, log, &Stop::new())?;
+    let stores = open_stores(&config, genesis, log, &StopHandle::new())?;
     let certificates =
         genesis.ordering.has_committee().then(|| open_certificates(folder, config.storage.sync));
     let certificates = certificates.transpose()?.map(|(certificates, _)| certificates);
     let base = stores.ledger.reader().base();
     let tip = stores.ledger.head().height();
     let end = chain_end(&stores.ledger.reader(), certificates.as_ref())?;
-    let judge =
-        |signatures: LatestSignatures| end.as_ref().map_or(Ok(false), |end| signatures.judge(folder, end));
+    let retire_if_outdated = |signatures: LatestSignatures| {
+        end.as_ref().map_or(Ok(false), |end| signatures.retire_journal_if_outdated(folder, end))
+    };
     // If there are no older blocks to restore, extend the node's ledger in place.
     if base == Height(0) || archives.first != Height(1) {
-        let mut target = Target::new(stores.ledger, stores.blocks, certificates);
-        let Proven { height: proven, is_cut, signatures } =
-            archives.prove(&target.ledger.reader(), None, reached)?;
-        let votes_outdated = judge(signatures)?;
-        target.take(&archives, proven, reached)?;
+        let mut target = ImportTarget::new(stores.ledger, stores.blocks, certificates);
+        let VerifiedArchives { height: proven, is_cut, signatures } =
+            archives.verify(&target.ledger.reader(), None, reached)?;
+        let votes_outdated = retire_if_outdated(signatures)?;
+        target.import_blocks(&archives, proven, reached)?;
         let lacks_beginning = archives.first <= base;
         return Ok(Imported {
             newer: proven.0 - tip.0,
@@ -138,10 +140,10 @@ fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<I
     let folders = RealFolders(config.folder.clone());
     let own = stores.ledger.reader();
     // The log is append-only, so restoring older blocks means rebuilding it from block 1 in a copy.
-    let mut target = Target::copy(&config, genesis, certificates)?;
-    let Proven { height: proven, is_cut, signatures } =
-        archives.prove(&target.ledger.reader(), Some(&own), reached)?;
-    let votes_outdated = judge(signatures)?;
+    let mut target = ImportTarget::temporary(&config, genesis, certificates)?;
+    let VerifiedArchives { height: proven, is_cut, signatures } =
+        archives.verify(&target.ledger.reader(), Some(&own), reached)?;
+    let votes_outdated = retire_if_outdated(signatures)?;
     if proven < base {
         let problem = format!(
             "the archives end at block {proven}, and this node begins at {}: add an archive with the blocks between",
@@ -149,10 +151,10 @@ fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<I
         );
         return Err(ArchiveError::Missing(problem));
     }
-    target.take(&archives, proven, reached)?;
+    target.import_blocks(&archives, proven, reached)?;
     for height in (proven.0 + 1..=tip.0).map(Height) {
         target.append(
-            &own.block_at(height).map_err(of_node)?.ok_or_else(|| refused(height, "is missing here"))?,
+            &own.block_at(height).map_err(node_error)?.ok_or_else(|| refused(height, "is missing here"))?,
             &(),
         )?;
         reached("copying the node's own blocks", height, tip);
@@ -165,11 +167,11 @@ fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<I
     folders
         .remove_folder(INDEX)
         .and_then(|()| folders.sync())
-        .map_err(|error| of_node(NodeError::BlockLog(error.into())))?;
+        .map_err(|error| node_error(NodeError::BlockLog(error.into())))?;
     replace_by_copy(&folders, BLOCKS)
         .and_then(|()| Ok(folders.move_folder(INDEX_COPY, INDEX)?))
-        .map_err(of_node)?;
-    forget_replaced(&folders, BLOCKS).map_err(of_node)?;
+        .map_err(node_error)?;
+    forget_replaced(&folders, BLOCKS).map_err(node_error)?;
     let height = proven.max(tip);
     Ok(Imported {
         newer: height.0 - tip.0,
@@ -184,11 +186,11 @@ fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<I
 /// Returns the committee, height and time at the end of the node's own chain, or `None` under proof of work.
 fn chain_end(
     reader: &Reader<Blocks>,
-    certificates: Option<&Certificates<NodeDisk>>,
+    certificates: Option<&CertificateStore<NodeDisk>>,
 ) -> Result<Option<ChainEnd>, NodeError> {
     let head = reader.head();
     let Some(record) = reader.record_after(&head) else { return Ok(None) };
-    let certified = certificates.and_then(Certificates::newest).map(|newest| newest.statement.height);
+    let certified = certificates.and_then(CertificateStore::newest).map(|newest| newest.statement.height);
     Ok(Some(ChainEnd {
         committee: Committee::new(reader.rules().genesis, record)?,
         height: head.height().max(certified.unwrap_or_default()),
@@ -197,7 +199,7 @@ fn chain_end(
 }
 
 /// The result of the verification pass over the archives.
-struct Proven {
+struct VerifiedArchives {
     /// The height of the last verified block.
     height: Height,
     /// True if unverifiable or truncated data follows the last verified block.
@@ -218,11 +220,12 @@ impl Archives {
     fn sorted(paths: &[PathBuf], genesis: B256, threads: usize) -> Result<Self, ArchiveError> {
         let mut found = Vec::new();
         for path in paths {
-            let first = if let Some(Entry::Block(block)) = Archive::open(path, genesis)?.next()? {
-                block.height().0
-            } else {
-                u64::MAX
-            };
+            let first =
+                if let Some(ArchiveEntry::Block(block)) = ArchiveReader::open(path, genesis)?.next()? {
+                    block.height().0
+                } else {
+                    u64::MAX
+                };
             found.push((Height(first), path.clone()));
         }
         found.sort();
@@ -231,10 +234,13 @@ impl Archives {
     }
 
     /// Calls `each` for every entry of every archive. Returns true if the last file is truncated.
-    fn read(&self, mut each: impl FnMut(Entry) -> Result<(), ArchiveError>) -> Result<bool, ArchiveError> {
+    fn for_each_entry(
+        &self,
+        mut each: impl FnMut(ArchiveEntry) -> Result<(), ArchiveError>,
+    ) -> Result<bool, ArchiveError> {
         let mut is_cut = false;
         for path in &self.paths {
-            let mut archive = Archive::open(path, self.genesis)?;
+            let mut archive = ArchiveReader::open(path, self.genesis)?;
             while let Some(entry) = archive.next()? {
                 each(entry)?;
             }
@@ -246,25 +252,25 @@ impl Archives {
     /// Verifies the archived blocks above the head of `target`, the ledger being imported into. If `target`
     /// is a temporary ledger, `own` is the node's existing one. Fails if an archived block differs from the
     /// block that the node already has at that height.
-    fn prove(
+    fn verify(
         &self,
         target: &Reader<Blocks>,
         own: Option<&Reader<Blocks>>,
         reached: Reached<'_>,
-    ) -> Result<Proven, ArchiveError> {
-        let mut prover = Prover::above(target, self.threads)?;
-        let is_cut = self.read(|entry| match entry {
-            Entry::Certificate(one) if one.statement.height <= prover.proven => Ok(()),
-            Entry::Certificate(one) if one.statement.height < prover.tip.height => Ok(()),
-            Entry::Certificate(one) => prover.certificate(&one),
-            Entry::Block(block) => {
+    ) -> Result<VerifiedArchives, ArchiveError> {
+        let mut verifier = ChainVerifier::above(target, self.threads)?;
+        let is_cut = self.for_each_entry(|entry| match entry {
+            ArchiveEntry::Certificate(one) if one.statement.height <= verifier.proven => Ok(()),
+            ArchiveEntry::Certificate(one) if one.statement.height < verifier.tip.height => Ok(()),
+            ArchiveEntry::Certificate(one) => verifier.add_certificate(&one),
+            ArchiveEntry::Block(block) => {
                 let height = block.height();
-                let next = prover.tip.height.0 + 1;
+                let next = verifier.tip.height.0 + 1;
                 reached("checking", height, height);
                 if own
                     .unwrap_or(target)
                     .header_at(height)
-                    .map_err(of_node)?
+                    .map_err(node_error)?
                     .is_some_and(|header| header != block.header)
                 {
                     return Err(refused(
@@ -279,41 +285,41 @@ impl Archives {
                     );
                     return Err(ArchiveError::Missing(problem));
                 }
-                if height.0 == next { prover.block(&block) } else { Ok(()) }
+                if height.0 == next { verifier.add_block(&block) } else { Ok(()) }
             }
         })?;
-        prover.check_deferred()?;
-        Ok(Proven {
-            height: prover.proven,
-            is_cut: is_cut || prover.proven < prover.tip.height,
-            signatures: prover.signatures,
+        verifier.check_deferred()?;
+        Ok(VerifiedArchives {
+            height: verifier.proven,
+            is_cut: is_cut || verifier.proven < verifier.tip.height,
+            signatures: verifier.signatures,
         })
     }
 }
 
 /// The ledger and logs into which blocks are imported.
-struct Target {
+struct ImportTarget {
     ledger: Ledger<Blocks>,
     blocks: Blocks,
-    certificates: Option<Certificates<NodeDisk>>,
+    certificates: Option<CertificateStore<NodeDisk>>,
     /// The certificates and the transaction count of the blocks appended since the last commit.
     group: (Vec<Certificate>, usize),
 }
 
-impl Target {
-    fn new(ledger: Ledger<Blocks>, blocks: Blocks, certificates: Option<Certificates<NodeDisk>>) -> Self {
+impl ImportTarget {
+    fn new(ledger: Ledger<Blocks>, blocks: Blocks, certificates: Option<CertificateStore<NodeDisk>>) -> Self {
         Self { ledger, blocks, certificates, group: Default::default() }
     }
 
     /// Creates an empty temporary ledger, which will replace the node's own ledger after the import.
-    fn copy(
+    fn temporary(
         config: &Config,
         genesis: &Genesis,
-        certificates: Option<Certificates<NodeDisk>>,
+        certificates: Option<CertificateStore<NodeDisk>>,
     ) -> Result<Self, ArchiveError> {
-        let copy = begin_copy(&RealFolders(config.folder.clone()), BLOCKS).map_err(of_node)?;
+        let copy = begin_copy(&RealFolders(config.folder.clone()), BLOCKS).map_err(node_error)?;
         let OpenedBlocks::Whole(log, _) = open_log(config, genesis, &copy, &mut |_| {})? else {
-            return Err(of_node(NodeError::Damaged(
+            return Err(node_error(NodeError::Damaged(
                 "a new log cannot be read back: check the disk".to_owned(),
             )));
         };
@@ -321,7 +327,7 @@ impl Target {
         Ok(Self::new(ledger, blocks, certificates))
     }
 
-    fn take(
+    fn import_blocks(
         &mut self,
         archives: &Archives,
         proven: Height,
@@ -350,9 +356,9 @@ impl Target {
                 append,
             )
         };
-        archives.read(|entry| {
+        archives.for_each_entry(|entry| {
             match entry {
-                Entry::Block(block) if block.height().0 == head.0 + 1 && block.height() <= proven => {
+                ArchiveEntry::Block(block) if block.height().0 == head.0 + 1 && block.height() <= proven => {
                     if ahead.len() >= AHEAD_BLOCKS || bytes >= AHEAD_BYTES {
                         execute(std::mem::take(&mut ahead))?;
                         bytes = 0;
@@ -361,7 +367,7 @@ impl Target {
                     bytes += block.transactions.iter().map(Transaction::encoded_length).sum::<usize>();
                     ahead.push((*block, None));
                 }
-                Entry::Certificate(one) if one.statement.height == head => {
+                ArchiveEntry::Certificate(one) if one.statement.height == head => {
                     if let Some((_, certificate)) = ahead.last_mut() {
                         certificate.get_or_insert(one);
                     }
@@ -384,7 +390,7 @@ impl Target {
             Err(AppendError::Refused(reason)) => {
                 Err(refused(block.height(), format!("is invalid: {reason}")))
             }
-            Err(AppendError::History(error)) => Err(of_node(error)),
+            Err(AppendError::History(error)) => Err(node_error(error)),
         }
     }
 
@@ -394,13 +400,13 @@ impl Target {
     fn commit(&mut self) -> Result<(), ArchiveError> {
         let (group, _) = std::mem::take(&mut self.group);
         if let Some(certificates) = &self.certificates {
-            let stored = group.chunks(GROUP).try_for_each(|group| certificates.secure_all(group));
+            let stored = group.chunks(GROUP).try_for_each(|group| certificates.store_all_durably(group));
             stored.and_then(|()| certificates.seal_next()).map_err(NodeError::Certificates)?;
         }
-        self.ledger.commit().map_err(of_node)?;
+        self.ledger.commit().map_err(node_error)?;
         if let Some(error) = self.ledger.index_failure() {
-            return Err(of_node(synod_ledger::OpenError::Index(error.clone())));
+            return Err(node_error(synod_ledger::OpenError::Index(error.clone())));
         }
-        self.blocks.seal().map_err(of_node)
+        self.blocks.seal().map_err(node_error)
     }
 }

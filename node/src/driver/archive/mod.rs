@@ -27,6 +27,6 @@ fn refused(height: Height, problem: impl std::fmt::Display) -> ArchiveError {
 }
 
 /// Wraps a node startup error in an `ArchiveError`.
-fn of_node(error: impl Into<NodeError>) -> ArchiveError {
+fn node_error(error: impl Into<NodeError>) -> ArchiveError {
     ArchiveError::Node(error.into())
 }

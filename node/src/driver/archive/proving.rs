@@ -12,7 +12,7 @@ use synod_ledger::{BlockHistory, Reader};
 use synod_types::{B256, Block, Genesis, Height};
 
 use super::mining_rules::MinedChain;
-use super::{of_node, refused};
+use super::{node_error, refused};
 use crate::driver::clock::Clock;
 use crate::driver::committee::proofs::epoch_ends::next_record;
 use crate::driver::committee::seat::imported::LatestSignatures;
@@ -23,15 +23,15 @@ use crate::driver::storage::archive_file::ArchiveError;
 const DEFERRED: usize = 1_024;
 
 /// Verifies blocks in ascending order, starting from a trusted block.
-pub(super) struct Prover {
+pub(super) struct ChainVerifier {
     /// The last block that was added.
     pub(super) tip: Tip,
     /// The height up to which certificates or proof of work cover the blocks.
     pub(super) proven: Height,
     /// The latest signatures of each member, from the certificates seen so far.
     pub(super) signatures: LatestSignatures,
-    by: By,
-    /// The certificates whose signatures [`Prover::check_deferred`] has yet to verify. `None` if each
+    method: ProofMethod,
+    /// The certificates whose signatures [`ChainVerifier::check_deferred`] has yet to verify. `None` if each
     /// certificate is verified immediately.
     deferred: Option<Vec<(Committee, Certificate)>>,
     /// The number of threads that verify the deferred certificates; at least 1.
@@ -40,7 +40,7 @@ pub(super) struct Prover {
 
 /// How archived blocks are verified: by finality certificates or by proof of work. If the committee or the
 /// mining rules are unknown, these proofs are checked only for well-formedness.
-enum By {
+enum ProofMethod {
     /// Blocks are verified by finality certificates. The first field is the current committee, if known. The
     /// second is the latest block, if that block changes the committee and still awaits its certificate.
     Certificates(Option<Committee>, Option<Box<Block>>),
@@ -48,37 +48,38 @@ enum By {
     Work(Option<Box<MinedChain>>),
 }
 
-impl Prover {
+impl ChainVerifier {
     /// Creates a verifier for the blocks that follow a ledger's head. It postpones signature checks in order
-    /// to batch them, so call [`Prover::check_deferred`] before relying on its `proven` height.
+    /// to batch them, so call [`ChainVerifier::check_deferred`] before relying on its `proven` height.
     pub(super) fn above<H: BlockHistory<Error: Into<NodeError>>>(
         reader: &Reader<H>,
         threads: usize,
     ) -> Result<Self, ArchiveError> {
         let head = reader.head();
-        let header = |height| reader.header_at(Height(height)).map_err(of_node);
-        let by = match reader.record_after(&head) {
-            Some(record) => {
-                By::Certificates(Some(Committee::new(reader.rules().genesis, record).map_err(of_node)?), None)
-            }
+        let header = |height| reader.header_at(Height(height)).map_err(node_error);
+        let method = match reader.record_after(&head) {
+            Some(record) => ProofMethod::Certificates(
+                Some(Committee::new(reader.rules().genesis, record).map_err(node_error)?),
+                None,
+            ),
             None => {
                 let first = header(0)?.expect("there is a genesis block");
                 let mut chain =
-                    MinedChain::at_genesis(Rules::new(&reader.genesis().pow, &first).map_err(of_node)?);
+                    MinedChain::at_genesis(Rules::new(&reader.genesis().pow, &first).map_err(node_error)?);
                 for height in 1..=head.height().0 {
                     match header(height)? {
                         Some(header) => chain.push(header.time),
                         None => chain.skip(),
                     }
                 }
-                By::Work(Some(Box::new(chain)))
+                ProofMethod::Work(Some(Box::new(chain)))
             }
         };
         Ok(Self {
             tip: Tip { height: head.height(), hash: head.hash },
             proven: head.height(),
             signatures: LatestSignatures::default(),
-            by,
+            method,
             deferred: Some(Vec::new()),
             threads,
         })
@@ -92,42 +93,42 @@ impl Prover {
         record: Option<EpochRecord>,
     ) -> Result<Self, ArchiveError> {
         let mut tip = Tip { height: Height(block.height().0.saturating_sub(1)), hash: block.header.parent };
-        let by = match genesis {
+        let method = match genesis {
             Some(genesis) if genesis.ordering.has_committee() => {
                 let is_first = block.commitment.position.epoch.0 == 0 || tip.height == Height(0);
                 let record = if is_first { EpochRecord::first(genesis) } else { record };
                 let committee = record.map(|record| Committee::new(genesis.hash(), record));
-                By::Certificates(committee.transpose().map_err(of_node)?, None)
+                ProofMethod::Certificates(committee.transpose().map_err(node_error)?, None)
             }
             Some(genesis) => {
                 let first = genesis_block(genesis).header;
-                let mut chain = MinedChain::at_genesis(Rules::new(&genesis.pow, &first).map_err(of_node)?);
+                let mut chain = MinedChain::at_genesis(Rules::new(&genesis.pow, &first).map_err(node_error)?);
                 if tip.height == Height(0) {
                     tip.hash = first.hash();
                 } else {
                     chain.skip();
                 }
-                By::Work(Some(Box::new(chain)))
+                ProofMethod::Work(Some(Box::new(chain)))
             }
-            None if block.header.bits == 0 => By::Certificates(None, None),
-            None => By::Work(None),
+            None if block.header.bits == 0 => ProofMethod::Certificates(None, None),
+            None => ProofMethod::Work(None),
         };
         Ok(Self {
             tip,
             proven: tip.height,
             signatures: LatestSignatures::default(),
-            by,
+            method,
             deferred: None,
             threads: 1,
         })
     }
 
     pub(super) fn knows_rules(&self) -> bool {
-        matches!(self.by, By::Certificates(Some(_), _) | By::Work(Some(_)))
+        matches!(self.method, ProofMethod::Certificates(Some(_), _) | ProofMethod::Work(Some(_)))
     }
 
     /// Checks the next block and makes it the verifier's tip.
-    pub(super) fn block(&mut self, block: &Block) -> Result<(), ArchiveError> {
+    pub(super) fn add_block(&mut self, block: &Block) -> Result<(), ArchiveError> {
         let height = block.height();
         if block.header.parent != self.tip.hash || self.tip.height.next() != Some(height) {
             return Err(refused(
@@ -136,21 +137,21 @@ impl Prover {
             ));
         }
         block.check_body().map_err(|error| refused(height, format!("was changed: {error}")))?;
-        match &mut self.by {
-            By::Certificates(_, Some(end)) => {
+        match &mut self.method {
+            ProofMethod::Certificates(_, Some(end)) => {
                 return Err(refused(end.height(), "ends an epoch, but has no certificate"));
             }
-            By::Certificates(_, end) => {
+            ProofMethod::Certificates(_, end) => {
                 *end = (block.commitment.next_committee != B256::ZERO).then(|| Box::new(block.clone()));
             }
-            By::Work(None) => {
+            ProofMethod::Work(None) => {
                 if !Target::from_compact(block.header.bits).is_ok_and(|target| target.is_met_by(block.hash()))
                 {
                     return Err(refused(height, "lacks its proof of work"));
                 }
                 self.proven = height;
             }
-            By::Work(Some(chain)) => {
+            ProofMethod::Work(Some(chain)) => {
                 let header = &block.header;
                 let broken = |error| refused(height, format!("breaks the rules of mining: {error}"));
                 chain.check(header, self.tip.height.0).map_err(broken)?;
@@ -166,11 +167,11 @@ impl Prover {
     }
 
     /// Processes the certificate of the last added block, and marks that block as verified.
-    pub(super) fn certificate(&mut self, certificate: &Certificate) -> Result<(), ArchiveError> {
+    pub(super) fn add_certificate(&mut self, certificate: &Certificate) -> Result<(), ArchiveError> {
         let statement = certificate.statement;
         let height = self.tip.height;
         let wrong = |problem: &dyn Display| wrong_certificate(height, problem);
-        let By::Certificates(committee, end) = &mut self.by else {
+        let ProofMethod::Certificates(committee, end) = &mut self.method else {
             return Err(wrong(&"this network has no committee"));
         };
         if (statement.height, statement.block_hash) != (height, self.tip.hash) {

@@ -12,8 +12,8 @@ use synod_types::Height;
 use tokio::sync::oneshot;
 
 use crate::driver::clock::Clock;
-use crate::driver::committee::epoch::Now;
-use crate::driver::ordering::{Demand, DemandBoard};
+use crate::driver::committee::epoch::SharedEpoch;
+use crate::driver::ordering::{DemandBoard, PendingSummary};
 use crate::driver::storage::disk;
 use crate::network::Network;
 use crate::rpc::ordered::{OrderedView, Orders};
@@ -22,16 +22,16 @@ use crate::rpc::types::{ErrorCode, Refusal};
 /// The size of one dummy item (payload) that a benchmark client submits for consensus, in bytes.
 pub(crate) const PAYLOAD_BYTES: usize = 512;
 /// The maximum total size of the queued payloads, in bytes.
-const WAITING: usize = 128 << 20;
+const QUEUE_BYTES: usize = 128 << 20;
 /// The maximum number of latency samples kept for the statistics. Each measures the time from a proposal to
 /// its decision.
-const TIMES: usize = 100_000;
+const LATENCY_SAMPLES: usize = 100_000;
 
-type Reply = oneshot::Sender<Height>;
+type HeightReply = oneshot::Sender<Height>;
 
 /// The benchmark's client requests, tracked from submission until they are final.
-pub(super) struct Calls {
-    state: Mutex<State>,
+pub(super) struct ClientRequests {
+    state: Mutex<RequestQueues>,
     board: DemandBoard,
     clock: Clock,
     own: Option<MemberIndex>,
@@ -39,17 +39,17 @@ pub(super) struct Calls {
 }
 
 #[derive(Default)]
-struct State {
+struct RequestQueues {
     /// True if this member accepts payloads from clients.
     leads: bool,
     /// The time since which this node has been rejecting client requests because it is not the leader. Until
     /// the next consensus decision, the node reports these requests as waiting work, so that the leader
     /// timeout fires if the leader has failed.
     refused_since: Option<Time>,
-    waiting: VecDeque<Call>,
+    waiting: VecDeque<QueuedRequest>,
     waiting_bytes: usize,
-    offered: BTreeMap<B256, Offer>,
-    appended: BTreeMap<Height, Vec<Reply>>,
+    offered: BTreeMap<B256, ProposedRequests>,
+    appended: BTreeMap<Height, Vec<HeightReply>>,
     /// The height up to which all entries of the consensus log are final.
     settled: Height,
     /// The proposal-to-decision latencies of this member's recent proposals.
@@ -57,18 +57,18 @@ struct State {
 }
 
 /// Payloads that one client submitted together.
-struct Call {
+struct QueuedRequest {
     bytes: Bytes,
     since: Time,
-    reply: Reply,
+    reply: HeightReply,
 }
 
-struct Offer {
+struct ProposedRequests {
     since: Instant,
-    replies: Vec<Reply>,
+    replies: Vec<HeightReply>,
 }
 
-impl Calls {
+impl ClientRequests {
     /// Creates an empty request queue. `first` is treated as the leader until the consensus protocol
     /// announces a leader.
     pub(super) fn new(
@@ -77,7 +77,7 @@ impl Calls {
         own: Option<MemberIndex>,
         first: Option<MemberIndex>,
     ) -> Self {
-        let state = State { leads: own.is_some() && own == first, ..State::default() };
+        let state = RequestQueues { leads: own.is_some() && own == first, ..RequestQueues::default() };
         Self { state: Mutex::new(state), board, clock, own, has_leader: true }
     }
 
@@ -88,15 +88,15 @@ impl Calls {
         self
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, RequestQueues> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Tells the consensus thread how many bytes of client requests are queued, and since when. The caller
     /// holds the state lock, so a stale report cannot overwrite a newer one.
-    fn report(&self, state: &State) {
+    fn report(&self, state: &RequestQueues) {
         let oldest_since = state.waiting.front().map(|call| call.since).or(state.refused_since);
-        self.board.write(Demand {
+        self.board.write(PendingSummary {
             oldest_since,
             turn_since: oldest_since,
             bytes: state.waiting_bytes as u64,
@@ -112,7 +112,7 @@ impl Calls {
     ///
     /// # Errors
     /// Fails if another member is the leader or the queue is full.
-    pub(super) fn hand_in(&self, bytes: Bytes) -> Result<oneshot::Receiver<Height>, Refusal> {
+    pub(super) fn submit(&self, bytes: Bytes) -> Result<oneshot::Receiver<Height>, Refusal> {
         let mut state = self.state();
         if !state.leads {
             if state.refused_since.is_none() {
@@ -123,13 +123,13 @@ impl Calls {
                 Refusal::new(ErrorCode::NotReady, "another member leads").hint("submit it to the leader")
             );
         }
-        if state.waiting_bytes + bytes.len() > WAITING {
+        if state.waiting_bytes + bytes.len() > QUEUE_BYTES {
             return Err(Refusal::new(ErrorCode::Busy, "too many payloads are waiting to be ordered")
                 .hint("try again in a few seconds"));
         }
         let (reply, answer) = oneshot::channel();
         state.waiting_bytes += bytes.len();
-        state.waiting.push_back(Call { bytes, since: self.clock.now(), reply });
+        state.waiting.push_back(QueuedRequest { bytes, since: self.clock.now(), reply });
         self.report(&state);
         Ok(answer)
     }
@@ -155,7 +155,7 @@ impl Calls {
         }
         drop(state);
         let payload = Payload::new(content.into()).ok()?;
-        let offer = Offer { since: Instant::now(), replies };
+        let offer = ProposedRequests { since: Instant::now(), replies };
         self.state().offered.insert(payload.digest(), offer);
         Some(payload)
     }
@@ -167,7 +167,7 @@ impl Calls {
             self.report(&state);
         }
         let Some(offer) = state.offered.remove(&digest) else { return };
-        if state.decided_after.len() == TIMES {
+        if state.decided_after.len() == LATENCY_SAMPLES {
             state.decided_after.pop_front();
         }
         state.decided_after.push_back(offer.since.elapsed());
@@ -198,7 +198,7 @@ impl Calls {
     /// Records the new leader, and drops the queued client requests if this node is not that leader. Does
     /// nothing under a leaderless protocol, where every node accepts requests and a leader change concerns
     /// only the recovery of one proposal.
-    pub(super) fn leads(&self, leader: u64) {
+    pub(super) fn set_leader(&self, leader: u64) {
         if !self.has_leader {
             return;
         }
@@ -213,7 +213,7 @@ impl Calls {
     }
 }
 
-fn answer(height: Height, replies: Vec<Reply>) {
+fn answer(height: Height, replies: Vec<HeightReply>) {
     for reply in replies {
         // Clients may have disconnected.
         let _ = reply.send(height);
@@ -222,9 +222,9 @@ fn answer(height: Height, replies: Vec<Reply>) {
 
 /// The parts of the node that the RPC uses.
 pub(super) struct RpcParts {
-    pub(super) calls: Arc<Calls>,
+    pub(super) calls: Arc<ClientRequests>,
     pub(super) network: Network,
-    pub(super) now: Now,
+    pub(super) shared_epoch: SharedEpoch,
 }
 
 impl Orders for RpcParts {
@@ -233,7 +233,7 @@ impl Orders for RpcParts {
     }
 
     async fn order(&self, bytes: Bytes) -> Result<Height, Refusal> {
-        let answer = self.calls.hand_in(bytes)?;
+        let answer = self.calls.submit(bytes)?;
         answer.await.map_err(|_| {
             Refusal::new(ErrorCode::Busy, "the payload was not ordered before the view changed")
                 .hint("try again")
@@ -246,7 +246,7 @@ impl Orders for RpcParts {
         let leads = state.leads;
         let height = state.settled;
         drop(state);
-        let others = self.now.current().members.peers().len();
+        let others = self.shared_epoch.current().members.peers().len();
         let places = Percentiles::of(times);
         let (messages, bytes) = self.network.directly_sent();
         OrderedView {

@@ -23,8 +23,8 @@ use synod_types::committee::FaultModel;
 use synod_types::hash::sha256;
 use synod_types::{BlockHash, Height, Position, Slot};
 
-use super::calls::Calls;
-use crate::driver::stop::Stop;
+use super::calls::ClientRequests;
+use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::NodeDisk;
 
 /// The name of the payload log's directory within the data directory.
@@ -36,7 +36,7 @@ const FRAME: usize = 4 << 20;
 const MOST_SLOTS: usize = 8;
 /// With a crash-fault-tolerant protocol, the longest time that a decided proposal waits before the log is
 /// synced to disk.
-const LATEST: Duration = Duration::from_millis(10);
+const MAX_SYNC_DELAY: Duration = Duration::from_millis(10);
 /// An effectively infinite timeout, used while there is nothing to sync.
 const LONG: Duration = Duration::from_secs(3_600);
 /// A special value of a log entry's length field, which marks a gap in the log. It is followed by the number
@@ -63,10 +63,10 @@ pub(super) enum LogTask {
 /// The state of the thread that appends decided payloads to the log.
 pub(super) struct Appender {
     log: FrameLog<NodeDisk>,
-    calls: Arc<Calls>,
+    calls: Arc<ClientRequests>,
     model: FaultModel,
     /// True if a disk sync may be delayed, so that it covers more decided proposals.
-    collects: bool,
+    delays_syncs: bool,
     answers: Sender<Input<Agreement>>,
     head: B256,
     /// The consensus sequence number (slot) of the newest log entry.
@@ -84,7 +84,7 @@ impl Appender {
     pub(super) fn create(
         disk: NodeDisk,
         salt: Salt,
-        calls: Arc<Calls>,
+        calls: Arc<ClientRequests>,
         model: FaultModel,
         answers: Sender<Input<Agreement>>,
     ) -> Result<Self, LogError> {
@@ -95,7 +95,7 @@ impl Appender {
             log,
             calls,
             model,
-            collects: model == FaultModel::Crash,
+            delays_syncs: model == FaultModel::Crash,
             answers,
             head,
             last,
@@ -107,15 +107,19 @@ impl Appender {
 
     /// Disables delayed syncs, for protocols that propose the next payload only after the previous payload is
     /// durable.
-    pub(super) fn one_by_one(self) -> Self {
-        Self { collects: false, ..self }
+    pub(super) fn without_delayed_syncs(self) -> Self {
+        Self { delays_syncs: false, ..self }
     }
 
     /// Starts the log thread.
     ///
     /// # Errors
     /// Fails if the thread cannot be spawned.
-    pub(super) fn spawn(mut self, tasks: Receiver<LogTask>, stop: Stop) -> std::io::Result<JoinHandle<()>> {
+    pub(super) fn spawn(
+        mut self,
+        tasks: Receiver<LogTask>,
+        stop: StopHandle,
+    ) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("execution".to_owned()).spawn(move || {
             loop {
                 let first = select! {
@@ -186,7 +190,7 @@ impl Appender {
     /// Responds to the clients of all decided proposals without waiting for the log to be synced, because a
     /// quorum has already stored the proposals. Does nothing with a Byzantine-fault-tolerant protocol, whose
     /// clients must wait for a finality certificate.
-    fn settle(&self) {
+    fn respond_before_sync(&self) {
         if let (FaultModel::Crash, Some((last, _))) = (self.model, self.written.last()) {
             self.calls.settled(Height(last.slot.0));
         }
@@ -194,9 +198,9 @@ impl Appender {
 
     /// Finishes a batch of tasks by syncing the log, unless the sync may still be delayed.
     fn end_group(&mut self) -> Result<(), LogError> {
-        if self.collects {
-            self.settle();
-            let is_late = self.since.elapsed() >= LATEST;
+        if self.delays_syncs {
+            self.respond_before_sync();
+            let is_late = self.since.elapsed() >= MAX_SYNC_DELAY;
             if self.written.len() < MOST_SLOTS && !is_late {
                 return Ok(());
             }
@@ -206,14 +210,14 @@ impl Appender {
 
     /// Returns how long the thread may wait for another task before it must sync the log.
     fn time_limit(&self) -> Duration {
-        if self.written.is_empty() { LONG } else { LATEST.saturating_sub(self.since.elapsed()) }
+        if self.written.is_empty() { LONG } else { MAX_SYNC_DELAY.saturating_sub(self.since.elapsed()) }
     }
 
     fn commit(&mut self) -> Result<(), LogError> {
         if self.written.is_empty() {
             return Ok(());
         }
-        self.settle();
+        self.respond_before_sync();
         self.log.append(&self.frame)?;
         self.frame.clear();
         self.log.commit()?;
@@ -299,14 +303,14 @@ mod tests {
             let (inputs, _) = ordering::queues::<Agreement>();
             let (answer, answers) = crossbeam_channel::bounded(64);
             let own = Some(MemberIndex(0));
-            let calls = Arc::new(Calls::new(inputs.demand, Clock::start(), own, own));
+            let calls = Arc::new(ClientRequests::new(inputs.demand, Clock::start(), own, own));
             let appender = Appender::create(disk, Salt([1; 16]), calls, model, answer).unwrap();
             Self { appender, answers, slot: 0, folder }
         }
 
         /// Submits a payload of this length, and decides it in the next slot.
         fn append(&mut self, length: usize) -> oneshot::Receiver<Height> {
-            let told = self.appender.calls.hand_in(vec![7; length].into()).unwrap();
+            let told = self.appender.calls.submit(vec![7; length].into()).unwrap();
             let payload = self.appender.calls.assemble(length + 8, usize::MAX).unwrap();
             self.slot += 1;
             let position = Position { epoch: Epoch(0), slot: Slot(self.slot) };
@@ -343,7 +347,7 @@ mod tests {
     #[test]
     fn a_proposer_that_waits_for_its_block_waits_for_no_timer() {
         let mut member = Member::of(FaultModel::Crash);
-        member.appender = member.appender.one_by_one();
+        member.appender = member.appender.without_delayed_syncs();
         let mut client = member.append(PAYLOAD_BYTES);
         member.appender.end_group().unwrap();
         assert_eq!((client.try_recv(), member.executed()), (Ok(Height(1)), vec![1]));
@@ -377,7 +381,7 @@ mod tests {
         }
         assert_eq!(member.executed().len(), MOST_SLOTS);
         let mut late = member.append(PAYLOAD_BYTES);
-        member.appender.since -= LATEST;
+        member.appender.since -= MAX_SYNC_DELAY;
         member.appender.end_group().unwrap();
         assert_eq!(late.try_recv(), Ok(Height(MOST_SLOTS as u64 + 1)));
         assert_eq!(member.executed(), [MOST_SLOTS as u64 + 1], "it has waited long enough for others");

@@ -27,12 +27,12 @@ use prometheus_client::registry::Registry;
 use synod_types::Genesis;
 
 pub use self::log::ordered_log;
-use self::wiring::Wiring;
+use self::wiring::BenchWiring;
 use super::clock::Clock;
 use super::committee::proofs::epoch_ends::first_committee;
 use super::error::{NodeError, random};
 use super::start::network_config;
-use super::stop::{Reason, Stop};
+use super::stop::{Reason, StopHandle};
 use crate::config::Config;
 use crate::home::Home;
 use crate::identity;
@@ -59,7 +59,7 @@ pub type OpaqueMember = BenchMember;
 
 /// A running committee member for benchmarks, which orders opaque bytes without executing them.
 pub struct BenchMember {
-    stop: Stop,
+    stop: StopHandle,
     home: Home,
     network: Network,
     rpc: RpcServer,
@@ -75,14 +75,14 @@ impl BenchMember {
         check_is_local(&config, genesis)?;
 
         let clock = Clock::start();
-        let stop = Stop::new();
+        let stop = StopHandle::new();
         let key = identity::open(&config.folder, genesis.testnet, &random()?, None)?;
         let validator = identity::open_validator(&config.folder, genesis.testnet, None)?;
         let committee = first_committee(genesis)?.ok_or(NodeError::Ordering(genesis.ordering))?;
         let (network, events) =
             network::start(network_config(&config, genesis, &key)?, &mut Registry::default()).await?;
 
-        let wiring = Wiring { config: &config, genesis, network: &network, clock, stop: &stop };
+        let wiring = BenchWiring { config: &config, genesis, network: &network, clock, stop: &stop };
         let (front, threads) = wiring.start(committee, validator.as_ref(), events)?;
 
         let rpc = RpcConfig { limits: rpc_limits(), ..RpcConfig::new(config.rpc.listen) };
@@ -94,7 +94,7 @@ impl BenchMember {
     /// Returns a function that asks the member to stop.
     pub fn stopper(&self) -> impl Fn() + Send + 'static {
         let stop = self.stop.clone();
-        move || stop.ask()
+        move || stop.request()
     }
 
     /// Runs until the member fails or is asked to stop, and then shuts it down.

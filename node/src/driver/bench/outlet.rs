@@ -7,26 +7,26 @@ use synod_consensus_core::agreement::Agreement;
 use synod_consensus_core::committee::{Event, Job, Outcome};
 use synod_consensus_core::{Effect, Input};
 
-use super::calls::Calls;
+use super::calls::ClientRequests;
 use super::log::LogTask;
-use crate::driver::committee::proofs::certificates::Certificates;
-use crate::driver::committee::wire::Writer;
+use crate::driver::committee::proofs::certificates::CertificateStore;
+use crate::driver::committee::wire::CommitteeSender;
 use crate::driver::ordering::Outlet;
-use crate::driver::stop::Stop;
+use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::NodeDisk;
 
 /// Performs the consensus protocol's effects, such as sending messages and appending payloads, in a benchmark
 /// member.
 pub(super) struct BenchOutlet {
-    pub(super) writer: Writer,
+    pub(super) writer: CommitteeSender,
     pub(super) tasks: Sender<LogTask>,
     /// A finished proposal that could not be handed to the consensus thread yet, because the thread's input
     /// queue was full.
     pub(super) assembled: Option<Input<Agreement>>,
     pub(super) answers: Sender<Input<Agreement>>,
-    pub(super) certificates: Certificates<NodeDisk>,
-    pub(super) calls: Arc<Calls>,
-    pub(super) stop: Stop,
+    pub(super) certificates: CertificateStore<NodeDisk>,
+    pub(super) calls: Arc<ClientRequests>,
+    pub(super) stop: StopHandle,
 }
 
 impl Outlet<Agreement> for BenchOutlet {
@@ -44,7 +44,7 @@ impl Outlet<Agreement> for BenchOutlet {
             }
             Effect::Start(Job::Fetch { certificate }) => LogTask::Skip { certificate: certificate.clone() },
             _ => {
-                self.say(effect);
+                self.perform_directly(effect);
                 return Ok(());
             }
         };
@@ -77,19 +77,19 @@ impl BenchOutlet {
         Ok(())
     }
 
-    fn say(&self, effect: Effect<Agreement>) {
+    fn perform_directly(&self, effect: Effect<Agreement>) {
         match effect {
             Effect::Send { to, message } => self.writer.send(to, message),
             Effect::Broadcast(message) => self.writer.broadcast(message),
             Effect::Accuse { peer, fault } => self.writer.accuse(peer, &fault),
             Effect::Tell(Event::Certified(certificate)) => {
-                self.certificates.keep(&certificate);
+                self.certificates.store_in_background(&certificate);
                 self.calls.settled(certificate.statement.height);
             }
             Effect::Tell(Event::Abandoned { digest }) => self.calls.abandoned(digest),
             Effect::Tell(Event::LeaderChanged { view, leader }) => {
                 tracing::info!(view, leader, "a new view began");
-                self.calls.leads(leader);
+                self.calls.set_leader(leader);
             }
             // No member knows the payloads of other members' clients.
             Effect::Tell(Event::Pickup(_) | Event::Urge { .. } | Event::Dissent { .. }) => {}

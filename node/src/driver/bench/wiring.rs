@@ -17,26 +17,26 @@ use synod_types::genesis::Ordering;
 use synod_types::{Epoch, Genesis, Height, SecretKey};
 use tokio::sync::watch;
 
-use super::calls::{Calls, PAYLOAD_BYTES, RpcParts};
+use super::calls::{ClientRequests, PAYLOAD_BYTES, RpcParts};
 use super::log::{self, Appender};
 use super::outlet::BenchOutlet;
 use crate::config::Config;
 use crate::driver::clock::Clock;
 use crate::driver::committee::catch_up::serving::QUERIES;
-use crate::driver::committee::changes::outlook::Outlook;
+use crate::driver::committee::changes::capabilities::CapabilityReporter;
 use crate::driver::committee::contacts::Contacts;
-use crate::driver::committee::epoch::{Current, Known, Now};
-use crate::driver::committee::proofs::certificates::Certificates;
+use crate::driver::committee::epoch::{EpochHistory, EpochState, SharedEpoch};
+use crate::driver::committee::proofs::certificates::CertificateStore;
 use crate::driver::committee::proofs::evidence::EvidenceFolder;
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::driver::committee::seat::vote_journal::VoteJournal;
-use crate::driver::committee::seat::{Opened, OwnSeat};
-use crate::driver::committee::wire::{Reader, Writer};
+use crate::driver::committee::seat::{OpenedSeat, OwnSeat};
+use crate::driver::committee::wire::{CommitteeReceiver, CommitteeSender};
 use crate::driver::error::{NodeError, random};
 use crate::driver::intake::TransactionHandler;
-use crate::driver::ordering::{self, DemandBoard, Inbox, OrderingThread};
+use crate::driver::ordering::{self, DemandBoard, OrderingInbox, OrderingThread};
 use crate::driver::peers::PeerTable;
-use crate::driver::stop::Stop;
+use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::{NodeDisk, open_disk};
 use crate::network::{GossipId, Network, NetworkEvents, PeerName, Verdict};
 
@@ -44,15 +44,15 @@ use crate::network::{GossipId, Network, NetworkEvents, PeerName, Verdict};
 const LOG_TASKS: usize = 256;
 
 /// The shared configuration and handles from which a benchmark node's threads are set up.
-pub(super) struct Wiring<'a> {
+pub(super) struct BenchWiring<'a> {
     pub(super) config: &'a Config,
     pub(super) genesis: &'a Genesis,
     pub(super) network: &'a Network,
     pub(super) clock: Clock,
-    pub(super) stop: &'a Stop,
+    pub(super) stop: &'a StopHandle,
 }
 
-impl Wiring<'_> {
+impl BenchWiring<'_> {
     /// Opens the logs and starts the threads. Returns what the RPC needs, and the threads.
     pub(super) fn start(
         &self,
@@ -61,18 +61,19 @@ impl Wiring<'_> {
         events: NetworkEvents,
     ) -> Result<(RpcParts, Vec<JoinHandle<()>>), NodeError> {
         let keys = validator.cloned().map(OwnKeys::of).unwrap_or_default();
-        let Opened { journal, records, signer, .. } =
-            OwnSeat::new(self.config.folder.clone(), self.config.storage.sync, keys).enter(&committee)?;
+        let OpenedSeat { journal, records, signer, .. } =
+            OwnSeat::new(self.config.folder.clone(), self.config.storage.sync, keys)
+                .enter_epoch(&committee)?;
         let (certificates, unwritten) = self.open_certificates()?;
-        let rules = Rules::new(committee, signer, Arc::new(Framed), &self.genesis.limits)?;
+        let rules = Rules::new(committee, signer, Arc::new(LengthValidator), &self.genesis.limits)?;
 
         let (inputs, inbox) = ordering::queues::<Agreement>();
         let (tasks, waiting) = bounded(LOG_TASKS);
-        let now = Now::new(Current::new(rules.clone(), inputs.network));
+        let shared_epoch = SharedEpoch::new(EpochState::new(rules.clone(), inputs.network));
         let calls = Arc::new(self.calls(&rules, inputs.demand));
         let appender = self.appender(&rules, Arc::clone(&calls), inputs.answers.clone())?;
         let outlet = BenchOutlet {
-            writer: Writer { network: self.network.clone(), now: now.clone() },
+            writer: CommitteeSender { network: self.network.clone(), shared_epoch: shared_epoch.clone() },
             tasks,
             assembled: None,
             answers: inputs.answers,
@@ -81,7 +82,7 @@ impl Wiring<'_> {
             stop: self.stop.clone(),
         };
         let ordering = self.ordering(rules, journal, records, outlet, inbox)?;
-        let reader = self.reader(events, now.clone(), certificates.clone());
+        let reader = self.reader(events, shared_epoch.clone(), certificates.clone());
 
         let threads = vec![
             appender.spawn(waiting, self.stop.clone()).map_err(NodeError::System)?,
@@ -89,25 +90,25 @@ impl Wiring<'_> {
             reader.spawn().map_err(NodeError::System)?,
             certificates.spawn(unwritten, self.stop.clone()).map_err(NodeError::System)?,
         ];
-        Ok((RpcParts { calls, network: self.network.clone(), now }, threads))
+        Ok((RpcParts { calls, network: self.network.clone(), shared_epoch }, threads))
     }
 
-    fn open_certificates(&self) -> Result<(Certificates<NodeDisk>, Receiver<Certificate>), NodeError> {
+    fn open_certificates(&self) -> Result<(CertificateStore<NodeDisk>, Receiver<Certificate>), NodeError> {
         let disk = open_disk(&self.config.folder.join("certificates"), self.config.storage.sync)?;
-        Certificates::open(disk, LogOptions::votes(Salt(random()?))).map_err(NodeError::Certificates)
+        CertificateStore::open(disk, LogOptions::votes(Salt(random()?))).map_err(NodeError::Certificates)
     }
 
-    fn calls(&self, rules: &Rules, board: DemandBoard) -> Calls {
+    fn calls(&self, rules: &Rules, board: DemandBoard) -> ClientRequests {
         // View 0 belongs to member 0. Where leaders are elected, there is none at first.
         let first = (rules.committee().record().model == FaultModel::Byzantine).then_some(MemberIndex(0));
-        let calls = Calls::new(board, self.clock, rules.me(), first);
+        let calls = ClientRequests::new(board, self.clock, rules.me(), first);
         if self.genesis.ordering == Ordering::EPaxos { calls.without_leader() } else { calls }
     }
 
     fn appender(
         &self,
         rules: &Rules,
-        calls: Arc<Calls>,
+        calls: Arc<ClientRequests>,
         answers: Sender<Input<Agreement>>,
     ) -> Result<Appender, NodeError> {
         let path = self.config.folder.join(log::FOLDER);
@@ -115,7 +116,11 @@ impl Wiring<'_> {
         let appender =
             Appender::create(disk, Salt(random()?), calls, rules.committee().record().model, answers)
                 .map_err(|error| NodeError::Folder { path, problem: error.to_string() })?;
-        Ok(if self.genesis.ordering == Ordering::FastPaxos { appender.one_by_one() } else { appender })
+        Ok(if self.genesis.ordering == Ordering::FastPaxos {
+            appender.without_delayed_syncs()
+        } else {
+            appender
+        })
     }
 
     fn ordering(
@@ -124,7 +129,7 @@ impl Wiring<'_> {
         journal: VoteJournal,
         records: Vec<Record>,
         outlet: BenchOutlet,
-        inbox: Inbox<Agreement>,
+        inbox: OrderingInbox<Agreement>,
     ) -> Result<OrderingThread<Agreement, VoteJournal, BenchOutlet>, NodeError> {
         let durable = Durable::proven_by(&journal);
         let seed = u64::from_be_bytes(random()?);
@@ -147,22 +152,32 @@ impl Wiring<'_> {
     fn reader(
         &self,
         events: NetworkEvents,
-        now: Now,
-        certificates: Certificates<NodeDisk>,
-    ) -> Reader<NoTransactions, OneEpoch> {
+        shared_epoch: SharedEpoch,
+        certificates: CertificateStore<NodeDisk>,
+    ) -> CommitteeReceiver<NoTransactions, OneEpoch> {
         let folder = &self.config.folder;
         // Discovery is off: all members are configured as peers, and only consensus is measured.
-        let contacts =
-            Contacts::open(folder, self.genesis.hash(), None, false, now.current().committee().record());
-        Reader {
-            outlook: Outlook::new(self.genesis, now.clone(), self.network.clone(), false),
+        let contacts = Contacts::open(
+            folder,
+            self.genesis.hash(),
+            None,
+            false,
+            shared_epoch.current().committee().record(),
+        );
+        CommitteeReceiver {
+            capabilities: CapabilityReporter::new(
+                self.genesis,
+                shared_epoch.clone(),
+                self.network.clone(),
+                false,
+            ),
             events,
             network: self.network.clone(),
-            now,
+            shared_epoch,
             epochs: OneEpoch(certificates),
-            shown: BTreeMap::new(),
+            catch_up_sent_at: BTreeMap::new(),
             contacts,
-            kept: EvidenceFolder::of(folder),
+            evidence_folder: EvidenceFolder::of(folder),
             heights: PeerTable::default(),
             seat: OwnSeat::default(),
             transactions: NoTransactions(self.network.clone()),
@@ -174,9 +189,9 @@ impl Wiring<'_> {
 
 /// The benchmark's payload validator, which accepts a timestamp followed by one or more fixed-length items.
 #[derive(Debug)]
-struct Framed;
+struct LengthValidator;
 
-impl Validity for Framed {
+impl Validity for LengthValidator {
     fn check(&self, payload: &Payload) -> Result<(), String> {
         let content = payload.bytes().len().saturating_sub(8);
         let is_whole = content > 0 && content.is_multiple_of(PAYLOAD_BYTES);
@@ -204,9 +219,9 @@ impl TransactionHandler for NoTransactions {
 }
 
 /// The epoch history of a benchmark member, whose committee never changes.
-struct OneEpoch(Certificates<NodeDisk>);
+struct OneEpoch(CertificateStore<NodeDisk>);
 
-impl Known for OneEpoch {
+impl EpochHistory for OneEpoch {
     fn newest(&self) -> Option<Certificate> {
         self.0.newest()
     }

@@ -16,41 +16,41 @@ use synod_types::committee::EpochRecord;
 use synod_types::{B256, BlockHash, Genesis, Height, Slot};
 
 use super::changes::allowlist;
-use super::epoch::{Current, Epochs, Now};
-use super::payload::checked::{CheckedPayloads, Payloads};
-use super::proofs::certificates::Certificates;
-use super::seat::inquiry::Inquired;
-use super::seat::vote_journal::{Owner, SyncTimes, VoteJournal};
-use super::seat::{Opened, OwnSeat};
-use super::wire::Writer;
-use crate::driver::chain::Chain;
+use super::epoch::{EpochState, SharedEpoch, StoredEpochs};
+use super::payload::checked::{CheckedPayloads, PayloadValidator};
+use super::proofs::certificates::CertificateStore;
+use super::seat::inquiry::InquiryLatch;
+use super::seat::vote_journal::{JournalHeader, SyncTimes, VoteJournal};
+use super::seat::{OpenedSeat, OwnSeat};
+use super::wire::CommitteeSender;
+use crate::driver::chain::SharedChain;
 use crate::driver::clock::Clock;
 use crate::driver::error::{NodeError, random};
 use crate::driver::intake::Intake;
-use crate::driver::ordering::{NETWORK_QUEUE, Next, Successor};
+use crate::driver::ordering::{EpochEndHook, NETWORK_QUEUE, NextEpoch};
 use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::lost_blocks::may_lack_signed;
 use crate::network::Network;
 
 /// The consensus configuration, replica and vote journal of a newly started epoch.
-pub(in crate::driver) struct Begun {
+pub(in crate::driver) struct StartedEpoch {
     pub(in crate::driver) config: Config,
     pub(in crate::driver) replica: Replica<Agreement>,
     pub(in crate::driver) journal: VoteJournal,
     /// The incarnation (rejoin count) and epoch that the vote journal recorded before it was opened, or
-    /// `None` if the node does not vote. Copied from [`Opened`].
-    found: Option<Owner>,
+    /// `None` if the node does not vote. Copied from [`OpenedSeat`].
+    previous_header: Option<JournalHeader>,
 }
 
 /// Sets up the consensus replica and vote journal for each new epoch.
 pub(in crate::driver) struct EpochStarter {
     pub(in crate::driver) folder: PathBuf,
     pub(in crate::driver) seat: OwnSeat,
-    pub(in crate::driver) inquired: Inquired,
+    pub(in crate::driver) inquiry_latch: InquiryLatch,
     pub(in crate::driver) genesis: Genesis,
-    pub(in crate::driver) chain: Arc<Chain>,
-    pub(in crate::driver) certificates: Certificates<NodeDisk>,
-    pub(in crate::driver) epochs: Epochs,
+    pub(in crate::driver) chain: Arc<SharedChain>,
+    pub(in crate::driver) certificates: CertificateStore<NodeDisk>,
+    pub(in crate::driver) epochs: StoredEpochs,
     pub(in crate::driver) intake: Intake,
     pub(in crate::driver) network: Network,
     pub(in crate::driver) checked: CheckedPayloads,
@@ -62,10 +62,10 @@ pub(in crate::driver) struct EpochStarter {
 
 impl EpochStarter {
     /// Reopens the epoch that this node was in when it stopped, and restores the chain's certified height.
-    pub(in crate::driver) fn resume(&self) -> Result<Begun, NodeError> {
+    pub(in crate::driver) fn resume(&self) -> Result<StartedEpoch, NodeError> {
         let (committee, has_ended) = self.current_committee()?;
         if let Some(certificate) = self.certificates.newest() {
-            self.chain.certified(certificate.statement.height);
+            self.chain.on_certified(certificate.statement.height);
         }
         self.begin(&committee, has_ended)
     }
@@ -73,12 +73,12 @@ impl EpochStarter {
     /// Starts checking whether the data directory was restored from an outdated backup. Records the highest
     /// block that this validator can have signed according to its own files. If a peer holds its signature
     /// for a higher block, the files are outdated.
-    pub(in crate::driver) fn begin_inquiry(&self, begun: &Begun) -> Result<(), NodeError> {
+    pub(in crate::driver) fn begin_inquiry(&self, started: &StartedEpoch) -> Result<(), NodeError> {
         let tip = self.chain.reader().head().time();
-        let may_lack = begun
-            .found
+        let may_lack = started
+            .previous_header
             .map_or(Ok(true), |found| may_lack_signed(&self.folder, tip, found.epoch.is_some()))?;
-        self.seat.begin_inquiry((!may_lack).then(|| begun.replica.protocol().highest_known()));
+        self.seat.begin_inquiry((!may_lack).then(|| started.replica.protocol().highest_known()));
         Ok(())
     }
 
@@ -107,14 +107,15 @@ impl EpochStarter {
     }
 
     /// Starts an epoch's consensus replica from the tip of the block log.
-    fn begin(&self, committee: &Committee, has_ended: bool) -> Result<Begun, NodeError> {
-        let Opened { mut journal, records, signer, found } = self.seat.enter(committee)?;
+    fn begin(&self, committee: &Committee, has_ended: bool) -> Result<StartedEpoch, NodeError> {
+        let OpenedSeat { mut journal, records, signer, previous_header } =
+            self.seat.enter_epoch(committee)?;
         journal.syncs = self.syncs.clone();
         let reader = self.chain.reader();
-        let before = self.block_within(has_ended);
+        let before = self.block_with_epoch_rules(has_ended);
         let rules = reader.rules_after(&before);
         self.network.admit(committee.epoch(), allowlist::of_epoch(&rules, &before, committee.record()));
-        let validity = Payloads {
+        let validity = PayloadValidator {
             signatures: Arc::clone(&self.intake.signatures),
             demand: Arc::clone(&self.intake.demand),
             limits: rules.limits.clone(),
@@ -137,12 +138,12 @@ impl EpochStarter {
             self.clock.now(),
             self.clock.wall(),
         );
-        Ok(Begun { config, replica, journal, found })
+        Ok(StartedEpoch { config, replica, journal, previous_header })
     }
 
     /// Returns a block whose state holds the current epoch's rules. If the tip ends the epoch, this is the
     /// tip's parent, because the tip's state already holds the next epoch's rules.
-    fn block_within(&self, has_ended: bool) -> Arc<Executed> {
+    fn block_with_epoch_rules(&self, has_ended: bool) -> Arc<Executed> {
         let reader = self.chain.reader();
         let head = self.chain.reader().head();
         let parent = has_ended.then(|| reader.state_at(Height(head.height().0.saturating_sub(1))).ok());
@@ -171,40 +172,44 @@ impl EpochStarter {
 
     /// Returns a callback that starts the next epoch once the current one has ended. The consensus thread
     /// calls it after each protocol step.
-    pub(in crate::driver) fn successor(self, now: Now, writer: Writer) -> Successor<Agreement, VoteJournal> {
+    pub(in crate::driver) fn successor(
+        self,
+        shared_epoch: SharedEpoch,
+        writer: CommitteeSender,
+    ) -> EpochEndHook<Agreement, VoteJournal> {
         let starter = Arc::new(self);
         Box::new(move |replica| {
             let certificate = replica.protocol().end_certificate()?.clone();
             let starter = Arc::clone(&starter);
-            let now = now.clone();
+            let shared_epoch = shared_epoch.clone();
             let writer = writer.clone();
-            Some(Box::new(move || starter.succeed(&certificate, &now, &writer)))
+            Some(Box::new(move || starter.begin_next_epoch(&certificate, &shared_epoch, &writer)))
         })
     }
 
-    fn succeed(
+    fn begin_next_epoch(
         &self,
         certificate: &Certificate,
-        now: &Now,
-        writer: &Writer,
-    ) -> Result<Next<Agreement, VoteJournal>, NodeError> {
-        self.certificates.secure(certificate).map_err(NodeError::Certificates)?;
+        shared_epoch: &SharedEpoch,
+        writer: &CommitteeSender,
+    ) -> Result<NextEpoch<Agreement, VoteJournal>, NodeError> {
+        self.certificates.store_durably(certificate).map_err(NodeError::Certificates)?;
         let (committee, has_ended) = self.current_committee()?;
         if self.seat.might_vote(&committee) {
-            self.inquired.wait();
+            self.inquiry_latch.wait();
         }
-        let Begun { config, replica, journal, .. } = self.begin(&committee, has_ended)?;
+        let StartedEpoch { config, replica, journal, .. } = self.begin(&committee, has_ended)?;
         let (sender, network) = crossbeam_channel::bounded(NETWORK_QUEUE);
         tracing::info!(
             epoch = %committee.epoch(), members = committee.len(), votes = config.signer().is_some(),
             "a new epoch begins"
         );
-        now.begin(Current::new(config, sender));
+        shared_epoch.begin(EpochState::new(config, sender));
         // Undecided proposals of the old epoch are void, so their transactions can be proposed again.
-        self.intake.pool.give_up_offers();
+        self.intake.pool.abandon_all_proposals();
         self.intake.route.set(None);
-        self.intake.demand.pick_up(Pickup::AtOnce);
-        writer.say_where(self.chain.reader().head().height());
-        Ok(Next { replica, journal, network })
+        self.intake.demand.set_pickup(Pickup::AtOnce);
+        writer.announce_position(self.chain.reader().head().height());
+        Ok(NextEpoch { replica, journal, network })
     }
 }

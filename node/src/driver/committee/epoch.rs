@@ -1,6 +1,6 @@
 //! Shares the current epoch, and the history of past epochs, between the node's threads.
 //!
-//! Everything that depends on the committee is in one [`Current`], which is replaced atomically. A thread
+//! Everything that depends on the committee is in one [`EpochState`], which is replaced atomically. A thread
 //! that verifies a message takes the committee, the consensus thread's queue and the member table from the
 //! same instance. A message verified for one committee therefore never reaches another committee's replica.
 
@@ -14,26 +14,26 @@ use synod_consensus_core::committee::{Certificate, Committee, Succession};
 use synod_types::committee::EpochRecord;
 use synod_types::{B256, Epoch, Height};
 
-use super::members::Members;
-use super::proofs::certificates::Certificates;
-use crate::driver::chain::Chain;
+use super::members::MemberPeers;
+use super::proofs::certificates::CertificateStore;
+use crate::driver::chain::SharedChain;
 use crate::driver::storage::disk::NodeDisk;
 use crate::rpc::types::WeakestView;
 
 /// The committee-dependent state of one epoch.
 #[derive(Debug)]
-pub(in crate::driver) struct Current {
+pub(in crate::driver) struct EpochState {
     /// The committee, and this node's signer if it is a member.
     pub(in crate::driver) config: Config,
     /// The mapping between connected peers and committee members.
-    pub(in crate::driver) members: Members,
+    pub(in crate::driver) members: MemberPeers,
     /// The input queue of this epoch's consensus replica.
     pub(in crate::driver) ordering: Sender<Input<Agreement>>,
 }
 
-impl Current {
+impl EpochState {
     pub(in crate::driver) fn new(config: Config, ordering: Sender<Input<Agreement>>) -> Self {
-        let members = Members::new(config.committee().clone());
+        let members = MemberPeers::new(config.committee().clone());
         Self { config, members, ordering }
     }
 
@@ -45,7 +45,7 @@ impl Current {
         self.config.committee().epoch()
     }
 
-    pub(super) fn hand_on(&self, input: Input<Agreement>) {
+    pub(super) fn send_to_consensus(&self, input: Input<Agreement>) {
         // The send fails only if the node is stopping or the epoch is over, in which case the message is
         // irrelevant.
         let _ = self.ordering.send(input);
@@ -54,26 +54,26 @@ impl Current {
 
 /// A shared handle to the current epoch's state. When a new epoch begins, all clones switch to it.
 #[derive(Debug, Clone)]
-pub(in crate::driver) struct Now(Arc<RwLock<Arc<Current>>>);
+pub(in crate::driver) struct SharedEpoch(Arc<RwLock<Arc<EpochState>>>);
 
-impl Now {
-    pub(in crate::driver) fn new(current: Current) -> Self {
+impl SharedEpoch {
+    pub(in crate::driver) fn new(current: EpochState) -> Self {
         Self(Arc::new(RwLock::new(Arc::new(current))))
     }
 
     /// Returns the current epoch's state. The epoch may end at any time after the call.
-    pub(in crate::driver) fn current(&self) -> Arc<Current> {
+    pub(in crate::driver) fn current(&self) -> Arc<EpochState> {
         Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Switches all clones of this handle to the next epoch.
-    pub(in crate::driver) fn begin(&self, next: Current) {
+    pub(in crate::driver) fn begin(&self, next: EpochState) {
         *self.0.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(next);
     }
 }
 
 /// Provides the certificates and epoch information that this node sends to lagging peers.
-pub(in crate::driver) trait Known: Send + 'static {
+pub(in crate::driver) trait EpochHistory: Send + 'static {
     /// Returns the newest finality certificate.
     fn newest(&self) -> Option<Certificate>;
     /// Returns, for each member, the highest certificate that contains its signature.
@@ -90,14 +90,14 @@ pub(in crate::driver) trait Known: Send + 'static {
 }
 
 /// The history of epochs and their committees, read from this node's block log and certificates.
-pub(in crate::driver) struct Epochs {
-    chain: Arc<Chain>,
-    certificates: Certificates<NodeDisk>,
+pub(in crate::driver) struct StoredEpochs {
+    chain: Arc<SharedChain>,
+    certificates: CertificateStore<NodeDisk>,
     /// Proofs of earlier committee changes, kept because their blocks may not be stored on this node.
     inherited: Arc<RwLock<Arc<[Succession]>>>,
 }
 
-impl Clone for Epochs {
+impl Clone for StoredEpochs {
     fn clone(&self) -> Self {
         Self {
             chain: Arc::clone(&self.chain),
@@ -107,10 +107,10 @@ impl Clone for Epochs {
     }
 }
 
-impl Epochs {
+impl StoredEpochs {
     pub(in crate::driver) fn new(
-        chain: Arc<Chain>,
-        certificates: Certificates<NodeDisk>,
+        chain: Arc<SharedChain>,
+        certificates: CertificateStore<NodeDisk>,
         inherited: Vec<Succession>,
     ) -> Self {
         Self { chain, certificates, inherited: Arc::new(RwLock::new(inherited.into())) }
@@ -233,7 +233,7 @@ impl Epochs {
     }
 }
 
-impl Known for Epochs {
+impl EpochHistory for StoredEpochs {
     fn newest(&self) -> Option<Certificate> {
         self.certificates.newest()
     }

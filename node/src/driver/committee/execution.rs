@@ -18,17 +18,17 @@ use synod_types::{
     Address, B256, Block, BlockHash, Height, Position, Transaction, UnixMillis, VerifiedTransaction,
 };
 
-use super::epoch::Now;
+use super::epoch::SharedEpoch;
 use super::payload::checked::CheckedPayloads;
-use super::payload::{PayloadError, after, payload_of, payload_room, read_decided};
+use super::payload::{InvalidPayload, not_earlier_than, payload_of, payload_room, read_decided};
 use super::seat::keys::OwnKeys;
 use crate::driver::check_ahead::check_ahead;
-use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
-use crate::driver::intake::Proposer;
+use crate::driver::execution::{ExecutionError, LedgerContext, LedgerWorker};
+use crate::driver::intake::CurrentProposer;
 use crate::mempool::{BlockCapacity, Selection};
 
 /// A task for the ledger's thread on a network with a committee.
-pub(in crate::driver) enum Task {
+pub(in crate::driver) enum CommitteeTask {
     /// Executes a decided batch of transactions (payload), appends the resulting block, and reports
     /// `Executed` to the consensus thread. An empty payload produces an empty block with its parent's
     /// timestamp.
@@ -62,7 +62,7 @@ pub(in crate::driver) type SelectionFilter = Box<dyn FnMut(&mut Vec<VerifiedTran
 
 /// The committee-specific work of the ledger's thread: it turns decided transaction batches (payloads) into
 /// blocks, and builds new batches to propose.
-pub(in crate::driver) struct Executor {
+pub(in crate::driver) struct CommitteeExecutor {
     /// This node's validator keys. The address of the current key is recorded as the proposer of each block
     /// that this node proposes.
     pub(in crate::driver) keys: OwnKeys,
@@ -74,24 +74,28 @@ pub(in crate::driver) struct Executor {
     /// The epoch in which the consensus thread is running. After a committee change, the ledger (`record`)
     /// enters the new epoch first. The consensus thread follows once the old epoch's last block has a
     /// finality certificate.
-    pub(in crate::driver) now: Now,
+    pub(in crate::driver) shared_epoch: SharedEpoch,
     pub(in crate::driver) checked: CheckedPayloads,
     pub(in crate::driver) filter: Option<SelectionFilter>,
 }
 
 type CommitteeContext = LedgerContext<Agreement>;
 
-impl Worker for Executor {
+impl LedgerWorker for CommitteeExecutor {
     type Protocol = Agreement;
-    type Task = Task;
+    type Task = CommitteeTask;
 
-    fn carry_out(&mut self, task: Task, context: &mut CommitteeContext) -> Result<(), ExecutionError> {
+    fn carry_out(
+        &mut self,
+        task: CommitteeTask,
+        context: &mut CommitteeContext,
+    ) -> Result<(), ExecutionError> {
         match task {
-            Task::Append { position, body, digest } => self.append(position, &body, digest, context),
-            Task::Assemble { max_bytes, max_transactions } => {
+            CommitteeTask::Append { position, body, digest } => self.append(position, &body, digest, context),
+            CommitteeTask::Assemble { max_bytes, max_transactions } => {
                 let payload = self.assemble(max_bytes, max_transactions, context);
                 let is_given = payload.is_some();
-                context.answer(Input::Done(Outcome::Assembled(payload)));
+                context.send_result(Input::Done(Outcome::Assembled(payload)));
                 // The protocol subtracts this payload from the last reported demand, which may already
                 // exclude it, so report again. If no payload was built, repeating the same demand would only
                 // trigger another request.
@@ -100,18 +104,18 @@ impl Worker for Executor {
                 }
                 Ok(())
             }
-            Task::Heartbeat => {
+            CommitteeTask::Heartbeat => {
                 let (proposer, fee_recipient) = self.addresses();
                 let payload = payload_of(context.clock.wall(), proposer, fee_recipient, &[]);
                 if let Some(payload) = &payload {
                     // An empty block takes a height too, which brings deadlines closer.
-                    context.intake.pool.offered(payload.digest(), &Selection::default());
+                    context.intake.pool.mark_proposed(payload.digest(), &Selection::default());
                 }
-                context.answer(Input::Done(Outcome::Assembled(payload)));
+                context.send_result(Input::Done(Outcome::Assembled(payload)));
                 context.intake.demand.report();
                 Ok(())
             }
-            Task::Install { blocks, reply } => {
+            CommitteeTask::Install { blocks, reply } => {
                 let signatures = Arc::clone(&context.intake.signatures);
                 let prefetcher = context.ledger.reader().prefetcher();
                 let install = |checked: &dyn AlreadyVerified| self.install(&blocks, checked, context);
@@ -122,18 +126,18 @@ impl Worker for Executor {
                 let _ = reply.send(verdict);
                 Ok(())
             }
-            Task::FetchEnded => {
+            CommitteeTask::FetchEnded => {
                 context.commit()?;
                 let head = context.ledger.head();
                 let position = head.commitment.position;
-                context.answer(Input::Done(Outcome::Installed { position, block_hash: head.hash }));
+                context.send_result(Input::Done(Outcome::Installed { position, block_hash: head.hash }));
                 Ok(())
             }
         }
     }
 }
 
-impl Executor {
+impl CommitteeExecutor {
     /// Returns the proposer address and the fee recipient for this node's payloads.
     fn addresses(&self) -> (Address, Address) {
         let proposer = self.keys.public().map(|key| address_of(&key)).unwrap_or_default();
@@ -142,20 +146,20 @@ impl Executor {
 
     /// Returns the member that proposed `block`, if it is this node or a connected peer. That member is
     /// likely to propose the next block too.
-    fn proposer_of(&self, block: &Executed) -> Option<Proposer> {
-        let current = self.now.current();
+    fn proposer_of(&self, block: &Executed) -> Option<CurrentProposer> {
+        let current = self.shared_epoch.current();
         let mut members = current.committee().indexes().zip(&current.committee().record().members);
         let (index, _) = members.find(|(_, member)| address_of(&member.key) == block.commitment.proposer)?;
         if current.config.me() == Some(index) {
-            Some(Proposer::ThisNode)
+            Some(CurrentProposer::ThisNode)
         } else {
-            current.members.peer(index).map(Proposer::Peer)
+            current.members.peer(index).map(CurrentProposer::Peer)
         }
     }
 
     /// Handles a new tip block. If the block ends the epoch, the consensus thread is told immediately, before
     /// the block is durable, and any later payloads of that epoch are discarded.
-    fn extended(&mut self, block: &Executed, context: &CommitteeContext) {
+    fn note_epoch_end(&mut self, block: &Executed, context: &CommitteeContext) {
         if block.commitment.next_committee == B256::ZERO {
             return;
         }
@@ -163,7 +167,7 @@ impl Executor {
         self.record = reader.record_after(block).expect("a committee's chain has a record after each block");
         tracing::info!(epoch = %self.record.epoch, height = %block.height(), "the committee changes after \
                                                                               this block");
-        context.answer(Input::Done(Outcome::Ended { position: block.commitment.position }));
+        context.send_result(Input::Done(Outcome::Ended { position: block.commitment.position }));
     }
 
     fn append(
@@ -182,16 +186,18 @@ impl Executor {
         if position != next {
             return Err(ExecutionError::OutOfOrder { position, next });
         }
-        let payload = match self.read(body, digest, head.time(), context) {
+        let payload = match self.decided_proposal(body, digest, head.time(), context) {
             Ok(payload) => payload,
             Err(error) => {
                 context.commit()?;
-                context
-                    .answer(Input::Refused { block_hash: BlockHash::default(), reason: error.to_string() });
+                context.send_result(Input::Refused {
+                    block_hash: BlockHash::default(),
+                    reason: error.to_string(),
+                });
                 return Ok(());
             }
         };
-        self.demand_known_ordering(payload.transactions.iter().map(VerifiedTransaction::body), context)?;
+        self.ensure_known_ordering(payload.transactions.iter().map(VerifiedTransaction::body), context)?;
         let extended = context.ledger.extend(payload)?;
         for (transaction, reason) in &extended.left_out {
             tracing::debug!(id = %transaction.id(), %reason, "transaction left out of a block");
@@ -200,18 +206,18 @@ impl Executor {
         // directly.
         let has_one = context.intake.demand.has_one_proposer();
         context.intake.route.set(self.proposer_of(&extended.executed).filter(|_| has_one));
-        self.extended(&extended.executed, context);
-        context.appended(&extended.executed, Some(position));
+        self.note_epoch_end(&extended.executed, context);
+        context.note_appended(&extended.executed, Some(position));
         if let Some(digest) = digest {
             context.intake.pool.left_out(digest, &extended.left_out, &extended.executed.view);
-            context.decided(digest);
+            context.note_decided(digest);
         }
         Ok(())
     }
 
     /// Fails, and thereby stops the node, if the transactions would switch to a consensus protocol that this
     /// release does not support.
-    fn demand_known_ordering<'a>(
+    fn ensure_known_ordering<'a>(
         &self,
         transactions: impl Iterator<Item = Body<'a>>,
         context: &CommitteeContext,
@@ -224,15 +230,15 @@ impl Executor {
         }
     }
 
-    fn read(
+    fn decided_proposal(
         &self,
         body: &[u8],
         digest: Option<B256>,
         parent: UnixMillis,
         context: &CommitteeContext,
-    ) -> Result<Proposal, PayloadError> {
+    ) -> Result<Proposal, InvalidPayload> {
         match digest.and_then(|digest| self.checked.take(digest)) {
-            Some(content) => Ok(after(parent, content)),
+            Some(content) => Ok(not_earlier_than(parent, content)),
             None => read_decided(body, parent, |transactions| context.intake.signatures.verify(transactions)),
         }
     }
@@ -245,7 +251,7 @@ impl Executor {
     ) -> Option<Payload> {
         // A payload after the epoch's last block would be discarded. If it were built under the next epoch's
         // rules, it could even be invalid.
-        if self.now.current().epoch() != self.record.epoch {
+        if self.shared_epoch.current().epoch() != self.record.epoch {
             return None;
         }
         // A block's time is never earlier than its parent's, but the payload carries this node's own clock
@@ -265,7 +271,7 @@ impl Executor {
         let (proposer, fee_recipient) = self.addresses();
         let selection = Selection::new(selected, context.ledger.rules().chain_id);
         let payload = payload_of(time, proposer, fee_recipient, selection.transactions())?;
-        context.intake.pool.offered(payload.digest(), &selection);
+        context.intake.pool.mark_proposed(payload.digest(), &selection);
         let transactions = selection.into_transactions();
         self.checked.keep(&payload, Proposal { time, proposer, fee_recipient, transactions });
         Some(payload)
@@ -278,10 +284,10 @@ impl Executor {
         context: &mut CommitteeContext,
     ) -> Result<(), ExecutionError> {
         for block in blocks {
-            self.demand_known_ordering(block.transactions.iter().map(Transaction::body), context)?;
+            self.ensure_known_ordering(block.transactions.iter().map(Transaction::body), context)?;
             let executed = context.ledger.append(block, checked)?;
-            self.extended(&executed, context);
-            context.appended(&executed, None);
+            self.note_epoch_end(&executed, context);
+            context.note_appended(&executed, None);
         }
         Ok(())
     }

@@ -13,15 +13,15 @@ use synod_consensus_core::{Peer, Protocol};
 use synod_types::{B256, Block, BlockHash, Genesis, Header, Height, codec};
 
 use super::catch_up::fetch::{read_blocks, read_headers};
-use super::catch_up::queries::{self as catch_up, Answer, Offer, Query};
-use super::changes::candidates::Seats;
-use super::changes::outlook::Seen;
+use super::catch_up::queries::{self as catch_up, SnapshotOffer, SyncRequest, SyncResponse};
+use super::changes::candidates::CandidateSeats;
+use super::changes::capabilities::CapabilityReport;
 use super::changes::readiness::{self, ReadinessResponse};
 use super::contacts::Contacts;
-use super::members::Members;
-use super::proofs::snapshot::Proof;
+use super::members::MemberPeers;
+use super::proofs::snapshot::SnapshotProof;
 use super::queries;
-use super::wire::{WIRE_LIMIT, Wire};
+use super::wire::{DirectMessage, WIRE_LIMIT};
 use crate::network::PeerName;
 
 const SENDER: PeerName = PeerName::from_bytes([1; 32]);
@@ -29,17 +29,20 @@ const SENDER: PeerName = PeerName::from_bytes([1; 32]);
 /// Reads a direct message from the member `sender`.
 #[inline]
 pub fn direct_message(bytes: &[u8], config: &Config, sender: Peer) -> Option<Vec<u8>> {
-    let wire = codec::decode::<Wire, WIRE_LIMIT>(bytes).ok()?;
+    let wire = codec::decode::<DirectMessage, WIRE_LIMIT>(bytes).ok()?;
     let encoded = codec::encode(&wire);
     match wire {
-        Wire::Introduction(introduction) => {
-            let _ = Members::new(config.committee().clone()).introduced(SENDER, &introduction);
+        DirectMessage::Introduction(introduction) => {
+            let _ = MemberPeers::new(config.committee().clone()).register_introduction(SENDER, &introduction);
         }
-        Wire::Ordering { message, .. } => {
+        DirectMessage::Ordering { message, .. } => {
             black_box((message.executed(), message.has_body(), Agreement::awaits(config, &message)));
             let _ = Agreement::check(config, sender, message).map_err(|fault| fault.to_string());
         }
-        Wire::Where { .. } | Wire::Waiting(_) | Wire::Claims(_) | Wire::Urge(_) => {}
+        DirectMessage::Where { .. }
+        | DirectMessage::Waiting(_)
+        | DirectMessage::Claims(_)
+        | DirectMessage::Urge(_) => {}
     }
     Some(encoded)
 }
@@ -47,13 +50,13 @@ pub fn direct_message(bytes: &[u8], config: &Config, sender: Peer) -> Option<Vec
 /// Reads a request for chain data.
 #[inline]
 pub fn catch_up_request(bytes: &[u8]) -> Option<Vec<u8>> {
-    Query::from_bytes(bytes).map(|query| codec::encode(&query))
+    SyncRequest::from_bytes(bytes).map(|query| codec::encode(&query))
 }
 
 /// Reads the envelope of a response with chain data.
 #[inline]
 pub fn catch_up_response(bytes: &[u8]) -> Option<Vec<u8>> {
-    Answer::from_bytes(bytes).map(|answer| codec::encode(&answer))
+    SyncResponse::from_bytes(bytes).map(|answer| codec::encode(&answer))
 }
 
 /// Returns the headers of a response, highest first, if `count` of them form a chain that ends at `last`.
@@ -71,7 +74,7 @@ pub fn blocks_response(bytes: &[u8], expected: &[BlockHash]) -> Option<Vec<Block
 /// Reads the envelope of a snapshot offer.
 #[inline]
 pub fn snapshot_offer(bytes: &[u8]) -> Option<Vec<u8>> {
-    codec::decode::<Offer, { catch_up::ANSWER_LIMIT }>(bytes).ok().map(|offer| codec::encode(&offer))
+    codec::decode::<SnapshotOffer, { catch_up::ANSWER_LIMIT }>(bytes).ok().map(|offer| codec::encode(&offer))
 }
 
 /// Reads a snapshot's finality proof. Also returns whether it proves that the given block is final.
@@ -82,7 +85,7 @@ pub fn finality_proof(
     height: Height,
     hash: BlockHash,
 ) -> Option<(Vec<u8>, bool)> {
-    let proof = Proof::from_bytes(bytes)?;
+    let proof = SnapshotProof::from_bytes(bytes)?;
     Some((proof.to_bytes(), proof.proves(genesis, height, hash)))
 }
 
@@ -90,9 +93,9 @@ pub fn finality_proof(
 #[inline]
 pub fn contacts_response(bytes: &[u8], committee: &Committee) -> Option<Vec<String>> {
     let contacts = empty_contacts(committee);
-    contacts.take(bytes, true, committee.record()).ok()?;
+    contacts.merge_response(bytes, true, committee.record()).ok()?;
     let records = committee.record().members.iter().filter_map(|member| contacts.find(&member.key));
-    Some(records.flat_map(|contact| contact.shown()).collect())
+    Some(records.flat_map(|contact| contact.display_addresses()).collect())
 }
 
 /// Reads a request for contact records, and returns the response of a node that has none.
@@ -114,7 +117,7 @@ pub fn readiness_response(bytes: &[u8], committee: &Committee) -> Option<Vec<u8>
 /// Reads a node's response about its validator keys.
 #[inline]
 pub fn seats_response(bytes: &[u8], genesis: B256, sender: PeerName) -> Option<Vec<u8>> {
-    let seats = codec::decode::<Seats, { queries::ANSWER_LIMIT }>(bytes).ok()?;
+    let seats = codec::decode::<CandidateSeats, { queries::ANSWER_LIMIT }>(bytes).ok()?;
     black_box(seats.proven(genesis, sender));
     Some(codec::encode(&seats))
 }
@@ -122,7 +125,7 @@ pub fn seats_response(bytes: &[u8], genesis: B256, sender: PeerName) -> Option<V
 /// Reads a member's response about the rules that it supports and the nodes that follow it.
 #[inline]
 pub fn outlook_response(bytes: &[u8]) -> Option<Vec<u8>> {
-    codec::decode::<Seen, { queries::ANSWER_LIMIT }>(bytes).ok().map(|seen| codec::encode(&seen))
+    codec::decode::<CapabilityReport, { queries::ANSWER_LIMIT }>(bytes).ok().map(|seen| codec::encode(&seen))
 }
 
 /// Returns a store that does not learn addresses, and therefore never reads its directory.

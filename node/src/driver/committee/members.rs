@@ -49,53 +49,55 @@ impl Introduction {
 
 /// The mapping between connected peers and committee members. Clones share their state.
 #[derive(Debug, Clone)]
-pub(in crate::driver) struct Members {
+pub(in crate::driver) struct MemberPeers {
     committee: Committee,
-    table: Arc<Mutex<Table>>,
+    table: Arc<Mutex<MemberTable>>,
 }
 
 #[derive(Debug, Default)]
-struct Table {
+struct MemberTable {
     peers: BTreeMap<MemberIndex, PeerName>,
     members: BTreeMap<PeerName, MemberIndex>,
     /// The latest self-reported status of each connected member.
-    claims: BTreeMap<PeerName, Claims>,
+    claims: BTreeMap<PeerName, MemberClaims>,
     /// The time at which each member last asked this node to prioritise a transaction.
     urged_at: BTreeMap<MemberIndex, Instant>,
 }
 
 /// The reason why a peer's claim to be a committee member was rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Refused {
+pub(super) enum IntroductionError {
     /// The member's signature over the peer ID is invalid.
     Forged,
     /// Another connected peer has already identified itself as this member.
     Twin,
 }
 
-impl Members {
+impl MemberPeers {
     pub(super) fn new(committee: Committee) -> Self {
         Self { committee, table: Arc::default() }
     }
 
-    fn table(&self) -> MutexGuard<'_, Table> {
+    fn table(&self) -> MutexGuard<'_, MemberTable> {
         self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Verifies a peer's proof that it is a committee member, and records the mapping. Returns `None` if the
     /// peer is already known.
-    pub(super) fn introduced(
+    pub(super) fn register_introduction(
         &self,
         peer: PeerName,
         introduction: &Introduction,
-    ) -> Result<Option<MemberIndex>, Refused> {
+    ) -> Result<Option<MemberIndex>, IntroductionError> {
         if self.table().members.contains_key(&peer) {
             return Ok(None);
         }
-        let Some(member) = introduction.member(&self.committee, peer) else { return Err(Refused::Forged) };
+        let Some(member) = introduction.member(&self.committee, peer) else {
+            return Err(IntroductionError::Forged);
+        };
         let mut table = self.table();
         if table.peers.contains_key(&member) {
-            return Err(Refused::Twin);
+            return Err(IntroductionError::Twin);
         }
         table.peers.insert(member, peer);
         table.members.insert(peer, member);
@@ -117,20 +119,20 @@ impl Members {
     }
 
     /// Stores a peer's self-reported status, if the peer is a member.
-    pub(super) fn claimed(&self, peer: PeerName, claims: Claims) {
+    pub(super) fn record_claims(&self, peer: PeerName, claims: MemberClaims) {
         let mut table = self.table();
         if table.members.contains_key(&peer) {
             table.claims.insert(peer, claims);
         }
     }
 
-    pub(super) fn claims(&self, peer: PeerName) -> Option<Claims> {
+    pub(super) fn claims(&self, peer: PeerName) -> Option<MemberClaims> {
         self.table().claims.get(&peer).copied()
     }
 
     /// Returns true if every other member reports that it is connected to the whole committee and to no node
     /// outside it. `size` is the number of members.
-    pub(super) fn are_among_themselves(&self, size: usize) -> bool {
+    pub(super) fn form_closed_mesh(&self, size: usize) -> bool {
         let table = self.table();
         let complete = table.claims.values().filter(|it| it.reaches >= size as u64 && !it.has_others);
         complete.count() + 1 >= size
@@ -162,7 +164,7 @@ impl Members {
 /// The timeout, disk latency and connection count that a committee member reports about itself. The values
 /// are not verified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Claims {
+pub(super) struct MemberClaims {
     /// The member's minimum leader timeout, in milliseconds.
     pub(super) timeout_ms: u64,
     /// The time that the member needs to sync its vote journal, in milliseconds.
@@ -185,18 +187,26 @@ mod tests {
     #[test]
     fn p2p_12_a_peer_speaks_for_a_member_only_by_that_members_signature_over_it() {
         let four = Four::new(1);
-        let members = Members::new(four.committee.clone());
+        let members = MemberPeers::new(four.committee.clone());
         let own = Introduction::new(&four.committee, &four.signers[2], peer(7));
-        assert_eq!(members.introduced(peer(8), &own), Err(Refused::Forged), "copied from another peer");
+        assert_eq!(
+            members.register_introduction(peer(8), &own),
+            Err(IntroductionError::Forged),
+            "copied from another peer"
+        );
         let elsewhere = Four::new(2);
         let foreign = Introduction::new(&elsewhere.committee, &elsewhere.signers[2], peer(7));
-        assert_eq!(members.introduced(peer(7), &foreign), Err(Refused::Forged), "from another network");
+        assert_eq!(
+            members.register_introduction(peer(7), &foreign),
+            Err(IntroductionError::Forged),
+            "from another network"
+        );
         let as_another = Introduction { member: MemberIndex(1), ..own.clone() };
-        assert_eq!(members.introduced(peer(7), &as_another), Err(Refused::Forged));
+        assert_eq!(members.register_introduction(peer(7), &as_another), Err(IntroductionError::Forged));
         let nobody = Introduction { member: MemberIndex(9), ..own.clone() };
-        assert_eq!(members.introduced(peer(7), &nobody), Err(Refused::Forged));
+        assert_eq!(members.register_introduction(peer(7), &nobody), Err(IntroductionError::Forged));
         assert_eq!(members.member(peer(7)), None);
-        assert_eq!(members.introduced(peer(7), &own), Ok(Some(MemberIndex(2))));
+        assert_eq!(members.register_introduction(peer(7), &own), Ok(Some(MemberIndex(2))));
         assert_eq!(
             (members.member(peer(7)), members.peer(MemberIndex(2))),
             (Some(MemberIndex(2)), Some(peer(7)))
@@ -206,14 +216,14 @@ mod tests {
     #[test]
     fn p2p_12_two_connections_for_one_member_are_an_alarm_until_the_first_is_gone() {
         let four = Four::new(1);
-        let members = Members::new(four.committee.clone());
+        let members = MemberPeers::new(four.committee.clone());
         let say = |name| Introduction::new(&four.committee, &four.signers[0], name);
-        assert_eq!(members.introduced(peer(1), &say(peer(1))), Ok(Some(MemberIndex(0))));
-        assert_eq!(members.introduced(peer(1), &say(peer(1))), Ok(None));
-        assert_eq!(members.introduced(peer(2), &say(peer(2))), Err(Refused::Twin));
+        assert_eq!(members.register_introduction(peer(1), &say(peer(1))), Ok(Some(MemberIndex(0))));
+        assert_eq!(members.register_introduction(peer(1), &say(peer(1))), Ok(None));
+        assert_eq!(members.register_introduction(peer(2), &say(peer(2))), Err(IntroductionError::Twin));
         assert_eq!(members.disconnected(peer(2)), None);
         assert_eq!(members.disconnected(peer(1)), Some(MemberIndex(0)));
-        assert_eq!(members.introduced(peer(2), &say(peer(2))), Ok(Some(MemberIndex(0))));
+        assert_eq!(members.register_introduction(peer(2), &say(peer(2))), Ok(Some(MemberIndex(0))));
         assert_eq!(members.peers(), [peer(2)]);
     }
 }

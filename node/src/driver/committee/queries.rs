@@ -18,7 +18,7 @@ const MEMBERS: usize = 64;
 pub(in crate::driver) const TIMEOUT: Duration = Duration::from_secs(4);
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(in crate::driver) enum Query {
+pub(in crate::driver) enum MembershipRequest {
     /// Requests the peer's usable validator keys. The response is a `Candidate`.
     Keys,
     /// Requests the newest certificate that each member has signed. The response is a list of certificates.
@@ -32,8 +32,11 @@ pub(in crate::driver) enum Query {
 }
 
 /// Requests the newest certificate that each member has signed. The caller must verify the certificates.
-pub(super) async fn ask_signed(network: &Network, peer: PeerName) -> Result<Vec<Certificate>, RequestError> {
-    let mut certificates: Vec<Certificate> = ask(network, peer, Query::Signed).await?;
+pub(super) async fn request_latest_signatures(
+    network: &Network,
+    peer: PeerName,
+) -> Result<Vec<Certificate>, RequestError> {
+    let mut certificates: Vec<Certificate> = ask(network, peer, MembershipRequest::Signed).await?;
     certificates.truncate(MEMBERS);
     Ok(certificates)
 }
@@ -41,9 +44,10 @@ pub(super) async fn ask_signed(network: &Network, peer: PeerName) -> Result<Vec<
 pub(in crate::driver) async fn ask<T: Serialize + DeserializeOwned>(
     network: &Network,
     peer: PeerName,
-    query: Query,
+    query: MembershipRequest,
 ) -> Result<T, RequestError> {
-    let subject = if matches!(query, Query::Seats) { Subject::Seats } else { Subject::Membership };
+    let subject =
+        if matches!(query, MembershipRequest::Seats) { Subject::Seats } else { Subject::Membership };
     let asking = network.request_about(peer, subject, codec::encode(&query).into());
     let answer = tokio::time::timeout(TIMEOUT, asking).await.unwrap_or(Err(RequestError::TimedOut))?;
     codec::decode::<T, ANSWER_LIMIT>(&answer).map_err(|error| RequestError::Broken(error.to_string()))

@@ -16,9 +16,9 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
-use super::catch_up::queries::Query;
-use super::epoch::{Current, Epochs, Known, Now};
-use crate::driver::chain::Chain;
+use super::catch_up::queries::SyncRequest;
+use super::epoch::{EpochHistory, EpochState, SharedEpoch, StoredEpochs};
+use crate::driver::chain::SharedChain;
 use crate::network::{Demerit, Network};
 use crate::rpc::types::{ErrorCode, Refusal};
 
@@ -31,47 +31,47 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// responded.
 const PAUSE: Duration = Duration::from_millis(50);
 
-type Verdict = Result<Height, Refusal>;
+type ReadIndexResult = Result<Height, Refusal>;
 
 /// The queue of linearisable reads that are waiting for a read index. Clones share their state.
-pub(in crate::driver) struct Reads(Arc<Inner>);
+pub(in crate::driver) struct LinearisableReads(Arc<ReadService>);
 
-struct Inner {
-    now: Now,
-    epochs: Epochs,
-    chain: Arc<Chain>,
+struct ReadService {
+    shared_epoch: SharedEpoch,
+    epochs: StoredEpochs,
+    chain: Arc<SharedChain>,
     network: Network,
-    queue: Mutex<Queue>,
+    queue: Mutex<ReadQueue>,
 }
 
 #[derive(Default)]
-struct Queue {
-    waiting: VecDeque<oneshot::Sender<Verdict>>,
+struct ReadQueue {
+    waiting: VecDeque<oneshot::Sender<ReadIndexResult>>,
     /// True while a task is processing the queued reads.
     is_served: bool,
 }
 
 /// A guard held by the task that processes the read queue. If the task panics, the queued reads fail, and the
 /// next read starts a new task.
-struct Served<'a>(&'a Mutex<Queue>);
+struct ResetOnPanic<'a>(&'a Mutex<ReadQueue>);
 
-impl Drop for Served<'_> {
+impl Drop for ResetOnPanic<'_> {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Queue::default();
+            *self.0.lock().unwrap_or_else(PoisonError::into_inner) = ReadQueue::default();
         }
     }
 }
 
-impl Clone for Reads {
+impl Clone for LinearisableReads {
     fn clone(&self) -> Self {
         Self(Arc::clone(&self.0))
     }
 }
 
-/// Returns this node's epoch, voting status and height, in response to [`Query::Stand`].
-pub(super) fn stand(now: &Now, epochs: &impl Known) -> Stand {
-    let current = now.current();
+/// Returns this node's epoch, voting status and height, in response to [`SyncRequest::Stand`].
+pub(super) fn own_status(shared_epoch: &SharedEpoch, epochs: &impl EpochHistory) -> Stand {
+    let current = shared_epoch.current();
     // The tip normally covers everything that this node has signed, but it can be below the certificates
     // after the block log was truncated.
     let certified = epochs.newest().map_or(Height(0), |newest| newest.statement.height);
@@ -82,9 +82,14 @@ pub(super) fn stand(now: &Now, epochs: &impl Known) -> Stand {
     }
 }
 
-impl Reads {
-    pub(in crate::driver) fn new(now: Now, epochs: Epochs, chain: Arc<Chain>, network: Network) -> Self {
-        Self(Arc::new(Inner { now, epochs, chain, network, queue: Mutex::default() }))
+impl LinearisableReads {
+    pub(in crate::driver) fn new(
+        shared_epoch: SharedEpoch,
+        epochs: StoredEpochs,
+        chain: Arc<SharedChain>,
+        network: Network,
+    ) -> Self {
+        Self(Arc::new(ReadService { shared_epoch, epochs, chain, network, queue: Mutex::default() }))
     }
 
     /// Returns a read index: a certified height that this node has reached, and that covers every block that
@@ -93,7 +98,7 @@ impl Reads {
     /// # Errors
     /// Fails with `busy` if too many reads are queued, and with `not_ready` if no quorum responds or this
     /// node does not catch up in time.
-    pub(in crate::driver) async fn index(&self) -> Verdict {
+    pub(in crate::driver) async fn index(&self) -> ReadIndexResult {
         let (reply, verdict) = oneshot::channel();
         let must_serve = {
             let mut queue = self.queue();
@@ -111,13 +116,13 @@ impl Reads {
         verdict.await.unwrap_or_else(|_| Err(Refusal::internal()))
     }
 
-    fn queue(&self) -> MutexGuard<'_, Queue> {
+    fn queue(&self) -> MutexGuard<'_, ReadQueue> {
         self.0.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Obtains a read index for each batch of queued reads, until the queue is empty.
     async fn serve(&self) {
-        let _served = Served(&self.0.queue);
+        let _served = ResetOnPanic(&self.0.queue);
         loop {
             let readers = {
                 let mut queue = self.queue();
@@ -137,9 +142,9 @@ impl Reads {
 
     /// Queries the members until a quorum responds within one epoch and this node has reached the reported
     /// height, or until the deadline passes.
-    async fn rounds(&self, until: Instant) -> Verdict {
+    async fn rounds(&self, until: Instant) -> ReadIndexResult {
         loop {
-            let current = self.0.now.current();
+            let current = self.0.shared_epoch.current();
             let mut round = ReadRound::new(current.committee().clone());
             if let Some(height) = self.round(&current, &mut round, until).await
                 && !self.has_ended(&current)
@@ -155,7 +160,7 @@ impl Reads {
 
     /// Returns true if this node's chain has moved past the epoch whose members were queried. The next
     /// committee may have certified blocks that those members do not know of.
-    fn has_ended(&self, asked: &Current) -> bool {
+    fn has_ended(&self, asked: &EpochState) -> bool {
         let reader = self.0.chain.reader();
         reader.record_after(&reader.head()).is_none_or(|record| record.epoch > asked.epoch())
     }
@@ -163,16 +168,21 @@ impl Reads {
     /// Runs one attempt at a linearisable read. Asks every validator for its chain height, derives the
     /// required height from a quorum's responses, and waits until this node's chain is final up to that
     /// height.
-    async fn round(&self, current: &Arc<Current>, round: &mut ReadRound, until: Instant) -> Option<Height> {
+    async fn round(
+        &self,
+        current: &Arc<EpochState>,
+        round: &mut ReadRound,
+        until: Instant,
+    ) -> Option<Height> {
         let mut tips = self.0.chain.tips();
         let mut answers = JoinSet::new();
         for member in current.committee().indexes() {
             if current.config.me() == Some(member) {
-                round.count(member, stand(&self.0.now, &self.0.epochs));
+                round.count(member, own_status(&self.0.shared_epoch, &self.0.epochs));
             } else {
                 let network = self.0.network.clone();
                 let current = Arc::clone(current);
-                answers.spawn(async move { ask_stand(&network, &current, member).await });
+                answers.spawn(async move { request_status(&network, &current, member).await });
             }
         }
         loop {
@@ -196,7 +206,7 @@ impl Reads {
     }
 
     fn refusal(&self, round: &ReadRound) -> Refusal {
-        let committee = self.0.now.current().committee().clone();
+        let committee = self.0.shared_epoch.current().committee().clone();
         let sentence = match round.height() {
             Some(height) => {
                 format!("this node has not reached block {height} yet, and a quorum of members has")
@@ -213,13 +223,13 @@ impl Reads {
 }
 
 /// Requests a member's epoch, voting status and height.
-pub(super) async fn ask_stand(
+pub(super) async fn request_status(
     network: &Network,
-    current: &Current,
+    current: &EpochState,
     member: MemberIndex,
 ) -> Option<(MemberIndex, Stand)> {
     let peer = current.members.peer(member)?;
-    let answer = network.request(peer, Bytes::from(codec::encode(&Query::Stand))).await.ok()?;
+    let answer = network.request(peer, Bytes::from(codec::encode(&SyncRequest::Stand))).await.ok()?;
     match codec::decode::<Stand, 64>(&answer) {
         Ok(stand) => Some((member, stand)),
         Err(_) => {
@@ -237,9 +247,9 @@ mod tests {
     #[test]
     fn after_a_panic_readers_are_refused_and_the_next_one_is_served() {
         let (reader, mut verdict) = oneshot::channel();
-        let queue = Mutex::new(Queue { waiting: [reader].into(), is_served: true });
+        let queue = Mutex::new(ReadQueue { waiting: [reader].into(), is_served: true });
         let panicked = std::panic::catch_unwind(|| {
-            let _served = Served(&queue);
+            let _served = ResetOnPanic(&queue);
             panic!("on purpose");
         });
         assert!(panicked.is_err());

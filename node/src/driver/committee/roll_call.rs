@@ -17,8 +17,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::changes::candidates::ask_seats;
-use super::epoch::Current;
-use super::reads::ask_stand;
+use super::epoch::EpochState;
+use super::reads::request_status;
 use crate::network::{Network, RequestError};
 
 /// The time within which a member must respond. A caller may wait for two rounds, which must fit into the
@@ -43,9 +43,9 @@ pub(in crate::driver) type Presences = BTreeMap<MemberIndex, Presence>;
 
 /// Queries the other members, one round at a time.
 #[derive(Default)]
-pub(in crate::driver) struct RollCall(Mutex<Option<Round>>);
+pub(in crate::driver) struct RollCall(Mutex<Option<RollCallRound>>);
 
-struct Round {
+struct RollCallRound {
     began: Instant,
     epoch: Epoch,
     /// The round's result, or `None` if its caller left before the end.
@@ -54,7 +54,7 @@ struct Round {
 
 impl RollCall {
     /// Returns the members' states at some moment after this call began.
-    pub(in crate::driver) async fn run(&self, network: &Network, current: &Arc<Current>) -> Presences {
+    pub(in crate::driver) async fn run(&self, network: &Network, current: &Arc<EpochState>) -> Presences {
         self.share(current.epoch(), query_all(network, current)).await
     }
 
@@ -68,12 +68,12 @@ impl RollCall {
                 _ => sleep_until(round.began + INTERVAL).await,
             }
         }
-        let round = last.insert(Round { began: Instant::now(), epoch, presences: None });
+        let round = last.insert(RollCallRound { began: Instant::now(), epoch, presences: None });
         round.presences.insert(query.await).clone()
     }
 }
 
-async fn query_all(network: &Network, current: &Arc<Current>) -> Presences {
+async fn query_all(network: &Network, current: &Arc<EpochState>) -> Presences {
     let mut responses = JoinSet::new();
     for member in current.committee().indexes().filter(|member| current.members.peer(*member).is_some()) {
         let network = network.clone();
@@ -97,9 +97,9 @@ async fn query_all(network: &Network, current: &Arc<Current>) -> Presences {
     presences
 }
 
-async fn query(network: &Network, current: &Current, member: MemberIndex) -> Option<Presence> {
+async fn query(network: &Network, current: &EpochState, member: MemberIndex) -> Option<Presence> {
     let peer = current.members.peer(member)?;
-    let (stand, seats) = tokio::join!(ask_stand(network, current, member), ask_seats(network, peer));
+    let (stand, seats) = tokio::join!(request_status(network, current, member), ask_seats(network, peer));
     let (_, stand) = stand?;
     if !stand.votes || stand.epoch != current.epoch() {
         return Some(Presence::NotVoting);

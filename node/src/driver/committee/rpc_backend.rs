@@ -9,15 +9,15 @@ use synod_ledger::snapshot::Snapshots;
 use synod_types::address::address_of;
 use synod_types::{B256, Epoch, Height};
 
-use super::changes::readiness::Readiness;
+use super::changes::readiness::ReadinessSurvey;
 use super::contacts::Contacts;
-use super::epoch::{Epochs, Now};
-use super::proofs::certificates::Certificates;
+use super::epoch::{SharedEpoch, StoredEpochs};
+use super::proofs::certificates::CertificateStore;
 use super::proofs::evidence::EvidenceFolder;
-use super::reads::Reads;
+use super::reads::LinearisableReads;
 use super::roll_call::RollCall;
 use super::seat::OwnSeat;
-use super::seat::inquiry::Inquired;
+use super::seat::inquiry::InquiryLatch;
 use crate::driver::peers::PeerTable;
 use crate::driver::storage::disk::NodeDisk;
 use crate::network::Network;
@@ -27,24 +27,28 @@ use crate::rpc::types::{
 
 /// The committee-specific part of the RPC backend.
 pub(in crate::driver) struct CommitteeBackend {
-    pub(in crate::driver) now: Now,
+    pub(in crate::driver) shared_epoch: SharedEpoch,
     pub(in crate::driver) seat: OwnSeat,
     pub(in crate::driver) contacts: Contacts,
     pub(in crate::driver) network: Network,
-    pub(in crate::driver) epochs: Epochs,
-    pub(in crate::driver) certificates: Certificates<NodeDisk>,
+    pub(in crate::driver) epochs: StoredEpochs,
+    pub(in crate::driver) certificates: CertificateStore<NodeDisk>,
     pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
-    pub(in crate::driver) kept: EvidenceFolder,
-    pub(in crate::driver) reads: Reads,
-    pub(in crate::driver) readiness: Readiness,
+    pub(in crate::driver) evidence_folder: EvidenceFolder,
+    pub(in crate::driver) reads: LinearisableReads,
+    pub(in crate::driver) readiness: ReadinessSurvey,
     pub(in crate::driver) roll_call: RollCall,
-    pub(in crate::driver) inquired: Inquired,
+    pub(in crate::driver) inquiry_latch: InquiryLatch,
 }
 
 impl CommitteeBackend {
     /// Returns the certificate for exactly this height, waiting up to the given timeout. New blocks are
     /// normally certified within milliseconds.
-    pub(in crate::driver) fn of_block(&self, height: Height, time_limit: Duration) -> Option<Certificate> {
+    pub(in crate::driver) fn wait_for_certificate(
+        &self,
+        height: Height,
+        time_limit: Duration,
+    ) -> Option<Certificate> {
         let certificate = self.certificates.wait_for(height, Instant::now() + time_limit)?;
         Some(certificate).filter(|certificate| certificate.statement.height == height)
     }
@@ -69,7 +73,7 @@ impl CommitteeBackend {
 
     /// Queries the members about their readiness for a committee change.
     pub(in crate::driver) async fn readiness(&self) -> Result<ReadinessView, Refusal> {
-        self.readiness.ask().await
+        self.readiness.query_members().await
     }
 
     /// Returns the proofs of the committee changes that ended these epochs, or `None` if this node lacks a
@@ -90,16 +94,16 @@ impl CommitteeBackend {
 
     /// Returns the stored evidence of members' faults.
     pub(in crate::driver) fn evidence(&self) -> std::io::Result<Vec<EvidenceView>> {
-        self.kept.all()
+        self.evidence_folder.all()
     }
 
     /// Returns the number of evidence files, without reading them.
-    pub(in crate::driver) fn findings(&self) -> std::io::Result<usize> {
-        self.kept.names().map(|names| names.len())
+    pub(in crate::driver) fn evidence_count(&self) -> std::io::Result<usize> {
+        self.evidence_folder.names().map(|names| names.len())
     }
 
     /// Returns the service that provides read indexes for linearisable reads.
-    pub(in crate::driver) fn reads(&self) -> &Reads {
+    pub(in crate::driver) fn reads(&self) -> &LinearisableReads {
         &self.reads
     }
 
@@ -110,7 +114,7 @@ impl CommitteeBackend {
 
     /// Returns the RPC view of the committee, including which members are connected.
     pub(in crate::driver) fn view(&self, peers: &PeerTable, head: &Executed) -> CommitteeView {
-        let current = self.now.current();
+        let current = self.shared_epoch.current();
         let height = head.height();
         let committee = current.committee();
         let record = committee.record();
@@ -141,7 +145,7 @@ impl CommitteeBackend {
                 no_vote: self.no_vote().filter(|_| this_node),
                 connected_to: contact.as_ref().and_then(|contact| contact.links.in_epoch(committee.epoch())),
                 peer_id: contact.as_ref().map(|contact| contact.peer().to_string()),
-                addresses: contact.map(|contact| contact.shown()).unwrap_or_default(),
+                addresses: contact.map(|contact| contact.display_addresses()).unwrap_or_default(),
             }
         };
         CommitteeView {

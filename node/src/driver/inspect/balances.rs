@@ -14,13 +14,13 @@ use synod_ledger::state::StateRead;
 use synod_types::{Address, BlockHash, Genesis, Height, U256};
 
 use crate::config::Config;
-use crate::driver::chain::Chain;
-use crate::driver::committee::epoch::Epochs;
+use crate::driver::chain::SharedChain;
+use crate::driver::committee::epoch::StoredEpochs;
 use crate::driver::committee::proofs::certificates::open_certificates;
-use crate::driver::committee::proofs::epoch_ends::inherited;
-use crate::driver::committee::proofs::snapshot::Proof;
+use crate::driver::committee::proofs::epoch_ends::successions_from_snapshot;
+use crate::driver::committee::proofs::snapshot::SnapshotProof;
 use crate::driver::error::NodeError;
-use crate::driver::stop::Stop;
+use crate::driver::stop::StopHandle;
 use crate::driver::storage::block_log::{BLOCKS, open_log};
 use crate::driver::storage::stores::open_stores;
 use crate::home::{Home, HomeError};
@@ -78,8 +78,8 @@ pub fn certified_balances(folder: &Path) -> Result<CertifiedBalances, BalancesEr
     read_decided(folder, balances)
 }
 
-fn balances(decided: Decided) -> Result<CertifiedBalances, BalancesError> {
-    let Decided { genesis, chain, ordering, signers, uncertified } = decided;
+fn balances(decided: DecidedChain) -> Result<CertifiedBalances, BalancesError> {
+    let DecidedChain { genesis, chain, ordering, signers, uncertified } = decided;
     let head = chain.reader().head();
     let height = head.height();
     let block_hash = head.hash;
@@ -90,13 +90,13 @@ fn balances(decided: Decided) -> Result<CertifiedBalances, BalancesError> {
     for (address, account) in view.entries().accounts {
         // An account that delegates (EIP-7702) has code, but its key still spends its money.
         let code = account.code_hash.and_then(|hash| view.code(&hash));
-        let rpc_backend = if code.is_some_and(|code| fork.delegate(&code).is_none()) {
+        let holders = if code.is_some_and(|code| fork.delegate(&code).is_none()) {
             &mut contracts
         } else {
             &mut accounts
         };
         if account.balance > U256::ZERO {
-            rpc_backend.push((address, account.balance));
+            holders.push((address, account.balance));
         }
     }
     Ok(CertifiedBalances { genesis, ordering, height, block_hash, signers, uncertified, accounts, contracts })
@@ -104,9 +104,9 @@ fn balances(decided: Decided) -> Result<CertifiedBalances, BalancesError> {
 
 /// A stopped node's chain, verified up to its last certificate. See [`CertifiedBalances`] for the meaning of
 /// the fields.
-pub(super) struct Decided {
+pub(super) struct DecidedChain {
     pub(super) genesis: Genesis,
-    pub(super) chain: Arc<Chain>,
+    pub(super) chain: Arc<SharedChain>,
     ordering: String,
     signers: usize,
     pub(super) uncertified: u64,
@@ -115,7 +115,7 @@ pub(super) struct Decided {
 /// Opens and verifies a data directory, and keeps it locked while `read` runs.
 pub(super) fn read_decided<T>(
     folder: &Path,
-    read: impl FnOnce(Decided) -> Result<T, BalancesError>,
+    read: impl FnOnce(DecidedChain) -> Result<T, BalancesError>,
 ) -> Result<T, BalancesError> {
     let home = Home::open(folder)?;
     let genesis = home.genesis().clone();
@@ -132,12 +132,12 @@ pub(super) fn read_decided<T>(
     let OpenedBlocks::Whole(log, _) = open_log(&config, &genesis, BLOCKS, &mut |_| {})? else {
         return Err(BalancesError::Damaged);
     };
-    let stores = open_stores(&config, &genesis, log, &Stop::new())?;
-    let chain = Arc::new(Chain::new(stores.ledger.reader(), stores.blocks.clone(), &[], folder));
+    let stores = open_stores(&config, &genesis, log, &StopHandle::new())?;
+    let chain = Arc::new(SharedChain::new(stores.ledger.reader(), stores.blocks.clone(), &[], folder));
 
     let (certificates, _) = open_certificates(folder, true)?;
-    let ends = inherited(&chain, &stores.snapshots, &certificates)?;
-    let epochs = Epochs::new(Arc::clone(&chain), certificates.clone(), ends);
+    let ends = successions_from_snapshot(&chain, &stores.snapshots, &certificates)?;
+    let epochs = StoredEpochs::new(Arc::clone(&chain), certificates.clone(), ends);
 
     let mut certified = Height(0);
     let mut signers = 0;
@@ -149,7 +149,7 @@ pub(super) fn read_decided<T>(
         signers = certificate.signatures.count();
         let ends = epochs.successions(statement.position.epoch).ok_or_else(unproven)?;
         ordering = ends.last().map_or(ordering, |end| end.next.ordering.clone());
-        let proof = Proof { ends, certificate, headers: Vec::new() };
+        let proof = SnapshotProof { ends, certificate, headers: Vec::new() };
         if !(chain.is_best(certified, statement.block_hash)
             && proof.proves(&genesis, certified, statement.block_hash))
         {
@@ -160,5 +160,5 @@ pub(super) fn read_decided<T>(
         return Err(BalancesError::OnlyGenesis);
     }
     let uncertified = chain.reader().head().height().0.saturating_sub(certified.0);
-    read(Decided { genesis, chain, ordering, signers, uncertified })
+    read(DecidedChain { genesis, chain, ordering, signers, uncertified })
 }

@@ -12,8 +12,8 @@ use synod_ledger::log::sealed::SealedSegments;
 use synod_ledger::snapshot::Snapshots;
 use synod_types::{Block, Genesis, Height};
 
+use super::auxiliary_files;
 use super::logs::{Damage, disk, has_lost_blocks, known_height, read_blocks, read_certificates};
-use super::others;
 use crate::driver::committee::proofs::epoch_ends::stored_ends;
 use crate::driver::committee::proofs::sealed_certificates;
 use crate::driver::error::NodeError;
@@ -88,7 +88,7 @@ pub fn check_folder(folder: &Path, reached: &dyn Fn(&str, usize, usize)) -> Resu
         ));
     }
     reached(INDEX, 0, 1);
-    damaged.extend(others::check(folder, &genesis, lowest)?);
+    damaged.extend(auxiliary_files::check(folder, &genesis, lowest)?);
     Ok(FolderCheck { first, last, snapshots: snapshots.len(), damaged })
 }
 
@@ -120,7 +120,7 @@ fn check_snapshots(
         reached("snapshots", done, all.len());
         // A running node may have replaced the snapshot during the check.
         let is_there = |_: &String| folder.join(format!("snapshots/{}.manifest", manifest.height())).exists();
-        let problem = snapshots::damage(&found, manifest, genesis, true, state_base).filter(is_there);
+        let problem = snapshots::find_damage(&found, manifest, genesis, true, state_base).filter(is_there);
         damaged.extend(problem.map(|problem| Damage::of("snapshots/", problem)));
     }
     Ok(all.iter().map(|manifest| manifest.height()).collect())

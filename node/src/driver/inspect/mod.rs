@@ -4,17 +4,17 @@
 //!
 //! - [`stored`] reads the blocks and certificates for an audit.
 //! - [`logs`] opens the logs read-only, and [`check`] checks them.
-//! - [`others`] checks the index and the small files.
+//! - [`auxiliary_files`] checks the index and the small files.
 //!
 //! These modules need a stopped node:
 //!
 //! - [`balances`] reads the last certified balances, to seed a new network.
 //! - [`state`] reads the whole last state, including the chain rules.
 
+mod auxiliary_files;
 mod balances;
 mod check;
 pub(super) mod logs;
-mod others;
 mod state;
 mod stored;
 

@@ -23,7 +23,7 @@ use synod_types::{Address, TransactionId};
 const HORIZON: Duration = Duration::from_millis(600);
 /// The number of clients' transactions that may always wait in the mempool before backpressure applies,
 /// however low the measured throughput is.
-const SHORTEST: usize = 384;
+const MIN_BACKLOG: usize = 384;
 /// Up to this many transactions from senders with no recent submissions may wait in the mempool despite
 /// backpressure, so that a flood cannot lock out occasional users.
 const RESERVE: usize = 64;
@@ -35,7 +35,7 @@ const STALL: Duration = Duration::from_millis(1_500);
 const HOLD: Duration = Duration::from_secs(2);
 /// The maximum number of submissions that backpressure delays in each of two queues. One queue is for senders
 /// that have submitted recently, and the other is for all other senders.
-const HELD: usize = 8_192;
+const HELD_LIMIT: usize = 8_192;
 /// A transaction that has been pending for this long no longer counts towards the backpressure limit. It is
 /// assumed to be blocked by something other than load.
 const STUCK: Duration = Duration::from_secs(5);
@@ -55,7 +55,7 @@ const LINGER_PER_ADMISSION: u32 = 4;
 
 /// The priority class of a submission, based on its sender's recent activity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Client {
+pub(super) enum SenderActivity {
     /// The sender has not submitted an executable transaction recently, so it has priority under overload.
     Quiet,
     /// The sender has recently submitted an executable transaction, so it has lower priority under overload.
@@ -70,11 +70,11 @@ pub(super) struct Backlog<T> {
     busy: VecDeque<(Instant, T)>,
     /// The priority of each submission that is being verified. These submissions are about to enter the
     /// mempool, so they already count towards the limit.
-    verifying: VecDeque<Client>,
-    entered: VecDeque<(Instant, Client, TransactionId)>,
+    verifying: VecDeque<SenderActivity>,
+    entered: VecDeque<(Instant, SenderActivity, TransactionId)>,
     /// The throughput samples: for each recent block, when it arrived and how many transactions of this
     /// node's clients it included. The samples span at most [`HORIZON`].
-    taken: VecDeque<(Instant, usize)>,
+    inclusions: VecDeque<(Instant, usize)>,
     /// The last time that a block included a transaction of this node's clients, or that such a transaction
     /// arrived while none was waiting. Used to detect a stalled chain.
     progress: Instant,
@@ -94,7 +94,7 @@ impl<T> Backlog<T> {
             busy: VecDeque::new(),
             verifying: VecDeque::new(),
             entered: VecDeque::new(),
-            taken: VecDeque::new(),
+            inclusions: VecDeque::new(),
             progress: now,
             admission_time: Duration::ZERO,
             longest_linger: Duration::ZERO,
@@ -116,7 +116,7 @@ impl<T> Backlog<T> {
     pub(super) fn hold(&mut self, sender: Address, submission: T, now: Instant) -> Result<(), T> {
         let is_busy = self.senders.iter().any(|senders| senders.contains(&sender));
         let held = if is_busy { &mut self.busy } else { &mut self.quiet };
-        if held.len() >= HELD {
+        if held.len() >= HELD_LIMIT {
             return Err(submission);
         }
         held.push_back((now, submission));
@@ -124,19 +124,19 @@ impl<T> Backlog<T> {
     }
 
     /// Removes and returns the next batch of queued submissions that backpressure allows into the mempool.
-    pub(super) fn release(&mut self, now: Instant) -> Vec<(Client, T)> {
+    pub(super) fn release(&mut self, now: Instant) -> Vec<(SenderActivity, T)> {
         self.entered.drain(..self.entered.partition_point(|(at, ..)| *at + STUCK <= now));
         if self.period + PERIOD <= now || self.senders[0].len() >= SENDERS {
             self.senders = [HashSet::default(), std::mem::take(&mut self.senders[0])];
             self.period = now;
         }
         let (quiet, busy) = self.next_group(now);
-        let quiet = self.quiet.drain(..quiet).map(|(_, one)| (Client::Quiet, one));
-        quiet.chain(self.busy.drain(..busy).map(|(_, one)| (Client::Busy, one))).collect()
+        let quiet = self.quiet.drain(..quiet).map(|(_, one)| (SenderActivity::Quiet, one));
+        quiet.chain(self.busy.drain(..busy).map(|(_, one)| (SenderActivity::Busy, one))).collect()
     }
 
     /// Counts released submissions towards the limit while their signatures are verified.
-    pub(super) fn begin_verifying(&mut self, clients: impl Iterator<Item = Client>) {
+    pub(super) fn begin_verifying(&mut self, clients: impl Iterator<Item = SenderActivity>) {
         self.verifying.extend(clients);
     }
 
@@ -153,7 +153,7 @@ impl<T> Backlog<T> {
     /// Returns how many queued submissions may enter the mempool next, as two counts: those from senders with
     /// no recent submissions, and those from recently active senders.
     fn next_group(&self, now: Instant) -> (usize, usize) {
-        let limit = self.taken.iter().map(|(_, count)| count).sum::<usize>().max(SHORTEST);
+        let limit = self.inclusions.iter().map(|(_, count)| count).sum::<usize>().max(MIN_BACKLOG);
         let is_stalled = !self.is_empty() && self.progress + STALL <= now;
         let counted = self.entered.len() + self.verifying.len();
         let room = if is_stalled { GROUP } else { limit.saturating_sub(counted).min(GROUP) };
@@ -163,14 +163,14 @@ impl<T> Backlog<T> {
         let busy = self.busy.len().min(room - quiet);
         if quiet < self.quiet.len() {
             let clients = self.entered.iter().map(|(_, client, _)| client).chain(&self.verifying);
-            let used = clients.filter(|client| **client == Client::Quiet).take(RESERVE);
+            let used = clients.filter(|client| **client == SenderActivity::Quiet).take(RESERVE);
             quiet = quiet.max(RESERVE - used.count()).min(self.quiet.len());
         }
         (quiet, busy)
     }
 
     /// Removes and returns the submissions that have timed out while waiting for capacity.
-    pub(super) fn overdue(&mut self, now: Instant) -> Vec<T> {
+    pub(super) fn take_overdue(&mut self, now: Instant) -> Vec<T> {
         if self.is_empty() || self.progress + STALL <= now {
             return Vec::new();
         }
@@ -182,7 +182,13 @@ impl<T> Backlog<T> {
     /// Records that a client's transaction has entered the mempool, and marks its sender as recently active,
     /// which lowers the sender's priority. The signature has been verified by now, so nobody can lower
     /// another sender's priority with a forged transaction.
-    pub(super) fn entered(&mut self, client: Client, sender: Address, id: TransactionId, now: Instant) {
+    pub(super) fn note_admitted(
+        &mut self,
+        client: SenderActivity,
+        sender: Address,
+        id: TransactionId,
+        now: Instant,
+    ) {
         if self.is_empty() {
             self.progress = now;
         }
@@ -192,13 +198,13 @@ impl<T> Backlog<T> {
 
     /// Handles a new chain tip: stops tracking the transactions that have left the mempool, and updates the
     /// throughput estimate. `waits` tells whether a transaction is still pending.
-    pub(super) fn moved(&mut self, waits: impl Fn(TransactionId) -> bool, now: Instant) {
+    pub(super) fn on_new_tip(&mut self, waits: impl Fn(TransactionId) -> bool, now: Instant) {
         let Some((oldest, ..)) = self.entered.iter().find(|(.., id)| !waits(*id)).copied() else { return };
         let before = self.entered.len();
         self.entered.retain(|(.., id)| waits(*id));
         let count = before - self.entered.len();
-        self.taken.drain(..self.taken.partition_point(|(at, _)| *at + HORIZON <= now));
-        self.taken.push_back((now, count));
+        self.inclusions.drain(..self.inclusions.partition_point(|(at, _)| *at + HORIZON <= now));
+        self.inclusions.push_back((now, count));
         self.progress = now;
         self.longest_linger = ((now - oldest) / 4).min(Duration::from_millis(count as u64 / 2)).min(LINGER);
     }

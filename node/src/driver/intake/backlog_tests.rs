@@ -36,9 +36,9 @@ impl Node {
                 self.admitted += 1;
                 let id = TransactionId(B256::left_padding_from(&self.admitted.to_be_bytes()));
                 self.pool.push_back((id, sender));
-                self.backlog.entered(client, address(sender), id, self.now);
+                self.backlog.note_admitted(client, address(sender), id, self.now);
             }
-            self.refused.extend(self.backlog.overdue(self.now));
+            self.refused.extend(self.backlog.take_overdue(self.now));
             if !self.backlog.has_more(self.now) {
                 return;
             }
@@ -50,7 +50,7 @@ impl Node {
         self.now += TICK;
         let taken = self.pool.drain(..room.min(self.pool.len())).map(|(_, sender)| sender).collect();
         let first = self.pool.front().map(|(id, _)| *id);
-        self.backlog.moved(|id| first.is_some_and(|first| first <= id), self.now);
+        self.backlog.on_new_tip(|id| first.is_some_and(|first| first <= id), self.now);
         taken
     }
 
@@ -59,7 +59,7 @@ impl Node {
         let mut node = Self::new();
         for tick in 0..100 {
             node.submit(vec![FLOODER; 2 * room]);
-            assert!(node.pool.len() <= (6 * room).max(SHORTEST) + RESERVE, "{} wait", node.pool.len());
+            assert!(node.pool.len() <= (6 * room).max(MIN_BACKLOG) + RESERVE, "{} wait", node.pool.len());
             assert!(node.block(room).len() == room || tick < 5, "block {tick} is not full");
         }
         node
@@ -72,7 +72,7 @@ fn at_twice_the_capacity_blocks_stay_full_and_the_rest_is_refused() {
         let node = Node::flooded(room);
         let held = node.backlog.quiet.len() + node.backlog.busy.len();
         assert_eq!(node.admitted as usize + node.refused.len() + held, 200 * room);
-        assert!(held <= HELD.min(40 * room), "{held} are held");
+        assert!(held <= HELD_LIMIT.min(40 * room), "{held} are held");
     }
 }
 
@@ -123,15 +123,15 @@ fn only_a_crowd_is_collected() {
 fn submissions_count_towards_the_limit_while_they_are_verified() {
     let now = Instant::now();
     let mut backlog = Backlog::new(now);
-    for sender in 0..3 * SHORTEST as u64 {
+    for sender in 0..3 * MIN_BACKLOG as u64 {
         assert!(backlog.hold(address(sender), sender, now).is_ok());
     }
     let group = backlog.release(now);
     backlog.begin_verifying(group.iter().map(|(client, _)| *client));
-    assert_eq!(group.len(), SHORTEST);
+    assert_eq!(group.len(), MIN_BACKLOG);
     assert!(!backlog.has_more(now));
 
     // None of them entered the mempool, so their capacity is free again.
     backlog.end_verifying(group.len());
-    assert_eq!(backlog.release(now).len(), SHORTEST);
+    assert_eq!(backlog.release(now).len(), MIN_BACKLOG);
 }

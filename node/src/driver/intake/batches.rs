@@ -10,9 +10,9 @@ use crossbeam_channel::{Receiver, after, never, select};
 use synod_types::codec;
 
 use super::EncodeBatch;
-use super::direct::{Direct, Outgoing, Proposer, Route};
+use super::direct::{CurrentProposer, DirectBatches, OutgoingTransaction, ProposerRoute};
 use super::shared_pool::SharedPool;
-use crate::driver::stop::Stop;
+use crate::driver::stop::StopHandle;
 use crate::network::{Network, Topic};
 
 /// The size in bytes at which a batch of transactions is sent immediately.
@@ -24,24 +24,24 @@ const BATCH_AGE: Duration = Duration::from_millis(5);
 const RECHECK: Duration = Duration::from_millis(50);
 
 /// The state of the thread that forwards locally submitted transactions to peers.
-pub(super) struct Batches {
+pub(super) struct BatchForwarder {
     pub(super) network: Network,
     pub(super) encode: EncodeBatch,
-    pub(super) route: Arc<Route>,
+    pub(super) route: Arc<ProposerRoute>,
     pub(super) pool: Arc<SharedPool>,
 }
 
-impl Batches {
+impl BatchForwarder {
     /// Starts the `batches` thread, which runs until the node stops.
     ///
     /// # Errors
     /// Fails if the thread cannot be spawned.
     pub(super) fn spawn(
         self,
-        outgoing: Receiver<Vec<Outgoing>>,
-        stop: Stop,
+        outgoing: Receiver<Vec<OutgoingTransaction>>,
+        stop: StopHandle,
     ) -> std::io::Result<JoinHandle<()>> {
-        let mut direct = Direct::new(Instant::now());
+        let mut direct = DirectBatches::new(Instant::now());
         let send = move |batch| {
             self.send(batch, &mut direct);
             !direct.is_empty()
@@ -54,10 +54,10 @@ impl Batches {
     /// Sends a batch of transactions, either by gossip or only to the block proposer. Before that, gossips
     /// any earlier transactions that went only to the proposer and were not included in time. `batch` may be
     /// empty.
-    fn send(&self, batch: Vec<Outgoing>, direct: &mut Direct) {
+    fn send(&self, batch: Vec<OutgoingTransaction>, direct: &mut DirectBatches) {
         let now = Instant::now();
         let proposer = self.route.proposer(now);
-        let keep_waiting = |batch: &mut Vec<Outgoing>| {
+        let keep_waiting = |batch: &mut Vec<OutgoingTransaction>| {
             let pool = self.pool.lock();
             batch.retain(|(id, _)| pool.has(*id));
         };
@@ -72,9 +72,9 @@ impl Batches {
             self.network.send_new(member, (self.encode)(encodings(&batch)));
         }
         let is_worthwhile = direct.is_worthwhile(batch.len(), now);
-        let reaches = |proposer: &Proposer| match proposer {
-            Proposer::ThisNode => true,
-            Proposer::Peer(peer) => self.network.send_new(*peer, (self.encode)(encodings(&batch))),
+        let reaches = |proposer: &CurrentProposer| match proposer {
+            CurrentProposer::ThisNode => true,
+            CurrentProposer::Peer(peer) => self.network.send_new(*peer, (self.encode)(encodings(&batch))),
         };
         match proposer.filter(|proposer| is_worthwhile && reaches(proposer)) {
             Some(proposer) => direct.hold(batch, proposer, now),
@@ -82,7 +82,7 @@ impl Batches {
         }
     }
 
-    fn gossip(&self, batch: &[Outgoing]) {
+    fn gossip(&self, batch: &[OutgoingTransaction]) {
         if let Err(error) = self.network.gossip(Topic::Transactions, codec::encode(&encodings(batch)).into())
         {
             tracing::debug!(%error, "a batch of transactions was not gossiped");
@@ -90,7 +90,7 @@ impl Batches {
     }
 }
 
-fn encodings(batch: &[Outgoing]) -> Vec<Bytes> {
+fn encodings(batch: &[OutgoingTransaction]) -> Vec<Bytes> {
     batch.iter().map(|(_, bytes)| bytes.clone()).collect()
 }
 
@@ -98,10 +98,10 @@ fn encodings(batch: &[Outgoing]) -> Vec<Bytes> {
 /// the first transaction is sent immediately; later ones are collected for `age`. `send` returns true if it
 /// has earlier batches to follow up, and is then also called periodically with an empty batch.
 fn collect(
-    outgoing: &Receiver<Vec<Outgoing>>,
+    outgoing: &Receiver<Vec<OutgoingTransaction>>,
     age: Duration,
-    stop: &Stop,
-    mut send: impl FnMut(Vec<Outgoing>) -> bool,
+    stop: &StopHandle,
+    mut send: impl FnMut(Vec<OutgoingTransaction>) -> bool,
 ) {
     let mut due = Instant::now();
     let mut is_open = false;
@@ -144,7 +144,7 @@ mod tests {
         let (send, sent) = bounded(8);
         let long = Duration::from_secs(3_600);
         std::thread::spawn(move || {
-            collect(&outgoing, long, &Stop::new(), |batch| send.send(batch.len()).is_err());
+            collect(&outgoing, long, &StopHandle::new(), |batch| send.send(batch.len()).is_err());
         });
         let id = synod_types::TransactionId(synod_types::B256::ZERO);
         let quarter = || submit.send(vec![(id, Bytes::from(vec![0; BATCH_BYTES / 4]))]).unwrap();

@@ -14,7 +14,7 @@ use synod_types::{TransactionId, UnixMillis, VerifiedTransaction};
 
 use super::shared_pool::SharedPool;
 use crate::driver::clock::Clock;
-use crate::driver::ordering::{Demand, DemandBoard};
+use crate::driver::ordering::{DemandBoard, PendingSummary};
 use crate::mempool::verify::Verdicts;
 use crate::mempool::{BlockCapacity, Origin, Waits};
 
@@ -77,7 +77,7 @@ impl DemandReport {
     }
 
     /// Counts bytes that have entered the mempool, and notifies the consensus thread if a report is due.
-    pub(super) fn added(&self, bytes: usize, origin: Origin) {
+    pub(super) fn note_added(&self, bytes: usize, origin: Origin) {
         let mut last = self.last();
         if origin == Origin::Network && last.due_at.is_some() {
             // These transactions are delayed too, and a report is already scheduled for earlier transactions.
@@ -104,14 +104,14 @@ impl DemandReport {
     }
 
     /// Sets the policy for how soon this node proposes transactions that it received from peers.
-    pub(in crate::driver) fn pick_up(&self, pickup: Pickup) {
+    pub(in crate::driver) fn set_pickup(&self, pickup: Pickup) {
         self.waits().pickup = pickup;
         self.report();
     }
 
     /// Records the longest round-trip time to a member, which scales the delay before this node proposes
     /// peers' transactions.
-    pub(in crate::driver) fn measured(&self, round_trip_ms: u64) {
+    pub(in crate::driver) fn set_round_trip(&self, round_trip_ms: u64) {
         self.waits().round_trip_ms = round_trip_ms;
     }
 
@@ -179,7 +179,7 @@ impl DemandReport {
         self.board.write(demand);
     }
 
-    fn measure(&self) -> Demand {
+    fn measure(&self) -> PendingSummary {
         let mut pool = self.pool.lock();
         pool.ask(self.pool.base_fee(), self.clock.wall());
         let bytes = pool.bytes().saturating_sub(self.pool.offers().bytes()) as u64;
@@ -191,7 +191,7 @@ impl DemandReport {
         };
         let oldest_since = pool.oldest_executable().map(monotonic);
         let bytes = if oldest_since.is_some() { bytes } else { 0 };
-        Demand { oldest_since, turn_since: pool.turn_since().map(monotonic), bytes }
+        PendingSummary { oldest_since, turn_since: pool.turn_since().map(monotonic), bytes }
     }
 
     fn last(&self) -> MutexGuard<'_, LastDemand> {
@@ -229,12 +229,12 @@ mod tests {
         for sender in 1..=2 {
             let payment = verified(&Terms { sender, max_fee: 1 << 40, ..Terms::default() });
             pool.lock().insert(payment.clone(), Origin::Local, clock.wall(), &Accounts::rich()).unwrap();
-            demand.added(payment.transaction().encoded_length(), Origin::Local);
+            demand.note_added(payment.transaction().encoded_length(), Origin::Local);
             assert!(
                 matches!(inbox.take_demand(), Some(Input::Demand { bytes: 1.., .. })),
                 "payment {sender}"
             );
-            pool.offered(
+            pool.mark_proposed(
                 payment.id().0,
                 &Selection::new(demand.select_beyond_offers(ROOM, 0), genesis.chain_id),
             );

@@ -37,18 +37,18 @@ const LOAD: (usize, Duration) = (512, Duration::from_secs(1));
 const HELD_BYTES: usize = 16 << 20;
 
 /// A transaction's ID and its encoded bytes.
-pub(super) type Outgoing = (TransactionId, Bytes);
+pub(super) type OutgoingTransaction = (TransactionId, Bytes);
 
 /// The validator that currently proposes all blocks, that is, the leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::driver) enum Proposer {
+pub(in crate::driver) enum CurrentProposer {
     ThisNode,
     Peer(PeerName),
 }
 
 /// The members to which this node sends its clients' transactions directly.
 #[derive(Debug, Default)]
-pub(in crate::driver) struct Route {
+pub(in crate::driver) struct ProposerRoute {
     /// The block that names the current proposer, if known. There is none under proof of work, or under protocols
     /// in which every member proposes.
     last_block: Mutex<Option<LastBlock>>,
@@ -58,15 +58,15 @@ pub(in crate::driver) struct Route {
 
 #[derive(Debug, Clone, Copy)]
 struct LastBlock {
-    proposer: Proposer,
+    proposer: CurrentProposer,
     at: Instant,
     /// The time since the previous block, at most [`LONGEST_BLOCK_INTERVAL`].
     interval: Duration,
 }
 
-impl Route {
+impl ProposerRoute {
     /// Records the proposer of the block that was just executed, or `None` if the proposer is unknown.
-    pub(in crate::driver) fn set(&self, proposer: Option<Proposer>) {
+    pub(in crate::driver) fn set(&self, proposer: Option<CurrentProposer>) {
         self.set_at(proposer, Instant::now());
     }
 
@@ -78,28 +78,28 @@ impl Route {
         *self.delegate.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn set_at(&self, proposer: Option<Proposer>, at: Instant) {
+    fn set_at(&self, proposer: Option<CurrentProposer>, at: Instant) {
         let mut last = self.last_block.lock().unwrap_or_else(PoisonError::into_inner);
         let interval = last.map_or(Duration::ZERO, |last| (at - last.at).min(LONGEST_BLOCK_INTERVAL));
         *last = proposer.map(|proposer| LastBlock { proposer, at, interval });
     }
 
-    pub(super) fn proposer(&self, now: Instant) -> Option<Proposer> {
+    pub(super) fn proposer(&self, now: Instant) -> Option<CurrentProposer> {
         let last = (*self.last_block.lock().unwrap_or_else(PoisonError::into_inner))?;
         (now < last.at + last.interval + SILENCE).then_some(last.proposer)
     }
 }
 
 /// Tracks the transaction batches that were sent only to the proposer, oldest first.
-pub(super) struct Direct {
-    held: VecDeque<(Instant, Proposer, Vec<Outgoing>)>,
+pub(super) struct DirectBatches {
+    held: VecDeque<(Instant, CurrentProposer, Vec<OutgoingTransaction>)>,
     bytes: usize,
     /// The time and transaction count of each batch within the [`LOAD`] window.
     recent: VecDeque<(Instant, usize)>,
     distrusts_until: Instant,
 }
 
-impl Direct {
+impl DirectBatches {
     pub(in crate::driver) fn new(now: Instant) -> Self {
         Self { held: VecDeque::new(), bytes: 0, recent: VecDeque::new(), distrusts_until: now }
     }
@@ -119,7 +119,7 @@ impl Direct {
     }
 
     /// Records a batch that was sent only to `proposer`, so that it can be gossiped later if necessary.
-    pub(super) fn hold(&mut self, batch: Vec<Outgoing>, proposer: Proposer, now: Instant) {
+    pub(super) fn hold(&mut self, batch: Vec<OutgoingTransaction>, proposer: CurrentProposer, now: Instant) {
         self.bytes += size(&batch);
         self.held.push_back((now, proposer, batch));
     }
@@ -129,10 +129,10 @@ impl Direct {
     /// are no longer pending.
     pub(super) fn next_due(
         &mut self,
-        proposer: Option<Proposer>,
+        proposer: Option<CurrentProposer>,
         now: Instant,
-        keep_waiting: impl Fn(&mut Vec<Outgoing>),
-    ) -> Option<Vec<Outgoing>> {
+        keep_waiting: impl Fn(&mut Vec<OutgoingTransaction>),
+    ) -> Option<Vec<OutgoingTransaction>> {
         loop {
             let (at, _, mut batch) =
                 self.held.pop_front_if(|(at, to, _)| *at + HOLD <= now || Some(*to) != proposer)?;
@@ -149,7 +149,7 @@ impl Direct {
     }
 }
 
-fn size(batch: &[Outgoing]) -> usize {
+fn size(batch: &[OutgoingTransaction]) -> usize {
     batch.iter().map(|(_, bytes)| bytes.len()).sum()
 }
 
@@ -159,26 +159,26 @@ mod tests {
 
     use super::*;
 
-    const LEADER: Option<Proposer> = Some(Proposer::Peer(PeerName::from_bytes([1; 32])));
+    const LEADER: Option<CurrentProposer> = Some(CurrentProposer::Peer(PeerName::from_bytes([1; 32])));
 
-    fn batch(numbers: std::ops::Range<u8>) -> Vec<Outgoing> {
+    fn batch(numbers: std::ops::Range<u8>) -> Vec<OutgoingTransaction> {
         numbers
             .map(|number| (TransactionId(B256::with_last_byte(number)), Bytes::from(vec![number])))
             .collect()
     }
 
     /// Returns a filter that treats all transactions numbered below `below` as included in a block.
-    fn executed(below: u8) -> impl Fn(&mut Vec<Outgoing>) {
+    fn executed(below: u8) -> impl Fn(&mut Vec<OutgoingTransaction>) {
         move |batch| batch.retain(|(_, bytes)| bytes[0] >= below)
     }
 
-    fn holding(now: Instant) -> Direct {
-        let mut direct = Direct::new(now);
-        direct.hold(batch(0..10), Proposer::Peer(PeerName::from_bytes([1; 32])), now);
+    fn holding(now: Instant) -> DirectBatches {
+        let mut direct = DirectBatches::new(now);
+        direct.hold(batch(0..10), CurrentProposer::Peer(PeerName::from_bytes([1; 32])), now);
         direct
     }
 
-    fn is_used(direct: &mut Direct, now: Instant) -> bool {
+    fn is_used(direct: &mut DirectBatches, now: Instant) -> bool {
         direct.is_worthwhile(LOAD.0, now);
         direct.is_worthwhile(1, now)
     }
@@ -186,7 +186,7 @@ mod tests {
     #[test]
     fn light_load_and_a_lone_burst_are_gossiped() {
         let now = Instant::now();
-        let mut direct = Direct::new(now);
+        let mut direct = DirectBatches::new(now);
         assert!(!direct.is_worthwhile(1_000, now));
         assert!(direct.is_worthwhile(1, now));
         assert!((1..100).all(|step| !direct.is_worthwhile(20, now + LOAD.1 + step * LOAD.1 / 5)));
@@ -195,7 +195,7 @@ mod tests {
     #[test]
     fn one_burst_per_slow_block_counts_as_load() {
         let start = Instant::now();
-        let mut direct = Direct::new(start);
+        let mut direct = DirectBatches::new(start);
         let bursts = (0..6).map(|block| direct.is_worthwhile(400, start + block * LONGEST_BLOCK_INTERVAL));
         assert_eq!(bursts.collect::<Vec<_>>(), [false, false, true, true, true, true]);
     }
@@ -212,7 +212,7 @@ mod tests {
     #[test]
     fn all_that_waits_is_gossiped_when_the_proposer_changes() {
         let now = Instant::now();
-        for next in [None, Some(Proposer::ThisNode)] {
+        for next in [None, Some(CurrentProposer::ThisNode)] {
             let mut direct = holding(now);
             assert_eq!(direct.next_due(next, now, executed(2)), Some(batch(2..10)));
             assert!(is_used(&mut direct, now));
@@ -221,7 +221,7 @@ mod tests {
 
     #[test]
     fn a_member_that_makes_no_more_blocks_is_not_the_proposer() {
-        let route = Route::default();
+        let route = ProposerRoute::default();
         let before = Instant::now();
         route.set(LEADER);
         assert_eq!((route.proposer(before), route.proposer(Instant::now() + SILENCE)), (LEADER, None));
@@ -229,7 +229,7 @@ mod tests {
 
     #[test]
     fn a_longer_block_interval_extends_the_wait_up_to_a_limit() {
-        let route = Route::default();
+        let route = ProposerRoute::default();
         let first = Instant::now();
         let second = first + 10 * LONGEST_BLOCK_INTERVAL;
         route.set_at(LEADER, first);

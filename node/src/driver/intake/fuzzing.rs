@@ -3,23 +3,23 @@
 
 use synod_types::codec;
 
-use super::pool_sync::{ANSWER_LIMIT, Listing, Piece, Query};
+use super::pool_sync::{ANSWER_LIMIT, IdPage, MempoolRequest, TransactionPiece};
 use crate::network::REQUEST_LIMIT;
 
 /// Reads a request for transaction IDs or transactions.
 #[inline]
 pub fn mempool_request(bytes: &[u8]) -> Option<Vec<u8>> {
-    codec::decode::<Query, REQUEST_LIMIT>(bytes).ok().map(|query| codec::encode(&query))
+    codec::decode::<MempoolRequest, REQUEST_LIMIT>(bytes).ok().map(|query| codec::encode(&query))
 }
 
 /// Reads a response with transaction IDs.
 #[inline]
 pub fn mempool_listing(bytes: &[u8]) -> Option<Vec<u8>> {
-    codec::decode::<Listing, ANSWER_LIMIT>(bytes).ok().map(|listing| codec::encode(&listing))
+    codec::decode::<IdPage, ANSWER_LIMIT>(bytes).ok().map(|listing| codec::encode(&listing))
 }
 
 /// Reads a response with transactions.
 #[inline]
 pub fn mempool_transactions(bytes: &[u8]) -> Option<Vec<u8>> {
-    codec::decode::<Piece, ANSWER_LIMIT>(bytes).ok().map(|piece| codec::encode(&piece))
+    codec::decode::<TransactionPiece, ANSWER_LIMIT>(bytes).ok().map(|piece| codec::encode(&piece))
 }

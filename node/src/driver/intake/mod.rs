@@ -45,19 +45,19 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use self::backlog::Backlog;
-use self::batches::Batches;
+use self::batches::BatchForwarder;
 pub(super) use self::demand::DemandReport;
-use self::direct::Outgoing;
-pub(super) use self::direct::{Proposer, Route};
+use self::direct::OutgoingTransaction;
+pub(super) use self::direct::{CurrentProposer, ProposerRoute};
 use self::pipeline::Pipeline;
 use self::pool_sync::PoolSync;
-pub(super) use self::shared_pool::{Refused, SharedPool};
+pub(super) use self::shared_pool::{SharedPool, SubmitError};
 pub(super) use self::signatures::SignatureCheck;
-pub(super) use self::submissions::Submitted;
-use self::submissions::{Submission, Submissions};
+pub(super) use self::submissions::AcceptedSubmission;
+use self::submissions::{QueuedSubmission, SubmissionThread};
 use super::clock::Clock;
 use super::ordering::DemandBoard;
-use super::stop::Stop;
+use super::stop::StopHandle;
 use crate::mempool::PoolLimits;
 use crate::mempool::journal::PoolLog;
 use crate::mempool::verify::Verifier;
@@ -73,20 +73,20 @@ pub(super) struct Intake {
     pub(super) signatures: Arc<SignatureCheck>,
     pub(super) pool: Arc<SharedPool>,
     pub(super) demand: Arc<DemandReport>,
-    pub(super) route: Arc<Route>,
+    pub(super) route: Arc<ProposerRoute>,
     /// The input queue of the [`submissions`] thread.
-    submissions: Sender<Submission>,
+    submissions: Sender<QueuedSubmission>,
     /// A channel that closes when the `submissions` thread exits.
     running: watch::Receiver<()>,
     /// The input queue of the [`batches`] thread, which forwards transactions to peers.
-    outgoing: Sender<Vec<Outgoing>>,
+    outgoing: Sender<Vec<OutgoingTransaction>>,
 }
 
 /// A function that encodes a batch of transactions as a direct message between a committee's nodes.
 pub(super) type EncodeBatch = fn(Vec<Bytes>) -> Bytes;
 
 /// The arguments of [`Intake::start`].
-pub(super) struct Parts<'a> {
+pub(super) struct IntakeParts<'a> {
     pub(super) genesis: &'a Genesis,
     /// The number of threads that verify signatures.
     pub(super) threads: usize,
@@ -100,7 +100,7 @@ pub(super) struct Parts<'a> {
     /// transactions.
     pub(super) board: DemandBoard,
     pub(super) clock: Clock,
-    pub(super) stop: &'a Stop,
+    pub(super) stop: &'a StopHandle,
 }
 
 /// The threads and the task that admit and forward transactions. They run until the node stops.
@@ -115,8 +115,8 @@ impl Intake {
     ///
     /// # Errors
     /// Fails if the operating system cannot provide a thread or randomness.
-    pub(super) fn start(parts: Parts<'_>) -> std::io::Result<(Self, IntakeWorkers)> {
-        let Parts { genesis, threads, limits, log, head, network, encode, board, clock, stop } = parts;
+    pub(super) fn start(parts: IntakeParts<'_>) -> std::io::Result<(Self, IntakeWorkers)> {
+        let IntakeParts { genesis, threads, limits, log, head, network, encode, board, clock, stop } = parts;
         let has_committee = genesis.ordering.has_committee();
         let (outgoing, queued) = bounded(OUTGOING);
         let (submissions, submitted) = bounded(submissions::QUEUE);
@@ -130,14 +130,14 @@ impl Intake {
         let (runs, running) = watch::channel(());
         let intake = Self { signatures, pool, demand, route: Arc::default(), submissions, running, outgoing };
 
-        let batches = Batches {
+        let batches = BatchForwarder {
             encode,
             network: network.clone(),
             route: Arc::clone(&intake.route),
             pool: Arc::clone(&intake.pool),
         };
         let batches = batches.spawn(queued, stop.clone())?;
-        let submissions = Submissions {
+        let submissions = SubmissionThread {
             intake: intake.clone(),
             _running: runs,
             log,

@@ -28,7 +28,7 @@ use tokio::task::{AbortHandle, JoinSet};
 
 use super::Intake;
 use super::batches::BATCH_BYTES;
-use crate::driver::stop::Stop;
+use crate::driver::stop::StopHandle;
 use crate::mempool::{Listed, Origin, Pool};
 use crate::network::{
     Class, Demerit, Network, PeerInfo, PeerName, REQUEST_LIMIT, RequestError, Subject, Topic,
@@ -46,7 +46,7 @@ pub(super) const ANSWER_LIMIT: usize = 2 * PIECE_BYTES;
 /// time to deliver it.
 const GRACE_MS: u64 = 1_000;
 /// How long a node waits for missing transactions to arrive by gossip before it fetches them.
-const WATCH: Duration = Duration::from_millis(400);
+const GOSSIP_WAIT: Duration = Duration::from_millis(400);
 /// The number of peers that are queried concurrently, not counting slow steps.
 const TURNS: usize = 3;
 /// A step that takes longer than this lets another peer's step begin, so that slow peers do not hold up others.
@@ -71,21 +71,21 @@ const ROUND: Duration = Duration::from_secs(15);
 const LONGEST_ROUND: Duration = Duration::from_secs(480);
 
 /// A peer, and the result of one step of mempool sync with that peer.
-type FinishedTurn = (PeerName, Result<(Turn, Listing), RequestError>);
+type FinishedStep = (PeerName, Result<(SyncStepResult, IdPage), RequestError>);
 
 /// A mempool synchronisation request to a peer.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Query {
+pub(super) enum MempoolRequest {
     /// Requests the IDs of the transactions whose arrival sequence number is greater than `after`. The
-    /// response is a [`Listing`].
+    /// response is a [`IdPage`].
     List { after: u64 },
-    /// Requests as many of these transactions as fit into one response. The response is a [`Piece`].
+    /// Requests as many of these transactions as fit into one response. The response is a [`TransactionPiece`].
     Give(Vec<TransactionId>),
 }
 
 /// One page of a peer's pending transaction IDs, in arrival order.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Listing {
+pub(super) struct IdPage {
     /// The arrival sequence number and ID of each transaction.
     entries: Vec<(u64, TransactionId)>,
     /// True if more transactions follow this page.
@@ -94,7 +94,7 @@ pub(super) struct Listing {
 
 /// A response that contains requested transactions.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Piece {
+pub(super) struct TransactionPiece {
     /// The requested transactions that are still pending, in encoded form.
     transactions: Vec<Bytes>,
     /// The number of requested IDs that this response covers, counted from the start of the request.
@@ -103,24 +103,24 @@ pub(super) struct Piece {
 
 /// Responds to a peer's mempool synchronisation request. Returns `None` if the request is malformed.
 pub(super) fn answer(pool: &Pool, query: &[u8], now: UnixMillis) -> Option<Bytes> {
-    match codec::decode::<Query, REQUEST_LIMIT>(query).ok()? {
-        Query::List { after } => Some(codec::encode(&list(pool, after, now)).into()),
-        Query::Give(ids) => Some(codec::encode(&give(pool, &ids)).into()),
+    match codec::decode::<MempoolRequest, REQUEST_LIMIT>(query).ok()? {
+        MempoolRequest::List { after } => Some(codec::encode(&list(pool, after, now)).into()),
+        MempoolRequest::Give(ids) => Some(codec::encode(&requested_transactions(pool, &ids)).into()),
     }
 }
 
-fn list(pool: &Pool, after: u64, now: UnixMillis) -> Listing {
+fn list(pool: &Pool, after: u64, now: UnixMillis) -> IdPage {
     let mut old = pool.arrivals(after).take_while(|(_, listed)| has_waited(listed, now));
     let entries: Vec<_> =
         old.by_ref().take(LISTED).map(|(place, listed)| (place, listed.transaction.id())).collect();
-    Listing { entries, more: old.next().is_some() }
+    IdPage { entries, more: old.next().is_some() }
 }
 
 fn has_waited(listed: &Listed<'_>, now: UnixMillis) -> bool {
     listed.received.0.saturating_add(GRACE_MS) <= now.0
 }
 
-fn give(pool: &Pool, ids: &[TransactionId]) -> Piece {
+fn requested_transactions(pool: &Pool, ids: &[TransactionId]) -> TransactionPiece {
     let mut transactions = Vec::new();
     let mut room = PIECE_BYTES;
     let mut done = 0;
@@ -132,7 +132,7 @@ fn give(pool: &Pool, ids: &[TransactionId]) -> Piece {
         }
         done += 1;
     }
-    Piece { transactions, done }
+    TransactionPiece { transactions, done }
 }
 
 /// Builds batches of locally submitted transactions for a peer that runs Synod's first release, which cannot
@@ -169,25 +169,25 @@ pub(super) type SendBatch = Box<dyn Fn(PeerName, Vec<Bytes>) -> bool + Send + Sy
 
 /// The transactions that are being downloaded, which no other step requests meanwhile.
 #[derive(Debug, Clone, Default)]
-struct UnderWay(Arc<Mutex<BTreeSet<TransactionId>>>);
+struct RequestedIds(Arc<Mutex<BTreeSet<TransactionId>>>);
 
 /// A reservation of the transactions being requested from one peer. Dropping it lets them be requested from
 /// other peers.
-struct Claim {
-    under_way: UnderWay,
+struct IdReservation {
+    under_way: RequestedIds,
     ids: Vec<TransactionId>,
 }
 
-impl UnderWay {
+impl RequestedIds {
     /// Reserves missing transactions in order, stopping at the first that is already being requested from
     /// another peer.
-    fn claim(&self, lacking: &[(u64, TransactionId)]) -> Claim {
+    fn claim(&self, lacking: &[(u64, TransactionId)]) -> IdReservation {
         let mut claimed = self.lock();
         let is_free = |id: &TransactionId| !claimed.contains(id);
         let free = lacking.iter().map(|(_, id)| *id).take_while(is_free);
         let ids: Vec<TransactionId> = free.take(ASKED).collect();
         claimed.extend(&ids);
-        Claim { under_way: self.clone(), ids }
+        IdReservation { under_way: self.clone(), ids }
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeSet<TransactionId>> {
@@ -195,7 +195,7 @@ impl UnderWay {
     }
 }
 
-impl Drop for Claim {
+impl Drop for IdReservation {
     fn drop(&mut self) {
         let mut claimed = self.under_way.lock();
         for id in &self.ids {
@@ -215,16 +215,16 @@ struct PeerSync {
     /// The start of the step in flight, if there is one.
     asked_at: Option<Instant>,
     /// The part of the last page of IDs that has not been dealt with yet.
-    unread: Option<Listing>,
+    unread: Option<IdPage>,
     /// The sync cursor: the arrival sequence number up to which the peer's mempool has been read. A peer that
     /// runs Synod's first release has transactions pushed to it instead, and the cursor then refers to this
     /// node's mempool.
-    place: u64,
+    cursor: u64,
     next: Instant,
     round_ends: Instant,
     round: Duration,
     /// True if the current pass over the peer's mempool has found any new transaction.
-    has_brought: bool,
+    found_new: bool,
     /// True if every transaction last fetched from this peer was new. Gossip is evidently not delivering
     /// them, so the next fetch skips the usual wait for gossip.
     is_fruitful: bool,
@@ -233,42 +233,42 @@ struct PeerSync {
 /// The result of one step of mempool sync, which lists a page of a peer's transaction IDs and fetches the
 /// missing transactions.
 #[derive(Debug, PartialEq, Eq)]
-struct Turn {
-    place: u64,
+struct SyncStepResult {
+    cursor: u64,
     fetched: usize,
-    taken: usize,
-    is_through: bool,
+    admitted: usize,
+    reached_end: bool,
 }
 
-impl Listing {
+impl IdPage {
     /// Returns the entries that `turn` has left for the next step, if there are any.
-    fn remainder(mut self, turn: &Turn) -> Option<Self> {
-        self.entries.retain(|(place, _)| *place > turn.place);
-        (!turn.is_through && !self.entries.is_empty()).then_some(self)
+    fn remainder(mut self, turn: &SyncStepResult) -> Option<Self> {
+        self.entries.retain(|(place, _)| *place > turn.cursor);
+        (!turn.reached_end && !self.entries.is_empty()).then_some(self)
     }
 }
 
-impl Turn {
+impl SyncStepResult {
     /// Returns the result of a mempool sync step in which the peer listed only transactions that this node
     /// already has.
-    fn of_known(listing: &Listing, after: u64) -> Self {
-        let place = listing.entries.last().map_or(after, |(place, _)| after.max(*place));
-        Self { place, fetched: 0, taken: 0, is_through: !listing.more }
+    fn of_known(listing: &IdPage, after: u64) -> Self {
+        let cursor = listing.entries.last().map_or(after, |(cursor, _)| after.max(*cursor));
+        Self { cursor, fetched: 0, admitted: 0, reached_end: !listing.more }
     }
 
     /// Returns the result of a mempool sync step that requested the first `asked` transactions in `lacking`.
     /// Returns `None` if the peer's response, `piece`, does not match that request.
     fn of_piece(
-        listing: &Listing,
+        listing: &IdPage,
         lacking: &[(u64, TransactionId)],
         asked: usize,
-        piece: &Piece,
+        piece: &TransactionPiece,
     ) -> Option<Self> {
         let done = piece.done as usize;
         let fetched = piece.transactions.len();
         let (place, _) = lacking.iter().take(asked).nth(done.checked_sub(1)?)?;
-        let is_through = !listing.more && done == lacking.len();
-        (fetched <= done).then_some(Self { place: *place, fetched, taken: 0, is_through })
+        let reached_end = !listing.more && done == lacking.len();
+        (fetched <= done).then_some(Self { cursor: *place, fetched, admitted: 0, reached_end })
     }
 }
 
@@ -279,11 +279,11 @@ impl PeerSync {
             is_of_first_release: false,
             asked_at: None,
             unread: None,
-            place: 0,
+            cursor: 0,
             next: now,
             round_ends: now + ROUND,
             round: ROUND,
-            has_brought: false,
+            found_new: false,
             is_fruitful: false,
         }
     }
@@ -294,21 +294,21 @@ impl PeerSync {
 
     /// Records how far the peer's mempool was read, and schedules the next request. That request is immediate
     /// only if new transactions were admitted.
-    fn note(&mut self, turn: &Turn, now: Instant) {
-        self.place = turn.place;
-        self.has_brought |= turn.taken > 0;
-        self.is_fruitful = turn.taken > 0 && turn.taken == turn.fetched && !turn.is_through;
+    fn advance(&mut self, turn: &SyncStepResult, now: Instant) {
+        self.cursor = turn.cursor;
+        self.found_new |= turn.admitted > 0;
+        self.is_fruitful = turn.admitted > 0 && turn.admitted == turn.fetched && !turn.reached_end;
         let pause = match turn {
-            Turn { is_through: true, .. } => PAUSE,
-            Turn { taken: 1.., .. } => Duration::ZERO,
-            Turn { fetched: 0, .. } => STEP,
+            SyncStepResult { reached_end: true, .. } => PAUSE,
+            SyncStepResult { admitted: 1.., .. } => Duration::ZERO,
+            SyncStepResult { fetched: 0, .. } => STEP,
             _ => PAUSE,
         };
         self.next = now + pause;
-        if turn.is_through && self.round_ends <= now {
-            self.round = if self.has_brought { ROUND } else { (self.round * 2).min(LONGEST_ROUND) };
-            self.place = 0;
-            self.has_brought = false;
+        if turn.reached_end && self.round_ends <= now {
+            self.round = if self.found_new { ROUND } else { (self.round * 2).min(LONGEST_ROUND) };
+            self.cursor = 0;
+            self.found_new = false;
             self.round_ends = now + self.round;
         }
     }
@@ -320,7 +320,7 @@ pub(super) struct PoolSync {
     pub(super) network: Network,
     pub(super) send: SendBatch,
     pub(super) has_committee: bool,
-    pub(super) stop: Stop,
+    pub(super) stop: StopHandle,
 }
 
 impl PoolSync {
@@ -331,8 +331,8 @@ impl PoolSync {
 
     async fn run(self) {
         let mut syncs = BTreeMap::<PeerName, PeerSync>::new();
-        let mut turns = JoinSet::<(PeerName, Result<(Turn, Listing), RequestError>)>::new();
-        let under_way = UnderWay::default();
+        let mut turns = JoinSet::<(PeerName, Result<(SyncStepResult, IdPage), RequestError>)>::new();
+        let under_way = RequestedIds::default();
         let mut ticks = tokio::time::interval(TICK);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
@@ -341,47 +341,47 @@ impl PoolSync {
                 () = self.intake.pool.resends_due() => self.resend(),
                 Some(Ok((peer, turn))) = turns.join_next() => {
                     if let Some(sync) = syncs.get_mut(&peer) {
-                        note(sync, turn);
+                        finish_step(sync, turn);
                     }
                 }
                 _ = self.stop.stopped() => return,
             }
             let peers = self.network.peers();
-            follow(&mut syncs, &peers);
-            self.go_on(&mut syncs, &peers, &under_way, &mut turns);
+            track_connected_peers(&mut syncs, &peers);
+            self.start_due_steps(&mut syncs, &peers, &under_way, &mut turns);
         }
     }
 
     /// Starts the next step of mempool sync with each peer that is due, beginning with the most overdue.
-    fn go_on(
+    fn start_due_steps(
         &self,
         syncs: &mut BTreeMap<PeerName, PeerSync>,
         peers: &[PeerInfo],
-        under_way: &UnderWay,
-        turns: &mut JoinSet<FinishedTurn>,
+        under_way: &RequestedIds,
+        turns: &mut JoinSet<FinishedStep>,
     ) {
         let now = Instant::now();
         let is_quick = |sync: &&PeerSync| sync.asked_at.is_some_and(|asked_at| now < asked_at + SLOW_TURN);
         let mut quick_turns = syncs.values().filter(is_quick).count();
         let mut due: Vec<_> = syncs.iter_mut().filter(|(_, sync)| sync.is_due(now)).collect();
         due.sort_by_key(|(_, sync)| sync.next);
-        let has_room = self.intake.pool.has_room(PIECE_BYTES);
+        let has_room = self.intake.pool.has_capacity_for(PIECE_BYTES);
         for (peer, sync) in due {
             if sync.is_of_first_release {
                 let is_idle = peers.iter().any(|info| info.name == *peer && info.queued == 0);
                 if is_idle {
-                    sync.note(&self.send_piece(*peer, sync.place), now);
+                    sync.advance(&self.send_piece(*peer, sync.cursor), now);
                     sync.next = sync.next.min(now + TICK);
                 }
             } else if has_room && quick_turns < TURNS && turns.len() < ALL_TURNS {
                 quick_turns += 1;
                 sync.asked_at = Some(now);
-                let step = Step {
+                let step = SyncStep {
                     intake: self.intake.clone(),
                     network: self.network.clone(),
                     under_way: under_way.clone(),
                     peer: *peer,
-                    after: sync.place,
+                    after: sync.cursor,
                     is_eager: sync.is_fruitful,
                 };
                 let unread = sync.unread.take();
@@ -414,27 +414,27 @@ impl PoolSync {
 
     /// Pushes the next locally submitted transactions to a peer that runs Synod's first release, which cannot
     /// request them itself.
-    fn send_piece(&self, peer: PeerName, after: u64) -> Turn {
+    fn send_piece(&self, peer: PeerName, after: u64) -> SyncStepResult {
         let pool = &self.intake.pool;
         let batches = batches(&pool.lock(), after, pool.clock.wall(), BATCH_BYTES);
-        let mut place = after;
+        let mut cursor = after;
         let mut sent = 0;
         for (last, batch) in &batches {
             if !(self.send)(peer, batch.clone()) {
                 break;
             }
-            place = *last;
+            cursor = *last;
             sent += batch.len();
         }
         // The peer sends no acknowledgement, so transactions that stay pending are resent at growing
         // intervals.
-        Turn { place, fetched: sent, taken: 0, is_through: batches.is_empty() }
+        SyncStepResult { cursor, fetched: sent, admitted: 0, reached_end: batches.is_empty() }
     }
 }
 
 /// Updates the per-peer state to match the connected peers. A reconnected peer's mempool is read again from
 /// the start.
-fn follow(syncs: &mut BTreeMap<PeerName, PeerSync>, peers: &[PeerInfo]) {
+fn track_connected_peers(syncs: &mut BTreeMap<PeerName, PeerSync>, peers: &[PeerInfo]) {
     let now = Instant::now();
     syncs.retain(|name, _| peers.iter().any(|info| info.name == *name));
     for info in peers {
@@ -446,12 +446,12 @@ fn follow(syncs: &mut BTreeMap<PeerName, PeerSync>, peers: &[PeerInfo]) {
     }
 }
 
-fn note(sync: &mut PeerSync, turn: Result<(Turn, Listing), RequestError>) {
+fn finish_step(sync: &mut PeerSync, turn: Result<(SyncStepResult, IdPage), RequestError>) {
     let now = Instant::now();
     let duration = sync.asked_at.take().map_or(Duration::ZERO, |asked_at| now - asked_at);
     match turn {
         Ok((turn, listing)) => {
-            sync.note(&turn, now);
+            sync.advance(&turn, now);
             if listing.entries.is_empty() {
                 sync.next = sync.next.max(now + (PAUSE_PER_POLL * duration).min(REST));
             }
@@ -465,10 +465,10 @@ fn note(sync: &mut PeerSync, turn: Result<(Turn, Listing), RequestError>) {
 }
 
 /// One step of mempool sync with a peer.
-struct Step {
+struct SyncStep {
     intake: Intake,
     network: Network,
-    under_way: UnderWay,
+    under_way: RequestedIds,
     peer: PeerName,
     /// The arrival sequence number after which the step begins.
     after: u64,
@@ -476,10 +476,10 @@ struct Step {
     is_eager: bool,
 }
 
-impl Step {
+impl SyncStep {
     /// Lists the peer's transactions unless IDs are still `unread`, and fetches the next batch of those that are
     /// missing locally. Also returns the listing.
-    async fn run(&self, unread: Option<Listing>) -> Result<(Turn, Listing), RequestError> {
+    async fn run(&self, unread: Option<IdPage>) -> Result<(SyncStepResult, IdPage), RequestError> {
         let listing = match unread {
             Some(listing) => listing,
             None => self.list().await?,
@@ -487,23 +487,23 @@ impl Step {
         Ok((self.fetch_missing(&listing).await?, listing))
     }
 
-    async fn list(&self) -> Result<Listing, RequestError> {
-        let query = codec::encode(&Query::List { after: self.after });
+    async fn list(&self) -> Result<IdPage, RequestError> {
+        let query = codec::encode(&MempoolRequest::List { after: self.after });
         let response = self.network.request_about(self.peer, Subject::Pool, query.into()).await?;
-        let listing = codec::decode::<Listing, ANSWER_LIMIT>(&response).ok();
+        let listing = codec::decode::<IdPage, ANSWER_LIMIT>(&response).ok();
         listing
             .filter(|listing| listing.entries.len() <= LISTED)
-            .ok_or_else(|| broken(&self.network, self.peer))
+            .ok_or_else(|| penalise_invalid_response(&self.network, self.peer))
     }
 
-    async fn fetch_missing(&self, listing: &Listing) -> Result<Turn, RequestError> {
-        let postponed = Turn { place: self.after, fetched: 0, taken: 0, is_through: false };
+    async fn fetch_missing(&self, listing: &IdPage) -> Result<SyncStepResult, RequestError> {
+        let postponed = SyncStepResult { cursor: self.after, fetched: 0, admitted: 0, reached_end: false };
         let lacking = self.intake.pool.lacking(&listing.entries);
         if lacking.is_empty() {
-            return Ok(Turn::of_known(listing, self.after));
+            return Ok(SyncStepResult::of_known(listing, self.after));
         }
         if !self.is_eager {
-            tokio::time::sleep(WATCH).await;
+            tokio::time::sleep(GOSSIP_WAIT).await;
             if self.intake.pool.lacking(&lacking).len() < lacking.len() {
                 return Ok(postponed);
             }
@@ -514,31 +514,32 @@ impl Step {
             return Ok(postponed);
         }
         let (sender, piece) = self.download(claim.ids.clone()).await?;
-        let Some(turn) = Turn::of_piece(listing, &lacking, claim.ids.len(), &piece) else {
-            return Err(broken(&self.network, sender));
+        let Some(turn) = SyncStepResult::of_piece(listing, &lacking, claim.ids.len(), &piece) else {
+            return Err(penalise_invalid_response(&self.network, sender));
         };
-        Ok(Turn { taken: self.admit(sender, piece).await?, ..turn })
+        Ok(SyncStepResult { admitted: self.admit(sender, piece).await?, ..turn })
     }
 
     /// Verifies the transactions from `sender`, and returns the number that the mempool has admitted.
-    async fn admit(&self, sender: PeerName, piece: Piece) -> Result<usize, RequestError> {
+    async fn admit(&self, sender: PeerName, piece: TransactionPiece) -> Result<usize, RequestError> {
         let signatures = Arc::clone(&self.intake.signatures);
         let taken = tokio::task::spawn_blocking(move || signatures.take_fetched(&piece.transactions)).await;
-        taken.ok().flatten().ok_or_else(|| broken(&self.network, sender))
+        taken.ok().flatten().ok_or_else(|| penalise_invalid_response(&self.network, sender))
     }
 
     /// Downloads transactions from the peer that listed them, or from a faster peer that has them too. Returns the
     /// sender and its response.
-    async fn download(&self, ids: Vec<TransactionId>) -> Result<(PeerName, Piece), RequestError> {
+    async fn download(&self, ids: Vec<TransactionId>) -> Result<(PeerName, TransactionPiece), RequestError> {
         let mut peers: Vec<PeerName> = self.network.peers().into_iter().map(|peer| peer.name).collect();
         peers.retain(|peer| *peer != self.peer);
         self.network.sort_by_speed(&mut peers);
         peers.insert(0, self.peer);
-        let query = Bytes::from(codec::encode(&Query::Give(ids)));
+        let query = Bytes::from(codec::encode(&MempoolRequest::Give(ids)));
         let mut download = self.network.download(peers, Subject::Pool, move |_| query.clone());
         while let Some((sender, response)) = download.next().await {
             let piece = response.and_then(|bytes| {
-                codec::decode::<Piece, ANSWER_LIMIT>(&bytes).map_err(|_| broken(&self.network, sender))
+                codec::decode::<TransactionPiece, ANSWER_LIMIT>(&bytes)
+                    .map_err(|_| penalise_invalid_response(&self.network, sender))
             });
             if sender == self.peer {
                 return Ok((sender, piece?));
@@ -561,7 +562,7 @@ impl Step {
 
 /// Penalises a peer that violated the protocol or sent invalid signatures, and returns the corresponding
 /// error.
-fn broken(network: &Network, peer: PeerName) -> RequestError {
+fn penalise_invalid_response(network: &Network, peer: PeerName) -> RequestError {
     tracing::warn!(%peer, "a peer sent an invalid response to a mempool request");
     network.demote(peer, Demerit::Invalid);
     RequestError::Broken("invalid response to a mempool request".to_owned())
@@ -599,28 +600,28 @@ mod tests {
         pool
     }
 
-    fn asked<T: Serialize + DeserializeOwned>(there: &Pool, query: &Query) -> T {
+    fn asked<T: Serialize + DeserializeOwned>(there: &Pool, query: &MempoolRequest) -> T {
         let answer = answer(there, &codec::encode(query), LATER).unwrap();
         codec::decode::<T, ANSWER_LIMIT>(&answer).unwrap()
     }
 
-    /// Runs one list-and-fetch exchange like [`Step::run`], but without a network.
-    fn fetch(here: &mut Pool, there: &Pool, after: u64) -> Turn {
-        let listing: Listing = asked(there, &Query::List { after });
+    /// Runs one list-and-fetch exchange like [`SyncStep::run`], but without a network.
+    fn fetch(here: &mut Pool, there: &Pool, after: u64) -> SyncStepResult {
+        let listing: IdPage = asked(there, &MempoolRequest::List { after });
         let lacking: Vec<_> =
             listing.entries.iter().filter(|(_, id)| here.find(*id).is_none()).copied().collect();
         if lacking.is_empty() {
-            return Turn::of_known(&listing, after);
+            return SyncStepResult::of_known(&listing, after);
         }
         let ids = lacking.iter().take(ASKED).map(|(_, id)| *id).collect();
-        let piece: Piece = asked(there, &Query::Give(ids));
+        let piece: TransactionPiece = asked(there, &MempoolRequest::Give(ids));
         assert!(piece.transactions.iter().map(|one| one.len()).sum::<usize>() <= PIECE_BYTES);
         for bytes in &piece.transactions {
             let one = Transaction::from_bytes(bytes).unwrap().verify(&CHAIN).unwrap();
             here.insert(one, Origin::Network, LATER, &Accounts::rich()).unwrap();
         }
-        let turn = Turn::of_piece(&listing, &lacking, ASKED, &piece).unwrap();
-        Turn { taken: turn.fetched, ..turn }
+        let turn = SyncStepResult::of_piece(&listing, &lacking, ASKED, &piece).unwrap();
+        SyncStepResult { admitted: turn.fetched, ..turn }
     }
 
     #[test]
@@ -634,11 +635,11 @@ mod tests {
             let mut fetched = 0;
             loop {
                 let turn = fetch(&mut here, &there, after);
-                assert!(turn.place > after || turn.is_through, "it makes progress: {turn:?}");
-                after = turn.place;
+                assert!(turn.cursor > after || turn.reached_end, "it makes progress: {turn:?}");
+                after = turn.cursor;
                 turns += 1;
                 fetched += turn.fetched;
-                if turn.is_through {
+                if turn.reached_end {
                     break;
                 }
             }
@@ -651,7 +652,7 @@ mod tests {
     #[test]
     fn what_one_peer_was_asked_for_is_asked_of_no_other_meanwhile() {
         let there = full(5, 0);
-        let under_way = UnderWay::default();
+        let under_way = RequestedIds::default();
         let lacking = list(&there, 0, LATER).entries;
         let first = under_way.claim(&lacking[2..4]);
         assert_eq!(first.ids.len(), 2);
@@ -666,10 +667,13 @@ mod tests {
     #[test]
     fn a_page_of_ids_is_kept_until_it_is_used_up() {
         let there = full(5, 0);
-        let places: Vec<u64> = list(&there, 0, LATER).entries.iter().map(|(place, _)| *place).collect();
-        let unread_after = |place, is_through| {
+        let places: Vec<u64> = list(&there, 0, LATER).entries.iter().map(|(cursor, _)| *cursor).collect();
+        let unread_after = |cursor, reached_end| {
             let mut sync = PeerSync::new(Duration::ZERO, Instant::now());
-            note(&mut sync, Ok((Turn { place, fetched: 0, taken: 0, is_through }, list(&there, 0, LATER))));
+            finish_step(
+                &mut sync,
+                Ok((SyncStepResult { cursor, fetched: 0, admitted: 0, reached_end }, list(&there, 0, LATER))),
+            );
             sync.unread.map(|listing| listing.entries.len())
         };
         assert_eq!(unread_after(0, false), Some(5));
@@ -693,8 +697,9 @@ mod tests {
         let listing = list(&there, 0, LATER);
         let lacking = &listing.entries[1..];
         let of_piece = |transactions: usize, done| {
-            let piece = Piece { transactions: vec![Bytes::new(); transactions], done };
-            Turn::of_piece(&listing, lacking, ASKED, &piece).map(|turn| (turn.place, turn.is_through))
+            let piece = TransactionPiece { transactions: vec![Bytes::new(); transactions], done };
+            SyncStepResult::of_piece(&listing, lacking, ASKED, &piece)
+                .map(|turn| (turn.cursor, turn.reached_end))
         };
         assert_eq!(of_piece(1, 1), Some((lacking[0].0, false)));
         assert_eq!(of_piece(0, 2), Some((lacking[1].0, true)), "they are in a block by now");
@@ -736,21 +741,21 @@ mod tests {
     fn a_pool_is_gone_through_again_ever_more_seldom_while_that_brings_nothing() {
         let start = Instant::now();
         let mut sync = PeerSync::new(Duration::ZERO, start);
-        let through = |taken| Turn { place: 7, fetched: taken, taken, is_through: true };
-        sync.note(&through(3), start);
-        assert_eq!((sync.place, sync.next), (7, start + PAUSE));
-        sync.note(&through(0), start + ROUND);
-        assert_eq!((sync.place, sync.round), (0, ROUND), "this round brought something");
+        let through = |admitted| SyncStepResult { cursor: 7, fetched: admitted, admitted, reached_end: true };
+        sync.advance(&through(3), start);
+        assert_eq!((sync.cursor, sync.next), (7, start + PAUSE));
+        sync.advance(&through(0), start + ROUND);
+        assert_eq!((sync.cursor, sync.round), (0, ROUND), "this round brought something");
         let mut now = start + ROUND;
         for _ in 0..9 {
             now = sync.round_ends;
-            sync.note(&through(0), now);
+            sync.advance(&through(0), now);
         }
         assert_eq!(sync.round, LONGEST_ROUND);
-        let piece = |taken| Turn { place: 9, fetched: 2, taken, is_through: false };
-        sync.note(&piece(2), now);
+        let piece = |admitted| SyncStepResult { cursor: 9, fetched: 2, admitted, reached_end: false };
+        sync.advance(&piece(2), now);
         assert!(sync.is_due(now), "the next piece is asked for at once");
-        sync.note(&piece(0), now);
+        sync.advance(&piece(0), now);
         assert!(!sync.is_due(now), "after a piece that was refused here there is a pause");
     }
 }

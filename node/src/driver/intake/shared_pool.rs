@@ -29,7 +29,7 @@ const ARRIVALS: usize = 4_096;
 pub(in crate::driver) struct SharedPool {
     pool: Mutex<Pool>,
     /// The chain tip that the mempool is based on. It is replaced only while the mempool's lock is held.
-    head: Mutex<Head>,
+    head: Mutex<MempoolTip>,
     /// The transactions that this node has proposed and that have not been executed yet.
     offers: Mutex<Offers>,
     /// The chain rules defined by the genesis.
@@ -44,7 +44,7 @@ pub(in crate::driver) struct SharedPool {
 
 /// The chain tip on which the mempool's contents are based.
 #[derive(Clone)]
-struct Head {
+struct MempoolTip {
     view: View,
     height: Height,
     /// The chain rules that apply to the next block.
@@ -52,7 +52,7 @@ struct Head {
     epoch: Option<Epoch>,
 }
 
-impl Head {
+impl MempoolTip {
     fn new(first: &Rules, view: &View, height: Height) -> Self {
         let rules = Arc::new(first.in_force(view).into_owned());
         let epoch = epoch_after(first, view);
@@ -71,7 +71,7 @@ fn epoch_after(rules: &Rules, view: &View) -> Option<Epoch> {
 
 /// The reason why a submitted transaction was rejected.
 #[derive(Debug, thiserror::Error)]
-pub(in crate::driver) enum Refused {
+pub(in crate::driver) enum SubmitError {
     /// The transaction is malformed, or its signature is invalid.
     #[error(transparent)]
     Invalid(#[from] TransactionError),
@@ -90,7 +90,7 @@ pub(in crate::driver) enum Refused {
 }
 
 /// The result of inserting one transaction into the mempool.
-pub(super) type Inserted = Result<(VerifiedTransaction, Insertion), Refused>;
+pub(super) type InsertResult = Result<(VerifiedTransaction, Insertion), SubmitError>;
 
 impl SharedPool {
     /// Creates an empty mempool on top of `head`. `moved` is signalled after each tip change.
@@ -102,7 +102,7 @@ impl SharedPool {
         clock: Clock,
     ) -> Self {
         let rules = Rules::from(genesis);
-        let head = Head::new(&rules, &head.view, head.height());
+        let head = MempoolTip::new(&rules, &head.view, head.height());
         let tip = Tip { height: head.height, base_fee: base_fee(&head.rules, &head.view, &clock) };
         Self {
             pool: Mutex::new(Pool::new(limits, head.chain_rules(), tip)),
@@ -123,7 +123,11 @@ impl SharedPool {
 
     /// Inserts the valid transactions under a single lock. If any of them is new, also returns the number of
     /// bytes by which the mempool grew.
-    pub(super) fn insert_all(&self, verdicts: Verdicts, origin: Origin) -> (Vec<Inserted>, Option<usize>) {
+    pub(super) fn insert_all(
+        &self,
+        verdicts: Verdicts,
+        origin: Origin,
+    ) -> (Vec<InsertResult>, Option<usize>) {
         let read = self.read_ahead(verdicts.iter().flatten().map(VerifiedTransaction::sender));
         let now = self.clock.wall();
         let mut pool = self.lock();
@@ -132,24 +136,24 @@ impl SharedPool {
         let before = pool.bytes();
         let mut is_news = false;
         let inserted = verdicts.into_iter().map(|verdict| {
-            let verified = verdict.map_err(Refused::Invalid)?;
+            let verified = verdict.map_err(SubmitError::Invalid)?;
             let id = verified.id();
             let inserted = pool.insert(verified.clone(), origin, now, &TipAccounts(&head, &read)).map_err(
                 |rejection| match rejection {
-                    Rejection::Kind(error) => Refused::Invalid(error),
-                    rejection => Refused::Pool { id, rejection: Box::new(rejection) },
+                    Rejection::Kind(error) => SubmitError::Invalid(error),
+                    rejection => SubmitError::Pool { id, rejection: Box::new(rejection) },
                 },
             )?;
             is_news |= matches!(inserted, Insertion::Added { .. });
             Ok((verified, inserted))
         });
-        let inserted: Vec<Inserted> = inserted.collect();
+        let inserted: Vec<InsertResult> = inserted.collect();
         (inserted, is_news.then(|| pool.bytes().saturating_sub(before)))
     }
 
     /// Inserts a transaction that another validator has asked this node, as leader, to prioritise. Returns
     /// true if the request was accepted.
-    pub(super) fn urged(&self, member: u8, transaction: &VerifiedTransaction) -> bool {
+    pub(super) fn insert_urged(&self, member: u8, transaction: &VerifiedTransaction) -> bool {
         let read = self.read_ahead([transaction.sender()].into_iter());
         let now = self.clock.wall();
         let mut pool = self.lock();
@@ -159,7 +163,7 @@ impl SharedPool {
 
     /// Prefetches accounts at the chain tip. This may read from disk, so the mempool must not be locked.
     fn read_ahead(&self, accounts: impl Iterator<Item = Address>) -> ReadAhead {
-        let Head { view, rules, .. } = self.head().clone();
+        let MempoolTip { view, rules, .. } = self.head().clone();
         // Also prefetch each sender's allowlist entry.
         let accounts = accounts.inspect(|account| _ = rules.permissions.may_send(&view, account));
         ReadAhead::of(view.clone(), accounts)
@@ -187,9 +191,9 @@ impl SharedPool {
         // The chain rules change only with the epoch, so they are reloaded only then.
         let is_new_epoch = before.epoch != epoch_after(&self.rules, view);
         let head = if is_new_epoch {
-            Head::new(&self.rules, view, height)
+            MempoolTip::new(&self.rules, view, height)
         } else {
-            Head { view: view.clone(), height, ..before }
+            MempoolTip { view: view.clone(), height, ..before }
         };
         let mut pool = self.lock();
         *self.head() = head.clone();
@@ -243,7 +247,7 @@ impl SharedPool {
     }
 
     /// Marks a payload's transactions as proposed, so that they are not selected again.
-    pub(in crate::driver) fn offered(&self, digest: B256, selection: &Selection) {
+    pub(in crate::driver) fn mark_proposed(&self, digest: B256, selection: &Selection) {
         self.offers().propose(digest, selection);
     }
 
@@ -266,13 +270,13 @@ impl SharedPool {
 
     /// Records that a proposed payload was executed or abandoned. Its remaining transactions can be proposed
     /// again.
-    pub(in crate::driver) fn offer_ended(&self, digest: B256) {
+    pub(in crate::driver) fn end_proposal(&self, digest: B256) {
         self.offers().end(digest);
     }
 
     /// Discards all of this node's outstanding proposals at the end of an epoch, so that their transactions
     /// can be proposed again.
-    pub(in crate::driver) fn give_up_offers(&self) {
+    pub(in crate::driver) fn abandon_all_proposals(&self) {
         *self.offers() = Offers::default();
     }
 
@@ -289,7 +293,7 @@ impl SharedPool {
     }
 
     /// Returns true if the mempool can accept this many more bytes without evicting anything.
-    pub(super) fn has_room(&self, bytes: usize) -> bool {
+    pub(super) fn has_capacity_for(&self, bytes: usize) -> bool {
         let pool = self.lock();
         pool.bytes().saturating_add(bytes) <= pool.limits().bytes
     }
@@ -306,7 +310,7 @@ impl SharedPool {
     }
 
     /// Sends the IDs of the newly added transactions to subscribers.
-    pub(super) fn announce(&self, inserted: &[Inserted]) {
+    pub(super) fn announce(&self, inserted: &[InsertResult]) {
         if self.arrivals.receiver_count() == 0 {
             return;
         }
@@ -321,7 +325,7 @@ impl SharedPool {
         self.offers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn head(&self) -> MutexGuard<'_, Head> {
+    fn head(&self) -> MutexGuard<'_, MempoolTip> {
         self.head.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -344,11 +348,11 @@ impl ReadAhead {
 
 /// The mempool's view of the accounts at the chain tip, which uses prefetched accounts where they are still
 /// valid.
-struct TipAccounts<'a>(&'a Head, &'a ReadAhead);
+struct TipAccounts<'a>(&'a MempoolTip, &'a ReadAhead);
 
 impl AccountView for TipAccounts<'_> {
     fn account(&self, address: &Address) -> AccountState {
-        let Self(Head { view: tip, .. }, read) = self;
+        let Self(MempoolTip { view: tip, .. }, read) = self;
         let known = read
             .accounts
             .get(address)
@@ -363,7 +367,7 @@ impl AccountView for TipAccounts<'_> {
     }
 
     fn permits(&self, transaction: &VerifiedTransaction) -> Result<(), Rejection> {
-        let Head { rules, view, .. } = self.0;
+        let MempoolTip { rules, view, .. } = self.0;
         rules.chain().takes(transaction).map_err(Rejection::Kind)?;
         permission::check(rules, view, transaction).map_err(|reason| {
             let sender = transaction.sender();

@@ -9,7 +9,7 @@ use alloy_primitives::Bytes;
 use synod_types::{Transaction, codec};
 
 use super::demand::DemandReport;
-use super::shared_pool::{Inserted, SharedPool};
+use super::shared_pool::{InsertResult, SharedPool};
 use crate::mempool::verify::{Busy, Verdicts, Verifier};
 use crate::mempool::{Insertion, Origin};
 use crate::network::{Demerit, GossipId, Network, PeerName, Verdict};
@@ -45,7 +45,7 @@ impl SignatureCheck {
     }
 
     /// Returns true if all signature verification threads are still running.
-    pub(in crate::driver) fn is_whole(&self) -> bool {
+    pub(in crate::driver) fn are_threads_running(&self) -> bool {
         self.verifier.is_whole()
     }
 
@@ -55,12 +55,12 @@ impl SignatureCheck {
     }
 
     /// Inserts locally submitted transactions into the mempool, given the results of their verification.
-    pub(super) fn take_local(&self, verdicts: Verdicts) -> Vec<Inserted> {
+    pub(super) fn take_local(&self, verdicts: Verdicts) -> Vec<InsertResult> {
         self.admit(verdicts, Origin::Local)
     }
 
     /// Reinserts the transactions from `pool.log` after a restart, omitting those that were replaced.
-    pub(super) fn take_logged(&self, transactions: Vec<Transaction>) -> Vec<Inserted> {
+    pub(super) fn take_logged(&self, transactions: Vec<Transaction>) -> Vec<InsertResult> {
         let logged = self.verify(transactions).into_iter().flatten().collect();
         let kept = self.pool.lock().without_replaced(logged);
         self.admit(kept.into_iter().map(Ok).collect(), Origin::Local)
@@ -74,7 +74,7 @@ impl SignatureCheck {
         };
         let check = Arc::clone(self);
         let take = move |verdicts: Verdicts| match verdicts.first() {
-            Some(Ok(verified)) if check.pool.urged(member, verified) => check.demand.report(),
+            Some(Ok(verified)) if check.pool.insert_urged(member, verified) => check.demand.report(),
             Some(Err(_)) => check.network.demote(from, Demerit::Invalid),
             _ => {}
         };
@@ -125,7 +125,7 @@ impl SignatureCheck {
         let batch: Vec<Bytes> = codec::decode::<_, BATCH_LIMIT>(data).map_err(|_| Verdict::Reject)?;
         let transactions = read_batch(&batch)?;
         let check = Arc::clone(self);
-        let judge = move |verdicts: Verdicts| {
+        let on_verified = move |verdicts: Verdicts| {
             let verdict = check.take_verdicts(verdicts);
             if verdict == Verdict::Reject {
                 check.network.demote(from, Demerit::Invalid);
@@ -136,23 +136,23 @@ impl SignatureCheck {
         // Waking a verification thread costs as much as one signature. Only a member's batch can be everywhere, so
         // untrusted peers cannot occupy the calling thread.
         if is_everywhere && transactions.len() == 1 && data.len() <= INLINE_BYTES {
-            judge(self.verifier.verify(transactions));
+            on_verified(self.verifier.verify(transactions));
             return Ok(());
         }
-        self.verifier.offer(transactions, judge).map_err(|Busy| Verdict::Ignore)
+        self.verifier.offer(transactions, on_verified).map_err(|Busy| Verdict::Ignore)
     }
 
     fn queue_pushed(self: &Arc<Self>, from: PeerName, batch: &[Bytes]) -> Result<(), Verdict> {
         let check = Arc::clone(self);
         let transactions = read_batch(batch)?;
-        let judge = move |verdicts: Verdicts| {
+        let on_verified = move |verdicts: Verdicts| {
             let ids: Vec<_> = verdicts.iter().flatten().map(|verified| verified.id()).collect();
             if check.take_verdicts(verdicts) == Verdict::Reject {
                 check.network.demote(from, Demerit::Invalid);
             }
             check.demand.note_delegated(ids);
         };
-        self.verifier.offer(transactions, judge).map_err(|Busy| Verdict::Ignore)
+        self.verifier.offer(transactions, on_verified).map_err(|Busy| Verdict::Ignore)
     }
 
     /// Inserts a peer's verified batch and returns the gossip validation result. A batch is relayed if all
@@ -170,10 +170,10 @@ impl SignatureCheck {
 
     /// Inserts the valid transactions. After unlocking the mempool, notifies the consensus thread and
     /// subscribers of any new transactions.
-    fn admit(&self, verdicts: Verdicts, origin: Origin) -> Vec<Inserted> {
+    fn admit(&self, verdicts: Verdicts, origin: Origin) -> Vec<InsertResult> {
         let (inserted, added_bytes) = self.pool.insert_all(verdicts, origin);
         if let Some(bytes) = added_bytes {
-            self.demand.added(bytes, origin);
+            self.demand.note_added(bytes, origin);
             self.pool.announce(&inserted);
         }
         inserted

@@ -19,11 +19,11 @@ use synod_types::{Transaction, TransactionId, VerifiedTransaction};
 use tokio::sync::{oneshot, watch};
 
 use super::Intake;
-use super::backlog::{Backlog, Client};
-use super::direct::Outgoing;
+use super::backlog::{Backlog, SenderActivity};
+use super::direct::OutgoingTransaction;
 use super::pipeline::Pipeline;
-use super::shared_pool::{Inserted, Refused};
-use crate::driver::stop::Stop;
+use super::shared_pool::{InsertResult, SubmitError};
+use crate::driver::stop::StopHandle;
 use crate::mempool::journal::{JournalError, PoolLog};
 use crate::mempool::verify::Busy;
 use crate::mempool::{BlockCapacity, Insertion, Waiting};
@@ -45,26 +45,26 @@ const INLINE_GROUP: usize = 32;
 /// cost more per signature.
 const SPLIT_ABOVE: usize = 512;
 
-type Response = Result<Submitted, Refused>;
+type SubmitResult = Result<AcceptedSubmission, SubmitError>;
 
 /// The submissions whose signatures are verified together.
-pub(super) struct Batch {
+pub(super) struct SubmissionBatch {
     /// The index of the backlog that released the submissions.
     lane: usize,
     released_at: Instant,
-    clients: Vec<Client>,
-    replies: Vec<oneshot::Sender<Response>>,
+    clients: Vec<SenderActivity>,
+    replies: Vec<oneshot::Sender<SubmitResult>>,
 }
 
 /// A client's transaction, with the channel for the response.
-pub(super) struct Submission {
+pub(super) struct QueuedSubmission {
     pub(super) transaction: Transaction,
-    pub(in crate::driver) reply: oneshot::Sender<Response>,
+    pub(in crate::driver) reply: oneshot::Sender<SubmitResult>,
 }
 
 /// The result of successfully submitting a transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::driver) struct Submitted {
+pub(in crate::driver) struct AcceptedSubmission {
     pub(in crate::driver) id: TransactionId,
     /// True if the transaction was not already in the mempool.
     pub(in crate::driver) is_new: bool,
@@ -77,13 +77,16 @@ pub(in crate::driver) struct Submitted {
 impl Intake {
     /// Verifies a client's transaction, inserts it into the mempool and writes it to `pool.log`. Resubmitting
     /// a pending transaction has no effect (RPC-4).
-    pub(in crate::driver) async fn submit(&self, transaction: Transaction) -> Result<Submitted, Refused> {
+    pub(in crate::driver) async fn submit(
+        &self,
+        transaction: Transaction,
+    ) -> Result<AcceptedSubmission, SubmitError> {
         let (reply, answer) = oneshot::channel();
-        self.submissions.try_send(Submission { transaction, reply }).map_err(|error| match error {
-            TrySendError::Full(_) => Refused::Busy(Busy),
-            TrySendError::Disconnected(_) => Refused::Stopping,
+        self.submissions.try_send(QueuedSubmission { transaction, reply }).map_err(|error| match error {
+            TrySendError::Full(_) => SubmitError::Busy(Busy),
+            TrySendError::Disconnected(_) => SubmitError::Stopping,
         })?;
-        answered(answer, self.running.clone()).await
+        await_response(answer, self.running.clone()).await
     }
 
     /// Restores the transactions from `pool.log` after a restart, and returns their number. The nonce check
@@ -91,13 +94,13 @@ impl Intake {
     pub(in crate::driver) fn restore(&self, transactions: Vec<Transaction>) -> usize {
         let inserted = self.signatures.take_logged(transactions);
         let restored = inserted.into_iter().flatten();
-        let restored: Vec<Outgoing> = restored.map(|(one, _)| encoded(&one)).collect();
+        let restored: Vec<OutgoingTransaction> = restored.map(|(one, _)| encoded(&one)).collect();
         self.gossip(&restored);
         restored.len()
     }
 
     /// Sends encoded transactions to the peers.
-    fn gossip(&self, transactions: &[Outgoing]) {
+    fn gossip(&self, transactions: &[OutgoingTransaction]) {
         for group in transactions.chunks(OUTGOING_GROUP) {
             if let Err(TrySendError::Full(_)) = self.outgoing.try_send(group.to_vec()) {
                 tracing::debug!("transactions are not gossiped: the queue is full");
@@ -108,47 +111,47 @@ impl Intake {
 
 /// Waits for the result of a submitted transaction, or fails when the `submissions` thread exits. The exit
 /// must be watched separately, because a submission that is still queued then never gets a reply.
-async fn answered(
-    answer: oneshot::Receiver<Response>,
+async fn await_response(
+    answer: oneshot::Receiver<SubmitResult>,
     mut running: watch::Receiver<()>,
-) -> Result<Submitted, Refused> {
+) -> Result<AcceptedSubmission, SubmitError> {
     tokio::select! {
         biased;
-        answer = answer => answer.unwrap_or(Err(Refused::Stopping)),
-        _ = running.changed() => Err(Refused::Stopping),
+        answer = answer => answer.unwrap_or(Err(SubmitError::Stopping)),
+        _ = running.changed() => Err(SubmitError::Stopping),
     }
 }
 
 /// The state of the thread that handles clients' transactions.
-pub(super) struct Submissions {
+pub(super) struct SubmissionThread {
     pub(in crate::driver) intake: Intake,
     pub(in crate::driver) log: PoolLog,
     /// Two backpressure queues, one for ordinary transactions and one for high-gas transactions. A block
     /// holds few high-gas transactions, so their queue moves slowly and must not hold up ordinary ones.
-    pub(super) backlogs: [Backlog<Submission>; 2],
-    pub(super) pipeline: Pipeline<Batch>,
+    pub(super) backlogs: [Backlog<QueuedSubmission>; 2],
+    pub(super) pipeline: Pipeline<SubmissionBatch>,
     /// True if the node limits its clients' submission rate to the chain's throughput. False under proof of
     /// work, where long waits are normal and fees decide what stays in the mempool.
     pub(super) is_paced: bool,
-    pub(in crate::driver) stop: Stop,
+    pub(in crate::driver) stop: StopHandle,
     /// A sender that is never used. Dropping it signals that the thread has exited.
     pub(super) _running: watch::Sender<()>,
 }
 
-impl Submissions {
+impl SubmissionThread {
     /// Starts the `submissions` thread, which runs until the node stops. `moves` signals each new chain tip.
     ///
     /// # Errors
     /// Fails if the thread cannot be spawned.
     pub(in crate::driver) fn spawn(
         self,
-        submitted: Receiver<Submission>,
+        submitted: Receiver<QueuedSubmission>,
         moves: Receiver<()>,
     ) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("submissions".to_owned()).spawn(move || self.run(&submitted, &moves))
     }
 
-    fn run(mut self, submitted: &Receiver<Submission>, moves: &Receiver<()>) {
+    fn run(mut self, submitted: &Receiver<QueuedSubmission>, moves: &Receiver<()>) {
         // Submissions are collected until this time, because larger batches are cheaper to verify and sync.
         let mut collect_until = Instant::now();
         while !self.stop.is_stopping() {
@@ -167,7 +170,7 @@ impl Submissions {
     }
 
     /// Blocks until the thread may have work to do.
-    fn wait(&self, submitted: &Receiver<Submission>, moves: &Receiver<()>, collect_until: Instant) {
+    fn wait(&self, submitted: &Receiver<QueuedSubmission>, moves: &Receiver<()>, collect_until: Instant) {
         let now = Instant::now();
         let mut timeout = self.intake.demand.until_tick();
         let mut events = Select::new();
@@ -208,7 +211,7 @@ impl Submissions {
             for lane in 0..self.backlogs.len() {
                 let backlog = &mut self.backlogs[lane];
                 let group = backlog.release(now);
-                backlog.overdue(now).into_iter().for_each(refuse);
+                backlog.take_overdue(now).into_iter().for_each(reject_as_overloaded);
                 if !group.is_empty() {
                     linger = backlog.linger(now);
                     self.begin_verifying(lane, group);
@@ -225,21 +228,21 @@ impl Submissions {
     fn note_tip(&mut self) {
         let pool = self.intake.pool.lock();
         for backlog in &mut self.backlogs {
-            backlog.moved(|id| pool.has(id), Instant::now());
+            backlog.on_new_tip(|id| pool.has(id), Instant::now());
         }
     }
 
-    fn hold(&mut self, submissions: impl IntoIterator<Item = Submission>) {
+    fn hold(&mut self, submissions: impl IntoIterator<Item = QueuedSubmission>) {
         let now = Instant::now();
         let heavy_gas = BlockCapacity::within(&self.intake.pool.rules().limits).gas.0 / HEAVY_PER_BLOCK;
         for one in submissions {
             let lane = usize::from(one.transaction.body().gas_limit.0 > heavy_gas.max(ORDINARY_GAS));
-            self.backlogs[lane].hold(one.transaction.sender(), one, now).unwrap_or_else(refuse);
+            self.backlogs[lane].hold(one.transaction.sender(), one, now).unwrap_or_else(reject_as_overloaded);
         }
     }
 
     /// Adds a group of submissions, which must not be empty, to the pipeline.
-    fn begin_verifying(&mut self, lane: usize, group: Vec<(Client, Submission)>) {
+    fn begin_verifying(&mut self, lane: usize, group: Vec<(SenderActivity, QueuedSubmission)>) {
         // Without pacing, the backlog's limit never grows, and would allow only one group in the pipeline.
         if self.is_paced {
             self.backlogs[lane].begin_verifying(group.iter().map(|(client, _)| *client));
@@ -251,7 +254,7 @@ impl Submissions {
         let mut rest = group.into_iter().map(|(client, one)| (client, one.transaction, one.reply));
         for _ in 0..batch_count {
             let (clients, transactions, replies) = rest.by_ref().take(batch_size).collect();
-            let batch = Batch { lane, released_at: Instant::now(), clients, replies };
+            let batch = SubmissionBatch { lane, released_at: Instant::now(), clients, replies };
             if batch_size <= INLINE_GROUP {
                 self.pipeline.push_verified(batch, verifier.verify(transactions));
             } else {
@@ -274,46 +277,51 @@ impl Submissions {
             let is_new =
                 |insertion: &Insertion| !matches!(insertion, Insertion::Known { newly_local: false });
             let fresh = inserted.iter().flatten().filter(|(_, insertion)| is_new(insertion));
-            let fresh: Vec<Outgoing> = fresh.map(|(verified, _)| encoded(verified)).collect();
+            let fresh: Vec<OutgoingTransaction> = fresh.map(|(verified, _)| encoded(verified)).collect();
             // Gossip makes no durability guarantee, so it need not wait for the sync.
             self.intake.gossip(&fresh);
             records.extend(fresh.into_iter().map(|(_, bytes)| bytes));
-            let answers = self.answers(batch.lane, batch.clients.into_iter().zip(inserted));
+            let answers = self.build_responses(batch.lane, batch.clients.into_iter().zip(inserted));
             responses.extend(batch.replies.into_iter().zip(answers));
         }
         // Respond only after the sync, so that every acknowledged transaction survives a crash.
-        let synced = self.journal(&records).inspect_err(|error| self.stop.fail(error.to_string()));
+        let synced = self.write_pool_log(&records).inspect_err(|error| self.stop.fail(error.to_string()));
         for (lane, released_at) in releases {
             self.backlogs[lane].note_admission(released_at.elapsed());
         }
         for (reply, response) in responses {
             // The client may have disconnected.
-            let _ = reply.send(if synced.is_ok() { response } else { response.and(Err(Refused::Stopping)) });
+            let _ =
+                reply.send(if synced.is_ok() { response } else { response.and(Err(SubmitError::Stopping)) });
         }
     }
 
     /// Builds the clients' responses for a batch of submissions. Also counts each new executable transaction
     /// towards the backpressure limit.
-    fn answers(&mut self, lane: usize, group: impl Iterator<Item = (Client, Inserted)>) -> Vec<Response> {
+    fn build_responses(
+        &mut self,
+        lane: usize,
+        group: impl Iterator<Item = (SenderActivity, InsertResult)>,
+    ) -> Vec<SubmitResult> {
         let now = Instant::now();
         let pool = self.intake.pool.lock();
         let base_fee = self.intake.pool.base_fee();
-        let answer = |(client, inserted): (Client, Inserted)| {
+        let answer = |(client, inserted): (SenderActivity, InsertResult)| {
             let (verified, insertion) = inserted?;
             let id = verified.id();
             let waiting = pool.waiting(verified.id(), base_fee);
             let Insertion::Added { replaced, .. } = insertion else {
-                return Ok(Submitted { id, is_new: false, replaced: None, waiting });
+                return Ok(AcceptedSubmission { id, is_new: false, replaced: None, waiting });
             };
             if self.is_paced && waiting == Some(Waiting::Turn) {
-                self.backlogs[lane].entered(client, verified.sender(), id, now);
+                self.backlogs[lane].note_admitted(client, verified.sender(), id, now);
             }
-            Ok(Submitted { id, is_new: true, replaced, waiting })
+            Ok(AcceptedSubmission { id, is_new: true, replaced, waiting })
         };
         group.map(answer).collect()
     }
 
-    fn journal(&mut self, transactions: &[Bytes]) -> Result<(), JournalError> {
+    fn write_pool_log(&mut self, transactions: &[Bytes]) -> Result<(), JournalError> {
         if transactions.is_empty() {
             return Ok(());
         }
@@ -324,13 +332,13 @@ impl Submissions {
     }
 }
 
-fn encoded(verified: &VerifiedTransaction) -> Outgoing {
+fn encoded(verified: &VerifiedTransaction) -> OutgoingTransaction {
     (verified.id(), verified.transaction().to_bytes().into())
 }
 
-fn refuse(submission: Submission) {
+fn reject_as_overloaded(submission: QueuedSubmission) {
     // The client may have disconnected.
-    let _ = submission.reply.send(Err(Refused::Overloaded));
+    let _ = submission.reply.send(Err(SubmitError::Overloaded));
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use synod_ledger::testing::{account, genesis, key, unsigned};
 use synod_ledger::{Ledger, Options};
 use synod_types::Genesis;
 
-use super::super::Parts;
+use super::super::IntakeParts;
 use super::*;
 use crate::driver::clock::Clock;
 use crate::driver::ordering::queues;
@@ -18,7 +18,7 @@ use crate::network::{self, NetworkConfig, NetworkEvents, NetworkKey};
 use crate::testing::in_time;
 
 /// Starts transaction admission with four verification threads, on a node that has no peers.
-async fn start_intake(genesis: &Genesis, log: PoolLog, stop: &Stop) -> (Intake, NetworkEvents) {
+async fn start_intake(genesis: &Genesis, log: PoolLog, stop: &StopHandle) -> (Intake, NetworkEvents) {
     let config = NetworkConfig {
         genesis: genesis.hash(),
         key: NetworkKey::from_bytes([1; 32]),
@@ -31,7 +31,7 @@ async fn start_intake(genesis: &Genesis, log: PoolLog, stop: &Stop) -> (Intake, 
     };
     let (network, events) = Box::pin(network::start(config, &mut Registry::default())).await.unwrap();
     let (ledger, _) = Ledger::open(genesis.clone(), MemoryHistory::default(), Options::new([1; 32])).unwrap();
-    let parts = Parts {
+    let parts = IntakeParts {
         genesis,
         threads: 4,
         limits: PoolLimits::default(),
@@ -69,13 +69,13 @@ async fn nonces_keep_their_order_when_later_batches_are_verified_first() {
 
     let folder = tempfile::tempdir().unwrap();
     let open_log = || PoolLog::open(&folder.path().join("pool.log"), genesis.hash(), false).unwrap();
-    let stop = Stop::new();
+    let stop = StopHandle::new();
     let (intake, _events) = start_intake(&genesis, open_log().0, &stop).await;
     // The submissions are queued directly, so that their order does not depend on the order of polling.
     let mut replies = Vec::new();
     for transaction in submissions {
         let (reply, response) = oneshot::channel();
-        assert!(intake.submissions.try_send(Submission { transaction, reply }).is_ok());
+        assert!(intake.submissions.try_send(QueuedSubmission { transaction, reply }).is_ok());
         replies.push(response);
     }
     let mut accepted = Vec::new();
@@ -90,21 +90,21 @@ async fn nonces_keep_their_order_when_later_batches_are_verified_first() {
         assert_eq!(submitted.waiting, Some(Waiting::Turn), "nonce {nonce}");
     }
     assert!(open_log().1.transactions == payments, "pool.log has other transactions or another order");
-    stop.ask();
+    stop.request();
 }
 
 #[tokio::test]
 async fn a_submission_that_stays_in_the_queue_is_refused_when_the_thread_ends() {
     let (_queued, answer) = oneshot::channel();
     let (_, running) = watch::channel(());
-    let answer = tokio::time::timeout(crate::testing::DEADLINE, answered(answer, running)).await;
-    assert!(matches!(answer, Ok(Err(Refused::Stopping))));
+    let answer = tokio::time::timeout(crate::testing::DEADLINE, await_response(answer, running)).await;
+    assert!(matches!(answer, Ok(Err(SubmitError::Stopping))));
 }
 
 #[tokio::test]
 async fn the_last_answer_of_the_thread_counts() {
     let (reply, answer) = oneshot::channel();
     let (_, running) = watch::channel(());
-    assert!(reply.send(Err(Refused::Overloaded)).is_ok());
-    assert!(matches!(answered(answer, running).await, Err(Refused::Overloaded)));
+    assert!(reply.send(Err(SubmitError::Overloaded)).is_ok());
+    assert!(matches!(await_response(answer, running).await, Err(SubmitError::Overloaded)));
 }

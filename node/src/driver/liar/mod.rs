@@ -6,18 +6,18 @@
 //!   ordering ──► LyingOutlet ──► Liar: changes, drops, delays, repeats and adds messages ──► members
 //! ```
 //!
-//! - `words` falsifies each protocol's messages, and signs them with the member's own key.
+//! - `forgery` falsifies each protocol's messages, and signs them with the member's own key.
 //! - `outlet` sends the falsified messages.
 //! - `selection` censors transactions.
 //! - [`falsified`] corrupts the responses to nodes that are catching up.
 //!
 //! An honest node runs none of this code.
 
+pub(super) mod forgery;
 mod outlet;
 mod selection;
 #[cfg(test)]
 mod tests;
-pub(super) mod words;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::thread::JoinHandle;
@@ -27,10 +27,10 @@ use alloy_primitives::Bytes;
 use synod_consensus_core::agreement::{Agreement, Message};
 use synod_consensus_core::committee::{Limits, MemberIndex};
 
+use self::forgery::{Falsifiable as _, Forger, falsify};
 use self::outlet::LyingOutlet;
 use self::selection::FalseSelection;
-use self::words::{Forger, Lies as _, falsify};
-use super::committee::catch_up::queries::Answer;
+use super::committee::catch_up::queries::SyncResponse;
 use super::committee::execution::SelectionFilter;
 use super::committee::seat::vote_journal::VoteJournal;
 use super::committee::wire::outlet::CommitteeOutlet;
@@ -52,7 +52,7 @@ pub(super) fn spawn(
 ) -> std::io::Result<JoinHandle<()>> {
     tracing::warn!(%attack, "THIS MEMBER IS BYZANTINE: it {}", attack.does());
     let OrderingThread { replica, journal, outlet, inbox, clock, status, stop, successor } = ordering;
-    let outlet = LyingOutlet::new(outlet, Liar::new(attack));
+    let outlet = LyingOutlet::new(outlet, ByzantineSender::new(attack));
     OrderingThread { replica, journal, outlet, inbox, clock, status, stop, successor }.spawn()
 }
 
@@ -63,25 +63,25 @@ pub(super) fn selection_filter(attack: Attack) -> Option<SelectionFilter> {
 }
 
 /// Returns the function that `attack` applies to this node's responses to syncing peers.
-pub(super) fn falsified(attack: Option<Attack>) -> fn(Answer) -> Answer {
-    if attack == Some(Attack::LyingSync) { spoiled } else { std::convert::identity }
+pub(super) fn falsified(attack: Option<Attack>) -> fn(SyncResponse) -> SyncResponse {
+    if attack == Some(Attack::LyingSync) { corrupt_response } else { std::convert::identity }
 }
 
 /// Corrupts a response that contains headers, blocks or snapshot data, by flipping a bit in its middle.
-fn spoiled(answer: Answer) -> Answer {
+fn corrupt_response(answer: SyncResponse) -> SyncResponse {
     match answer {
-        Answer::Here(bytes) => {
+        SyncResponse::Here(bytes) => {
             let mut bytes = bytes.to_vec();
             let middle = bytes.len() / 2;
             bytes.get_mut(middle).into_iter().for_each(|byte| *byte ^= 1);
-            Answer::Here(Bytes::from(bytes))
+            SyncResponse::Here(Bytes::from(bytes))
         }
         other => other,
     }
 }
 
 /// Decides which messages a Byzantine member sends to each recipient in place of the honest messages.
-struct Liar {
+struct ByzantineSender {
     attack: Attack,
     /// The current view or ballot number.
     view: u64,
@@ -91,13 +91,19 @@ struct Liar {
     old: VecDeque<Message>,
 }
 
-impl Liar {
+impl ByzantineSender {
     fn new(attack: Attack) -> Self {
         Self { attack, view: 0, demanded: BTreeMap::new(), old: VecDeque::new() }
     }
 
     /// Returns the messages to send to member `to` in place of the honest `message`, in order.
-    fn say(&mut self, forger: &Forger<'_>, to: MemberIndex, message: &Message, now_ms: u64) -> Vec<Message> {
+    fn outgoing_messages(
+        &mut self,
+        forger: &Forger<'_>,
+        to: MemberIndex,
+        message: &Message,
+        now_ms: u64,
+    ) -> Vec<Message> {
         let honest = || message.clone();
         match self.attack {
             Attack::Silent => Vec::new(),
@@ -113,10 +119,11 @@ impl Liar {
             },
             Attack::Withhold => falsify!(message, own => own.without_payload()).into_iter().collect(),
             Attack::Forge => falsify!(message, own => Some(own.forged())).into_iter().collect(),
-            Attack::Replay => [Some(honest()), self.repeated(message)].into_iter().flatten().collect(),
-            Attack::ViewChanges => {
-                [Some(honest()), self.demand(forger, to, message, now_ms)].into_iter().flatten().collect()
-            }
+            Attack::Replay => [Some(honest()), self.next_replay(message)].into_iter().flatten().collect(),
+            Attack::ViewChanges => [Some(honest()), self.spurious_view_change(forger, to, message, now_ms)]
+                .into_iter()
+                .flatten()
+                .collect(),
             Attack::Selective
             | Attack::Slow
             | Attack::Censor
@@ -137,7 +144,7 @@ impl Liar {
 
     /// Saves a message for the replay attack, and returns the oldest saved message once it is time to resend
     /// it. Messages that carry transaction batches are not saved, because of their size.
-    fn repeated(&mut self, message: &Message) -> Option<Message> {
+    fn next_replay(&mut self, message: &Message) -> Option<Message> {
         if !message.has_body() {
             self.old.push_back(message.clone());
         }
@@ -146,7 +153,7 @@ impl Liar {
 
     /// Returns a spurious view change request to send to member `to`. The requested view rises over time.
     /// Returns `None` if this view has already been requested from that member.
-    fn demand(
+    fn spurious_view_change(
         &mut self,
         forger: &Forger<'_>,
         to: MemberIndex,

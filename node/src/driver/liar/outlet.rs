@@ -8,9 +8,9 @@ use synod_consensus_core::committee::Event;
 use synod_consensus_core::{Effect, Peer};
 use tokio::sync::mpsc;
 
-use super::Liar;
-use super::words::Forger;
-use crate::driver::committee::wire::Writer;
+use super::ByzantineSender;
+use super::forgery::Forger;
+use crate::driver::committee::wire::CommitteeSender;
 use crate::driver::committee::wire::outlet::CommitteeOutlet;
 use crate::driver::ordering::Outlet;
 
@@ -20,14 +20,14 @@ const HELD_BACK: usize = 64;
 /// The effect handler of a deliberately Byzantine member, which falsifies its outgoing messages.
 pub(super) struct LyingOutlet {
     honest: CommitteeOutlet,
-    liar: Liar,
+    liar: ByzantineSender,
     began: Instant,
     /// The queue of delayed messages, ordered by send time.
-    later: mpsc::Sender<Late>,
+    later: mpsc::Sender<DelayedMessage>,
 }
 
 /// A delayed message, with its send time and recipient.
-struct Late {
+struct DelayedMessage {
     at: Instant,
     to: Peer,
     message: Message,
@@ -35,21 +35,21 @@ struct Late {
 
 impl LyingOutlet {
     /// Wraps the honest effect handler. Must be called inside the node's tokio runtime.
-    pub(in crate::driver) fn new(honest: CommitteeOutlet, liar: Liar) -> Self {
+    pub(in crate::driver) fn new(honest: CommitteeOutlet, liar: ByzantineSender) -> Self {
         let (later, held_back) = mpsc::channel(HELD_BACK);
         crate::tasks::spawn(send_late(honest.writer.clone(), held_back));
         Self { honest, liar, began: Instant::now(), later }
     }
 
     /// Sends the falsified versions of `message` to member `to`, or to all other members if `to` is `None`.
-    fn say(&mut self, to: Option<Peer>, message: &Message) {
-        let current = self.honest.writer.now.current();
+    fn send_falsified(&mut self, to: Option<Peer>, message: &Message) {
+        let current = self.honest.writer.shared_epoch.current();
         let Some(signer) = current.config.signer() else { return };
         let forger = Forger { committee: current.committee(), signer };
         let now_ms = u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX);
         let others = forger.committee.indexes().filter(|member| *member != signer.index());
         for member in others.filter(|member| to.is_none_or(|to| to == member.peer())) {
-            for said in self.liar.say(&forger, member, message, now_ms) {
+            for said in self.liar.outgoing_messages(&forger, member, message, now_ms) {
                 self.send(member.peer(), said);
             }
         }
@@ -61,15 +61,15 @@ impl LyingOutlet {
             return self.honest.writer.send(to, message);
         }
         // Any message may be lost, so a full queue does no harm.
-        let _ = self.later.try_send(Late { at: Instant::now() + delay, to, message });
+        let _ = self.later.try_send(DelayedMessage { at: Instant::now() + delay, to, message });
     }
 }
 
 impl Outlet<Agreement> for LyingOutlet {
     fn carry_out(&mut self, effect: Effect<Agreement>) -> Result<(), Box<Effect<Agreement>>> {
         match &effect {
-            Effect::Send { to, message } => self.say(Some(*to), message),
-            Effect::Broadcast(message) => self.say(None, message),
+            Effect::Send { to, message } => self.send_falsified(Some(*to), message),
+            Effect::Broadcast(message) => self.send_falsified(None, message),
             _ => {
                 if let Effect::Tell(Event::LeaderChanged { view, .. }) = &effect {
                     self.liar.view = *view;
@@ -82,8 +82,8 @@ impl Outlet<Agreement> for LyingOutlet {
 }
 
 /// Sends each delayed message at its scheduled time, until the channel closes.
-async fn send_late(writer: Writer, mut held_back: mpsc::Receiver<Late>) {
-    while let Some(Late { at, to, message }) = held_back.recv().await {
+async fn send_late(writer: CommitteeSender, mut held_back: mpsc::Receiver<DelayedMessage>) {
+    while let Some(DelayedMessage { at, to, message }) = held_back.recv().await {
         tokio::time::sleep_until(at.into()).await;
         writer.send(to, message);
     }

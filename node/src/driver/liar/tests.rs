@@ -18,8 +18,8 @@ use super::*;
 use crate::driver::committee::fixture::{Four, genesis};
 use crate::driver::committee::seat::commands::{begin_seat, prepare_rejoin};
 use crate::driver::committee::seat::keys::OwnKeys;
-use crate::driver::committee::seat::voided::{has_lied, is_lying, void_votes};
-use crate::driver::committee::seat::{Opened, OwnSeat};
+use crate::driver::committee::seat::quarantine::{has_lied, is_lying, void_votes};
+use crate::driver::committee::seat::{OpenedSeat, OwnSeat};
 
 /// How many blocks each honest member must have.
 const GOAL: usize = 25;
@@ -53,7 +53,7 @@ struct Member {
     blocks: Vec<Option<B256>>,
     proposals: u64,
     /// Changes its messages, if it lies.
-    liar: Option<Liar>,
+    liar: Option<ByzantineSender>,
 }
 
 impl Member {
@@ -66,7 +66,7 @@ impl Member {
         let replica =
             Replica::recover(config.clone(), Vec::new(), history, &proof, 1, Time(0), UnixMillis(0));
         let blocks = Vec::new();
-        let liar = attack.map(Liar::new);
+        let liar = attack.map(ByzantineSender::new);
         Self { config, replica, log, blocks, proposals: 0, liar }
     }
 
@@ -184,7 +184,11 @@ impl Stage {
     }
 
     /// Asks a member what it does as a liar; `None` if it is honest.
-    fn with_liar<T>(&mut self, member: usize, ask: impl FnOnce(&mut Liar, &Forger<'_>) -> T) -> Option<T> {
+    fn with_liar<T>(
+        &mut self,
+        member: usize,
+        ask: impl FnOnce(&mut ByzantineSender, &Forger<'_>) -> T,
+    ) -> Option<T> {
         let Member { config, liar, .. } = &mut self.members[member];
         let forger = Forger { committee: config.committee(), signer: config.signer().unwrap() };
         liar.as_mut().map(|liar| ask(liar, &forger))
@@ -235,7 +239,8 @@ impl Stage {
     fn send(&mut self, from: usize, to: usize, message: &Message) {
         let receiver = MemberIndex(to as u8);
         let now_ms = self.now.0 / 1_000;
-        let said = self.with_liar(from, |liar, forger| liar.say(forger, receiver, message, now_ms));
+        let said =
+            self.with_liar(from, |liar, forger| liar.outgoing_messages(forger, receiver, message, now_ms));
         for message in said.unwrap_or_else(|| vec![message.clone()]) {
             self.post(from, to, message);
         }
@@ -285,14 +290,14 @@ fn a_slow_leader_is_as_late_as_it_can_be() {
 
 #[test]
 fn wrong_blocks_go_only_to_those_that_a_lying_member_serves() {
-    let answer = Answer::Here(vec![7; 9].into());
+    let answer = SyncResponse::Here(vec![7; 9].into());
     for attack in [None, Some(Attack::Silent)] {
         assert_eq!(falsified(attack)(answer.clone()), answer);
     }
     let lies = falsified(Some(Attack::LyingSync));
     assert_ne!(lies(answer.clone()), answer);
-    assert_eq!(lies(Answer::Here(Bytes::new())), Answer::Here(Bytes::new()));
-    assert_eq!(lies(Answer::None), Answer::None);
+    assert_eq!(lies(SyncResponse::Here(Bytes::new())), SyncResponse::Here(Bytes::new()));
+    assert_eq!(lies(SyncResponse::None), SyncResponse::None);
 }
 
 #[test]
@@ -314,13 +319,13 @@ fn votes(folder: &std::path::Path, incarnation: u32) -> bool {
     start(folder, incarnation).signer.is_some()
 }
 
-fn start(folder: &std::path::Path, incarnation: u32) -> Opened {
+fn start(folder: &std::path::Path, incarnation: u32) -> OpenedSeat {
     let mut record = Four::new(1).committee.record().clone();
     record.epoch.0 = incarnation.into();
     record.members[1].incarnation = incarnation;
     let committee = Committee::new(B256::repeat_byte(1), record).unwrap();
     OwnSeat::new(folder.to_owned(), false, OwnKeys::of(SecretKey::from_seed(&[2; 32])))
-        .enter(&committee)
+        .enter_epoch(&committee)
         .unwrap()
 }
 
@@ -363,8 +368,8 @@ fn under_paxos_one_false_proposal_is_valid() {
     let vote =
         synod_consensus_core::paxos::messages::Vote { ballot, slot: Slot(1), digest: Some(body.digest()) };
     let message = Message::Paxos(synod_consensus_core::paxos::Message::Accept { vote, body: Some(body) });
-    let mut liar = Liar::new(Attack::Equivocate);
-    let mut said = |to| liar.say(&forger, MemberIndex(to), &message, 0);
+    let mut liar = ByzantineSender::new(Attack::Equivocate);
+    let mut said = |to| liar.outgoing_messages(&forger, MemberIndex(to), &message, 0);
     let [one, other] = [said(1), said(2)];
     assert_eq!((one.len(), other.len()), (1, 1));
     assert_ne!(one, other);

@@ -7,14 +7,14 @@ use synod_consensus_core::committee::{Certificate, Committee, Succession};
 use synod_files::write::sync_folder;
 use synod_types::{Epoch, Height, codec};
 
-use super::peers::Peers;
+use super::peers::RepairClient;
 use super::proofs::FinalityProofs;
-use crate::driver::committee::catch_up::queries::{ANSWER_LIMIT, Offer, Query};
-use crate::driver::committee::proofs::epoch_ends::{EPOCHS, proven, stored_ends};
-use crate::driver::committee::proofs::snapshot::Proof;
+use crate::driver::committee::catch_up::queries::{ANSWER_LIMIT, SnapshotOffer, SyncRequest};
+use crate::driver::committee::proofs::epoch_ends::{EPOCHS, stored_ends, verified_successions};
+use crate::driver::committee::proofs::snapshot::SnapshotProof;
 use crate::driver::committee::wire;
-use crate::driver::storage::archive_file::{Entry, whole_archive};
-use crate::driver::storage::jobs::Failed;
+use crate::driver::storage::archive_file::{ArchiveEntry, whole_archive};
+use crate::driver::storage::jobs::JobError;
 
 impl FinalityProofs {
     /// Returns the latest epoch that has definitely begun. An epoch has begun once the last block of the
@@ -27,19 +27,19 @@ impl FinalityProofs {
     }
 
     /// Restores any lost proofs of the committee changes that led to `epoch`.
-    pub(in crate::driver) fn restore_ends(&self, epoch: Epoch, peers: &Peers) -> Result<(), Failed> {
+    pub(in crate::driver) fn restore_ends(&self, epoch: Epoch, peers: &RepairClient) -> Result<(), JobError> {
         let genesis = self.chain.reader().genesis();
         let is_whole = || self.epochs.successions(epoch).is_some();
         if !is_whole() {
             self.epochs.inherit(stored_ends(&self.folder, genesis));
         }
-        let mut offers = peers.responses(Query::Snapshot);
+        let mut offers = peers.responses(SyncRequest::Snapshot);
         while !is_whole()
             && let Some(bytes) = offers.next()
         {
-            let offer = codec::decode::<Offer, ANSWER_LIMIT>(&bytes).ok();
-            if let Some(proof) = offer.and_then(|offer| Proof::from_bytes(&offer.proof)) {
-                self.epochs.inherit(proven(genesis, proof.ends));
+            let offer = codec::decode::<SnapshotOffer, ANSWER_LIMIT>(&bytes).ok();
+            if let Some(proof) = offer.and_then(|offer| SnapshotProof::from_bytes(&offer.proof)) {
+                self.epochs.inherit(verified_successions(genesis, proof.ends));
             }
         }
         drop(offers);
@@ -60,7 +60,12 @@ impl FinalityProofs {
 
     /// Ensures that the finality certificate of an epoch's last block is stored in both the certificate log
     /// and `epochs/`. If both copies are lost, fetches it from peers.
-    fn restore_end(&self, height: Height, committee: &Committee, peers: &Peers) -> Result<(), Failed> {
+    fn restore_end(
+        &self,
+        height: Height,
+        committee: &Committee,
+        peers: &RepairClient,
+    ) -> Result<(), JobError> {
         let block = self.chain.reader().block_at(height)?.ok_or("the last block of an epoch is missing")?;
         let epoch = committee.epoch();
         let hash = block.hash();
@@ -71,16 +76,16 @@ impl FinalityProofs {
             let sent = peers.exchange(peer, query, move |data| wire::certificate_in(data).filter(is_its_own));
             sent.filter(|one| one.verify(committee).is_ok())
         };
-        let certificate = self.epochs.certificate_at(height).filter(is_its_own).or_else(|| peers.each().find_map(ask)).ok_or_else(|| {
+        let certificate = self.epochs.certificate_at(height).filter(is_its_own).or_else(|| peers.by_speed().find_map(ask)).ok_or_else(|| {
             format!("the certificate of block {height}, which ends an epoch, is lost, and no connected peer has sent it")
         })?;
         if self.certificates.covering(height).is_none_or(|stored| stored.statement.height != height) {
-            self.certificates.secure(&certificate)?;
+            self.certificates.store_durably(&certificate)?;
             tracing::warn!(%height, "the certificate of an epoch's last block was lost, and is stored again");
         }
         let bytes = whole_archive(
             committee.genesis(),
-            &[Entry::Block(Box::new(block)), Entry::Certificate(certificate)],
+            &[ArchiveEntry::Block(Box::new(block)), ArchiveEntry::Certificate(certificate)],
         );
         if std::fs::read(self.file_of(height)).ok().as_ref() != Some(&bytes) {
             std::fs::create_dir_all(self.folder.join(EPOCHS))?;
@@ -92,7 +97,7 @@ impl FinalityProofs {
 
     /// Ensures that the proofs of committee changes up to height `floor` survive when their blocks are
     /// pruned.
-    pub(in crate::driver) fn keep_ends(&self, floor: Height) -> Result<(), Failed> {
+    pub(in crate::driver) fn keep_ends(&self, floor: Height) -> Result<(), JobError> {
         let is_stored = |end: &Succession| {
             end.next.base <= self.chain.reader().base() || self.file_of(end.next.base).exists()
         };

@@ -14,9 +14,9 @@ use synod_types::{Block, BlockHash, Genesis, Header, Height, codec};
 use tokio::runtime::Handle;
 
 use crate::driver::committee::catch_up::fetch::read_headers;
-use crate::driver::committee::catch_up::queries::{ANSWER_LIMIT, Answer, Query, responses};
+use crate::driver::committee::catch_up::queries::{ANSWER_LIMIT, SyncRequest, SyncResponse, responses};
 use crate::driver::peers::PeerTable;
-use crate::driver::stop::Stop;
+use crate::driver::stop::StopHandle;
 use crate::driver::storage::headers;
 use crate::network::{Class, Network, PeerInfo, PeerName};
 
@@ -29,15 +29,15 @@ const HEADERS_AT_ONCE: u64 = 2_000;
 
 /// A blocking client for requests to the connected peers, for use by a single thread.
 #[derive(Clone)]
-pub(in crate::driver) struct Peers {
+pub(in crate::driver) struct RepairClient {
     network: Network,
     table: PeerTable,
     runtime: Handle,
-    pub(in crate::driver) stop: Stop,
+    pub(in crate::driver) stop: StopHandle,
 }
 
-impl Peers {
-    pub(in crate::driver) fn new(network: &Network, table: &PeerTable, stop: &Stop) -> Self {
+impl RepairClient {
+    pub(in crate::driver) fn new(network: &Network, table: &PeerTable, stop: &StopHandle) -> Self {
         Self {
             network: network.clone(),
             table: table.clone(),
@@ -47,7 +47,7 @@ impl Peers {
     }
 
     /// Iterates over the connected peers' IDs, slow peers last, ending early if the node is stopping.
-    pub(in crate::driver) fn each(&self) -> impl Iterator<Item = PeerName> {
+    pub(in crate::driver) fn by_speed(&self) -> impl Iterator<Item = PeerName> {
         let mut peers: Vec<_> = self.network.peers().into_iter().map(|peer| peer.name).collect();
         self.network.sort_by_speed(&mut peers);
         peers.into_iter().take_while(|_| !self.stop.is_stopping())
@@ -55,11 +55,11 @@ impl Peers {
 
     /// Requests chain data from one peer after another, on a network with a committee. Yields the data that they
     /// send.
-    pub(in crate::driver) fn responses(&self, query: Query) -> impl Iterator<Item = Bytes> {
-        let answers = responses(&self.network, &self.runtime, &self.stop, self.each().collect(), query);
+    pub(in crate::driver) fn responses(&self, query: SyncRequest) -> impl Iterator<Item = Bytes> {
+        let answers = responses(&self.network, &self.runtime, &self.stop, self.by_speed().collect(), query);
         answers.filter_map(|(_, answer)| match answer? {
-            Answer::Here(bytes) => Some(bytes),
-            Answer::Pruned(_) | Answer::None => None,
+            SyncResponse::Here(bytes) => Some(bytes),
+            SyncResponse::Pruned(_) | SyncResponse::None => None,
         })
     }
 
@@ -106,7 +106,7 @@ impl Peers {
     /// Fetches the headers after block `below` up to `top`, under proof of work. `top.height` is the number of
     /// headers wanted.
     pub(in crate::driver) fn headers(&self, below: BlockHash, top: Tip) -> Option<Vec<Header>> {
-        self.each().find_map(|peer| {
+        self.by_speed().find_map(|peer| {
             let mut found: Vec<Header> = Vec::new();
             while (found.len() as u64) < top.height.0 {
                 let last = found.last().map_or(below, Header::hash);
@@ -114,7 +114,7 @@ impl Peers {
                 more.first().filter(|first| first.parent == last)?;
                 headers::extend(&mut found, top, more.into_iter());
             }
-            headers::reach(&found, top).then_some(found)
+            headers::end_at(&found, top).then_some(found)
         })
     }
 
@@ -127,7 +127,7 @@ impl Peers {
             let known = descending.len() as u64;
             let count = (wanted - known).min(HEADERS_AT_ONCE) as u32;
             let expected = descending.last().map_or(top.hash, |header| header.parent);
-            let query = Query::Headers { end: Height(top.height.0 - known), count };
+            let query = SyncRequest::Headers { end: Height(top.height.0 - known), count };
             descending.extend(self.responses(query).find_map(|bytes| read_headers(&bytes, count, expected))?);
         }
         descending.reverse();
@@ -136,19 +136,19 @@ impl Peers {
 }
 
 /// Downloads replacements for damaged blocks from peers, in ascending order of height.
-pub(super) struct Refetch<'a> {
-    peers: &'a Peers,
+pub(super) struct BlockRefetcher<'a> {
+    peers: &'a RepairClient,
     is_mined: bool,
     /// Under proof of work, the peers that have not failed a request yet.
-    left: Vec<PeerName>,
+    remaining_peers: Vec<PeerName>,
     /// The blocks from a peer's last response that the repair has not needed yet, by height.
     received: BTreeMap<Height, Bytes>,
 }
 
-impl<'a> Refetch<'a> {
-    pub(in crate::driver) fn new(peers: &'a Peers, genesis: &Genesis) -> Self {
+impl<'a> BlockRefetcher<'a> {
+    pub(in crate::driver) fn new(peers: &'a RepairClient, genesis: &Genesis) -> Self {
         let is_mined = !genesis.ordering.has_committee();
-        Self { peers, is_mined, left: peers.each().collect(), received: BTreeMap::new() }
+        Self { peers, is_mined, remaining_peers: peers.by_speed().collect(), received: BTreeMap::new() }
     }
 
     /// Fetches the headers of the blocks in a damaged log segment. This is needed when the segment's index
@@ -178,14 +178,14 @@ impl<'a> Refetch<'a> {
         }
         if self.is_mined {
             loop {
-                let peer = *self.left.last().filter(|_| !self.peers.stop.is_stopping())?;
+                let peer = *self.remaining_peers.last().filter(|_| !self.peers.stop.is_stopping())?;
                 if let Some(block) = self.body(peer, header.hash()).as_ref().and_then(read) {
                     return Some(block);
                 }
-                self.left.pop();
+                self.remaining_peers.pop();
             }
         }
-        self.peers.responses(Query::Blocks { first: height }).find_map(|response| {
+        self.peers.responses(SyncRequest::Blocks { first: height }).find_map(|response| {
             let blocks: Vec<Bytes> = codec::decode::<_, ANSWER_LIMIT>(&response).ok()?;
             let block = read(blocks.first()?)?;
             self.received = (height.0..).map(Height).zip(blocks).skip(1).collect();

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use synod_ledger::log::LogError;
 use synod_types::{B256, Commitment, Height};
 
-use crate::driver::chain::Chain;
-use crate::driver::committee::epoch::Epochs;
-use crate::driver::committee::proofs::certificates::Certificates;
-use crate::driver::committee::proofs::snapshot::{LINKS, Proof};
+use crate::driver::chain::SharedChain;
+use crate::driver::committee::epoch::StoredEpochs;
+use crate::driver::committee::proofs::certificates::CertificateStore;
+use crate::driver::committee::proofs::snapshot::{LINKS, SnapshotProof};
 use crate::driver::error::NodeError;
 use crate::driver::storage::disk::NodeDisk;
 
@@ -18,9 +18,9 @@ use crate::driver::storage::disk::NodeDisk;
 pub(in crate::driver) struct FinalityProofs {
     /// The node's data directory.
     pub(in crate::driver) folder: PathBuf,
-    pub(in crate::driver) chain: Arc<Chain>,
-    pub(in crate::driver) certificates: Certificates<NodeDisk>,
-    pub(in crate::driver) epochs: Epochs,
+    pub(in crate::driver) chain: Arc<SharedChain>,
+    pub(in crate::driver) certificates: CertificateStore<NodeDisk>,
+    pub(in crate::driver) epochs: StoredEpochs,
 }
 
 impl FinalityProofs {
@@ -37,7 +37,7 @@ impl FinalityProofs {
         }
         let headers = (block.height.0 + 1..=certified.0).map(|above| self.chain.header_at(Height(above)));
         Some(
-            Proof {
+            SnapshotProof {
                 ends: self.epochs.successions(epoch)?,
                 certificate,
                 headers: headers.collect::<Option<_>>()?,

@@ -10,17 +10,17 @@ use synod_ledger::Floor;
 use synod_types::Height;
 
 use super::snapshots::{HEADERS, SnapshotMaker};
-use crate::driver::storage::jobs::Failed;
+use crate::driver::storage::jobs::JobError;
 use crate::driver::storage::{floor, headers};
 
 impl SnapshotMaker {
-    pub(super) fn prune(&mut self) -> Result<(), Failed> {
+    pub(super) fn prune(&mut self) -> Result<(), JobError> {
         if !self.config.storage.prunes() && self.config.storage.keep_state.is_none() {
             return Ok(());
         }
         let allowed = floor::allowed(&self.config.storage, self.chain.blocks(), self.clock.wall());
         let reader = self.chain.reader().clone();
-        let usable = self.usable();
+        let usable = self.usable_snapshots();
         // A reorganisation cannot go below pruned blocks, and blocks with little work on top may yet be replaced.
         let limit = self.chain.firmly_settled_height().min(Height(reader.checkpoint().0.saturating_sub(1)));
         // Never prune beyond the second-newest verified snapshot, so that one damaged snapshot is survivable.
@@ -29,14 +29,14 @@ impl SnapshotMaker {
         // Raising the floor renames files, so raise it only in steps of at least a fiftieth of the retained
         // blocks.
         let step = |from: Height, to: Height| {
-            if to.0.saturating_sub(from.0) * 50 > self.above(to) { to } else { from }
+            if to.0.saturating_sub(from.0) * 50 > self.blocks_above(to) { to } else { from }
         };
         let blocks = step(self.floor.blocks, unwanted);
         let next = Floor { blocks, state: step(self.floor.state, allowed.state.min(limit)).max(blocks) };
         if self.base_snapshot(blocks).is_none() && self.tried_base.replace(blocks) != Some(blocks) {
             // Create a base snapshot at the new floor. If that fails, prune anyway, because pruning may be
             // the only way to free up space.
-            match self.make(blocks) {
+            match self.create_snapshot(blocks) {
                 Ok(()) => return Ok(()),
                 Err(error) => {
                     tracing::warn!(%error, "a lost index could not be rebuilt down to block {blocks}");
@@ -51,11 +51,11 @@ impl SnapshotMaker {
         reader.forget_below(next.blocks, next.state);
         let kept = Height(blocks.min(unwanted).min(reader.base()).0.saturating_sub(HEADERS));
         self.remove_below(kept.min(self.base_snapshot(blocks).unwrap_or(kept)))?;
-        self.thin_out()
+        self.remove_unneeded_snapshots()
     }
 
     /// Returns the number of blocks above `height`.
-    fn above(&self, height: Height) -> u64 {
+    fn blocks_above(&self, height: Height) -> u64 {
         self.chain.reader().head().height().0.saturating_sub(height.0)
     }
 
@@ -65,7 +65,7 @@ impl SnapshotMaker {
 
     /// Returns the heights of the snapshots that have been verified and whose blocks are on this node's best
     /// chain, in ascending order.
-    fn usable(&self) -> Vec<Height> {
+    fn usable_snapshots(&self) -> Vec<Height> {
         let is_best = |height: &Height| {
             self.snapshots
                 .manifest(*height)
@@ -80,11 +80,11 @@ impl SnapshotMaker {
     fn base_snapshot(&self, floor: Height) -> Option<Height> {
         let near = self.config.sync.snapshot_every.saturating_mul(2);
         let genesis = (self.log_base() == Height(0) && floor.0 <= near).then_some(Height(0));
-        let nearest = self.usable().into_iter().rfind(|height| *height <= floor);
-        nearest.filter(|height| floor.0 - height.0 <= near.max(self.above(floor) / 3)).or(genesis)
+        let nearest = self.usable_snapshots().into_iter().rfind(|height| *height <= floor);
+        nearest.filter(|height| floor.0 - height.0 <= near.max(self.blocks_above(floor) / 3)).or(genesis)
     }
 
-    fn remove_below(&self, kept: Height) -> Result<(), Failed> {
+    fn remove_below(&self, kept: Height) -> Result<(), JobError> {
         let blocks = self.chain.blocks();
         let before = self.log_base();
         let lows = blocks.sealed().map(|sealed| {
@@ -114,7 +114,7 @@ impl SnapshotMaker {
     /// - The snapshot at the start of the block log.
     /// - On a pruning node, one snapshot per quarter of the retained blocks, to rebuild from after further
     ///   pruning.
-    pub(super) fn thin_out(&self) -> Result<(), Failed> {
+    pub(super) fn remove_unneeded_snapshots(&self) -> Result<(), JobError> {
         let heights: Vec<Height> =
             self.snapshots.manifests().iter().map(|manifest| manifest.height()).collect();
         let floor = self.floor.blocks;
@@ -125,7 +125,7 @@ impl SnapshotMaker {
             let next = three[1];
             let is_needed_later = self.config.storage.prunes()
                 && height > floor
-                && below.is_none_or(|below| next.0 - below.0 > self.above(floor) / 4);
+                && below.is_none_or(|below| next.0 - below.0 > self.blocks_above(floor) / 4);
             let may_be_base =
                 height <= floor && base.is_none_or(|base| base <= height) && height > self.log_base();
             if is_needed_later || may_be_base || height == self.log_base() {

@@ -15,17 +15,17 @@ use synod_ledger::log::sealed::SealedSegments;
 use synod_ledger::snapshot::Snapshots;
 use synod_types::{Epoch, Height};
 
-use super::peers::Peers;
+use super::peers::RepairClient;
 use super::proofs::FinalityProofs;
-use super::segment::{Repaired, repair};
+use super::segment::{RepairOutcome, repair};
 use super::snapshots::SnapshotMaker;
 use crate::config::Config;
-use crate::driver::chain::Chain;
+use crate::driver::chain::SharedChain;
 use crate::driver::error::{NodeError, random};
-use crate::driver::shared::Shared;
-use crate::driver::stop::Stop;
+use crate::driver::shared::NodeHandles;
+use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::NodeDisk;
-use crate::driver::storage::jobs::{Failed, Job, ROUND_PAUSE};
+use crate::driver::storage::jobs::{BackgroundJob, JobError, ROUND_PAUSE};
 use crate::driver::storage::space;
 
 const PAUSE: Duration = Duration::from_millis(500);
@@ -42,7 +42,7 @@ const ENDS_PAUSE: Duration = Duration::from_secs(600);
 /// Starts the maintenance threads: `snapshots` (which also prunes), `scrubber` and `tables`.
 pub(in crate::driver) fn spawn(
     config: &Config,
-    shared: &Shared,
+    shared: &NodeHandles,
     snapshots: Arc<Snapshots<NodeDisk>>,
     committee: Option<FinalityProofs>,
 ) -> Result<[JoinHandle<()>; 3], NodeError> {
@@ -55,7 +55,7 @@ pub(in crate::driver) fn spawn(
         chain: Arc::clone(&chain),
         sealed: chain.blocks().sealed().expect("a node's block log seals its segments"),
         committee,
-        peers: Peers::new(&shared.network, &shared.peers, &stop),
+        peers: RepairClient::new(&shared.network, &shared.peers, &stop),
         next: first,
         checked: 0,
         check_at: Instant::now(),
@@ -73,7 +73,7 @@ pub(in crate::driver) fn spawn(
     ])
 }
 
-fn scrub_tables(chain: &Chain, first: usize, stop: &Stop) {
+fn scrub_tables(chain: &SharedChain, first: usize, stop: &StopHandle) {
     let reader = chain.reader();
     let mut scrub_at = Instant::now();
     let rebuild = || {
@@ -84,7 +84,7 @@ fn scrub_tables(chain: &Chain, first: usize, stop: &Stop) {
         Ok(())
     };
     let keep_running = |pause| {
-        chain.jobs.run(Job::TABLES, rebuild);
+        chain.jobs.run(BackgroundJob::TABLES, rebuild);
         stop.sleep(pause)
     };
     while keep_running(PAUSE) {
@@ -97,10 +97,10 @@ fn scrub_tables(chain: &Chain, first: usize, stop: &Stop) {
 
 struct Scrubber {
     config: Config,
-    chain: Arc<Chain>,
+    chain: Arc<SharedChain>,
     sealed: Arc<SealedSegments<NodeDisk>>,
     committee: Option<FinalityProofs>,
-    peers: Peers,
+    peers: RepairClient,
     /// The counter that selects the next log segment to scrub. `checked` counts the segments done in the
     /// current pass.
     next: u32,
@@ -110,29 +110,30 @@ struct Scrubber {
     /// The result of the last successful check that each past epoch's final certificate is stored: the epoch
     /// up to which it went, and its time.
     ends_checked: Option<(Epoch, Instant)>,
-    stop: Stop,
+    stop: StopHandle,
 }
 
 impl Scrubber {
     fn run(mut self) {
         let chain = Arc::clone(&self.chain);
         while self.stop.sleep(PAUSE) {
-            let compaction = chain.reader().wanted_room().map_or(Ok(()), |bytes| Err(space::lack(bytes)));
-            chain.jobs.note(Job::COMPACTION, compaction, Instant::now());
-            chain.jobs.run(Job::SEALING, || self.scrub().and(self.seal()));
+            let compaction =
+                chain.reader().wanted_room().map_or(Ok(()), |bytes| Err(space::shortage_error(bytes)));
+            chain.jobs.note(BackgroundJob::COMPACTION, compaction, Instant::now());
+            chain.jobs.run(BackgroundJob::SEALING, || self.scrub().and(self.seal()));
             self.damaged.extend(self.sealed.take_suspect());
-            chain.jobs.run(Job::SEGMENTS, || self.repair());
-            chain.jobs.run(Job::EPOCHS, || self.restore_ends());
+            chain.jobs.run(BackgroundJob::SEGMENTS, || self.repair());
+            chain.jobs.run(BackgroundJob::EPOCHS, || self.restore_ends());
         }
     }
 
-    fn seal(&self) -> Result<(), Failed> {
+    fn seal(&self) -> Result<(), JobError> {
         let outcome = loop {
             match self.sealed.seal_next() {
                 Ok(true) if !self.stop.is_stopping() => {}
                 Err(error @ LogError::Damaged { .. }) => {
                     tracing::error!(%error, "the end of the block log is damaged: the node restarts to truncate it");
-                    self.stop.again();
+                    self.stop.restart();
                     return Ok(());
                 }
                 outcome => break outcome,
@@ -147,7 +148,7 @@ impl Scrubber {
     }
 
     /// Checks the next segment of the block log and a part of the certificate log, if a check is due.
-    fn scrub(&mut self) -> Result<(), Failed> {
+    fn scrub(&mut self) -> Result<(), JobError> {
         let now = Instant::now();
         let floor = self.sealed.floor().segment;
         if now < self.check_at {
@@ -164,7 +165,7 @@ impl Scrubber {
         Ok(self.committee.iter().try_for_each(|committee| committee.check(self.next, count))?)
     }
 
-    fn repair(&mut self) -> Result<(), Failed> {
+    fn repair(&mut self) -> Result<(), JobError> {
         let mut result = Ok(());
         for segment in self.damaged.clone().into_iter().take_while(|_| !self.stop.is_stopping()) {
             match repair(
@@ -174,15 +175,15 @@ impl Scrubber {
                 segment,
                 &self.peers,
             ) {
-                Ok(Repaired::InPlace) => drop(self.damaged.remove(&segment)),
-                Ok(Repaired::InCopy) => self.stop.again(),
+                Ok(RepairOutcome::InPlace) => drop(self.damaged.remove(&segment)),
+                Ok(RepairOutcome::InCopy) => self.stop.restart(),
                 Err(error) => result = Err(error),
             }
         }
         result
     }
 
-    fn restore_ends(&mut self) -> Result<(), Failed> {
+    fn restore_ends(&mut self) -> Result<(), JobError> {
         let Some(committee) = &self.committee else { return Ok(()) };
         let epoch = committee.settled_epoch();
         if self.ends_checked.is_none_or(|(checked, at)| checked != epoch || at.elapsed() > ENDS_PAUSE) {

@@ -13,15 +13,15 @@ use synod_ledger::log::LogError;
 use synod_ledger::log::blocks::{Fetched, Tip, begin_copy, repair_segment};
 use synod_types::{Genesis, Height};
 
-use super::peers::{Peers, Refetch};
+use super::peers::{BlockRefetcher, RepairClient};
 use crate::config::Config;
 use crate::driver::storage::block_log::{BLOCKS, SharedBlocks};
 use crate::driver::storage::disk::{NodeDisk, rename_durably};
-use crate::driver::storage::jobs::Failed;
+use crate::driver::storage::jobs::JobError;
 use crate::driver::storage::log_copy::{REPAIRED, catch_up, not_sent, open, share_below};
 use crate::driver::storage::space;
 
-pub(in crate::driver) enum Repaired {
+pub(in crate::driver) enum RepairOutcome {
     InPlace,
     /// The segment could not be repaired in place, so a repaired copy of the block log was written. The log
     /// must be reopened to switch to the copy.
@@ -34,19 +34,19 @@ pub(in crate::driver) fn repair(
     genesis: &Genesis,
     blocks: &SharedBlocks<NodeDisk>,
     segment: u32,
-    peers: &Peers,
-) -> Result<Repaired, Failed> {
+    peers: &RepairClient,
+) -> Result<RepairOutcome, JobError> {
     let sealed = blocks.sealed().expect("a node's block log seals its segments");
     let Some(summary) = sealed.summary(segment).filter(|_| segment >= sealed.floor().segment) else {
-        return Ok(Repaired::InPlace);
+        return Ok(RepairOutcome::InPlace);
     };
     // If the segment itself is intact, at most its derived table needs to be replaced.
     if let Ok(table) = sealed.check(&summary) {
         table.iter().try_for_each(|table| sealed.replace_table(&summary, table))?;
-        return Ok(Repaired::InPlace);
+        return Ok(RepairOutcome::InPlace);
     }
-    space::ask_for(&config.folder, summary.bytes.into())?;
-    let mut refetch = Refetch::new(peers, genesis);
+    space::ensure_free(&config.folder, summary.bytes.into())?;
+    let mut refetch = BlockRefetcher::new(peers, genesis);
     let mut has_left = false;
     let mut wanted = Height(0);
     let repaired = repair_segment(&sealed, &summary, &mut |height, head| {
@@ -59,7 +59,7 @@ pub(in crate::driver) fn repair(
     let lost_headers = match repaired {
         Ok(true) => {
             tracing::warn!(segment, "an old segment was damaged, and was fetched again");
-            return Ok(Repaired::InPlace);
+            return Ok(RepairOutcome::InPlace);
         }
         Ok(false) if !has_left => return Err(not_sent(wanted)),
         Ok(false) | Err(LogError::WrongRepair { .. }) => BTreeMap::new(),
@@ -69,15 +69,15 @@ pub(in crate::driver) fn repair(
         Err(error) => return Err(error.into()),
     };
     // The copy continues from the previous segment, which must therefore be intact.
-    if segment > 0 && matches!(repair(config, genesis, blocks, segment - 1, peers)?, Repaired::InCopy) {
-        return Ok(Repaired::InCopy);
+    if segment > 0 && matches!(repair(config, genesis, blocks, segment - 1, peers)?, RepairOutcome::InCopy) {
+        return Ok(RepairOutcome::InCopy);
     }
     let mut fetch = |height| {
         let header =
             blocks.header_at(height).ok().flatten().or_else(|| lost_headers.get(&height).copied())?;
         refetch.block(height, &header)
     };
-    space::ask_for(
+    space::ensure_free(
         &config.folder,
         u64::from(sealed.boundary().segment - segment + 4) * u64::from(summary.bytes),
     )?;
@@ -90,5 +90,5 @@ pub(in crate::driver) fn repair(
         segment,
         "an old segment was damaged: the chain was copied to a new log, without reverted blocks"
     );
-    Ok(Repaired::InCopy)
+    Ok(RepairOutcome::InCopy)
 }

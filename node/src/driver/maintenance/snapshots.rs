@@ -17,13 +17,13 @@ use synod_types::{Genesis, Height};
 
 use super::proofs::FinalityProofs;
 use crate::config::Config;
-use crate::driver::chain::Chain;
+use crate::driver::chain::SharedChain;
 use crate::driver::clock::Clock;
-use crate::driver::committee::proofs::snapshot::Proof;
-use crate::driver::shared::Shared;
-use crate::driver::stop::Stop;
+use crate::driver::committee::proofs::snapshot::SnapshotProof;
+use crate::driver::shared::NodeHandles;
+use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::NodeDisk;
-use crate::driver::storage::jobs::{Failed, Job, ROUND_PAUSE};
+use crate::driver::storage::jobs::{BackgroundJob, JobError, ROUND_PAUSE};
 use crate::driver::storage::{floor, space};
 
 /// The number of headers stored with a snapshot, because contracts in later blocks may read their hashes.
@@ -47,17 +47,17 @@ pub(in crate::driver) struct SnapshotMaker {
     /// daily, so that all snapshots are checked again.
     pub(super) verified: BTreeSet<Height>,
     /// The heights of the damaged snapshots that the last attempt failed to recreate.
-    unmended: BTreeSet<Height>,
-    pub(in crate::driver) chain: Arc<Chain>,
+    unrepaired: BTreeSet<Height>,
+    pub(in crate::driver) chain: Arc<SharedChain>,
     pub(super) committee: Option<FinalityProofs>,
     pub(super) clock: Clock,
-    pub(in crate::driver) stop: Stop,
+    pub(in crate::driver) stop: StopHandle,
 }
 
 impl SnapshotMaker {
     pub(in crate::driver) fn new(
         config: &Config,
-        shared: &Shared,
+        shared: &NodeHandles,
         snapshots: Arc<Snapshots<NodeDisk>>,
         committee: Option<FinalityProofs>,
     ) -> Self {
@@ -67,7 +67,7 @@ impl SnapshotMaker {
             tried_base: None,
             snapshots,
             verified: BTreeSet::new(),
-            unmended: BTreeSet::new(),
+            unrepaired: BTreeSet::new(),
             chain: Arc::clone(&shared.chain),
             committee,
             clock: shared.clock,
@@ -83,19 +83,21 @@ impl SnapshotMaker {
                 round = Instant::now();
                 self.verified = BTreeSet::new();
             }
-            chain.jobs.run(Job::SNAPSHOTS, || self.remove_reverted().and(self.make_due()).and(self.scrub()));
+            chain.jobs.run(BackgroundJob::SNAPSHOTS, || {
+                self.remove_reverted().and(self.create_due_snapshot()).and(self.scrub())
+            });
             // A damaged snapshot may need free space, so pruning does not wait for its repair.
-            let is_tried = |height| self.verified.contains(&height) || self.unmended.contains(&height);
+            let is_tried = |height| self.verified.contains(&height) || self.unrepaired.contains(&height);
             let is_checked = self.snapshots.manifests().iter().all(|one| is_tried(one.height()));
             if is_checked {
-                chain.jobs.run(Job::PRUNING, || self.prune());
+                chain.jobs.run(BackgroundJob::PRUNING, || self.prune());
             }
         }
     }
 
     /// Removes the snapshots of blocks that a reorganisation has reverted. Such a snapshot is useless, and would
     /// delay the next one until the new branch has passed it.
-    fn remove_reverted(&mut self) -> Result<(), Failed> {
+    fn remove_reverted(&mut self) -> Result<(), JobError> {
         if self.committee.is_some() {
             return Ok(());
         }
@@ -118,31 +120,32 @@ impl SnapshotMaker {
         Ok(())
     }
 
-    fn make_due(&self) -> Result<(), Failed> {
+    fn create_due_snapshot(&self) -> Result<(), JobError> {
         let done = self.snapshots.newest().map_or(Height(0), |newest| newest.height());
-        let Some(due) = self.due(done) else { return Ok(()) };
+        let Some(due) = self.due_height(done) else { return Ok(()) };
         let settled = self.chain.settled_height();
         if self.committee.as_ref().is_some_and(|committee| committee.is_too_early_for(due)) {
             return Ok(());
         }
         // Fall back to the last settled block, because the due block may end an epoch, or its state may
         // already be pruned.
-        self.make(due).or_else(|error| if settled > due { self.make(settled) } else { Err(error) })?;
-        self.thin_out()
+        self.create_snapshot(due)
+            .or_else(|error| if settled > due { self.create_snapshot(settled) } else { Err(error) })?;
+        self.remove_unneeded_snapshots()
     }
 
     /// Verifies the snapshots that have not been checked yet. A damaged snapshot is recreated from historical
     /// state, or else removed.
-    fn scrub(&mut self) -> Result<(), Failed> {
+    fn scrub(&mut self) -> Result<(), JobError> {
         self.verified.retain(|height| self.snapshots.manifest(*height).is_some());
         let mut outcome = Ok(());
-        self.unmended.clear();
+        self.unrepaired.clear();
         for manifest in self.snapshots.manifests() {
             let height = manifest.height();
             if self.verified.contains(&height) || self.stop.is_stopping() {
                 continue;
             }
-            let Some(problem) = damage(
+            let Some(problem) = find_damage(
                 &self.snapshots,
                 &manifest,
                 self.chain.reader().genesis(),
@@ -153,14 +156,14 @@ impl SnapshotMaker {
                 continue;
             };
             tracing::warn!(%problem, "a snapshot is damaged");
-            let Err(error) = self.make(height) else { continue };
+            let Err(error) = self.create_snapshot(height) else { continue };
             // Keep the snapshot if its state may be intact, or if the log begins at it, since it then holds
             // the headers below the log.
             let is_base = self.chain.blocks().base_height() == Some(height);
             if matches!(self.snapshots.verify(height), Ok(()) | Err(SnapshotError::Disk(_)))
                 || (is_base && height >= self.chain.reader().state_base())
             {
-                self.unmended.insert(height);
+                self.unrepaired.insert(height);
                 outcome = Err(error);
             } else {
                 self.snapshots.remove(height)?;
@@ -170,7 +173,7 @@ impl SnapshotMaker {
     }
 
     /// Returns the height of the settled block at which the next snapshot is due, if any.
-    fn due(&self, done: Height) -> Option<Height> {
+    fn due_height(&self, done: Height) -> Option<Height> {
         let every = self.config.sync.snapshot_every;
         let settled = self.chain.settled_height();
         let regular = Height(settled.0.checked_div(every)? * every);
@@ -184,10 +187,10 @@ impl SnapshotMaker {
     }
 
     /// Creates a snapshot of the state at `height`, which must not have been pruned.
-    pub(in crate::driver) fn make(&self, height: Height) -> Result<(), Failed> {
+    pub(in crate::driver) fn create_snapshot(&self, height: Height) -> Result<(), JobError> {
         let reader = self.chain.reader();
         let begun = Instant::now();
-        space::ask_for(&self.config.folder, 2 * reader.state_bytes())?;
+        space::ensure_free(&self.config.folder, 2 * reader.state_bytes())?;
         let block = reader.state_at(height)?;
         let proof =
             self.committee.as_ref().map_or(Some(Vec::new()), |committee| committee.proof(&block.commitment));
@@ -235,7 +238,7 @@ impl SnapshotMaker {
 /// takes much longer. `state_base` is the oldest height whose state the node keeps. The proof of an older
 /// snapshot is not checked, because that snapshot could not be recreated and is used only to rebuild the
 /// local index.
-pub(in crate::driver) fn damage<D: Disk>(
+pub(in crate::driver) fn find_damage<D: Disk>(
     snapshots: &Snapshots<D>,
     manifest: &Manifest,
     genesis: &Genesis,
@@ -244,7 +247,7 @@ pub(in crate::driver) fn damage<D: Disk>(
 ) -> Option<String> {
     let height = manifest.height();
     let is_proven = || {
-        let proof = snapshots.proof(height).ok().and_then(|bytes| Proof::from_bytes(&bytes));
+        let proof = snapshots.proof(height).ok().and_then(|bytes| SnapshotProof::from_bytes(&bytes));
         proof.is_some_and(|proof| proof.proves(genesis, height, manifest.hash()))
     };
     let hashes =

@@ -14,16 +14,16 @@ use synod_types::{Address, Block, BlockHash, Height, Position, UnixMillis};
 use tokio::sync::{oneshot, watch};
 
 use super::reorganisations::Reorganisations;
-use super::templates::{Templates, pays};
+use super::templates::{Templates, miner_payout};
 use super::time::chain_ahead;
-use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
+use crate::driver::execution::{ExecutionError, LedgerContext, LedgerWorker};
 use crate::driver::views;
 use crate::mempool::BlockCapacity;
 use crate::rpc::TemplateBase;
 use crate::rpc::types::TemplateView;
 
 /// A task for the ledger's thread under proof of work.
-pub(in crate::driver) enum Task {
+pub(in crate::driver) enum MiningTask {
     /// Executes a block and appends it to the chain. The consensus thread receives `Executed` once the block
     /// is durable, or `Refused` if it is invalid.
     Append {
@@ -46,7 +46,7 @@ pub(in crate::driver) enum Task {
 }
 
 /// Executes blocks and builds mining templates on the ledger's thread, under proof of work.
-pub(in crate::driver) struct Mining {
+pub(in crate::driver) struct MiningExecutor {
     /// Publishes the parent block and target for new mining templates.
     pub(in crate::driver) base: watch::Sender<Option<TemplateBase>>,
     /// The templates issued to external miners.
@@ -58,24 +58,24 @@ pub(in crate::driver) struct Mining {
 
 type MiningContext = LedgerContext<ProofOfWork>;
 
-impl Worker for Mining {
+impl LedgerWorker for MiningExecutor {
     type Protocol = ProofOfWork;
-    type Task = Task;
+    type Task = MiningTask;
 
-    fn carry_out(&mut self, task: Task, context: &mut MiningContext) -> Result<(), ExecutionError> {
+    fn carry_out(&mut self, task: MiningTask, context: &mut MiningContext) -> Result<(), ExecutionError> {
         match task {
-            Task::Append { position, body } => {
+            MiningTask::Append { position, body } => {
                 self.reorganisations.save();
                 append(position, &body, self.own_reward_account(context), context)
             }
-            Task::Rewind { to } => rewind(to, &self.reorganisations, context),
-            Task::Load { block_hash } => load(block_hash, context),
-            Task::Job(job) => {
+            MiningTask::Rewind { to } => rewind(to, &self.reorganisations, context),
+            MiningTask::Load { block_hash } => load(block_hash, context),
+            MiningTask::Job(job) => {
                 context.commit()?;
                 self.start(job, context);
                 Ok(())
             }
-            Task::Template { reward_to, reply } => {
+            MiningTask::Template { reward_to, reply } => {
                 context.commit()?;
                 // The miner may have disconnected.
                 let _ = reply.send(self.template_for(reward_to, context));
@@ -93,14 +93,14 @@ fn append(
     context: &mut MiningContext,
 ) -> Result<(), ExecutionError> {
     let block = Block::from_bytes(body).map_err(ExecutionError::InvalidBlock)?;
-    let checked = context.checked(block.transactions.clone());
+    let checked = context.verify_signatures(block.transactions.clone());
     match context.ledger.append(&block, &checked) {
         Ok(executed) => {
-            context.appended(&executed, Some(position));
+            context.note_appended(&executed, Some(position));
             if own_account == Some(block.commitment.fee_recipient) {
                 let height = block.height();
                 let reward = context.ledger.rules().pow.reward_at(height.0);
-                let earned = format_syn(pays(reward, block.commitment.base_fee, &executed.receipts));
+                let earned = format_syn(miner_payout(reward, block.commitment.base_fee, &executed.receipts));
                 tracing::info!("mined block {height}: the reward is {earned} SYN");
             }
             Ok(())
@@ -115,7 +115,7 @@ fn append(
             let block_hash = block.hash();
             let reason = refusal.to_string();
             tracing::warn!(block = %block_hash, %reason, "block rejected");
-            context.answer(Input::Refused { block_hash, reason });
+            context.send_result(Input::Refused { block_hash, reason });
             Ok(())
         }
         Err(error @ AppendError::History(_)) => Err(error.into()),
@@ -133,14 +133,14 @@ fn rewind(
     reorganisations.note_dropped(&rewound.blocks, &context.ledger.rules().pow, settled, context.clock.wall());
     let height = context.ledger.head().height();
     tracing::info!(%to, %height, blocks = rewound.blocks.len(), replayed = rewound.replayed, "rewound");
-    context.chain.recent.lost(rewound.blocks.iter().map(views::summary), context.clock.wall());
+    context.chain.recent.note_reverted(rewound.blocks.iter().map(views::summary), context.clock.wall());
     // Collect the reverted transactions, oldest block first, so that they can return to the mempool.
     let mut reverted = Vec::new();
     for block in rewound.blocks.into_iter().rev() {
         let verdicts = context.intake.signatures.verify(block.transactions);
         reverted.extend(verdicts.into_iter().filter_map(Result::ok));
     }
-    context.rewound(height, reverted);
+    context.note_rewound(height, reverted);
     Ok(())
 }
 
@@ -153,11 +153,11 @@ fn load(block_hash: BlockHash, context: &MiningContext) -> Result<(), ExecutionE
         block => block?,
     };
     let body = block.map(|block| Bytes::from(block.to_bytes()));
-    context.answer(Input::Loaded { block_hash, body });
+    context.send_result(Input::Loaded { block_hash, body });
     Ok(())
 }
 
-impl Mining {
+impl MiningExecutor {
     /// Returns the built-in miner's account if that miner is working on the current tip. The account's old
     /// rewards, which a download of the chain passes, are therefore not logged.
     fn own_reward_account(&self, context: &MiningContext) -> Option<Address> {
@@ -172,7 +172,7 @@ impl Mining {
             && let Some((block, _)) = build(&base, reward_to, context)
         {
             self.reorganisations.note_miner(reward_to);
-            context.answer(Input::Done(Outcome::Assembled(Body::from_block(&block))));
+            context.send_result(Input::Done(Outcome::Assembled(Body::from_block(&block))));
         }
         self.base.send_replace(Some(base));
     }
@@ -182,7 +182,7 @@ impl Mining {
         let (block, receipts) = build(&base, reward_to, context)?;
         self.reorganisations.note_miner(reward_to);
         let reward = context.ledger.rules().pow.reward_at(base.height.0);
-        let pays = pays(reward, block.commitment.base_fee, &receipts);
+        let pays = miner_payout(reward, block.commitment.base_fee, &receipts);
         let mut templates = self.templates.lock().unwrap_or_else(PoisonError::into_inner);
         Some(templates.issue(&base, block, pays, context.clock.wall()))
     }

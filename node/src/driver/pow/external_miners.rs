@@ -13,10 +13,10 @@ const BETWEEN_POLLS: Duration = Duration::from_secs(3);
 
 /// The recent template requests of external miners.
 #[derive(Default)]
-pub(in crate::driver) struct ExternalMiners(Mutex<Activity>);
+pub(in crate::driver) struct ExternalMiners(Mutex<MinerActivity>);
 
 #[derive(Default)]
-struct Activity {
+struct MinerActivity {
     open_polls: usize,
     active_until: Option<Instant>,
 }
@@ -39,7 +39,7 @@ impl ExternalMiners {
         activity.open_polls > 0 || activity.active_until.is_some_and(|until| now < until)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Activity> {
+    fn lock(&self) -> MutexGuard<'_, MinerActivity> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -22,14 +22,14 @@ const PAUSE: Duration = Duration::from_millis(500);
 const CLOCK_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Clone)]
-pub(in crate::driver) struct Measurements {
+pub(in crate::driver) struct PeerMeasurer {
     pub(in crate::driver) network: Network,
     pub(in crate::driver) peers: PeerTable,
     pub(in crate::driver) clock: Clock,
     pub(in crate::driver) ordering: Sender<Input<ProofOfWork>>,
 }
 
-impl Measurements {
+impl PeerMeasurer {
     /// Reports measurements to the consensus thread until the future is dropped.
     pub(in crate::driver) async fn run(self) {
         let mut clock_requests: BTreeMap<Peer, Instant> = BTreeMap::new();

@@ -54,7 +54,7 @@ impl OpenTemplate {
 }
 
 /// The current mining job, shared with the threads that report solutions.
-type Current = Arc<Mutex<Option<(JobId, Arc<OpenTemplate>)>>>;
+type CurrentJob = Arc<Mutex<Option<(JobId, Arc<OpenTemplate>)>>>;
 
 /// The built-in miner's statistics, for the status and metrics.
 #[derive(Debug, Clone, PartialEq)]
@@ -70,7 +70,7 @@ pub(super) struct MinerFigures {
 /// The node's built-in miner and its current job.
 pub(in crate::driver) struct OwnMiner {
     miner: Miner,
-    current: Current,
+    current: CurrentJob,
     found: Arc<AtomicU64>,
     next_job: AtomicU64,
     /// This node's first extra nonce. It differs between nodes, so that those with the same reward address do
@@ -90,14 +90,14 @@ impl OwnMiner {
         let polite = priority.is_idle();
         let settings =
             Settings { kernel: Kernel::best(), threads: threads.max(1), polite, share: Share::FULL };
-        let current: Current = Arc::default();
+        let current: CurrentJob = Arc::default();
         let found = Arc::new(AtomicU64::new(0));
         let reported = current.clone();
         let counted = found.clone();
         let miner = Miner::start(settings, move |report| match report {
             Report::Solved(solution) => {
                 counted.fetch_add(1, Atomic::Relaxed);
-                hand_in(&reported, &solution, &ordering);
+                submit_solution(&reported, &solution, &ordering);
             }
             Report::Exhausted(_) => {
                 tracing::warn!(
@@ -151,7 +151,7 @@ impl OwnMiner {
     }
 
     /// Returns true if all mining threads are still running.
-    pub(super) fn is_whole(&self) -> bool {
+    pub(super) fn are_threads_running(&self) -> bool {
         self.miner.live_threads() == self.miner.settings().threads
     }
 
@@ -166,7 +166,7 @@ pub(super) fn difficulty(bits: u32) -> U256 {
     Target::from_compact(bits).map_or(U256::ZERO, |target| target.work().0)
 }
 
-fn hand_in(current: &Current, solution: &Solution, ordering: &Sender<Input<ProofOfWork>>) {
+fn submit_solution(current: &CurrentJob, solution: &Solution, ordering: &Sender<Input<ProofOfWork>>) {
     let template = match &*current.lock().unwrap_or_else(PoisonError::into_inner) {
         Some((id, template)) if *id == solution.job => template.clone(),
         // The tip moved before this solution was found.

@@ -10,19 +10,19 @@ use synod_consensus_core::pow::{Event, Job, ProofOfWork};
 use synod_ledger::Prefetcher;
 use synod_types::Block;
 
-use super::execution::Task;
+use super::execution::MiningTask;
 use super::miner::OwnMiner;
-use super::wire::{TipBits, Writer};
-use crate::driver::execution::Command;
+use super::wire::{PowSender, TipBits};
+use crate::driver::execution::LedgerCommand;
 use crate::driver::ordering::Outlet;
-use crate::driver::storage::lost_blocks::LostWork;
+use crate::driver::storage::lost_blocks::MiningPause;
 
 /// Performs the effects that the proof-of-work protocol requests.
 pub(in crate::driver) struct PowOutlet {
     /// Sends protocol messages to peers.
-    pub(in crate::driver) writer: Writer,
+    pub(in crate::driver) writer: PowSender,
     /// Sends commands to the ledger's thread.
-    pub(in crate::driver) commands: Sender<Command<Task>>,
+    pub(in crate::driver) commands: Sender<LedgerCommand<MiningTask>>,
     /// Loads the state of the blocks that wait for the ledger's thread.
     pub(in crate::driver) prefetcher: Prefetcher,
     /// The built-in miner, if mining is enabled.
@@ -31,18 +31,18 @@ pub(in crate::driver) struct PowOutlet {
     pub(in crate::driver) tip_bits: TipBits,
     /// Set while the node is waiting to recover blocks that it lost from its disk. Mining is paused in the
     /// meantime.
-    pub(in crate::driver) lost_work: Option<LostWork>,
+    pub(in crate::driver) lost_work: Option<MiningPause>,
 }
 
 impl PowOutlet {
     /// Queues a task for the ledger's thread. If the queue is full, returns the consensus action (effect)
     /// that requested the task, so that the caller can retry it.
-    fn ask(
+    fn queue_ledger_task(
         &self,
-        task: Task,
+        task: MiningTask,
         effect: impl FnOnce() -> Effect<ProofOfWork>,
     ) -> Result<(), Box<Effect<ProofOfWork>>> {
-        match self.commands.try_send(Command::Task(task)) {
+        match self.commands.try_send(LedgerCommand::Task(task)) {
             Ok(()) => Ok(()),
             Err(TrySendError::Full(_)) => Err(Box::new(effect())),
             // The ledger's thread has ended, so the node is stopping, and the effect no longer matters.
@@ -57,8 +57,8 @@ impl Outlet<ProofOfWork> for PowOutlet {
             Effect::Send { to, message } => self.writer.send(to, &message),
             Effect::Broadcast(message) => self.writer.broadcast(&message),
             Effect::Append { position, block_hash, body, digest, settled } => {
-                let task = Task::Append { position, body: body.clone() };
-                self.ask(task, || Effect::Append {
+                let task = MiningTask::Append { position, body: body.clone() };
+                self.queue_ledger_task(task, || Effect::Append {
                     position,
                     block_hash,
                     body: body.clone(),
@@ -68,10 +68,14 @@ impl Outlet<ProofOfWork> for PowOutlet {
                 self.prefetcher.hint_block(&body);
             }
             Effect::Rewind { to, block_hash } => {
-                return self.ask(Task::Rewind { to: block_hash }, || Effect::Rewind { to, block_hash });
+                return self.queue_ledger_task(MiningTask::Rewind { to: block_hash }, || Effect::Rewind {
+                    to,
+                    block_hash,
+                });
             }
             Effect::Load { block_hash } => {
-                return self.ask(Task::Load { block_hash }, || Effect::Load { block_hash });
+                return self
+                    .queue_ledger_task(MiningTask::Load { block_hash }, || Effect::Load { block_hash });
             }
             Effect::Start(Job::Search { template }) => self.search(&template),
             Effect::Start(job) => {
@@ -83,7 +87,7 @@ impl Outlet<ProofOfWork> for PowOutlet {
                         return Ok(());
                     }
                 }
-                return self.ask(Task::Job(job.clone()), || Effect::Start(job));
+                return self.queue_ledger_task(MiningTask::Job(job.clone()), || Effect::Start(job));
             }
             Effect::Cancel => {
                 if let Some(miner) = &self.miner {
@@ -91,7 +95,7 @@ impl Outlet<ProofOfWork> for PowOutlet {
                 }
             }
             Effect::Accuse { peer, fault } => self.writer.accuse(peer, &fault),
-            Effect::Tell(event) => self.tell(&event),
+            Effect::Tell(event) => self.handle_event(&event),
         }
         Ok(())
     }
@@ -106,7 +110,7 @@ impl PowOutlet {
         }
     }
 
-    fn tell(&self, event: &Event) {
+    fn handle_event(&self, event: &Event) {
         match event {
             Event::Reorganised { fork, fork_height, depth } => {
                 tracing::info!(%fork, height = %fork_height, depth, "reorganisation: the chain switched to a \

@@ -24,11 +24,11 @@ const REPORTED_MS: u64 = 24 * 60 * 60 * 1_000;
 /// A persistent record of recent reorganisations. Only the ledger's thread writes its file.
 pub(in crate::driver) struct Reorganisations {
     path: PathBuf,
-    state: Mutex<State>,
+    state: Mutex<ReorganisationHistory>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
-struct State {
+struct ReorganisationHistory {
     /// The accounts that mine through this node, the most recent first.
     miners: Vec<Address>,
     /// The recorded reorganisations, newest first.
@@ -122,12 +122,12 @@ impl Reorganisations {
         self.state().settled_reversals
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, ReorganisationHistory> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl State {
+impl ReorganisationHistory {
     fn insert(&mut self, record: ReorganisationView) {
         self.records.retain(|old| is_recent(old, record.time) && old.first_block != record.first_block);
         if self.records.len() >= RECORD_LIMIT {

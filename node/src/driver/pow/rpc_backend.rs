@@ -9,16 +9,16 @@ use synod_consensus_core::pow::{Outcome, ProofOfWork};
 use synod_types::{Address, Height, U256, UnixMillis};
 use tokio::sync::{oneshot, watch};
 
-use super::execution::Task;
+use super::execution::MiningTask;
 use super::external_miners::ExternalMiners;
 use super::miner::{OwnMiner, difficulty};
 use super::reorganisations::Reorganisations;
 use super::templates::{Templates, refusal};
 use super::time::chain_ahead;
-use crate::driver::chain::Chain;
+use crate::driver::chain::SharedChain;
 use crate::driver::clock::Clock;
-use crate::driver::execution::Command;
-use crate::driver::guard::Guard;
+use crate::driver::execution::LedgerCommand;
+use crate::driver::supervisor::Supervisor;
 use crate::rpc::TemplateBase;
 use crate::rpc::types::{
     ErrorCode, MiningView, Refusal, ReorganisationView, SolveOutcome, SolveView, TemplateView,
@@ -32,14 +32,14 @@ const LONG_POLL: Duration = Duration::from_secs(30);
 const NEW_TIP: Duration = Duration::from_millis(1_500);
 /// How long the RPC handler for a miner's solution waits for the block to be appended to the chain. This must
 /// be below the 10 s request timeout of `synod mine`.
-const TAKING: Duration = Duration::from_secs(8);
+const APPEND_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// The mining-specific part of the RPC backend.
 pub(in crate::driver) struct MiningBackend {
     /// Sends solved blocks to the consensus thread.
     pub(in crate::driver) answers: Sender<Input<ProofOfWork>>,
     /// Sends commands to the ledger's thread.
-    pub(in crate::driver) commands: Sender<Command<Task>>,
+    pub(in crate::driver) commands: Sender<LedgerCommand<MiningTask>>,
     /// The parent block and target for new mining templates.
     pub(in crate::driver) base: watch::Receiver<Option<TemplateBase>>,
     /// The templates issued to external miners.
@@ -54,7 +54,7 @@ impl MiningBackend {
     /// until that template is outdated.
     pub(in crate::driver) async fn template(
         &self,
-        chain: &Chain,
+        chain: &SharedChain,
         clock: Clock,
         reward_to: Address,
         wait_for_change_of: Option<String>,
@@ -91,9 +91,9 @@ impl MiningBackend {
 
     async fn build(&self, reward_to: Address) -> Result<Option<TemplateView>, Refusal> {
         let (reply, answer) = oneshot::channel();
-        self.commands.try_send(Command::Task(Task::Template { reward_to, reply })).map_err(|_| {
-            Refusal::new(ErrorCode::Busy, "the ledger is busy").hint("try again in a few seconds")
-        })?;
+        self.commands.try_send(LedgerCommand::Task(MiningTask::Template { reward_to, reply })).map_err(
+            |_| Refusal::new(ErrorCode::Busy, "the ledger is busy").hint("try again in a few seconds"),
+        )?;
         Ok(answer.await.ok().flatten())
     }
 
@@ -101,7 +101,7 @@ impl MiningBackend {
     /// consensus thread. The solution is reported as accepted only once the block is on the best chain.
     pub(in crate::driver) async fn solve(
         &self,
-        chain: &Chain,
+        chain: &SharedChain,
         template_id: &str,
         numbers: (u64, u32, u32),
         now: UnixMillis,
@@ -112,18 +112,21 @@ impl MiningBackend {
         let stale = |reason| Ok(refusal(SolveOutcome::Stale, Some((hash, height)), reason));
         let limit = chain.reader().genesis().pow.future_limit_seconds;
         if u64::from(numbers.1) > now.seconds() + u64::from(limit) {
-            self.templates().take_back(template_id, numbers);
+            self.templates().undo_solution(template_id, numbers);
             return stale("the node's clock was set back, so the template's time is in the future");
         }
         if self.answers.try_send(Input::Done(Outcome::Solved(body))).is_err() {
-            self.templates().take_back(template_id, numbers);
+            self.templates().undo_solution(template_id, numbers);
             return Err(Refusal::new(
                 ErrorCode::Busy,
                 "the node is too busy to accept a block: send the solution again",
             ));
         }
         let mut tips = chain.tips();
-        if tokio::time::timeout(TAKING, tips.wait_for(|tips| tips.head.height >= height)).await.is_err() {
+        if tokio::time::timeout(APPEND_TIMEOUT, tips.wait_for(|tips| tips.head.height >= height))
+            .await
+            .is_err()
+        {
             return Err(Refusal::new(ErrorCode::Busy, "the block has not been added to the chain yet")
                 .hint("run `synod doctor` to find out why"));
         }
@@ -166,7 +169,7 @@ impl MiningBackend {
     /// Returns the recent reorganisations, omitting those whose blocks have since returned to the best chain.
     pub(in crate::driver) fn recent_reorganisations(
         &self,
-        chain: &Chain,
+        chain: &SharedChain,
         now: UnixMillis,
     ) -> Vec<ReorganisationView> {
         let mut records = self.reorganisations.recent(now);
@@ -177,9 +180,9 @@ impl MiningBackend {
     }
 
     /// Registers the built-in miner with the supervisor, so that the node stops if a mining thread dies.
-    pub(in crate::driver) fn guard(&self, guard: &mut Guard) {
+    pub(in crate::driver) fn supervise(&self, supervisor: &mut Supervisor) {
         if let Some(miner) = self.miner.clone() {
-            guard.other("the miner", move || miner.is_whole());
+            supervisor.add_component("the miner", move || miner.are_threads_running());
         }
     }
 

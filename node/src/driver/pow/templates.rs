@@ -24,7 +24,7 @@ const SETTLING_MS: u64 = 10_000;
 /// milliseconds.
 const LIFE_MS: u64 = 15_000;
 
-struct Issued {
+struct IssuedTemplate {
     id: String,
     template: OpenTemplate,
     solved: BTreeSet<(u64, u32, u32)>,
@@ -33,11 +33,11 @@ struct Issued {
 /// The mining templates issued to external miners.
 #[derive(Default)]
 pub(in crate::driver) struct Templates {
-    issued: VecDeque<Issued>,
+    issued: VecDeque<IssuedTemplate>,
     next: u64,
     /// The parent of the last accepted solution, and the time until which other solutions on that parent are
     /// rejected.
-    taken: Option<(BlockHash, UnixMillis)>,
+    solved_parent: Option<(BlockHash, UnixMillis)>,
 }
 
 impl Templates {
@@ -56,7 +56,7 @@ impl Templates {
             self.issued.pop_front();
         }
         let template = OpenTemplate::new(block);
-        self.issued.push_back(Issued { id, template, solved: BTreeSet::new() });
+        self.issued.push_back(IssuedTemplate { id, template, solved: BTreeSet::new() });
         view
     }
 
@@ -88,7 +88,7 @@ impl Templates {
         if issued.solved.contains(&numbers) {
             return (refusal(SolveOutcome::Duplicate, block, "this solution was sent before"), None);
         }
-        if self.taken.is_some_and(|(taken, until)| taken == tip && now < until) {
+        if self.solved_parent.is_some_and(|(taken, until)| taken == tip && now < until) {
             return (refusal(SolveOutcome::Stale, block, "another block on this tip came first"), None);
         }
         if time != issued.template.block().header.time {
@@ -99,7 +99,7 @@ impl Templates {
             return (refusal(SolveOutcome::Wrong, block, "the hash is above the target"), None);
         }
         issued.solved.insert(numbers);
-        self.taken = Some((tip, UnixMillis(now.0.saturating_add(SETTLING_MS))));
+        self.solved_parent = Some((tip, UnixMillis(now.0.saturating_add(SETTLING_MS))));
         let body = Body::from_block(&issued.template.solved(extra_nonce, time, nonce));
         let block_hash = Some(header.hash());
         let height = block.map(|(_, height)| height);
@@ -110,8 +110,8 @@ impl Templates {
 impl Templates {
     /// Undoes the acceptance of a solution that did not reach the consensus thread, so that it can be
     /// resubmitted.
-    pub(super) fn take_back(&mut self, id: &str, numbers: (u64, u32, u32)) {
-        self.taken = None;
+    pub(super) fn undo_solution(&mut self, id: &str, numbers: (u64, u32, u32)) {
+        self.solved_parent = None;
         if let Some(issued) = self.issued.iter_mut().find(|issued| issued.id == id) {
             issued.solved.remove(&numbers);
         }
@@ -147,7 +147,7 @@ fn describe(id: &str, base: &TemplateBase, block: &Block, pays: U256, now: UnixM
 }
 
 /// Returns the amount that a block pays its fee recipient: the reward plus the tips.
-pub(super) fn pays(reward: U256, base_fee: u128, receipts: &[synod_types::Receipt]) -> U256 {
+pub(super) fn miner_payout(reward: U256, base_fee: u128, receipts: &[synod_types::Receipt]) -> U256 {
     receipts.iter().fold(reward, |sum, receipt| {
         let tip = U256::from(receipt.effective_fee.saturating_sub(base_fee));
         sum.saturating_add(tip.saturating_mul(U256::from(receipt.gas_used.0)))
@@ -228,7 +228,7 @@ mod tests {
         };
         let solved = (0..64).find(|nonce| solve(&mut templates, *nonce) == SolveOutcome::Accepted);
         let solved = solved.expect("one solves");
-        templates.take_back(&id, (7, time, solved));
+        templates.undo_solution(&id, (7, time, solved));
         assert_eq!(solve(&mut templates, solved), SolveOutcome::Accepted);
     }
 }

@@ -9,7 +9,7 @@ use synod_consensus_core::pow::ProofOfWork;
 use synod_types::{Height, UnixMillis};
 
 use crate::diagnosis;
-use crate::driver::chain::Chain;
+use crate::driver::chain::SharedChain;
 use crate::driver::clock::Clock;
 use crate::rpc::types::Concern;
 
@@ -21,7 +21,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 const JUMP_MS: u64 = 2_000;
 
 /// Returns a warning if the local clock is too far behind the chain to mine a valid block on the tip.
-pub(in crate::driver) fn chain_ahead(chain: &Chain, now: UnixMillis) -> Option<Concern> {
+pub(in crate::driver) fn chain_ahead(chain: &SharedChain, now: UnixMillis) -> Option<Concern> {
     let head = chain.reader().head();
     let genesis = chain.reader().genesis();
     let tip = head.time().seconds();

@@ -53,7 +53,7 @@ impl TipBits {
 }
 
 /// The state of the `wire` thread, which decodes, checks and dispatches messages from peers.
-pub(in crate::driver) struct Reader<D> {
+pub(in crate::driver) struct PowReceiver<D> {
     pub(in crate::driver) events: NetworkEvents,
     /// The network handle, used to report gossip validation results and to penalise peers.
     pub(in crate::driver) network: Network,
@@ -70,7 +70,7 @@ pub(in crate::driver) struct Reader<D> {
     pub(in crate::driver) transactions: D,
 }
 
-impl<D: TransactionHandler> Reader<D> {
+impl<D: TransactionHandler> PowReceiver<D> {
     /// Starts the `wire` thread, which runs until the network shuts down.
     ///
     /// # Errors
@@ -78,29 +78,29 @@ impl<D: TransactionHandler> Reader<D> {
     pub(in crate::driver) fn spawn(mut self) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("wire".to_owned()).spawn(move || {
             while let Some(event) = self.events.blocking_recv() {
-                self.take(event);
+                self.handle_event(event);
             }
         })
     }
 
-    fn take(&self, event: NetworkEvent) {
+    fn handle_event(&self, event: NetworkEvent) {
         match event {
             NetworkEvent::Connected { peer, address, outbound } => {
                 tracing::info!(%peer, %address, outbound, "peer connected");
                 let (number, replaced) = self.peers.connected(peer);
                 if let Some(old) = replaced {
-                    self.hand_on(Input::Disconnected(old));
+                    self.send_to_consensus(Input::Disconnected(old));
                 }
-                self.hand_on(Input::Connected(number));
+                self.send_to_consensus(Input::Connected(number));
             }
             NetworkEvent::Disconnected { peer } => {
                 tracing::info!(%peer, "peer disconnected");
                 if let Some(number) = self.peers.disconnected(peer) {
-                    self.hand_on(Input::Disconnected(number));
+                    self.send_to_consensus(Input::Disconnected(number));
                 }
             }
-            NetworkEvent::Message { from, data } if self.peers.takes_reply(from, &data) => {}
-            NetworkEvent::Message { from, data } => self.direct(from, &data),
+            NetworkEvent::Message { from, data } if self.peers.intercept_reply(from, &data) => {}
+            NetworkEvent::Message { from, data } => self.on_direct_message(from, &data),
             NetworkEvent::Gossip { id, topic: Topic::Blocks, from, data } => {
                 let verdict = self.gossiped_block(from, &data);
                 self.network.report(id, verdict);
@@ -125,7 +125,7 @@ impl<D: TransactionHandler> Reader<D> {
         }
     }
 
-    fn direct(&self, from: PeerName, data: &[u8]) {
+    fn on_direct_message(&self, from: PeerName, data: &[u8]) {
         let Some(number) = self.peers.number(from) else { return };
         match Message::from_bytes(data) {
             Ok(message) => {
@@ -136,10 +136,10 @@ impl<D: TransactionHandler> Reader<D> {
                     _ => {}
                 }
                 if let Message::Tip { height, .. } = &message {
-                    self.peers.told_height(from, *height);
+                    self.peers.record_height(from, *height);
                 }
-                if let Err(fault) = self.check_and_hand_on(number, message) {
-                    blame(&self.network, from, &fault);
+                if let Err(fault) = self.check_and_forward(number, message) {
+                    penalise(&self.network, from, &fault);
                 }
             }
             Err(error) => {
@@ -158,19 +158,19 @@ impl<D: TransactionHandler> Reader<D> {
             _ => return Verdict::Reject,
         };
         let Some(number) = self.peers.number(from) else { return Verdict::Ignore };
-        if self.check_and_hand_on(number, message).is_err() {
+        if self.check_and_forward(number, message).is_err() {
             return Verdict::Reject;
         }
         if self.tip_bits.allows(bits) { Verdict::Accept } else { Verdict::Ignore }
     }
 
-    fn check_and_hand_on(&self, from: Peer, message: Message) -> Result<(), Fault> {
+    fn check_and_forward(&self, from: Peer, message: Message) -> Result<(), Fault> {
         let message = ProofOfWork::check(&self.config, from, message)?;
-        self.hand_on(Input::Message { from, message });
+        self.send_to_consensus(Input::Message { from, message });
         Ok(())
     }
 
-    fn hand_on(&self, input: Input<ProofOfWork>) {
+    fn send_to_consensus(&self, input: Input<ProofOfWork>) {
         // The send fails only if the node is stopping, in which case the message is irrelevant.
         let _ = self.ordering.send(input);
     }
@@ -178,13 +178,13 @@ impl<D: TransactionHandler> Reader<D> {
 
 /// Encodes the proof-of-work protocol's outgoing messages and sends them to peers.
 #[derive(Clone)]
-pub(in crate::driver) struct Writer {
+pub(in crate::driver) struct PowSender {
     pub(in crate::driver) network: Network,
     /// The mapping between peer IDs and connection numbers.
     pub(in crate::driver) peers: PeerTable,
 }
 
-impl Writer {
+impl PowSender {
     /// Sends a message to one peer. The message is dropped if the peer has disconnected or its queue is full.
     pub(super) fn send(&self, to: Peer, message: &Message) {
         if let Some(name) = self.peers.name(to) {
@@ -214,7 +214,7 @@ impl Writer {
     /// Lowers a peer's score.
     pub(super) fn accuse(&self, peer: Peer, fault: &Fault) {
         if let Some(name) = self.peers.name(peer) {
-            blame(&self.network, name, fault);
+            penalise(&self.network, name, fault);
         }
     }
 }
@@ -226,7 +226,7 @@ fn class(message: &Message) -> Class {
     }
 }
 
-fn blame(network: &Network, peer: PeerName, fault: &Fault) {
+fn penalise(network: &Network, peer: PeerName, fault: &Fault) {
     let demerit = match fault {
         Fault::TimedOut(_) => Demerit::Slow,
         Fault::Flood | Fault::EmptyPromise => Demerit::Useless,

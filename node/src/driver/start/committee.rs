@@ -13,84 +13,84 @@ use synod_types::{Genesis, Height};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
-use super::parts::{Parts, Running, Workers, prove_through};
+use super::parts::{ConsensusHandles, ConsensusParts, ConsensusWorkers, prove_through};
 use super::twin;
 use crate::config::Config;
 use crate::driver::answers::OrderingBackend;
-use crate::driver::chain::Chain;
-use crate::driver::committee::begin::{Begun, EpochStarter};
-use crate::driver::committee::catch_up::fetch::Fetching;
-use crate::driver::committee::catch_up::queries::Query;
-use crate::driver::committee::catch_up::serving::{QUERIES, Serving};
-use crate::driver::committee::changes::outlook::Outlook;
-use crate::driver::committee::changes::readiness::Readiness;
-use crate::driver::committee::contacts::{ContactExchange, Contacts, Own};
-use crate::driver::committee::epoch::{Current, Epochs, Now};
-use crate::driver::committee::execution::{Executor, Task};
+use crate::driver::chain::SharedChain;
+use crate::driver::committee::begin::{EpochStarter, StartedEpoch};
+use crate::driver::committee::catch_up::fetch::BlockFetcher;
+use crate::driver::committee::catch_up::queries::SyncRequest;
+use crate::driver::committee::catch_up::serving::{BlockServer, QUERIES};
+use crate::driver::committee::changes::capabilities::CapabilityReporter;
+use crate::driver::committee::changes::readiness::ReadinessSurvey;
+use crate::driver::committee::contacts::{ContactExchange, Contacts, OwnContact};
+use crate::driver::committee::epoch::{EpochState, SharedEpoch, StoredEpochs};
+use crate::driver::committee::execution::{CommitteeExecutor, CommitteeTask};
 use crate::driver::committee::payload::checked::CheckedPayloads;
-use crate::driver::committee::proofs::certificates::{Certificates, open_certificates};
-use crate::driver::committee::proofs::epoch_ends::inherited;
+use crate::driver::committee::proofs::certificates::{CertificateStore, open_certificates};
+use crate::driver::committee::proofs::epoch_ends::successions_from_snapshot;
 use crate::driver::committee::proofs::evidence::EvidenceFolder;
-use crate::driver::committee::reads::Reads;
+use crate::driver::committee::reads::LinearisableReads;
 use crate::driver::committee::roll_call::RollCall;
 use crate::driver::committee::rpc_backend::CommitteeBackend;
 use crate::driver::committee::seat::OwnSeat;
-use crate::driver::committee::seat::inquiry::{Inquired, Inquiry};
+use crate::driver::committee::seat::inquiry::{BackupInquiry, InquiryLatch};
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::driver::committee::seat::vote_journal::{SyncTimes, VoteJournal};
 use crate::driver::committee::wire::dissent_log::DissentLog;
 use crate::driver::committee::wire::evidence_sync::EvidenceSync;
 use crate::driver::committee::wire::outlet::CommitteeOutlet;
 use crate::driver::committee::wire::round_trips::RoundTripProbe;
-use crate::driver::committee::wire::{Reader, Writer};
+use crate::driver::committee::wire::{CommitteeReceiver, CommitteeSender};
 use crate::driver::error::NodeError;
-use crate::driver::execution::{COMMAND_QUEUE, Command, ExecutionThread};
+use crate::driver::execution::{COMMAND_QUEUE, ExecutionThread, LedgerCommand};
 use crate::driver::intake::Intake;
 use crate::driver::liar;
 use crate::driver::maintenance::proofs::FinalityProofs;
 use crate::driver::maintenance::scrubber;
-use crate::driver::ordering::{Inbox, Inputs, OrderingThread};
-use crate::driver::shared::Shared;
+use crate::driver::ordering::{OrderingInbox, OrderingInputs, OrderingThread};
+use crate::driver::shared::NodeHandles;
 use crate::driver::storage::block_log::SharedBlocks;
 use crate::driver::storage::disk::NodeDisk;
 use crate::network::{NetworkEvents, PeerName, Reply};
 
 /// Starts the consensus thread, the ledger's thread, and the committee's supporting threads and tasks.
 pub(in crate::driver) fn start(
-    parts: Parts<'_>,
+    parts: ConsensusParts<'_>,
     keys: OwnKeys,
-    inputs: Inputs<Agreement>,
-    inbox: Inbox<Agreement>,
-) -> Result<(Running, Workers), NodeError> {
-    let Parts { config, genesis, shared, stores, events, .. } = parts;
+    inputs: OrderingInputs<Agreement>,
+    inbox: OrderingInbox<Agreement>,
+) -> Result<(ConsensusHandles, ConsensusWorkers), NodeError> {
+    let ConsensusParts { config, genesis, shared, stores, events, .. } = parts;
     let (certificates, unwritten) = open_certificates(&config.folder, config.storage.sync)?;
     let (journal_folder, twin) = twin::prepare(config, &shared.stop)?;
     let seat = OwnSeat::new(journal_folder, config.storage.sync, keys.clone());
-    let wiring = Wiring::new(config, genesis, shared, keys, seat, certificates, stores.snapshots)?;
+    let wiring = CommitteeWiring::new(config, genesis, shared, keys, seat, certificates, stores.snapshots)?;
 
-    let (waiting, inquired) = Inquired::new();
-    let starter = wiring.starter(inquired.clone());
-    let begun = starter.resume()?;
-    let votes = begun.config.signer().is_some();
-    let now = Now::new(Current::new(begun.config.clone(), inputs.network));
+    let (waiting, inquiry_latch) = InquiryLatch::new();
+    let starter = wiring.starter(inquiry_latch.clone());
+    let started = starter.resume()?;
+    let votes = started.config.signer().is_some();
+    let shared_epoch = SharedEpoch::new(EpochState::new(started.config.clone(), inputs.network));
     if config.p2p.attack.is_none() {
-        starter.begin_inquiry(&begun)?;
+        starter.begin_inquiry(&started)?;
     }
 
     let (commands, command_queue) = bounded(COMMAND_QUEUE);
     let (fetches, goals) = bounded(1);
     let (queries, asked) = bounded(QUERIES);
-    let kept = EvidenceFolder::of(&config.folder);
-    let execution = wiring.execution(&now, stores.ledger, inputs.answers, command_queue)?;
-    let outlet = wiring.outlet(&now, &kept, commands.clone(), fetches);
-    let ordering = wiring.ordering(starter, begun, outlet, inbox);
+    let evidence_folder = EvidenceFolder::of(&config.folder);
+    let execution = wiring.execution(&shared_epoch, stores.ledger, inputs.answers, command_queue)?;
+    let outlet = wiring.outlet(&shared_epoch, &evidence_folder, commands.clone(), fetches);
+    let ordering = wiring.ordering(starter, started, outlet, inbox);
     let status = ordering.status.subscribe();
-    let rpc_backend = wiring.rpc_backend(now, kept, inquired.clone());
+    let rpc_backend = wiring.rpc_backend(shared_epoch, evidence_folder, inquiry_latch.clone());
 
     let mut tasks = wiring.spawn_tasks(&rpc_backend);
     let ordering = match config.p2p.attack {
         None => {
-            let inquiry = wiring.inquiry(&rpc_backend.now).run(waiting);
+            let inquiry = wiring.inquiry(&rpc_backend.shared_epoch).run(waiting);
             let stop = shared.stop.clone();
             tasks.push((
                 "the task that asks peers for this member's signatures",
@@ -99,7 +99,7 @@ pub(in crate::driver) fn start(
             // A voting member must not sign until peers have had a chance to reveal a restored backup.
             ordering.spawn_after(move || {
                 if votes {
-                    inquired.wait();
+                    inquiry_latch.wait();
                 }
                 !stop.is_stopping()
             })
@@ -110,43 +110,51 @@ pub(in crate::driver) fn start(
         execution.spawn().map_err(NodeError::System)?,
         ordering.map_err(NodeError::System)?,
         wiring.reader(&rpc_backend, events, queries).spawn().map_err(NodeError::System)?,
-        wiring.serving(asked).spawn().map_err(NodeError::System)?,
-        wiring.fetching(goals, commands.clone(), &rpc_backend).spawn().map_err(NodeError::System)?,
+        wiring.block_server(asked).spawn().map_err(NodeError::System)?,
+        wiring.block_fetcher(goals, commands.clone(), &rpc_backend).spawn().map_err(NodeError::System)?,
         wiring.certificates.spawn(unwritten, shared.stop.clone()).map_err(NodeError::System)?,
     ];
     threads.extend(twin);
-    threads.extend(scrubber::spawn(config, shared, Arc::clone(&wiring.snapshots), Some(wiring.past()))?);
+    threads.extend(scrubber::spawn(
+        config,
+        shared,
+        Arc::clone(&wiring.snapshots),
+        Some(wiring.finality_proofs()),
+    )?);
     let rpc_backend = OrderingBackend::Committee(Box::new(rpc_backend));
-    Ok((Running { status, prove: prove_through(commands), rpc_backend }, Workers { threads, tasks }))
+    Ok((
+        ConsensusHandles { status, prove: prove_through(commands), rpc_backend },
+        ConsensusWorkers { threads, tasks },
+    ))
 }
 
 /// The shared configuration and handles from which a committee node's threads and tasks are set up.
-struct Wiring<'a> {
+struct CommitteeWiring<'a> {
     config: &'a Config,
     genesis: &'a Genesis,
-    shared: &'a Shared,
+    shared: &'a NodeHandles,
     keys: OwnKeys,
     seat: OwnSeat,
-    certificates: Certificates<NodeDisk>,
+    certificates: CertificateStore<NodeDisk>,
     snapshots: Arc<Snapshots<NodeDisk>>,
-    epochs: Epochs,
+    epochs: StoredEpochs,
     checked: CheckedPayloads,
     syncs: SyncTimes,
     began_empty: bool,
 }
 
-impl<'a> Wiring<'a> {
+impl<'a> CommitteeWiring<'a> {
     fn new(
         config: &'a Config,
         genesis: &'a Genesis,
-        shared: &'a Shared,
+        shared: &'a NodeHandles,
         keys: OwnKeys,
         seat: OwnSeat,
-        certificates: Certificates<NodeDisk>,
+        certificates: CertificateStore<NodeDisk>,
         snapshots: Arc<Snapshots<NodeDisk>>,
     ) -> Result<Self, NodeError> {
-        let inherited = inherited(&shared.chain, &snapshots, &certificates)?;
-        let epochs = Epochs::new(Arc::clone(&shared.chain), certificates.clone(), inherited);
+        let inherited = successions_from_snapshot(&shared.chain, &snapshots, &certificates)?;
+        let epochs = StoredEpochs::new(Arc::clone(&shared.chain), certificates.clone(), inherited);
         let checked = CheckedPayloads::new(shared.chain.reader().prefetcher());
         let syncs = SyncTimes::default();
         let began_empty = shared.chain.reader().head().height() == Height(0) && snapshots.newest().is_none();
@@ -165,16 +173,21 @@ impl<'a> Wiring<'a> {
         })
     }
 
-    fn inquiry(&self, now: &Now) -> Inquiry {
-        let Shared { network, stop, .. } = self.shared;
-        Inquiry { seat: self.seat.clone(), now: now.clone(), network: network.clone(), stop: stop.clone() }
+    fn inquiry(&self, shared_epoch: &SharedEpoch) -> BackupInquiry {
+        let NodeHandles { network, stop, .. } = self.shared;
+        BackupInquiry {
+            seat: self.seat.clone(),
+            shared_epoch: shared_epoch.clone(),
+            network: network.clone(),
+            stop: stop.clone(),
+        }
     }
 
-    fn starter(&self, inquired: Inquired) -> EpochStarter {
+    fn starter(&self, inquiry_latch: InquiryLatch) -> EpochStarter {
         EpochStarter {
             folder: self.config.folder.clone(),
             seat: self.seat.clone(),
-            inquired,
+            inquiry_latch,
             genesis: self.genesis.clone(),
             chain: Arc::clone(&self.shared.chain),
             certificates: self.certificates.clone(),
@@ -190,18 +203,18 @@ impl<'a> Wiring<'a> {
 
     fn execution(
         &self,
-        now: &Now,
+        shared_epoch: &SharedEpoch,
         ledger: Ledger<SharedBlocks<NodeDisk>>,
         answers: Sender<Input<Agreement>>,
-        commands: Receiver<Command<Task>>,
-    ) -> Result<ExecutionThread<Executor>, NodeError> {
+        commands: Receiver<LedgerCommand<CommitteeTask>>,
+    ) -> Result<ExecutionThread<CommitteeExecutor>, NodeError> {
         Ok(ExecutionThread {
             context: self.shared.ledger_context(ledger, answers),
-            worker: Executor {
+            worker: CommitteeExecutor {
                 keys: self.keys.clone(),
                 reward_to: self.config.mining.reward_to,
                 record: record_at_tip(&self.shared.chain)?,
-                now: now.clone(),
+                shared_epoch: shared_epoch.clone(),
                 checked: self.checked.clone(),
                 filter: self.config.p2p.attack.and_then(liar::selection_filter),
             },
@@ -212,14 +225,14 @@ impl<'a> Wiring<'a> {
 
     fn outlet(
         &self,
-        now: &Now,
-        kept: &EvidenceFolder,
-        commands: Sender<Command<Task>>,
+        shared_epoch: &SharedEpoch,
+        evidence_folder: &EvidenceFolder,
+        commands: Sender<LedgerCommand<CommitteeTask>>,
         fetches: Sender<Certificate>,
     ) -> CommitteeOutlet {
-        let Shared { chain, intake, network, stop, .. } = self.shared;
+        let NodeHandles { chain, intake, network, stop, .. } = self.shared;
         CommitteeOutlet {
-            writer: Writer { network: network.clone(), now: now.clone() },
+            writer: CommitteeSender { network: network.clone(), shared_epoch: shared_epoch.clone() },
             commands,
             fetches,
             chain: Arc::clone(chain),
@@ -227,8 +240,8 @@ impl<'a> Wiring<'a> {
             pool: Arc::clone(&intake.pool),
             demand: Arc::clone(&intake.demand),
             route: Arc::clone(&intake.route),
-            kept: kept.clone(),
-            inquiry: self.config.p2p.attack.is_none().then(|| self.inquiry(now)),
+            evidence_folder: evidence_folder.clone(),
+            inquiry: self.config.p2p.attack.is_none().then(|| self.inquiry(shared_epoch)),
             dissent_log: DissentLog::default(),
             is_silenced: false,
             stop: stop.clone(),
@@ -238,15 +251,15 @@ impl<'a> Wiring<'a> {
     fn ordering(
         &self,
         starter: EpochStarter,
-        begun: Begun,
+        started: StartedEpoch,
         outlet: CommitteeOutlet,
-        inbox: Inbox<Agreement>,
+        inbox: OrderingInbox<Agreement>,
     ) -> OrderingThread<Agreement, VoteJournal, CommitteeOutlet> {
         OrderingThread {
-            status: watch::Sender::new(begun.replica.status()),
-            successor: starter.successor(outlet.writer.now.clone(), outlet.writer.clone()),
-            replica: begun.replica,
-            journal: Some(begun.journal),
+            status: watch::Sender::new(started.replica.status()),
+            successor: starter.successor(outlet.writer.shared_epoch.clone(), outlet.writer.clone()),
+            replica: started.replica,
+            journal: Some(started.journal),
             outlet,
             inbox,
             clock: self.shared.clock,
@@ -255,63 +268,79 @@ impl<'a> Wiring<'a> {
     }
 
     /// Loads the members' contact records, and builds the committee-specific part of the RPC backend.
-    fn rpc_backend(&self, now: Now, kept: EvidenceFolder, inquired: Inquired) -> CommitteeBackend {
-        let Shared { chain, network, .. } = self.shared;
+    fn rpc_backend(
+        &self,
+        shared_epoch: SharedEpoch,
+        evidence_folder: EvidenceFolder,
+        inquiry_latch: InquiryLatch,
+    ) -> CommitteeBackend {
+        let NodeHandles { chain, network, .. } = self.shared;
         let Config { folder, p2p, .. } = self.config;
-        let own = Some(Own::new(self.keys.clone(), p2p, network, &self.shared.nat));
+        let own = Some(OwnContact::new(self.keys.clone(), p2p, network, &self.shared.nat));
         // A Byzantine test member connects only to its configured peers, which are on this machine.
         let learns = p2p.learn && p2p.attack.is_none();
-        let contacts =
-            Contacts::open(folder, self.genesis.hash(), own, learns, now.current().committee().record());
+        let contacts = Contacts::open(
+            folder,
+            self.genesis.hash(),
+            own,
+            learns,
+            shared_epoch.current().committee().record(),
+        );
         CommitteeBackend {
-            reads: Reads::new(now.clone(), self.epochs.clone(), Arc::clone(chain), network.clone()),
-            readiness: Readiness::new(
-                now.clone(),
+            reads: LinearisableReads::new(
+                shared_epoch.clone(),
                 self.epochs.clone(),
-                kept.clone(),
+                Arc::clone(chain),
+                network.clone(),
+            ),
+            readiness: ReadinessSurvey::new(
+                shared_epoch.clone(),
+                self.epochs.clone(),
+                evidence_folder.clone(),
                 network.clone(),
                 self.seat.clone(),
-                self.outlook(&now),
+                self.capabilities(&shared_epoch),
             ),
             roll_call: RollCall::default(),
-            inquired,
+            inquiry_latch,
             contacts,
             seat: self.seat.clone(),
             network: network.clone(),
-            now,
+            shared_epoch,
             epochs: self.epochs.clone(),
             certificates: self.certificates.clone(),
             snapshots: Arc::clone(&self.snapshots),
-            kept,
+            evidence_folder,
         }
     }
 
-    fn outlook(&self, now: &Now) -> Outlook {
-        Outlook::new(
+    fn capabilities(&self, shared_epoch: &SharedEpoch) -> CapabilityReporter {
+        CapabilityReporter::new(
             self.genesis,
-            now.clone(),
+            shared_epoch.clone(),
             self.shared.network.clone(),
             self.config.rpc.tokens_file.is_some(),
         )
     }
 
     fn spawn_tasks(&self, rpc_backend: &CommitteeBackend) -> Vec<(&'static str, AbortHandle)> {
-        let Shared { chain, network, stop, .. } = self.shared;
+        let NodeHandles { chain, network, stop, .. } = self.shared;
         let exchange = ContactExchange {
             contacts: rpc_backend.contacts.clone(),
             network: network.clone(),
-            now: rpc_backend.now.clone(),
+            shared_epoch: rpc_backend.shared_epoch.clone(),
             clock: self.shared.clock,
             stop: stop.clone(),
         };
         let evidence_sync = EvidenceSync {
-            now: rpc_backend.now.clone(),
+            shared_epoch: rpc_backend.shared_epoch.clone(),
             epochs: self.epochs.clone(),
-            kept: rpc_backend.kept.clone(),
+            evidence_folder: rpc_backend.evidence_folder.clone(),
             network: network.clone(),
             stop: stop.clone(),
         };
-        let writer = Writer { network: network.clone(), now: rpc_backend.now.clone() };
+        let writer =
+            CommitteeSender { network: network.clone(), shared_epoch: rpc_backend.shared_epoch.clone() };
         let probe = RoundTripProbe {
             route: Arc::clone(&self.shared.intake.route),
             writer: writer.clone(),
@@ -322,14 +351,16 @@ impl<'a> Wiring<'a> {
         };
         let exchange = tokio::spawn(exchange.run()).abort_handle();
         let evidence_sync = tokio::spawn(evidence_sync.run()).abort_handle();
-        let saying = tokio::spawn(writer.keep_saying(Arc::clone(chain), stop.clone())).abort_handle();
+        let announcer =
+            tokio::spawn(writer.announce_periodically(Arc::clone(chain), stop.clone())).abort_handle();
         vec![
             ("the task that exchanges the members' addresses", exchange),
-            ("the task that announces this node's height to peers", saying),
+            ("the task that announces this node's height to peers", announcer),
             ("the task that asks peers for evidence", evidence_sync),
             (
                 "the task that looks for a next key",
-                tokio::spawn(self.keys.clone().watch(network.clone(), stop.clone())).abort_handle(),
+                tokio::spawn(self.keys.clone().poll_replacements(network.clone(), stop.clone()))
+                    .abort_handle(),
             ),
             ("the task that measures links and disks", tokio::spawn(probe.run()).abort_handle()),
         ]
@@ -339,26 +370,26 @@ impl<'a> Wiring<'a> {
         &self,
         rpc_backend: &CommitteeBackend,
         events: NetworkEvents,
-        queries: Sender<(PeerName, Query, Reply)>,
-    ) -> Reader<Intake, Epochs> {
-        Reader {
+        queries: Sender<(PeerName, SyncRequest, Reply)>,
+    ) -> CommitteeReceiver<Intake, StoredEpochs> {
+        CommitteeReceiver {
             events,
             network: self.shared.network.clone(),
-            now: rpc_backend.now.clone(),
+            shared_epoch: rpc_backend.shared_epoch.clone(),
             epochs: self.epochs.clone(),
-            shown: BTreeMap::new(),
+            catch_up_sent_at: BTreeMap::new(),
             seat: self.seat.clone(),
-            outlook: self.outlook(&rpc_backend.now),
+            capabilities: self.capabilities(&rpc_backend.shared_epoch),
             contacts: rpc_backend.contacts.clone(),
-            kept: rpc_backend.kept.clone(),
+            evidence_folder: rpc_backend.evidence_folder.clone(),
             heights: self.shared.peers.clone(),
             transactions: self.shared.intake.clone(),
             queries,
         }
     }
 
-    fn serving(&self, queries: Receiver<(PeerName, Query, Reply)>) -> Serving {
-        Serving {
+    fn block_server(&self, queries: Receiver<(PeerName, SyncRequest, Reply)>) -> BlockServer {
+        BlockServer {
             queries,
             chain: Arc::clone(&self.shared.chain),
             snapshots: Arc::clone(&self.snapshots),
@@ -367,20 +398,20 @@ impl<'a> Wiring<'a> {
         }
     }
 
-    fn fetching(
+    fn block_fetcher(
         &self,
         goals: Receiver<Certificate>,
-        commands: Sender<Command<Task>>,
+        commands: Sender<LedgerCommand<CommitteeTask>>,
         rpc_backend: &CommitteeBackend,
-    ) -> Fetching {
-        Fetching {
+    ) -> BlockFetcher {
+        BlockFetcher {
             began_empty: self.began_empty,
             certificates: self.certificates.clone(),
             folder: self.config.folder.clone(),
-            kept: rpc_backend.kept.clone(),
-            inquiry: self.config.p2p.attack.is_none().then(|| self.inquiry(&rpc_backend.now)),
+            evidence_folder: rpc_backend.evidence_folder.clone(),
+            inquiry: self.config.p2p.attack.is_none().then(|| self.inquiry(&rpc_backend.shared_epoch)),
             goals,
-            now: rpc_backend.now.clone(),
+            shared_epoch: rpc_backend.shared_epoch.clone(),
             chain: Arc::clone(&self.shared.chain),
             network: self.shared.network.clone(),
             heights: self.shared.peers.clone(),
@@ -392,7 +423,7 @@ impl<'a> Wiring<'a> {
         }
     }
 
-    fn past(&self) -> FinalityProofs {
+    fn finality_proofs(&self) -> FinalityProofs {
         FinalityProofs {
             folder: self.config.folder.clone(),
             chain: Arc::clone(&self.shared.chain),
@@ -402,7 +433,7 @@ impl<'a> Wiring<'a> {
     }
 }
 
-fn record_at_tip(chain: &Chain) -> Result<EpochRecord, NodeError> {
+fn record_at_tip(chain: &SharedChain) -> Result<EpochRecord, NodeError> {
     let reader = chain.reader();
     reader.record_after(&reader.head()).ok_or(NodeError::Ordering(reader.genesis().ordering))
 }

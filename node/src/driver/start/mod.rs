@@ -54,26 +54,26 @@ use synod_types::{Genesis, SecretKey};
 
 pub use self::node::Node;
 pub(super) use self::opening::network_config;
-use self::opening::{Opening, peer_addresses};
-use self::parts::{Parts, Running, Workers};
-use self::progress::Progress;
-use self::servers::Servers;
+use self::opening::{StartupContext, peer_addresses};
+use self::parts::{ConsensusHandles, ConsensusParts, ConsensusWorkers};
+use self::progress::StartupProgress;
+use self::servers::NodeServers;
 use super::answers::{NodeBackend, PeerHistory};
-use super::chain::Chain;
+use super::chain::SharedChain;
 use super::clock::Clock;
 use super::committee::changes::allowlist;
 use super::committee::proofs::epoch_ends::first_committee;
 use super::committee::seat::keys::OwnKeys;
-use super::committee::wire::waiting_message;
+use super::committee::wire::encode_transaction_batch;
 use super::error::{NodeError, random};
-use super::guard::Guard;
 use super::intake::{self, Intake, IntakeWorkers};
-use super::ordering::{self, DemandBoard, Inbox, Inputs};
+use super::ordering::{self, DemandBoard, OrderingInbox, OrderingInputs};
 use super::peers::PeerTable;
-use super::shared::Shared;
-use super::stop::{Stop, spawn_until_stop};
+use super::shared::NodeHandles;
+use super::stop::{StopHandle, spawn_until_stop};
 use super::storage::disk::rename_durably;
 use super::storage::stores::Stores;
+use super::supervisor::Supervisor;
 use crate::attack::Attack;
 use crate::catalogue_file::CatalogueFile;
 use crate::config::Config;
@@ -141,8 +141,12 @@ impl Node {
 
         let keys = startup.validator_keys(password.as_ref())?;
         let (stores, headers) = startup.open_ledger(&keys).await?;
-        let chain =
-            Arc::new(Chain::new(stores.ledger.reader(), stores.blocks.clone(), &headers, &config.folder));
+        let chain = Arc::new(SharedChain::new(
+            stores.ledger.reader(),
+            stores.blocks.clone(),
+            &headers,
+            &config.folder,
+        ));
 
         let mut settings = startup.opening().network()?;
         settings.door = allowlist::at_start(&chain, settings.key.name(), &keys);
@@ -153,16 +157,16 @@ impl Node {
         let (intake, intake_workers) = startup.start_intake(&stores, &network, queues.demand())?;
 
         let nat = NatStatus::new(config.p2p.map_port);
-        let shared = Shared { chain, intake, network, nat, peers: PeerTable::default(), clock, stop };
-        let parts = Parts { config: &config, genesis, shared: &shared, stores, headers, events };
-        let (running, workers) = queues.start(parts, keys).inspect_err(|_| shared.stop.ask())?;
+        let shared = NodeHandles { chain, intake, network, nat, peers: PeerTable::default(), clock, stop };
+        let parts = ConsensusParts { config: &config, genesis, shared: &shared, stores, headers, events };
+        let (running, workers) = queues.start(parts, keys).inspect_err(|_| shared.stop.request())?;
 
         let backend = Arc::new(startup.backend(&shared, running));
-        let servers = Servers::start(startup.opening(), Arc::clone(&backend), registry).await;
+        let servers = NodeServers::start(startup.opening(), Arc::clone(&backend), registry).await;
         startup.spawn_background_tasks(&shared, &backend);
 
-        let guard = guard_parts(&backend, workers, intake_workers);
-        startup.finish(shared.network, shared.nat, servers, guard).await
+        let supervisor = supervise_components(&backend, workers, intake_workers);
+        startup.finish(shared.network, shared.nat, servers, supervisor).await
     }
 }
 
@@ -172,8 +176,8 @@ struct Startup<'a> {
     genesis: Genesis,
     key: SecretKey,
     clock: Clock,
-    stop: Stop,
-    progress: Progress,
+    stop: StopHandle,
+    progress: StartupProgress,
     /// The maximum number of connections for each of the node's servers, such as RPC and web.
     shares: Shares,
     web: WebServer,
@@ -191,8 +195,8 @@ impl<'a> Startup<'a> {
             faults::refresh(&config.folder);
         }
         let clock = Clock::start();
-        let stop = Stop::new();
-        let progress = Progress::new();
+        let stop = StopHandle::new();
+        let progress = StartupProgress::new();
         let shares = config.connection_shares();
         let web = WebServer::of_node(config, genesis.testnet, shares, progress.readiness())?;
         let key_paths = KeyPaths::of(config);
@@ -206,9 +210,9 @@ impl<'a> Startup<'a> {
         Ok(Self { config, genesis, key, clock, stop, progress, shares, web, home })
     }
 
-    fn opening(&self) -> Opening<'_> {
+    fn opening(&self) -> StartupContext<'_> {
         let Self { config, home, genesis, key, web, shares, .. } = self;
-        Opening { config, home, genesis, key, web, shares: *shares }
+        StartupContext { config, home, genesis, key, web, shares: *shares }
     }
 
     /// Opens the validator keys. A proof-of-work node has none.
@@ -243,8 +247,8 @@ impl<'a> Startup<'a> {
         };
         let head = stores.ledger.head();
         let limits = config.pool.limits();
-        let encode = waiting_message;
-        let parts = intake::Parts {
+        let encode = encode_transaction_batch;
+        let parts = intake::IntakeParts {
             genesis,
             threads: config.threads(),
             limits,
@@ -262,7 +266,7 @@ impl<'a> Startup<'a> {
         Ok((intake, workers))
     }
 
-    fn backend(&self, shared: &Shared, running: Running) -> NodeBackend {
+    fn backend(&self, shared: &NodeHandles, running: ConsensusHandles) -> NodeBackend {
         NodeBackend {
             catalogue: CatalogueFile::new(
                 self.config.rpc.catalogue.clone(),
@@ -290,7 +294,7 @@ impl<'a> Startup<'a> {
     }
 
     /// Starts the non-essential background tasks, which are not supervised.
-    fn spawn_background_tasks(&self, shared: &Shared, backend: &NodeBackend) {
+    fn spawn_background_tasks(&self, shared: &NodeHandles, backend: &NodeBackend) {
         spawn_until_stop(self.stop.clone(), backend.peer_history.clone().record_first_peer());
         let network = &shared.network;
         let chain = Arc::downgrade(&shared.chain);
@@ -318,14 +322,14 @@ impl<'a> Startup<'a> {
         self,
         network: Network,
         nat: NatStatus,
-        servers: Result<Servers, NodeError>,
-        mut guard: Guard,
+        servers: Result<NodeServers, NodeError>,
+        mut supervisor: Supervisor,
     ) -> Result<Node, NodeError> {
-        guard.task("the web server", self.web.accepting());
+        supervisor.add_task("the web server", self.web.accepting());
         if let Ok(servers) = &servers {
-            servers.guard(&mut guard);
+            servers.supervise(&mut supervisor);
         }
-        let guard = guard.start(self.stop.clone()).map_err(NodeError::System)?;
+        let supervisor = supervisor.start(self.stop.clone()).map_err(NodeError::System)?;
         let announced = servers.and_then(|servers| {
             self.home.write_pid()?;
             Ok(servers)
@@ -333,7 +337,7 @@ impl<'a> Startup<'a> {
         let servers = match announced {
             Ok(servers) => servers,
             Err(error) => {
-                node::abandon(&self.stop, &network, guard).await;
+                node::abandon(&self.stop, &network, supervisor).await;
                 return Err(error);
             }
         };
@@ -342,29 +346,42 @@ impl<'a> Startup<'a> {
         summary::log(self.config, &self.genesis, self.web.address());
         let port_mapper =
             PortMapper::start(self.config.p2p.map_port, &self.config.folder, network.clone(), nat);
-        Ok(Node { port_mapper, stop: self.stop, home: self.home, network, servers, web: self.web, guard })
+        Ok(Node {
+            port_mapper,
+            stop: self.stop,
+            home: self.home,
+            network,
+            servers,
+            web: self.web,
+            supervisor,
+        })
     }
 }
 
 /// Creates a supervisor for the threads and tasks of consensus, transaction admission and mining.
-fn guard_parts(backend: &NodeBackend, ordering: Workers, intake: IntakeWorkers) -> Guard {
-    let mut guard = Guard::default();
-    guard.threads(ordering.threads.into_iter().chain(intake.threads));
-    ordering.tasks.into_iter().for_each(|(name, task)| guard.task(name, task));
+fn supervise_components(
+    backend: &NodeBackend,
+    ordering: ConsensusWorkers,
+    intake: IntakeWorkers,
+) -> Supervisor {
+    let mut supervisor = Supervisor::default();
+    supervisor.add_threads(ordering.threads.into_iter().chain(intake.threads));
+    ordering.tasks.into_iter().for_each(|(name, task)| supervisor.add_task(name, task));
     let signatures = Arc::clone(&backend.intake.signatures);
-    guard.other("the pool of threads that check signatures", move || signatures.is_whole());
+    supervisor
+        .add_component("the pool of threads that check signatures", move || signatures.are_threads_running());
     if let Some(mining) = backend.rpc_backend.mining() {
-        mining.guard(&mut guard);
+        mining.supervise(&mut supervisor);
     }
-    guard.task("the task that fetches pending transactions from peers", intake.pool_sync);
-    guard
+    supervisor.add_task("the task that fetches pending transactions from peers", intake.pool_sync);
+    supervisor
 }
 
 /// The consensus thread's input queues. They are created early, because the mempool needs them before that
 /// thread starts.
 pub(super) enum OrderingQueues {
-    Pow(Inputs<ProofOfWork>, Inbox<ProofOfWork>),
-    Committee(Inputs<Agreement>, Inbox<Agreement>),
+    Pow(OrderingInputs<ProofOfWork>, OrderingInbox<ProofOfWork>),
+    Committee(OrderingInputs<Agreement>, OrderingInbox<Agreement>),
 }
 
 impl OrderingQueues {
@@ -395,7 +412,11 @@ impl OrderingQueues {
     }
 
     /// Starts the consensus protocol that reads these queues.
-    pub(super) fn start(self, parts: Parts<'_>, keys: OwnKeys) -> Result<(Running, Workers), NodeError> {
+    pub(super) fn start(
+        self,
+        parts: ConsensusParts<'_>,
+        keys: OwnKeys,
+    ) -> Result<(ConsensusHandles, ConsensusWorkers), NodeError> {
         match self {
             Self::Pow(inputs, inbox) => pow::start(parts, inputs, inbox),
             Self::Committee(inputs, inbox) => committee::start(parts, keys, inputs, inbox),

@@ -3,8 +3,8 @@
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use super::servers::Servers;
-use crate::driver::stop::{Reason, Stop};
+use super::servers::NodeServers;
+use crate::driver::stop::{Reason, StopHandle};
 use crate::driver::storage::space;
 use crate::home::Home;
 use crate::network::Network;
@@ -20,21 +20,21 @@ const REQUESTS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A running node.
 pub struct Node {
-    pub(in crate::driver) stop: Stop,
+    pub(in crate::driver) stop: StopHandle,
     pub(super) home: Home,
     pub(in crate::driver) network: Network,
-    pub(super) servers: Servers,
+    pub(super) servers: NodeServers,
     pub(super) port_mapper: PortMapper,
     pub(super) web: WebServer,
     /// The supervisor thread, which exits after all other threads and reports those that panicked.
-    pub(super) guard: JoinHandle<Vec<String>>,
+    pub(super) supervisor: JoinHandle<Vec<String>>,
 }
 
 impl Node {
     /// Returns a function that asks the node to shut down.
     pub fn stopper(&self) -> impl Fn() + Send + 'static {
         let stop = self.stop.clone();
-        move || stop.ask()
+        move || stop.request()
     }
 
     /// Runs until the node fails or is asked to stop, and then shuts it down.
@@ -45,7 +45,7 @@ impl Node {
             Reason::Again => tracing::info!("stopping for a restart"),
             Reason::Failed(reason) | Reason::Forked(reason) => tracing::info!(reason, "stopping"),
         }
-        let ending = self.end();
+        let ending = self.shut_down();
         let panicked = match &reason {
             Reason::Failed(_) | Reason::Forked(_) => {
                 tokio::time::timeout(FAILED_TIMEOUT, ending).await.unwrap_or_else(|_| {
@@ -69,12 +69,13 @@ impl Node {
     }
 
     /// Shuts down all components, and returns a message for each thread that panicked.
-    async fn end(self) -> Vec<String> {
+    async fn shut_down(self) -> Vec<String> {
         let requests = async { tokio::join!(self.servers.stop(), self.web.stop()) };
         if tokio::time::timeout(REQUESTS_TIMEOUT, requests).await.is_err() {
             tracing::info!("the shutdown continues although some requests have not finished");
         }
-        let (panicked, ()) = tokio::join!(end_parts(&self.network, self.guard), self.port_mapper.stop());
+        let (panicked, ()) =
+            tokio::join!(stop_components(&self.network, self.supervisor), self.port_mapper.stop());
         // If the disk is full, the process stays alive and waits for space. Keep the PID file, since it could
         // not be written again.
         let keep_running = match self.stop.stopped().await {
@@ -91,16 +92,16 @@ impl Node {
 
 /// Shuts down the components of a failed startup. Their threads use the tokio runtime, so they must exit
 /// before it does.
-pub(super) async fn abandon(stop: &Stop, network: &Network, guard: JoinHandle<Vec<String>>) {
-    stop.ask();
+pub(super) async fn abandon(stop: &StopHandle, network: &Network, supervisor: JoinHandle<Vec<String>>) {
+    stop.request();
     // Ignore shutdown problems, because the startup error is the one to report.
-    let _ = tokio::time::timeout(FAILED_TIMEOUT, end_parts(network, guard)).await;
+    let _ = tokio::time::timeout(FAILED_TIMEOUT, stop_components(network, supervisor)).await;
 }
 
 /// Shuts down the network, waits for the node's threads, and returns a message for each thread that panicked.
-async fn end_parts(network: &Network, guard: JoinHandle<Vec<String>>) -> Vec<String> {
+async fn stop_components(network: &Network, supervisor: JoinHandle<Vec<String>>) -> Vec<String> {
     network.shutdown().await;
-    let panicked = tokio::task::spawn_blocking(move || guard.join()).await;
+    let panicked = tokio::task::spawn_blocking(move || supervisor.join()).await;
     let panicked = panicked.ok().and_then(Result::ok).unwrap_or_default();
     for panicked in &panicked {
         tracing::error!("{panicked}");

@@ -5,7 +5,7 @@ use synod_ledger::log::blocks::BlockLog;
 use synod_ledger::log::{LogOptions, Salt};
 use synod_types::{Genesis, SecretKey};
 
-use super::progress::Progress;
+use super::progress::StartupProgress;
 use crate::config::Config;
 use crate::driver::error::{NodeError, random};
 use crate::driver::storage::block_log::BLOCKS;
@@ -20,7 +20,7 @@ use crate::web::WebServer;
 
 /// Everything that is needed to open and repair the block log.
 #[derive(Clone, Copy)]
-pub(in crate::driver) struct Opening<'a> {
+pub(in crate::driver) struct StartupContext<'a> {
     pub(in crate::driver) config: &'a Config,
     pub(in crate::driver) home: &'a Home,
     pub(in crate::driver) genesis: &'a Genesis,
@@ -31,7 +31,7 @@ pub(in crate::driver) struct Opening<'a> {
     pub(in crate::driver) shares: Shares,
 }
 
-impl Opening<'_> {
+impl StartupContext<'_> {
     /// Returns the network settings, which are also used during a repair at startup.
     pub(in crate::driver) fn network(self) -> Result<NetworkConfig, NodeError> {
         let limits = NetworkLimits {
@@ -58,10 +58,10 @@ impl Opening<'_> {
     }
 
     /// Opens the block log.
-    pub(super) fn block_log(self, progress: &Progress) -> Result<BlockLog<NodeDisk>, NodeError> {
+    pub(super) fn block_log(self, progress: &StartupProgress) -> Result<BlockLog<NodeDisk>, NodeError> {
         let log =
             open_own_log(self.config, self.genesis, &mut progress.reading(&self.config.folder.join(BLOCKS)))?;
-        cut::forget_when_as_high(self.config, &log, LogOptions::blocks(Salt(random()?)))?;
+        cut::remove_aside_if_caught_up(self.config, &log, LogOptions::blocks(Salt(random()?)))?;
         Ok(log)
     }
 }

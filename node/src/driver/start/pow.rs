@@ -10,38 +10,38 @@ use synod_ledger::log::{LogOptions, Salt};
 use synod_types::Genesis;
 use tokio::sync::watch;
 
-use super::parts::{Parts, Running, Workers, prove_through};
+use super::parts::{ConsensusHandles, ConsensusParts, ConsensusWorkers, prove_through};
 use crate::config::Config;
 use crate::driver::answers::OrderingBackend;
 use crate::driver::clock::Clock;
 use crate::driver::error::{NodeError, RecordsError, random};
 use crate::driver::execution::{COMMAND_QUEUE, ExecutionThread};
 use crate::driver::maintenance::scrubber;
-use crate::driver::ordering::{Inbox, Inputs, OrderingThread};
-use crate::driver::pow::execution::Mining;
-use crate::driver::pow::measurements::Measurements;
+use crate::driver::ordering::{OrderingInbox, OrderingInputs, OrderingThread};
+use crate::driver::pow::execution::MiningExecutor;
+use crate::driver::pow::measurements::PeerMeasurer;
 use crate::driver::pow::miner::OwnMiner;
 use crate::driver::pow::outlet::PowOutlet;
 use crate::driver::pow::reorganisations::Reorganisations;
 use crate::driver::pow::rpc_backend::MiningBackend;
 use crate::driver::pow::time::follow_jumps;
-use crate::driver::pow::wire::{Reader, TipBits, Writer};
-use crate::driver::shared::Shared;
+use crate::driver::pow::wire::{PowReceiver, PowSender, TipBits};
+use crate::driver::shared::NodeHandles;
 use crate::driver::stop::spawn_until_stop;
 use crate::driver::storage::disk::{NodeDisk, open_disk};
-use crate::driver::storage::lost_blocks::LostWork;
+use crate::driver::storage::lost_blocks::MiningPause;
 use crate::driver::storage::records::DiskRecords;
 
 /// Starts the consensus thread, the ledger's thread and the miner.
 pub(in crate::driver) fn start(
-    parts: Parts<'_>,
-    inputs: Inputs<ProofOfWork>,
-    inbox: Inbox<ProofOfWork>,
-) -> Result<(Running, Workers), NodeError> {
-    let Parts { config, genesis, shared, stores, headers, events } = parts;
+    parts: ConsensusParts<'_>,
+    inputs: OrderingInputs<ProofOfWork>,
+    inbox: OrderingInbox<ProofOfWork>,
+) -> Result<(ConsensusHandles, ConsensusWorkers), NodeError> {
+    let ConsensusParts { config, genesis, shared, stores, headers, events } = parts;
     // Ignore unreadable reverted blocks, which are fetched from peers if they are needed.
     let history = History { chain: headers, undone: stores.blocks.undone().unwrap_or_default() };
-    let Recovered { rules, replica, journal } = recover(config, genesis, history, shared.clock)?;
+    let RecoveredPow { rules, replica, journal } = recover(config, genesis, history, shared.clock)?;
 
     let (commands, command_queue) = bounded(COMMAND_QUEUE);
     let (base, base_watch) = watch::channel(None);
@@ -55,7 +55,7 @@ pub(in crate::driver) fn start(
         reorganisations: Arc::new(Reorganisations::open(&config.folder)),
     };
     spawn_until_stop(shared.stop.clone(), follow_jumps(shared.clock, inputs.answers.clone()));
-    let measurements = Measurements {
+    let measurements = PeerMeasurer {
         network: shared.network.clone(),
         peers: shared.peers.clone(),
         clock: shared.clock,
@@ -65,7 +65,7 @@ pub(in crate::driver) fn start(
     let reward_to = config.mining.reward_to.filter(|_| config.mining.enabled);
     let execution = ExecutionThread {
         context: shared.ledger_context(stores.ledger, inputs.answers),
-        worker: Mining {
+        worker: MiningExecutor {
             base,
             templates: Arc::clone(&rpc_backend.templates),
             reorganisations: Arc::clone(&rpc_backend.reorganisations),
@@ -75,7 +75,7 @@ pub(in crate::driver) fn start(
         stop: shared.stop.clone(),
     };
     let ordering = ordering_thread(config, shared, &rpc_backend, replica, journal, inbox);
-    let reader = Reader {
+    let reader = PowReceiver {
         events,
         network: shared.network.clone(),
         peers: shared.peers.clone(),
@@ -95,18 +95,18 @@ pub(in crate::driver) fn start(
     ];
     threads.extend(scrubber::spawn(config, shared, stores.snapshots, None)?);
     Ok((
-        Running { status, prove, rpc_backend: OrderingBackend::Mining(rpc_backend) },
-        Workers { threads, tasks: Vec::new() },
+        ConsensusHandles { status, prove, rpc_backend: OrderingBackend::Mining(rpc_backend) },
+        ConsensusWorkers { threads, tasks: Vec::new() },
     ))
 }
 
-type Journal = DiskRecords<NodeDisk, Record>;
+type PowJournal = DiskRecords<NodeDisk, Record>;
 
 /// The proof-of-work protocol's state, recovered from disk at startup.
-struct Recovered {
+struct RecoveredPow {
     rules: pow::Config,
     replica: Replica<ProofOfWork>,
-    journal: Journal,
+    journal: PowJournal,
 }
 
 /// Opens the protocol's journal, and recovers the replica from the journal and the chain.
@@ -115,7 +115,7 @@ fn recover(
     genesis: &Genesis,
     history: History,
     clock: Clock,
-) -> Result<Recovered, NodeError> {
+) -> Result<RecoveredPow, NodeError> {
     let disk = open_disk(&config.folder.join("votes"), config.storage.sync)?;
     let options = LogOptions::votes(Salt(random()?));
     let open =
@@ -139,28 +139,28 @@ fn recover(
     let seed = u64::from_be_bytes(random()?);
     let replica =
         Replica::recover(rules.clone(), records, history, &durable, seed, clock.now(), clock.wall());
-    Ok(Recovered { rules, replica, journal })
+    Ok(RecoveredPow { rules, replica, journal })
 }
 
 fn ordering_thread(
     config: &Config,
-    shared: &Shared,
+    shared: &NodeHandles,
     rpc_backend: &MiningBackend,
     replica: Replica<ProofOfWork>,
-    journal: Journal,
-    inbox: Inbox<ProofOfWork>,
-) -> OrderingThread<ProofOfWork, Journal, PowOutlet> {
+    journal: PowJournal,
+    inbox: OrderingInbox<ProofOfWork>,
+) -> OrderingThread<ProofOfWork, PowJournal, PowOutlet> {
     OrderingThread {
         status: watch::Sender::new(replica.status()),
         replica,
         journal: Some(journal),
         outlet: PowOutlet {
-            writer: Writer { network: shared.network.clone(), peers: shared.peers.clone() },
+            writer: PowSender { network: shared.network.clone(), peers: shared.peers.clone() },
             commands: rpc_backend.commands.clone(),
             prefetcher: shared.chain.reader().prefetcher(),
             miner: rpc_backend.miner.clone(),
             tip_bits: TipBits::default(),
-            lost_work: LostWork::read(&config.folder).inspect(|_| {
+            lost_work: MiningPause::read(&config.folder).inspect(|_| {
                 tracing::info!(
                     "mining is paused for up to a minute, until the chain regains its previous height"
                 );

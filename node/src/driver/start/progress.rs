@@ -16,16 +16,16 @@ const LOG_PAUSE: Duration = Duration::from_secs(10);
 
 /// The current startup progress message, and the time at which progress was last logged.
 #[derive(Debug, Clone)]
-pub(super) struct Progress(watch::Sender<String>, Arc<Mutex<Instant>>);
+pub(super) struct StartupProgress(watch::Sender<String>, Arc<Mutex<Instant>>);
 
-impl Progress {
+impl StartupProgress {
     /// Creates a progress reporter with the initial message "the node is starting".
     pub(in crate::driver) fn new() -> Self {
         Self(watch::channel("the node is starting".to_owned()).0, Arc::new(Mutex::new(Instant::now())))
     }
 
     /// Reports the current startup activity.
-    pub(super) fn say(&self, doing: &str) {
+    pub(super) fn report(&self, doing: &str) {
         self.0.send_replace(format!("the node is starting: {doing}"));
         let mut logged = self.1.lock().unwrap_or_else(PoisonError::into_inner);
         if logged.elapsed() >= LOG_PAUSE {
@@ -43,7 +43,7 @@ impl Progress {
     /// Returns a callback that reports progress while the block log is opened. Opening may have to index old
     /// log segments, and the callback's argument is the number of bytes indexed so far.
     pub(super) fn reading(&self, folder: &Path) -> impl FnMut(u64) {
-        self.say("reading the block log");
+        self.report("reading the block log");
         let mut all = None;
         let folder = folder.to_owned();
         move |read| {
@@ -51,7 +51,7 @@ impl Progress {
             let all: u64 = *all
                 .get_or_insert_with(|| files().filter_map(|file| Some(file.metadata().ok()?.len())).sum());
             let percent = (read * 100 / all.max(1)).min(100);
-            self.say(&format!("reading the block log, {percent} % of {} MB", all.div_ceil(1_000_000)));
+            self.report(&format!("reading the block log, {percent} % of {} MB", all.div_ceil(1_000_000)));
         }
     }
 
@@ -60,7 +60,7 @@ impl Progress {
         let progress = self.clone();
         synod_ledger::Progress::new(move |reached, last| {
             if reached.0.is_multiple_of(REPLAYED) {
-                progress.say(&format!("replaying the chain, block {reached} of {last}"));
+                progress.report(&format!("replaying the chain, block {reached} of {last}"));
             }
         })
     }

@@ -11,11 +11,11 @@ use synod_types::{Header, Height};
 use super::{Startup, waiting};
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::driver::error::NodeError;
-use crate::driver::maintenance::peers::Peers;
+use crate::driver::maintenance::peers::RepairClient;
 use crate::driver::maintenance::segment;
 use crate::driver::storage::block_log::SharedBlocks;
 use crate::driver::storage::headers;
-use crate::driver::storage::jobs::Failed;
+use crate::driver::storage::jobs::JobError;
 use crate::driver::storage::moved_log::plan_move;
 use crate::driver::storage::stores::{self, Stores};
 use crate::network::KeyProof;
@@ -30,11 +30,11 @@ impl Startup<'_> {
             let log = self.opening().block_log(progress)?;
             let sealed = Arc::clone(log.sealed().expect("a node's block log seals its segments"));
             let heights = log.heights();
-            progress.say("opening the ledger");
+            progress.report("opening the ledger");
             let error = match stores::replay(config, genesis, log, stop, progress.replaying()) {
                 Ok(stores) => match self.headers(&stores, keys).await {
                     Ok(headers) => {
-                        progress.say("connecting to peers");
+                        progress.report("connecting to peers");
                         return Ok((stores, headers));
                     }
                     Err(error) => error,
@@ -80,13 +80,13 @@ impl Startup<'_> {
         let Some(base) = blocks.base() else { return blocks.headers().map_err(NodeError::Headers) };
         loop {
             let (removed, stored) = headers::read(folder, base, |height| blocks.header_at(height).ok()?);
-            if headers::reach(&removed, base) {
+            if headers::end_at(&removed, base) {
                 headers::write(folder, stored as u64, &removed[stored..])?;
                 return blocks.headers_after(removed).map_err(NodeError::Headers);
             }
             let folder = folder.clone();
             let genesis = genesis_block(&self.genesis).hash();
-            let fetch = move |peers: &Peers| {
+            let fetch = move |peers: &RepairClient| {
                 let lost = "the headers of its pruned blocks are lost, and no connected peer has sent them";
                 Ok(headers::write(&folder, 0, &peers.headers(genesis, base).ok_or(lost)?)?)
             };
@@ -97,11 +97,11 @@ impl Startup<'_> {
     async fn fetch(
         &self,
         keys: &OwnKeys,
-        attempt: impl Fn(&Peers) -> Result<(), Failed> + Send + Sync + 'static,
+        attempt: impl Fn(&RepairClient) -> Result<(), JobError> + Send + Sync + 'static,
     ) -> Result<(), NodeError> {
         let mut settings = self.opening().network()?;
-        settings.door.pass = KeyProof::new(settings.genesis, settings.key.name(), &keys.all());
-        Box::pin(waiting::before_start(self.opening(), settings, Arc::new(attempt))).await?;
+        settings.door.pass = KeyProof::new(settings.genesis, settings.key.name(), &keys.advertised());
+        Box::pin(waiting::repair_before_start(self.opening(), settings, Arc::new(attempt))).await?;
         self.web.show(Arc::default(), self.progress.readiness());
         Ok(())
     }

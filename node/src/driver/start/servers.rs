@@ -4,27 +4,27 @@ use std::sync::Arc;
 
 use prometheus_client::registry::Registry;
 
-use super::opening::Opening;
+use super::opening::StartupContext;
 use crate::config::Config;
 use crate::driver::answers::{AnyBackend, HealthFigures, MinersFigures, NodeBackend, NodeFigures};
 use crate::driver::error::{NodeError, random};
-use crate::driver::guard::Guard;
+use crate::driver::supervisor::Supervisor;
 use crate::getwork::GetworkServer;
 use crate::rpc::{Backend, RpcServer};
 use crate::serving::descriptors::Shares;
 use crate::web::{Probes, Readiness};
 
 /// The RPC and `getwork` servers, which need a running node. The web server is started earlier.
-pub(super) struct Servers {
+pub(super) struct NodeServers {
     pub(super) rpc: RpcServer,
     pub(super) getwork: Option<GetworkServer>,
 }
 
-impl Servers {
+impl NodeServers {
     /// Starts the servers, and switches the web server from reporting startup progress to reporting the
     /// node's state.
     pub(super) async fn start(
-        opening: Opening<'_>,
+        opening: StartupContext<'_>,
         backend: Arc<NodeBackend>,
         mut registry: Registry,
     ) -> Result<Self, NodeError> {
@@ -41,10 +41,10 @@ impl Servers {
         Ok(Self { rpc, getwork })
     }
 
-    pub(super) fn guard(&self, guard: &mut Guard) {
-        guard.task("the RPC server", self.rpc.accepting());
+    pub(super) fn supervise(&self, supervisor: &mut Supervisor) {
+        supervisor.add_task("the RPC server", self.rpc.accepting());
         if let Some(getwork) = &self.getwork {
-            guard.task("the server for miners", getwork.accepting());
+            supervisor.add_task("the server for miners", getwork.accepting());
         }
     }
 

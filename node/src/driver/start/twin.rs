@@ -15,10 +15,10 @@ use crossbeam_channel::{Sender, bounded};
 use super::Node;
 use crate::attack::Attack;
 use crate::config::Config;
-use crate::driver::committee::seat::voided::void_votes;
+use crate::driver::committee::seat::quarantine::void_votes;
 use crate::driver::committee::seat::vote_journal::VOTES;
 use crate::driver::error::NodeError;
-use crate::driver::stop::Stop;
+use crate::driver::stop::StopHandle;
 use crate::home::GENESIS_FILE;
 use crate::identity::{KeyPaths, VALIDATOR_KEY_FILE};
 use crate::ports;
@@ -40,7 +40,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 ///
 /// # Errors
 /// Fails on an I/O error, or if no port or thread is available.
-fn spawn(node: &Config, lies: &Path, stop: &Stop) -> Result<JoinHandle<()>, NodeError> {
+fn spawn(node: &Config, lies: &Path, stop: &StopHandle) -> Result<JoinHandle<()>, NodeError> {
     let config = copy(node, lies).map_err(NodeError::System)?;
     let (connected, is_connected) = bounded(1);
     let stop = stop.clone();
@@ -96,7 +96,7 @@ fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
 }
 
 /// Runs the duplicate node until the original node stops.
-fn run(config: Config, connected: &Sender<()>, stop: &Stop) -> Result<(), NodeError> {
+fn run(config: Config, connected: &Sender<()>, stop: &StopHandle) -> Result<(), NodeError> {
     let runtime = config.runtime();
     runtime.map_err(NodeError::System)?.block_on(async {
         let twin = Node::start(config, None).await?;
@@ -119,7 +119,10 @@ fn run(config: Config, connected: &Sender<()>, stop: &Stop) -> Result<(), NodeEr
 ///
 /// # Errors
 /// Fails on an I/O error, or if no port or thread is available.
-pub(super) fn prepare(node: &Config, stop: &Stop) -> Result<(PathBuf, Option<JoinHandle<()>>), NodeError> {
+pub(super) fn prepare(
+    node: &Config,
+    stop: &StopHandle,
+) -> Result<(PathBuf, Option<JoinHandle<()>>), NodeError> {
     let Some(attack) = node.p2p.attack else { return Ok((node.folder.clone(), None)) };
     let lies = void_votes(&node.folder)?;
     let twin = (attack == Attack::Twins).then(|| spawn(node, &lies, stop)).transpose()?;

@@ -11,15 +11,15 @@ use prometheus_client::registry::Registry;
 use synod_types::SecretKey;
 use tokio::sync::watch;
 
-use super::opening::Opening;
+use super::opening::StartupContext;
 use crate::config::Config;
 use crate::driver::answers::AnyBackend;
 use crate::driver::answers::not_ready::RepairBackend;
 use crate::driver::error::{NodeError, random};
-use crate::driver::maintenance::peers::Peers;
+use crate::driver::maintenance::peers::RepairClient;
 use crate::driver::peers::PeerTable;
-use crate::driver::stop::Stop;
-use crate::driver::storage::jobs::{FETCH_OR_IMPORT, Failed};
+use crate::driver::stop::StopHandle;
+use crate::driver::storage::jobs::{FETCH_OR_IMPORT, JobError};
 use crate::driver::storage::open::last_stored_block;
 use crate::driver::storage::space::is_full;
 use crate::home::Home;
@@ -31,32 +31,32 @@ use crate::{diagnosis, faults};
 
 const RETRY: Duration = Duration::from_secs(1);
 
-type Attempt = dyn Fn(&Peers) -> Result<(), Failed> + Send + Sync;
+type RepairAttempt = dyn Fn(&RepairClient) -> Result<(), JobError> + Send + Sync;
 
 /// Runs a repair that needs data from peers before the node can start. Connects to peers without serving them
 /// any data, and retries the repair, `attempt`, until it succeeds.
 ///
 /// # Errors
 /// Fails if the network or the RPC server cannot be started.
-pub(in crate::driver) async fn before_start(
-    opening: Opening<'_>,
+pub(in crate::driver) async fn repair_before_start(
+    opening: StartupContext<'_>,
     settings: NetworkConfig,
-    attempt: Arc<Attempt>,
+    attempt: Arc<RepairAttempt>,
 ) -> Result<(), NodeError> {
-    let Opening { config, home, genesis, web, .. } = opening;
+    let StartupContext { config, home, genesis, web, .. } = opening;
     home.write_pid()?;
     let (sentence, said) =
         watch::channel("the block log is damaged, and is being repaired from peers".to_owned());
     let mut registry = Registry::default();
     let table = PeerTable::default();
     let (network, events) = network::start(settings, &mut registry).await?;
-    crate::tasks::spawn(read(events, network.clone(), table.clone()));
+    crate::tasks::spawn(route_repair_responses(events, network.clone(), table.clone()));
     let backend = RepairBackend::new(config, genesis, network.name(), Some(network.clone()), said.clone());
     let rpc = RpcServer::start(opening.rpc(), Arc::new(AnyBackend::Waiting(Box::new(backend)))).await?;
     web.show(Arc::new(registry), Arc::new(move || ReadyView::not_yet(said.borrow().clone())));
     loop {
         let attempt = Arc::clone(&attempt);
-        let peers = Peers::new(&network, &table, &Stop::new());
+        let peers = RepairClient::new(&network, &table, &StopHandle::new());
         // Sleep on the blocking thread, because a tokio timer would panic if the node were stopped during the
         // wait.
         let tried =
@@ -73,10 +73,10 @@ pub(in crate::driver) async fn before_start(
     Ok(())
 }
 
-async fn read(mut events: NetworkEvents, network: Network, table: PeerTable) {
+async fn route_repair_responses(mut events: NetworkEvents, network: Network, table: PeerTable) {
     while let Some(event) = events.recv().await {
         match event {
-            NetworkEvent::Message { from, data } => drop(table.takes_reply(from, &data)),
+            NetworkEvent::Message { from, data } => drop(table.intercept_reply(from, &data)),
             // Gossip cannot be validated without the chain.
             NetworkEvent::Gossip { id, .. } => network.report(id, Verdict::Ignore),
             NetworkEvent::Request { reply, .. } => reply.refuse(),
@@ -97,18 +97,18 @@ pub(crate) async fn wait_for_capacity(
     password: Option<&Password>,
     reason: &str,
 ) -> Result<(), NodeError> {
-    match serve_until_room(config, password, reason).await {
+    match serve_while_disk_full(config, password, reason).await {
         // A node that has never run cannot even create its lock file, so it waits without its servers.
         Err(error) if error.is_of_a_disk() => {
             tracing::error!(%error, "the disk is full: the node waits for free space");
-            until_room(config, false).await;
+            wait_for_free_space(config, false).await;
             Ok(())
         }
         waited => waited,
     }
 }
 
-async fn until_room(config: &Config, has_test_faults: bool) {
+async fn wait_for_free_space(config: &Config, has_test_faults: bool) {
     while is_full(&config.folder) {
         tokio::time::sleep(PAUSE).await;
         if has_test_faults {
@@ -119,7 +119,7 @@ async fn until_room(config: &Config, has_test_faults: bool) {
 }
 
 /// Reports the full disk through the RPC and `/ready` until space is available.
-async fn serve_until_room(
+async fn serve_while_disk_full(
     config: &Config,
     password: Option<&Password>,
     reason: &str,
@@ -143,13 +143,13 @@ async fn serve_until_room(
     };
     let shares = config.connection_shares();
     let web = WebServer::of_node(config, genesis.testnet, shares, readiness)?;
-    let opening = Opening { config, home: &home, genesis, key: &key, web: &web, shares };
+    let opening = StartupContext { config, home: &home, genesis, key: &key, web: &web, shares };
     let peer = PeerName::from_bytes(key.public().0);
     let backend = RepairBackend::new(config, genesis, peer, None, said)
-        .concerned_by(concern)
+        .with_concern(concern)
         .with_head(last_stored_block(&config.folder));
     let rpc = RpcServer::start(opening.rpc(), Arc::new(AnyBackend::Waiting(Box::new(backend)))).await?;
-    until_room(config, faults::are_possible(config, genesis)).await;
+    wait_for_free_space(config, faults::are_possible(config, genesis)).await;
     rpc.stop().await;
     web.stop().await;
     Ok(())

@@ -24,12 +24,12 @@ pub const BLOCK: u8 = 1;
 /// The kind of an entry that holds a certificate.
 pub const CERTIFICATE: u8 = 2;
 
-pub(in crate::driver) enum Entry {
+pub(in crate::driver) enum ArchiveEntry {
     Block(Box<Block>),
     Certificate(Certificate),
 }
 
-impl Entry {
+impl ArchiveEntry {
     fn decode(kind: u8, bytes: &[u8]) -> Result<Self, DecodeError> {
         match kind {
             BLOCK => Block::from_bytes(bytes).map(|block| Self::Block(Box::new(block))),
@@ -50,16 +50,16 @@ pub fn entry(kind: u8, bytes: &[u8]) -> Vec<u8> {
 }
 
 /// Encodes a small archive entirely in memory.
-pub(in crate::driver) fn whole_archive(genesis: B256, entries: &[Entry]) -> Vec<u8> {
+pub(in crate::driver) fn whole_archive(genesis: B256, entries: &[ArchiveEntry]) -> Vec<u8> {
     let encoded = entries.iter().flat_map(|one| match one {
-        Entry::Block(block) => entry(BLOCK, &block.to_bytes()),
-        Entry::Certificate(certificate) => entry(CERTIFICATE, &certificate.to_bytes()),
+        ArchiveEntry::Block(block) => entry(BLOCK, &block.to_bytes()),
+        ArchiveEntry::Certificate(certificate) => entry(CERTIFICATE, &certificate.to_bytes()),
     });
     beginning(genesis).into_iter().chain(encoded).collect()
 }
 
 /// A sequential reader of an archive file.
-pub(in crate::driver) struct Archive {
+pub(in crate::driver) struct ArchiveReader {
     path: PathBuf,
     file: BufReader<File>,
     /// The file offset after the last complete entry that was read.
@@ -68,7 +68,7 @@ pub(in crate::driver) struct Archive {
     pub(in crate::driver) is_cut: bool,
 }
 
-impl Archive {
+impl ArchiveReader {
     pub(in crate::driver) fn open(path: &Path, genesis: B256) -> Result<Self, ArchiveError> {
         match Self::open_any(path)? {
             (archive, found) if found == genesis => Ok(archive),
@@ -97,7 +97,7 @@ impl Archive {
     }
 
     /// Reads the next entry, or returns `None` at the end of the archive.
-    pub(in crate::driver) fn next(&mut self) -> Result<Option<Entry>, ArchiveError> {
+    pub(in crate::driver) fn next(&mut self) -> Result<Option<ArchiveEntry>, ArchiveError> {
         let head = self.read(5)?;
         let [kind, length @ ..]: [u8; 5] = head[..].try_into().unwrap_or_default();
         let length = u32::from_be_bytes(length) as usize;
@@ -107,7 +107,7 @@ impl Archive {
             return Ok(None);
         }
         let bytes = rest.split_at_checked(length).filter(|(bytes, sum)| **sum == sha256(&[bytes])[..8]);
-        let entry = bytes.and_then(|(bytes, _)| Entry::decode(kind, bytes).ok());
+        let entry = bytes.and_then(|(bytes, _)| ArchiveEntry::decode(kind, bytes).ok());
         let entry = entry.ok_or_else(|| {
             self.unreadable(format!("it is damaged at byte {}: use another copy", self.offset))
         })?;
@@ -137,9 +137,10 @@ fn is_truncated(kind: u8, length: usize, rest: &[u8]) -> bool {
         return false;
     }
     if let Some((bytes, partial_checksum)) = rest.split_at_checked(length) {
-        return Entry::decode(kind, bytes).is_ok() && sha256(&[bytes]).starts_with(partial_checksum);
+        return ArchiveEntry::decode(kind, bytes).is_ok() && sha256(&[bytes]).starts_with(partial_checksum);
     }
-    matches!(kind, BLOCK | CERTIFICATE) && matches!(Entry::decode(kind, rest), Err(DecodeError::Malformed(_)))
+    matches!(kind, BLOCK | CERTIFICATE)
+        && matches!(ArchiveEntry::decode(kind, rest), Err(DecodeError::Malformed(_)))
 }
 
 /// An error from exporting, checking or importing an archive.
@@ -211,7 +212,7 @@ mod tests {
             block_hash: block.hash(),
         };
         let certificate = Certificate { statement, signatures: Signatures::from_parts(0, Vec::new()) };
-        let entries = [Entry::Block(Box::new(block)), Entry::Certificate(certificate)];
+        let entries = [ArchiveEntry::Block(Box::new(block)), ArchiveEntry::Certificate(certificate)];
         let offsets = [0, 1].map(|count| whole_archive(B256::ZERO, &entries[..count]).len());
         (whole_archive(B256::ZERO, &entries), offsets)
     }
@@ -219,7 +220,7 @@ mod tests {
     fn is_cut(bytes: &[u8]) -> Result<bool, ArchiveError> {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), bytes).unwrap();
-        let mut archive = Archive::open(file.path(), B256::ZERO)?;
+        let mut archive = ArchiveReader::open(file.path(), B256::ZERO)?;
         while archive.next()?.is_some() {}
         Ok(archive.is_cut)
     }

@@ -78,7 +78,7 @@ fn set_aside(config: &Config, damaged: u32) -> std::io::Result<()> {
 ///
 /// # Errors
 /// Fails on an I/O error.
-pub(in crate::driver) fn forget_when_as_high(
+pub(in crate::driver) fn remove_aside_if_caught_up(
     config: &Config,
     log: &BlockLog<NodeDisk>,
     options: LogOptions,

@@ -20,7 +20,7 @@ use crate::driver::error::NodeError;
 pub(in crate::driver) const HEADERS: &str = "headers";
 
 /// Returns true if `headers`, which must already be hash-linked, run from height 1 exactly to block `base`.
-pub(in crate::driver) fn reach(headers: &[Header], base: Tip) -> bool {
+pub(in crate::driver) fn end_at(headers: &[Header], base: Tip) -> bool {
     headers.len() as u64 == base.height.0 && headers.last().is_some_and(|last| last.hash() == base.hash)
 }
 
@@ -49,7 +49,7 @@ pub(in crate::driver) fn read(
     // A failed read counts as damage at that place.
     let _short = File::open(folder.join(HEADERS)).and_then(|file| file.take(length).read_to_end(&mut bytes));
     extend(&mut headers, base, bytes.as_chunks().0.iter().map(Header::from_bytes));
-    if !reach(&headers, base) {
+    if !end_at(&headers, base) {
         // Drop the last header, because no child confirms its hash.
         headers.pop();
     }

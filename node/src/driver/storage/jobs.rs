@@ -14,10 +14,10 @@ use crate::rpc::types::Concern;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The error type of background jobs.
-pub(in crate::driver) type Failed = Box<dyn Error + Send + Sync>;
+pub(in crate::driver) type JobError = Box<dyn Error + Send + Sync>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::driver) struct Job {
+pub(in crate::driver) struct BackgroundJob {
     /// The job's label in `/metrics`.
     name: &'static str,
     /// A verb phrase that completes the message "this node cannot ...".
@@ -26,20 +26,23 @@ pub(in crate::driver) struct Job {
     time_limit: Duration,
 }
 
-const ROOM: &str = "free some space if the disk is nearly full; the node retries automatically, and its log has \
+const FREE_SPACE_HINT: &str = "free some space if the disk is nearly full; the node retries automatically, and its log has \
      details";
 pub(in crate::driver) const FETCH_OR_IMPORT: &str = "connect it to a node that has these blocks (p2p.peers of node.toml, or --peer); \
     without one, stop it, move blocks/ away, and run `synod chain import` with an archive";
 
-impl Job {
-    pub(in crate::driver) const COMPACTION: Self = Self::new("compaction", "merge its tables", ROOM).urgent();
-    pub(in crate::driver) const TABLES: Self = Self::new("tables", "rebuild a damaged table", ROOM).urgent();
+impl BackgroundJob {
+    pub(in crate::driver) const COMPACTION: Self =
+        Self::new("compaction", "merge its tables", FREE_SPACE_HINT).urgent();
+    pub(in crate::driver) const TABLES: Self =
+        Self::new("tables", "rebuild a damaged table", FREE_SPACE_HINT).urgent();
     pub(in crate::driver) const SEGMENTS: Self =
         Self::new("segments", "repair its old blocks", FETCH_OR_IMPORT).urgent();
     pub(in crate::driver) const SEALING: Self =
-        Self::new("sealing", "seal and check its full segments", ROOM);
-    pub(in crate::driver) const SNAPSHOTS: Self = Self::new("snapshots", "create or check a snapshot", ROOM);
-    pub(in crate::driver) const PRUNING: Self = Self::new("pruning", "remove old blocks", ROOM);
+        Self::new("sealing", "seal and check its full segments", FREE_SPACE_HINT);
+    pub(in crate::driver) const SNAPSHOTS: Self =
+        Self::new("snapshots", "create or check a snapshot", FREE_SPACE_HINT);
+    pub(in crate::driver) const PRUNING: Self = Self::new("pruning", "remove old blocks", FREE_SPACE_HINT);
     pub(in crate::driver) const EPOCHS: Self = Self::new(
         "epochs",
         "prove its earlier committees",
@@ -65,22 +68,22 @@ impl Job {
 }
 
 #[derive(Debug)]
-struct Failure {
+struct JobFailure {
     reason: String,
     since: Instant,
     retry_at: Instant,
 }
 
 #[derive(Debug, Default)]
-pub(in crate::driver) struct Jobs(Mutex<BTreeMap<Job, Failure>>);
+pub(in crate::driver) struct JobTracker(Mutex<BTreeMap<BackgroundJob, JobFailure>>);
 
-impl Jobs {
-    fn failures(&self) -> MutexGuard<'_, BTreeMap<Job, Failure>> {
+impl JobTracker {
+    fn failures(&self) -> MutexGuard<'_, BTreeMap<BackgroundJob, JobFailure>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Runs a job, unless it is still backing off after a failure.
-    pub(in crate::driver) fn run(&self, job: Job, work: impl FnOnce() -> Result<(), Failed>) {
+    pub(in crate::driver) fn run(&self, job: BackgroundJob, work: impl FnOnce() -> Result<(), JobError>) {
         let begun = Instant::now();
         if self.failures().get(&job).is_none_or(|failure| failure.retry_at <= begun) {
             self.note(job, work(), begun);
@@ -88,7 +91,7 @@ impl Jobs {
     }
 
     /// Records the result of one attempt at a job, and schedules a retry if it failed.
-    pub(in crate::driver) fn note(&self, job: Job, result: Result<(), Failed>, begun: Instant) {
+    pub(in crate::driver) fn note(&self, job: BackgroundJob, result: Result<(), JobError>, begun: Instant) {
         let mut failures = self.failures();
         let now = Instant::now();
         let before = failures.remove(&job);
@@ -98,14 +101,14 @@ impl Jobs {
         }
         let since = before.map_or(now, |before| before.since);
         let retry_at = now + ((now - since) / 2).min(TIMEOUT) + (now - begun);
-        failures.insert(job, Failure { reason, since, retry_at });
+        failures.insert(job, JobFailure { reason, since, retry_at });
     }
 
     /// Returns a status warning for each job that has been failing for too long. `name` is the node's name.
     pub(in crate::driver) fn concerns(&self, name: &str, now: Instant) -> Vec<Concern> {
         let failures = self.failures();
         let lasting = failures.iter().filter(|(job, failure)| now - failure.since >= job.time_limit);
-        let concern = |(job, failure): (&Job, &Failure)| {
+        let concern = |(job, failure): (&BackgroundJob, &JobFailure)| {
             Concern::new(
                 codes::JOB_FAILING,
                 false,
@@ -117,9 +120,10 @@ impl Jobs {
     }
 
     /// Returns the number of seconds for which each job has been failing, rounded up.
-    pub(in crate::driver) fn seconds(&self) -> [(&'static str, u64); 7] {
+    pub(in crate::driver) fn failing_seconds(&self) -> [(&'static str, u64); 7] {
         let failures = self.failures();
-        Job::ALL.map(|job| (job.name, failures.get(&job).map_or(0, |one| one.since.elapsed().as_secs() + 1)))
+        BackgroundJob::ALL
+            .map(|job| (job.name, failures.get(&job).map_or(0, |one| one.since.elapsed().as_secs() + 1)))
     }
 }
 
@@ -132,15 +136,15 @@ mod tests {
 
     #[test]
     fn a_job_shows_once_it_has_failed_for_a_minute_and_until_it_succeeds() {
-        let jobs = Jobs::default();
+        let jobs = JobTracker::default();
         let begun = Instant::now();
-        jobs.run(Job::PRUNING, || Err("the disk".into()));
+        jobs.run(BackgroundJob::PRUNING, || Err("the disk".into()));
         let later = Instant::now() + TIMEOUT;
-        jobs.note(Job::PRUNING, Err("no room".into()), begun);
+        jobs.note(BackgroundJob::PRUNING, Err("no room".into()), begun);
         assert!(jobs.concerns("anna", begun).is_empty());
         assert_eq!(jobs.concerns("anna", later)[0].sentence, "anna cannot remove old blocks: no room");
-        assert!(jobs.seconds().iter().all(|(name, seconds)| (*seconds > 0) == (*name == "pruning")));
-        jobs.note(Job::PRUNING, Ok(()), begun);
+        assert!(jobs.failing_seconds().iter().all(|(name, seconds)| (*seconds > 0) == (*name == "pruning")));
+        jobs.note(BackgroundJob::PRUNING, Ok(()), begun);
         assert!(jobs.concerns("anna", later).is_empty());
     }
 }

@@ -13,7 +13,7 @@ use synod_types::{Block, Genesis, Height};
 use super::block_log::{BLOCKS, SharedBlocks, open_log};
 use super::cut::keep_earlier_aside;
 use super::disk::{NodeDisk, rename_durably};
-use super::jobs::Failed;
+use super::jobs::JobError;
 use crate::config::Config;
 use crate::driver::error::NodeError;
 
@@ -42,7 +42,7 @@ pub(in crate::driver) fn adopt_copy(config: &Config, genesis: &Genesis) -> Resul
     Ok(forget_replaced(&home, BLOCKS)?)
 }
 
-pub(in crate::driver) fn not_sent(height: Height) -> Failed {
+pub(in crate::driver) fn not_sent(height: Height) -> JobError {
     format!("block {height} is damaged, and no connected peer has sent it").into()
 }
 
@@ -50,7 +50,7 @@ pub(in crate::driver) fn open(
     config: &Config,
     genesis: &Genesis,
     name: &str,
-) -> Result<SharedBlocks<NodeDisk>, Failed> {
+) -> Result<SharedBlocks<NodeDisk>, JobError> {
     match open_log(config, genesis, name, &mut |_| {})? {
         OpenedBlocks::Whole(log, _) => Ok(SharedBlocks::new(LoggedHistory::new(log, genesis))),
         OpenedBlocks::Damaged(_) => Err("another segment is damaged, too".into()),
@@ -84,7 +84,7 @@ pub(in crate::driver) fn catch_up(
     log: &SharedBlocks<NodeDisk>,
     fetch: &mut dyn FnMut(Height) -> Option<Block>,
     keep_running: &dyn Fn() -> bool,
-) -> Result<(), Failed> {
+) -> Result<(), JobError> {
     let base = log.base_height().unwrap_or_default();
     let mut shared = copy.height().min(log.height()).max(base);
     let mut staged = 0;

@@ -26,16 +26,16 @@ pub(in crate::driver) fn note_loss(folder: &Path, now: UnixMillis) -> Result<(),
 
 /// A pause in mining that lasts until the node has recovered the blocks lost from its disk, or a timeout
 /// passes.
-pub(in crate::driver) struct LostWork {
+pub(in crate::driver) struct MiningPause {
     path: PathBuf,
-    had: Height,
+    previous_height: Height,
     until: Instant,
 }
 
-impl LostWork {
+impl MiningPause {
     /// Records that the chain had reached height `had` before blocks were lost.
     pub(super) fn note(folder: &Path, now: UnixMillis, had: Height) -> Result<(), NodeError> {
-        let had = Self::read(folder).map_or(had, |earlier| earlier.had.max(had));
+        let had = Self::read(folder).map_or(had, |earlier| earlier.previous_height.max(had));
         write_text(&folder.join(LOST), &format!("{} {had}", now.0))
     }
 
@@ -43,14 +43,14 @@ impl LostWork {
     /// gives peers time to resend them.
     pub(in crate::driver) fn read(folder: &Path) -> Option<Self> {
         let path = folder.join(LOST);
-        let had = Height(read_text(&path).ok()??.split_once(' ')?.1.parse().ok()?);
-        Some(Self { path, had, until: Instant::now() + WORK_TIMEOUT })
+        let previous_height = Height(read_text(&path).ok()??.split_once(' ')?.1.parse().ok()?);
+        Some(Self { path, previous_height, until: Instant::now() + WORK_TIMEOUT })
     }
 
     /// Returns true if the pause in mining after a loss of blocks is over, because the next block's `height`
     /// is above the old tip or the timeout has passed. `blocks.lost` is then deleted.
     pub(in crate::driver) fn is_over(&self, height: Height, now: Instant) -> bool {
-        let is_over = height > self.had || now >= self.until;
+        let is_over = height > self.previous_height || now >= self.until;
         if is_over {
             // If the file cannot be removed, the next startup merely waits again.
             let _kept = fs::remove_file(&self.path);
@@ -87,12 +87,12 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let begun = Instant::now();
         for had in [9, 5] {
-            LostWork::note(folder.path(), UnixMillis(1), Height(had)).unwrap();
+            MiningPause::note(folder.path(), UnixMillis(1), Height(had)).unwrap();
         }
-        let wait = LostWork::read(folder.path()).unwrap();
+        let wait = MiningPause::read(folder.path()).unwrap();
         assert!(!wait.is_over(Height(9), begun) && wait.is_over(Height(10), begun));
         assert!(wait.is_over(Height(3), Instant::now() + WORK_TIMEOUT));
-        assert!(LostWork::read(folder.path()).is_none());
+        assert!(MiningPause::read(folder.path()).is_none());
     }
 
     #[test]

@@ -15,7 +15,7 @@ use super::block_log::{BLOCKS, open_log};
 use super::cut;
 use super::disk::NodeDisk;
 use super::log_copy::adopt_copy;
-use super::lost_blocks::{LostWork, note_loss};
+use super::lost_blocks::{MiningPause, note_loss};
 use super::moved_log::move_if_planned;
 use super::stores::{INDEX, INDEX_COPY};
 use crate::config::Config;
@@ -37,7 +37,7 @@ pub(in crate::driver) fn open_own_log(
     move_if_planned(&config.folder)?;
     let note_loss = |had: Option<Height>| match had.max(indexed_height(&config.folder.join(INDEX))) {
         _ if genesis.ordering.has_committee() => note_loss(&config.folder, Clock::start().wall()),
-        Some(had) => LostWork::note(&config.folder, Clock::start().wall(), had),
+        Some(had) => MiningPause::note(&config.folder, Clock::start().wall(), had),
         None => Ok(()),
     };
     // Check this before opening, which recreates a missing log and would hide the loss.

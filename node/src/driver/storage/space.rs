@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::jobs::Failed;
+use super::jobs::JobError;
 use crate::free_space::free_bytes;
 
 /// The minimum free space in bytes that a node needs to keep running, which is two segments of its block log.
@@ -14,15 +14,15 @@ pub(crate) fn is_full(folder: &Path) -> bool {
 }
 
 /// Checks that a background job can write `bytes` and still leave the node its minimum free space.
-pub(in crate::driver) fn ask_for(folder: &Path, bytes: u64) -> Result<(), Failed> {
+pub(in crate::driver) fn ensure_free(folder: &Path, bytes: u64) -> Result<(), JobError> {
     if free_bytes(folder).is_some_and(|free| free < bytes + NEEDED) {
-        Err(lack(bytes + NEEDED))
+        Err(shortage_error(bytes + NEEDED))
     } else {
         Ok(())
     }
 }
 
 /// Returns the error for a background job that needs `bytes` of free disk space.
-pub(in crate::driver) fn lack(bytes: u64) -> Failed {
+pub(in crate::driver) fn shortage_error(bytes: u64) -> JobError {
     format!("it waits for {} MB of free space on its disk", bytes.div_ceil(1_000_000)).into()
 }

@@ -14,7 +14,7 @@ use super::floor;
 use crate::config::Config;
 use crate::driver::clock::Clock;
 use crate::driver::error::{NodeError, random};
-use crate::driver::stop::Stop;
+use crate::driver::stop::StopHandle;
 
 /// The name of the ledger index's directory. `INDEX_COPY` is the temporary index that an import builds.
 pub(in crate::driver) const INDEX: &str = "index";
@@ -40,7 +40,7 @@ pub(in crate::driver) fn open_stores(
     config: &Config,
     genesis: &Genesis,
     log: BlockLog<NodeDisk>,
-    stop: &Stop,
+    stop: &StopHandle,
 ) -> Result<Stores, NodeError> {
     replay(config, genesis, log, stop, synod_ledger::Progress::default())
 }
@@ -51,7 +51,7 @@ pub(in crate::driver) fn replay(
     config: &Config,
     genesis: &Genesis,
     mut log: BlockLog<NodeDisk>,
-    stop: &Stop,
+    stop: &StopHandle,
     on_progress: synod_ledger::Progress,
 ) -> Result<Stores, NodeError> {
     let stored = floor::read(&config.folder);

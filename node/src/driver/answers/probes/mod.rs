@@ -7,7 +7,7 @@ use synod_consensus_core::committee::MemberIndex;
 use synod_types::Height;
 
 use super::NodeBackend;
-use super::status::{BEHIND, vouched};
+use super::status::{SYNC_LAG_BLOCKS, corroborated_height};
 use crate::diagnosis::{HASH_SPLIT, ISOLATED};
 use crate::driver::committee::roll_call::{Presence, Presences};
 use crate::rpc::types::{CommitteeView, MemberView, NoVote};
@@ -42,7 +42,7 @@ impl NodeBackend {
         if let Some(reason) = committee.no_vote() {
             return Some(format!("this node is member {name} and does not vote: {reason}"));
         }
-        if !committee.inquired.is_open() {
+        if !committee.inquiry_latch.is_open() {
             return Some(format!("{name} is still checking with its peers that its vote journal is current"));
         }
         let target = sync_target(&view)?;
@@ -62,7 +62,7 @@ impl NodeBackend {
         }
         // Only a certified height is a safe yardstick: one inflated claim would make all others look behind.
         let final_height = status.syncing.map_or(status.settled_height, |sync| sync.target_height);
-        let current = committee.now.current();
+        let current = committee.shared_epoch.current();
         let presences = committee.roll_call.run(&self.network, &current).await;
         let view = committee.view(&self.peers, &self.chain.reader().head());
         if view.ends || view.epoch != current.epoch().0 {
@@ -85,11 +85,11 @@ fn own_member<'a>(view: &'a CommitteeView, name: &str, peer_id: &str) -> Option<
 /// never enough, even in a committee that tolerates no fault.
 fn sync_target(view: &CommitteeView) -> Option<Height> {
     let heights = view.members.iter().filter_map(|member| member.height).collect();
-    vouched(heights, view.faults.max(1)).filter(|target| is_far_behind(view.height, *target))
+    corroborated_height(heights, view.faults.max(1)).filter(|target| is_far_behind(view.height, *target))
 }
 
 fn is_far_behind(height: Height, target: Height) -> bool {
-    target.0.saturating_sub(height.0) > BEHIND
+    target.0.saturating_sub(height.0) > SYNC_LAG_BLOCKS
 }
 
 /// Describes why the other members form no voting quorum, or returns `None` if they form one.

@@ -28,7 +28,7 @@ use synod_types::{
 };
 
 use crate::config::Config;
-use crate::driver::committee::proofs::certificates::{Certificates, open_certificates};
+use crate::driver::committee::proofs::certificates::{CertificateStore, open_certificates};
 use crate::driver::committee::proofs::epoch_ends::first_committee;
 use crate::driver::committee::seat::OwnSeat;
 use crate::driver::committee::seat::commands::begin_seat;
@@ -64,10 +64,10 @@ pub(super) fn address(account: u64) -> Address {
     address_of(&public(account))
 }
 
-pub(super) struct Growing {
+pub(super) struct GrowingChain {
     pub(super) ledger: Ledger<SharedBlocks<NodeDisk>>,
     blocks: SharedBlocks<NodeDisk>,
-    certificates: Certificates<NodeDisk>,
+    certificates: CertificateStore<NodeDisk>,
     waiting: Vec<Certificate>,
     committee: Committee,
     pub(super) choices: Choices,
@@ -75,7 +75,7 @@ pub(super) struct Growing {
     keys: BTreeMap<PublicKey, SecretKey>,
 }
 
-impl Growing {
+impl GrowingChain {
     pub(super) fn open(
         config: &Config,
         genesis: &Genesis,
@@ -210,7 +210,7 @@ impl Growing {
         let last = if is_last { std::mem::take(&mut self.waiting) } else { Vec::new() };
         for group in [full, last].iter().filter(|group| !group.is_empty()) {
             self.certificates
-                .secure_all(group)
+                .store_all_durably(group)
                 .and_then(|()| self.certificates.seal_next())
                 .map_err(NodeError::Certificates)?;
             self.blocks.seal()?;
@@ -224,7 +224,7 @@ impl Growing {
         identity::write_plain(&folder.join(identity::VALIDATOR_KEY_FILE), &[1; 32])?;
         begin_seat(folder, &member_key(1).public())?;
         let seat = OwnSeat::new(folder.to_owned(), false, OwnKeys::of(member_key(1)));
-        let mut journal = seat.enter(&self.committee)?.journal;
+        let mut journal = seat.enter_epoch(&self.committee)?.journal;
         let tip = self.ledger.head().height().0;
         let blocks = Limits::JOURNAL_RECORDS as u64 / 3;
         for age in (0..blocks).rev() {

@@ -17,7 +17,7 @@ use synod_types::amount::SYN;
 use synod_types::{Genesis, Height, NativeTransaction, U256};
 
 pub use self::chain::genesis;
-use self::chain::{Growing, address};
+use self::chain::{GrowingChain, address};
 use crate::config::Config;
 use crate::driver::archive::{Selection, export_chain, import_chain};
 use crate::driver::error::NodeError;
@@ -109,7 +109,8 @@ pub fn write(
     accounts: u64,
     reached: &dyn Fn(&str, u64, u64),
 ) -> Result<Written, NodeError> {
-    let open = || Growing::open(config, &genesis(), |options| Options { checkpoint_every: 8_192, ..options });
+    let open =
+        || GrowingChain::open(config, &genesis(), |options| Options { checkpoint_every: 8_192, ..options });
     let mut chain = open()?;
     chain.deploy(&SLOTS)?;
     chain.deploy(&SLOTS)?;
@@ -119,7 +120,7 @@ pub fn write(
             .add(vec![NativeTransaction { data, ..chain.call(synod_vm::create_address(&address(0), 1)) }])?;
         assert_eq!(chain.ledger.head().diff.as_ref().map(|diff| diff.records.len()), Some(4_096));
     }
-    let (slots, _) = chain.settle(config)?;
+    let (slots, _) = chain.close_and_measure(config)?;
     let mut chain = open()?;
     // Creating the accounts in state tree order writes each bucket once. Any other order gives the same
     // state, but takes longer.
@@ -132,13 +133,13 @@ pub fn write(
         reached("making accounts", (done * FULL) as u64, accounts);
     }
     drop(order);
-    let (full, height) = chain.settle(config)?;
+    let (full, height) = chain.close_and_measure(config)?;
     let mut chain = open()?;
     for at in height..blocks {
         chain.pay_among(REGULARS.min(accounts), 1)?;
         reached("making blocks", at, blocks);
     }
-    let (all, _) = chain.settle(config)?;
+    let (all, _) = chain.close_and_measure(config)?;
     Ok(Written {
         in_full_block: full.saturating_sub(slots) / accounts,
         alone: all.saturating_sub(full).checked_div(blocks.saturating_sub(height)).unwrap_or(0),
@@ -151,7 +152,7 @@ pub fn write(
 /// # Errors
 /// Fails on an I/O error.
 pub fn load(config: &Config, accounts: u64) -> Result<Loaded, NodeError> {
-    let open = || Growing::open(config, &genesis(), |options| options);
+    let open = || GrowingChain::open(config, &genesis(), |options| options);
     let reading_filled_block_ms = open()?.reading_block(config, 1);
     let mut chain = open()?;
     let old_balance_uncached_us = chain.old_balances(accounts, &|| drop_cached(&config.folder.join(INDEX)));
@@ -203,17 +204,17 @@ fn import_rate(folder: &Path, blocks: usize, transfers: usize) -> Result<f64, Ar
             .map_err(NodeError::System)?;
     }
     let config = Config::read(&source.join("node.toml")).map_err(NodeError::from)?;
-    let mut chain = Growing::open(&config, &genesis, |options| options)?;
+    let mut chain = GrowingChain::open(&config, &genesis, |options| options)?;
     chain.sign_as(REGULARS);
     (0..blocks).try_for_each(|_| chain.pay_among(REGULARS, transfers))?;
-    chain.settle(&config)?;
+    chain.close_and_measure(&config)?;
     export_chain(&source, &archive, &Selection::default(), &|_, _, _| {})?;
     let begun = Instant::now();
     let imported = import_chain(&target, &[archive], &|_, _, _| {})?;
     Ok((imported.newer * transfers as u64) as f64 / begun.elapsed().as_secs_f64())
 }
 
-impl Growing {
+impl GrowingChain {
     /// Appends a block of random transfers among the first `accounts` accounts.
     fn pay_among(&mut self, accounts: u64, transfers: usize) -> Result<(), NodeError> {
         let payments = self.random_payments(accounts, transfers);
@@ -222,7 +223,7 @@ impl Growing {
 
     /// Closes the ledger. Returns the disk usage of its blocks, certificates and index tables, and the chain
     /// height.
-    fn settle(mut self, config: &Config) -> Result<(u64, u64), NodeError> {
+    fn close_and_measure(mut self, config: &Config) -> Result<(u64, u64), NodeError> {
         self.certify(true)?;
         let reader = self.ledger.reader();
         let height = self.ledger.head().height();

@@ -7,7 +7,7 @@ use rustix::time::{ClockId, clock_gettime};
 use synod_types::VerifiedTransaction;
 
 use super::FULL;
-use super::chain::Growing;
+use super::chain::GrowingChain;
 use crate::driver::error::NodeError;
 
 const BLOCKS: usize = 40;
@@ -23,10 +23,10 @@ pub(super) struct TransferCost {
 }
 
 /// Measures random transfers among the first `accounts` accounts.
-pub(super) fn measure(chain: &mut Growing, accounts: u64) -> Result<TransferCost, NodeError> {
+pub(super) fn measure(chain: &mut GrowingChain, accounts: u64) -> Result<TransferCost, NodeError> {
     let prefetcher = chain.ledger.reader().prefetcher();
     let mut nonces = BTreeMap::new();
-    let mut announce = |chain: &mut Growing| -> Vec<VerifiedTransaction> {
+    let mut announce = |chain: &mut GrowingChain| -> Vec<VerifiedTransaction> {
         let payments = chain.random_payments(accounts, FULL);
         let payload = chain.signed(chain.transfers(payments.into_iter(), &mut nonces));
         prefetcher.hint(&payload);

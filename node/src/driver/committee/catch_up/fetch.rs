@@ -29,19 +29,19 @@ use synod_types::codec::{self, BLOCK_LIMIT};
 use synod_types::{Block, BlockHash, Header, Height};
 use tokio::runtime::Handle;
 
-use super::queries::{ANSWER_LIMIT, Answer, HEADERS, Query, responses};
-use super::snapshot_sync::{Servers, fetch_snapshot};
+use super::queries::{ANSWER_LIMIT, HEADERS, SyncRequest, SyncResponse, responses};
+use super::snapshot_sync::{SnapshotPeers, fetch_snapshot};
 use super::unverified::{FalseBlock, UnverifiedBlocks, is_block};
 use crate::config::SyncConfig;
-use crate::driver::chain::Chain;
-use crate::driver::committee::epoch::Now;
-use crate::driver::committee::execution::Task;
-use crate::driver::committee::proofs::certificates::Certificates;
+use crate::driver::chain::SharedChain;
+use crate::driver::committee::epoch::SharedEpoch;
+use crate::driver::committee::execution::CommitteeTask;
+use crate::driver::committee::proofs::certificates::CertificateStore;
 use crate::driver::committee::proofs::evidence::EvidenceFolder;
-use crate::driver::committee::seat::inquiry::Inquiry;
-use crate::driver::execution::{Command, ExecutionError};
+use crate::driver::committee::seat::inquiry::BackupInquiry;
+use crate::driver::execution::{ExecutionError, LedgerCommand};
 use crate::driver::peers::PeerTable;
-use crate::driver::stop::Stop;
+use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::floor;
 use crate::driver::storage::moved_log::plan_move;
@@ -56,40 +56,40 @@ const NEAR_BLOCKS: u64 = 64;
 const EARLY_RETRIES_MS: [u64; 8] = [1, 2, 4, 8, 16, 32, 64, 128];
 
 /// The state of the thread that fetches certified blocks from peers.
-pub(in crate::driver) struct Fetching {
+pub(in crate::driver) struct BlockFetcher {
     /// Receives the certificates of the blocks that the node must catch up to.
     pub(in crate::driver) goals: Receiver<Certificate>,
     /// The current epoch, which tells members from other peers.
-    pub(in crate::driver) now: Now,
-    pub(in crate::driver) chain: Arc<Chain>,
+    pub(in crate::driver) shared_epoch: SharedEpoch,
+    pub(in crate::driver) chain: Arc<SharedChain>,
     pub(in crate::driver) network: Network,
     /// The chain heights that peers have announced.
     pub(in crate::driver) heights: PeerTable,
     /// Sends commands to the ledger's thread.
-    pub(in crate::driver) commands: Sender<Command<Task>>,
+    pub(in crate::driver) commands: Sender<LedgerCommand<CommitteeTask>>,
     /// The store for downloaded state snapshots.
     pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
     /// The settings that decide when to sync from a snapshot.
     pub(in crate::driver) sync: SyncConfig,
     /// True if the node had neither blocks nor snapshots at startup.
     pub(in crate::driver) began_empty: bool,
-    pub(in crate::driver) certificates: Certificates<NodeDisk>,
+    pub(in crate::driver) certificates: CertificateStore<NodeDisk>,
     /// The node's data directory.
     pub(in crate::driver) folder: PathBuf,
     /// The `evidence/` directory, in which the node records any conflict between its own chain and the blocks
     /// that the committee has certified.
-    pub(in crate::driver) kept: EvidenceFolder,
+    pub(in crate::driver) evidence_folder: EvidenceFolder,
     /// The check that asks peers for this validator's latest signatures, to detect a data directory restored
     /// from an outdated backup. `None` on a test node that deliberately misbehaves.
-    pub(in crate::driver) inquiry: Option<Inquiry>,
+    pub(in crate::driver) inquiry: Option<BackupInquiry>,
     /// The tokio runtime that runs the network requests.
     pub(in crate::driver) runtime: Handle,
     /// The node's shutdown handle.
-    pub(in crate::driver) stop: Stop,
+    pub(in crate::driver) stop: StopHandle,
 }
 
 /// The reason why a block fetch ended before reaching its target.
-enum Ended {
+enum BlockFetchError {
     /// No peer supplied the missing blocks.
     NobodyLeft,
     /// No peer supplied the missing blocks, and at least one peer has pruned them. The value is the lowest
@@ -105,7 +105,7 @@ enum Ended {
 
 /// The current block fetch's findings about its peers.
 #[derive(Default)]
-struct Sources {
+struct FetchPeers {
     goal: Height,
     /// The peers that have failed a request, which are not queried again.
     failed: BTreeSet<PeerName>,
@@ -115,7 +115,7 @@ struct Sources {
     pruned: Option<Height>,
 }
 
-impl Fetching {
+impl BlockFetcher {
     /// Starts the `fetch` thread.
     ///
     /// # Errors
@@ -127,7 +127,7 @@ impl Fetching {
             loop {
                 select! {
                     recv(self.goals) -> goal => match goal {
-                        Ok(goal) => self.pursue(&goal, &mut last_from, &mut unverified),
+                        Ok(goal) => self.catch_up_to(&goal, &mut last_from, &mut unverified),
                         Err(_) => return,
                     },
                     recv(self.stop.signal()) -> _ => return,
@@ -138,7 +138,12 @@ impl Fetching {
 
     /// Catches up to the certified block `goal`, by fetching blocks or a snapshot. `last_from` is the
     /// starting height of the previous attempt, and keeps retries from being logged again.
-    fn pursue(&self, goal: &Certificate, last_from: &mut Option<Height>, unverified: &mut UnverifiedBlocks) {
+    fn catch_up_to(
+        &self,
+        goal: &Certificate,
+        last_from: &mut Option<Height>,
+        unverified: &mut UnverifiedBlocks,
+    ) {
         let height = goal.statement.height;
         let from = self.chain.reader().head().height();
         if self.is_far_behind(from, height) && self.restart_from_snapshot(from, self.sync.snapshot_beyond) {
@@ -146,16 +151,16 @@ impl Fetching {
         }
         let is_retry = last_from.replace(from) == Some(from);
         // A non-voting node fetches every block.
-        let is_routine = is_near(from, height) && self.now.current().config.me().is_none();
+        let is_routine = is_near(from, height) && self.shared_epoch.current().config.me().is_none();
         if !is_retry && !is_routine {
             tracing::info!(%from, to = %height, "fetching certified blocks");
         }
         match self.fetch_with_retries(goal, unverified) {
-            Err(Ended::Pruned(kept)) if self.sync.full_history => tracing::error!(
+            Err(BlockFetchError::Pruned(kept)) if self.sync.full_history => tracing::error!(
                 %height, %kept, "sync.full_history asks for the whole chain, but no connected peer has it: connect \
                      to a peer with the whole chain, or set sync.full_history to false"
             ),
-            Err(Ended::Pruned(kept)) => {
+            Err(BlockFetchError::Pruned(kept)) => {
                 tracing::warn!(%height, %kept, "no connected peer has the blocks that this node lacks");
                 if self.restart_from_snapshot(from, 1) {
                     return;
@@ -163,15 +168,15 @@ impl Fetching {
             }
             Ok(()) if is_routine => {}
             Ok(()) => tracing::info!(%height, "fetched all certified blocks"),
-            Err(Ended::NobodyLeft) if is_retry => {}
-            Err(Ended::NobodyLeft) => tracing::warn!(%height, "no peer sent all blocks up to the \
+            Err(BlockFetchError::NobodyLeft) if is_retry => {}
+            Err(BlockFetchError::NobodyLeft) => tracing::warn!(%height, "no peer sent all blocks up to the \
                                                                certificate"),
-            Err(Ended::Diverged(reason)) => return self.stop.forked(reason),
-            Err(Ended::Failed(reason)) => return self.stop.fail(reason),
-            Err(Ended::Stopping) => return,
+            Err(BlockFetchError::Diverged(reason)) => return self.stop.forked(reason),
+            Err(BlockFetchError::Failed(reason)) => return self.stop.fail(reason),
+            Err(BlockFetchError::Stopping) => return,
         }
         // The send fails only if the node is shutting down.
-        let _ = self.commands.send(Command::Task(Task::FetchEnded));
+        let _ = self.commands.send(LedgerCommand::Task(CommitteeTask::FetchEnded));
     }
 
     /// Returns true if this node has no chain data yet, and is far enough behind to sync from a snapshot. The
@@ -203,7 +208,7 @@ impl Fetching {
                 let floor = Floor::default().at_least(manifest.height());
                 match planned.and_then(|()| floor::raise(&self.folder, floor)) {
                     Err(error) => self.stop.fail(error.to_string()),
-                    Ok(()) => self.stop.again(),
+                    Ok(()) => self.stop.restart(),
                 }
                 true
             }
@@ -220,14 +225,18 @@ impl Fetching {
     }
 
     /// Fetches the blocks up to `goal`. Near the tip, waits briefly for peers that are about to have them.
-    fn fetch_with_retries(&self, goal: &Certificate, unverified: &mut UnverifiedBlocks) -> Result<(), Ended> {
-        let mut sources = Sources { goal: goal.statement.height, ..Sources::default() };
+    fn fetch_with_retries(
+        &self,
+        goal: &Certificate,
+        unverified: &mut UnverifiedBlocks,
+    ) -> Result<(), BlockFetchError> {
+        let mut sources = FetchPeers { goal: goal.statement.height, ..FetchPeers::default() };
         let mut pauses_ms = EARLY_RETRIES_MS.into_iter();
         loop {
             let Err(ended) = self.fetch(goal, &mut sources, unverified) else { return Ok(()) };
             // This keeps the buffer within two responses.
             unverified.clear();
-            let may_retry = matches!(ended, Ended::NobodyLeft | Ended::Pruned(_))
+            let may_retry = matches!(ended, BlockFetchError::NobodyLeft | BlockFetchError::Pruned(_))
                 && !sources.early.is_empty()
                 && is_near(self.chain.reader().head().height(), sources.goal);
             match pauses_ms.next() {
@@ -243,9 +252,9 @@ impl Fetching {
     fn fetch(
         &self,
         goal: &Certificate,
-        sources: &mut Sources,
+        sources: &mut FetchPeers,
         unverified: &mut UnverifiedBlocks,
-    ) -> Result<(), Ended> {
+    ) -> Result<(), BlockFetchError> {
         let goal = goal.statement;
         let head = self.chain.reader().head();
         if goal.height <= head.height() {
@@ -254,41 +263,47 @@ impl Fetching {
         unverified.advance_to(head.height());
         let first = unverified.next_height();
         if first <= goal.height && is_near(head.height(), goal.height) {
-            let (peer, blocks) = self.ask(Query::Blocks { first }, sources, decode_blocks)?;
+            let (peer, blocks) =
+                self.request_from_peers(SyncRequest::Blocks { first }, sources, decode_blocks)?;
             unverified.extend(peer, blocks);
         }
         let mut linked = None;
         if unverified.next_height() > goal.height {
-            linked = self.unless_false(unverified.link_to(goal.height, goal.block_hash), sources, unverified);
+            linked =
+                self.penalise_if_false(unverified.link_to(goal.height, goal.block_hash), sources, unverified);
         }
         let (hashes, base) = match linked {
             Some(linked) => linked,
-            None => self.hashes(goal.height, goal.block_hash, head.height(), sources)?,
+            None => self.fetch_hashes(goal.height, goal.block_hash, head.height(), sources)?,
         };
         // The headers are linked to the certificate, so a mismatch means that this node's own tip is on a
         // fork.
         if base != head.hash {
             let ours = format!("block {}", head.hash);
             let theirs = format!("block {base}");
-            if let Err(error) = self.kept.divergence(head.commitment.position, head.height(), ours, theirs) {
+            if let Err(error) =
+                self.evidence_folder.store_divergence(head.commitment.position, head.height(), ours, theirs)
+            {
                 tracing::error!(%error, "the evidence could not be written to evidence/");
             }
-            return Err(Ended::Diverged(format!(
+            return Err(BlockFetchError::Diverged(format!(
                 "at height {} this node has block {}, but the committee certified {base}: this member stops; \
                  compare the two with `synod chain diff`, and see \"After a fork\" in docs/recovery.md",
                 head.height(),
                 head.hash
             )));
         }
-        let mut blocks = self.unless_false(unverified.take(&hashes), sources, unverified).unwrap_or_default();
+        let mut blocks =
+            self.penalise_if_false(unverified.take(&hashes), sources, unverified).unwrap_or_default();
         let mut fetch_after = |done: usize| {
             let first = Height(head.height().0 + 1 + done as u64);
             let expected = &hashes[done..];
             if expected.is_empty() {
                 return Ok(Vec::new());
             }
-            let (_, blocks) =
-                self.ask(Query::Blocks { first }, sources, |answer| read_blocks(answer, expected))?;
+            let (_, blocks) = self.request_from_peers(SyncRequest::Blocks { first }, sources, |answer| {
+                read_blocks(answer, expected)
+            })?;
             Ok(blocks)
         };
         if blocks.is_empty() {
@@ -305,10 +320,10 @@ impl Fetching {
 
     /// Returns the result of a check of unverified blocks. If a block was false, penalises its sender, discards
     /// all unverified blocks, and returns `None`.
-    fn unless_false<T>(
+    fn penalise_if_false<T>(
         &self,
         checked: Result<T, FalseBlock>,
-        sources: &mut Sources,
+        sources: &mut FetchPeers,
         unverified: &mut UnverifiedBlocks,
     ) -> Option<T> {
         if let Err(FalseBlock(peer)) = checked {
@@ -321,21 +336,22 @@ impl Fetching {
 
     /// Fetches headers backwards from block `end`. Returns the hashes of the blocks above `floor` in
     /// ascending order, and the hash at `floor`.
-    fn hashes(
+    fn fetch_hashes(
         &self,
         end: Height,
         hash: BlockHash,
         floor: Height,
-        sources: &mut Sources,
-    ) -> Result<(Vec<BlockHash>, BlockHash), Ended> {
+        sources: &mut FetchPeers,
+    ) -> Result<(Vec<BlockHash>, BlockHash), BlockFetchError> {
         let mut descending = Vec::new();
         let mut expected = hash;
         let mut at = end;
         while at > floor {
             let count = (at.0 - floor.0).min(u64::from(HEADERS)) as u32;
-            let (_, headers) = self.ask(Query::Headers { end: at, count }, sources, |answer| {
-                read_headers(answer, count, expected)
-            })?;
+            let (_, headers) =
+                self.request_from_peers(SyncRequest::Headers { end: at, count }, sources, |answer| {
+                    read_headers(answer, count, expected)
+                })?;
             for header in headers {
                 descending.push(expected);
                 expected = header.parent;
@@ -348,46 +364,46 @@ impl Fetching {
 
     /// Sends a request to one peer after another, until a peer returns a valid response. Fast peers that have
     /// reached the goal come first. Returns the peer and its response.
-    fn ask<T>(
+    fn request_from_peers<T>(
         &self,
-        query: Query,
-        sources: &mut Sources,
+        query: SyncRequest,
+        sources: &mut FetchPeers,
         read: impl Fn(&[u8]) -> Option<T>,
-    ) -> Result<(PeerName, T), Ended> {
+    ) -> Result<(PeerName, T), BlockFetchError> {
         let mut peers = self.peers();
         peers.retain(|peer| !sources.failed.contains(peer));
         self.network.sort_by_speed(&mut peers);
         if is_near(self.chain.reader().head().height(), sources.goal) {
             // Non-voting peers are probably still fetching the same blocks.
-            let current = self.now.current();
+            let current = self.shared_epoch.current();
             peers.sort_by_cached_key(|peer| current.members.member(*peer).is_none());
         }
         let has_announced = |peer| self.heights.height(peer) >= Some(sources.goal);
         peers.sort_by_cached_key(|peer| !has_announced(*peer));
         for (peer, answer) in responses(&self.network, &self.runtime, &self.stop, peers, query) {
             match answer {
-                Some(Answer::Here(answer)) => match read(&answer) {
+                Some(SyncResponse::Here(answer)) => match read(&answer) {
                     Some(read) => return Ok((peer, read)),
                     None => self.network.demote(peer, Demerit::Useless),
                 },
-                Some(Answer::Pruned(kept)) => {
+                Some(SyncResponse::Pruned(kept)) => {
                     sources.pruned = Some(sources.pruned.map_or(kept, |lowest| lowest.min(kept)));
                 }
-                Some(Answer::None) if has_announced(peer) => {
+                Some(SyncResponse::None) if has_announced(peer) => {
                     sources.early.insert(peer);
                 }
-                Some(Answer::None) | None => {}
+                Some(SyncResponse::None) | None => {}
             }
             sources.failed.insert(peer);
         }
         if self.stop.is_stopping() {
-            return Err(Ended::Stopping);
+            return Err(BlockFetchError::Stopping);
         }
-        Err(sources.pruned.map_or(Ended::NobodyLeft, Ended::Pruned))
+        Err(sources.pruned.map_or(BlockFetchError::NobodyLeft, BlockFetchError::Pruned))
     }
 }
 
-impl Servers for Fetching {
+impl SnapshotPeers for BlockFetcher {
     fn peers(&self) -> Vec<PeerName> {
         let mut peers: Vec<PeerName> = self.network.peers().into_iter().map(|peer| peer.name).collect();
         peers.sort_by_key(|peer| std::cmp::Reverse(self.heights.height(*peer)));
@@ -397,10 +413,10 @@ impl Servers for Fetching {
     fn responses(
         &self,
         mut peers: Vec<PeerName>,
-        query: Query,
-    ) -> impl Iterator<Item = (PeerName, Option<Answer>)> {
+        query: SyncRequest,
+    ) -> impl Iterator<Item = (PeerName, Option<SyncResponse>)> {
         // Offers are requested in the given order, because the peers' snapshots may differ in age.
-        if query != Query::Snapshot {
+        if query != SyncRequest::Snapshot {
             self.network.sort_by_speed(&mut peers);
         }
         responses(&self.network, &self.runtime, &self.stop, peers, query)
@@ -423,24 +439,26 @@ fn is_near(tip: Height, goal: Height) -> bool {
 /// Sends the blocks to the ledger's thread for execution, runs `meanwhile` concurrently, and waits for both.
 fn install<T>(
     blocks: Vec<Block>,
-    commands: &Sender<Command<Task>>,
-    stop: &Stop,
-    meanwhile: impl FnOnce() -> Result<T, Ended>,
-) -> Result<T, Ended> {
+    commands: &Sender<LedgerCommand<CommitteeTask>>,
+    stop: &StopHandle,
+    meanwhile: impl FnOnce() -> Result<T, BlockFetchError>,
+) -> Result<T, BlockFetchError> {
     let (reply, verdict) = bounded(1);
-    commands.send(Command::Task(Task::Install { blocks, reply })).map_err(|_| Ended::Stopping)?;
+    commands
+        .send(LedgerCommand::Task(CommitteeTask::Install { blocks, reply }))
+        .map_err(|_| BlockFetchError::Stopping)?;
     let next = meanwhile();
     // Also watch for shutdown: if the ledger's thread stops first, the task stays queued and `reply` is never
     // dropped.
     let verdict = select! {
-        recv(verdict) -> verdict => verdict.map_err(|_| Ended::Stopping)?,
-        recv(stop.signal()) -> _ => return Err(Ended::Stopping),
+        recv(verdict) -> verdict => verdict.map_err(|_| BlockFetchError::Stopping)?,
+        recv(stop.signal()) -> _ => return Err(BlockFetchError::Stopping),
     };
     verdict.map_err(|error| {
         let reason = format!("this node's ledger rejected a certified block: {error}");
         match error {
-            ExecutionError::Append(AppendError::Refused(_)) => Ended::Diverged(reason),
-            _ => Ended::Failed(reason),
+            ExecutionError::Append(AppendError::Refused(_)) => BlockFetchError::Diverged(reason),
+            _ => BlockFetchError::Failed(reason),
         }
     })?;
     next
@@ -496,15 +514,15 @@ mod tests {
     fn a_stop_ends_the_wait_for_blocks_that_the_ledger_has_not_taken_up() {
         let (commands, queue) = bounded(1);
         let (tell, ended) = bounded(1);
-        let stop = Stop::new();
+        let stop = StopHandle::new();
         let seen = stop.clone();
         std::thread::spawn(move || tell.send(install(chain(1), &commands, &seen, || Ok(()))));
         let mut arrival = crossbeam_channel::Select::new();
         arrival.recv(&queue);
         arrival.ready();
-        stop.ask();
+        stop.request();
         drop(queue);
-        assert!(matches!(ended.recv_timeout(crate::testing::DEADLINE), Ok(Err(Ended::Stopping))));
+        assert!(matches!(ended.recv_timeout(crate::testing::DEADLINE), Ok(Err(BlockFetchError::Stopping))));
     }
 
     #[test]
@@ -549,10 +567,10 @@ mod tests {
 
     #[test]
     fn questions_are_bounded() {
-        let query = Query::Headers { end: Height(7), count: 3 };
+        let query = SyncRequest::Headers { end: Height(7), count: 3 };
         let bytes = codec::encode(&query);
-        assert_eq!(Query::from_bytes(&bytes), Some(query));
-        assert_eq!(Query::from_bytes(&[&bytes[..], &[0]].concat()), None);
-        assert_eq!(Query::from_bytes(&[0xff; 4096]), None);
+        assert_eq!(SyncRequest::from_bytes(&bytes), Some(query));
+        assert_eq!(SyncRequest::from_bytes(&[&bytes[..], &[0]].concat()), None);
+        assert_eq!(SyncRequest::from_bytes(&[0xff; 4096]), None);
     }
 }

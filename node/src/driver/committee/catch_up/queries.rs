@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use synod_types::{Height, codec};
 use tokio::runtime::Handle;
 
-use crate::driver::stop::Stop;
+use crate::driver::stop::StopHandle;
 use crate::network::{Demerit, Network, PeerName, Subject};
 
 /// The maximum number of headers in one response.
@@ -15,7 +15,7 @@ pub(in crate::driver) const ANSWER_LIMIT: usize = 8 * 1024 * 1024;
 
 /// A request to a peer for chain data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::driver) enum Query {
+pub(in crate::driver) enum SyncRequest {
     /// Requests consecutive block headers, ending at height `end`.
     Headers {
         /// The height of the last requested header.
@@ -28,7 +28,7 @@ pub(in crate::driver) enum Query {
         /// The height of the first requested block.
         first: Height,
     },
-    /// Requests the manifest of the peer's newest snapshot. The response is an `Offer`.
+    /// Requests the manifest of the peer's newest snapshot. The response is an `SnapshotOffer`.
     Snapshot,
     /// Requests one chunk of a snapshot.
     Chunk {
@@ -41,7 +41,7 @@ pub(in crate::driver) enum Query {
     Stand,
 }
 
-impl Query {
+impl SyncRequest {
     pub(in crate::driver) fn from_bytes(bytes: &[u8]) -> Option<Self> {
         codec::decode::<Self, 64>(bytes).ok()
     }
@@ -49,7 +49,7 @@ impl Query {
 
 /// A peer's response to a request for chain data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::driver) enum Answer {
+pub(in crate::driver) enum SyncResponse {
     /// The requested data.
     Here(Bytes),
     /// The requested blocks are pruned. The peer stores blocks from this height on (GEN-13).
@@ -59,7 +59,7 @@ pub(in crate::driver) enum Answer {
     None,
 }
 
-impl Answer {
+impl SyncResponse {
     pub(super) fn to_bytes(&self) -> Bytes {
         codec::encode(self).into()
     }
@@ -75,10 +75,10 @@ impl Answer {
 pub(in crate::driver) fn responses<'a>(
     network: &'a Network,
     runtime: &'a Handle,
-    stop: &'a Stop,
+    stop: &'a StopHandle,
     peers: Vec<PeerName>,
-    query: Query,
-) -> impl Iterator<Item = (PeerName, Option<Answer>)> + use<'a> {
+    query: SyncRequest,
+) -> impl Iterator<Item = (PeerName, Option<SyncResponse>)> + use<'a> {
     let query = Bytes::from(codec::encode(&query));
     let mut download = network.download(peers, Subject::Sync, move |_| query.clone());
     std::iter::from_fn(move || {
@@ -96,7 +96,7 @@ pub(in crate::driver) fn responses<'a>(
                 return Some((peer, None));
             }
         };
-        let answer = Answer::from_bytes(&bytes);
+        let answer = SyncResponse::from_bytes(&bytes);
         if answer.is_none() {
             network.demote(peer, Demerit::Useless);
         }
@@ -106,7 +106,7 @@ pub(in crate::driver) fn responses<'a>(
 
 /// A snapshot that a peer offers for download: its manifest and its finality proof.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::driver) struct Offer {
+pub(in crate::driver) struct SnapshotOffer {
     pub(in crate::driver) manifest: Bytes,
     /// The encoded proof that the snapshot's block is final.
     pub(in crate::driver) proof: Bytes,

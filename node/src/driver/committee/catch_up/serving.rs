@@ -9,9 +9,9 @@ use synod_ledger::snapshot::Snapshots;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{Block, Height, codec};
 
-use super::queries::{Answer, HEADERS, Offer, Query};
-use crate::driver::chain::Chain;
-use crate::driver::stop::Stop;
+use super::queries::{HEADERS, SnapshotOffer, SyncRequest, SyncResponse};
+use crate::driver::chain::SharedChain;
+use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::NodeDisk;
 use crate::network::{PeerName, Reply};
 
@@ -24,19 +24,19 @@ const BLOCKS_BYTES: usize = 4 * 1024 * 1024;
 pub(in crate::driver) const QUERIES: usize = 64;
 
 /// The state of the thread that serves headers, blocks and snapshots to peers.
-pub(in crate::driver) struct Serving {
+pub(in crate::driver) struct BlockServer {
     /// Receives peers' requests, each with a handle for the response.
-    pub(in crate::driver) queries: Receiver<(PeerName, Query, Reply)>,
-    pub(in crate::driver) chain: Arc<Chain>,
+    pub(in crate::driver) queries: Receiver<(PeerName, SyncRequest, Reply)>,
+    pub(in crate::driver) chain: Arc<SharedChain>,
     pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
     /// A hook that lets a Byzantine member of a test network falsify responses. On other nodes it is the
     /// identity function.
-    pub(in crate::driver) falsified: fn(Answer) -> Answer,
+    pub(in crate::driver) falsified: fn(SyncResponse) -> SyncResponse,
     /// The node's shutdown handle.
-    pub(in crate::driver) stop: Stop,
+    pub(in crate::driver) stop: StopHandle,
 }
 
-impl Serving {
+impl BlockServer {
     /// Starts the `serving` thread.
     ///
     /// # Errors
@@ -55,32 +55,32 @@ impl Serving {
         })
     }
 
-    fn answer(&self, query: Query) -> Answer {
+    fn answer(&self, query: SyncRequest) -> SyncResponse {
         let kept = Height(self.chain.reader().base().0.saturating_add(1));
         let lowest = match query {
-            Query::Headers { end, count } => {
+            SyncRequest::Headers { end, count } => {
                 Height(end.0.saturating_sub(u64::from(count.min(HEADERS)).saturating_sub(1)))
             }
-            Query::Blocks { first } => first,
-            Query::Snapshot | Query::Chunk { .. } | Query::Stand => kept,
+            SyncRequest::Blocks { first } => first,
+            SyncRequest::Snapshot | SyncRequest::Chunk { .. } | SyncRequest::Stand => kept,
         };
         if lowest < kept && lowest > Height(0) {
-            return Answer::Pruned(kept);
+            return SyncResponse::Pruned(kept);
         }
-        self.look_up(query).map_or(Answer::None, Answer::Here)
+        self.look_up(query).map_or(SyncResponse::None, SyncResponse::Here)
     }
 
-    fn look_up(&self, query: Query) -> Option<Bytes> {
+    fn look_up(&self, query: SyncRequest) -> Option<Bytes> {
         let head = self.chain.reader().head().height();
         match query {
-            Query::Snapshot => {
+            SyncRequest::Snapshot => {
                 let manifest = self.snapshots.newest()?;
                 let proof = self.snapshots.proof(manifest.height()).ok()?.into();
-                let offer = Offer { manifest: manifest.to_bytes().into(), proof };
+                let offer = SnapshotOffer { manifest: manifest.to_bytes().into(), proof };
                 Some(codec::encode(&offer).into())
             }
-            Query::Chunk { height, index } => self.snapshots.chunk(height, index).ok().map(Bytes::from),
-            Query::Headers { end, count } => {
+            SyncRequest::Chunk { height, index } => self.snapshots.chunk(height, index).ok().map(Bytes::from),
+            SyncRequest::Headers { end, count } => {
                 let count = u64::from(count.min(HEADERS));
                 if end > head || end.0 < count {
                     return None;
@@ -92,7 +92,7 @@ impl Serving {
                 }
                 Some(bytes.into())
             }
-            Query::Blocks { first } => {
+            SyncRequest::Blocks { first } => {
                 let mut blocks: Vec<Bytes> = Vec::new();
                 let mut room = BLOCKS_BYTES;
                 for height in (first.0..=head.0).take(BLOCKS as usize) {
@@ -106,7 +106,7 @@ impl Serving {
                 (!blocks.is_empty()).then(|| codec::encode(&blocks).into())
             }
             // The `wire` thread handles this request itself.
-            Query::Stand => None,
+            SyncRequest::Stand => None,
         }
     }
 

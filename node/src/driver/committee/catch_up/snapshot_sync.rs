@@ -18,8 +18,8 @@ use synod_ledger::disk::Disk;
 use synod_ledger::snapshot::{ChunkError, Intake, Manifest, SnapshotError, Snapshots};
 use synod_types::{B256, Genesis, Height, codec};
 
-use super::queries::{ANSWER_LIMIT, Answer, Offer, Query};
-use crate::driver::committee::proofs::snapshot::Proof;
+use super::queries::{ANSWER_LIMIT, SnapshotOffer, SyncRequest, SyncResponse};
+use crate::driver::committee::proofs::snapshot::SnapshotProof;
 use crate::network::PeerName;
 
 /// The maximum number of times that a chunk is requested from each peer.
@@ -28,7 +28,7 @@ const ROUNDS: usize = 3;
 const LOG_PACE: u32 = 64;
 
 /// The interface to the peers from which snapshots are downloaded.
-pub(super) trait Servers {
+pub(super) trait SnapshotPeers {
     /// Returns the peers to query, most promising first.
     fn peers(&self) -> Vec<PeerName>;
     /// Sends a request to one of `peers` after another, and yields each peer with its response, if there is one.
@@ -36,8 +36,8 @@ pub(super) trait Servers {
     fn responses(
         &self,
         peers: Vec<PeerName>,
-        query: Query,
-    ) -> impl Iterator<Item = (PeerName, Option<Answer>)>;
+        query: SyncRequest,
+    ) -> impl Iterator<Item = (PeerName, Option<SyncResponse>)>;
     /// Penalises a peer for sending invalid data.
     fn blame(&self, peer: PeerName);
     /// Sleeps briefly before the next round of requests. Returns `false` if the node is stopping.
@@ -45,7 +45,7 @@ pub(super) trait Servers {
 }
 
 /// The outcome of downloading a snapshot's chunks.
-enum Ended {
+enum DownloadOutcome {
     Whole,
     /// The manifest does not describe the certified state.
     Lie(ChunkError),
@@ -59,7 +59,7 @@ enum Ended {
 ///
 /// # Errors
 /// Fails if the snapshot cannot be written to disk.
-pub(super) fn fetch_snapshot<S: Servers, D: Disk>(
+pub(super) fn fetch_snapshot<S: SnapshotPeers, D: Disk>(
     servers: &S,
     snapshots: &Snapshots<D>,
     genesis: &Genesis,
@@ -70,10 +70,10 @@ pub(super) fn fetch_snapshot<S: Servers, D: Disk>(
     let mut remaining = peers.clone();
     loop {
         remaining.retain(|peer| !liars.contains(peer));
-        let mut offers = servers.responses(remaining.clone(), Query::Snapshot);
+        let mut offers = servers.responses(remaining.clone(), SyncRequest::Snapshot);
         let offer = offers.find_map(|(peer, answer)| {
             remaining.retain(|other| *other != peer);
-            if let Some(Answer::Here(bytes)) = answer { Some((peer, bytes)) } else { None }
+            if let Some(SyncResponse::Here(bytes)) = answer { Some((peer, bytes)) } else { None }
         });
         drop(offers);
         let Some((peer, bytes)) = offer else { return Ok(None) };
@@ -94,11 +94,11 @@ pub(super) fn fetch_snapshot<S: Servers, D: Disk>(
         );
         let sources: Vec<PeerName> =
             [peer].into_iter().chain(peers.iter().copied().filter(|other| *other != peer)).collect();
-        match chunks(servers, snapshots, &manifest, &proof, &sources, &mut liars)? {
-            Ended::Whole => return Ok(Some(manifest)),
-            Ended::Stopping => return Ok(None),
-            Ended::NobodyLeft => tracing::warn!(%height, "no peer sent all chunks of the snapshot"),
-            Ended::Lie(error) => {
+        match download_chunks(servers, snapshots, &manifest, &proof, &sources, &mut liars)? {
+            DownloadOutcome::Whole => return Ok(Some(manifest)),
+            DownloadOutcome::Stopping => return Ok(None),
+            DownloadOutcome::NobodyLeft => tracing::warn!(%height, "no peer sent all chunks of the snapshot"),
+            DownloadOutcome::Lie(error) => {
                 tracing::warn!(%peer, %height, %error, "a peer offered a snapshot that differs from the \
                                                         certified state");
                 servers.blame(peer);
@@ -110,34 +110,34 @@ pub(super) fn fetch_snapshot<S: Servers, D: Disk>(
 }
 
 fn read_offer(bytes: &[u8], genesis: &Genesis) -> Option<(Manifest, Bytes)> {
-    let offer: Offer = codec::decode::<_, ANSWER_LIMIT>(bytes).ok()?;
+    let offer: SnapshotOffer = codec::decode::<_, ANSWER_LIMIT>(bytes).ok()?;
     let manifest = Manifest::read(&offer.manifest, genesis).ok()?;
-    let proof = Proof::from_bytes(&offer.proof)?;
+    let proof = SnapshotProof::from_bytes(&offer.proof)?;
     proof.proves(genesis, manifest.height(), manifest.hash()).then_some((manifest, offer.proof))
 }
 
-fn chunks<S: Servers, D: Disk>(
+fn download_chunks<S: SnapshotPeers, D: Disk>(
     servers: &S,
     snapshots: &Snapshots<D>,
     manifest: &Manifest,
     proof: &[u8],
     sources: &[PeerName],
     liars: &mut BTreeSet<PeerName>,
-) -> Result<Ended, SnapshotError> {
+) -> Result<DownloadOutcome, SnapshotError> {
     let mut draft = snapshots.begin(manifest.height())?;
     let mut intake = Intake::new(manifest.clone());
     let mut without = BTreeSet::new();
     'chunks: while let Some((index, _)) = intake.next() {
-        let query = Query::Chunk { height: manifest.height(), index };
+        let query = SyncRequest::Chunk { height: manifest.height(), index };
         for round in 0..ROUNDS {
             if round > 0 && !servers.pause() {
-                return Ok(Ended::Stopping);
+                return Ok(DownloadOutcome::Stopping);
             }
             let mut peers = sources.to_vec();
             peers.retain(|peer| !liars.contains(peer) && !without.contains(peer));
             for (peer, answer) in servers.responses(peers, query) {
                 let bytes = match answer {
-                    Some(Answer::Here(bytes)) => bytes,
+                    Some(SyncResponse::Here(bytes)) => bytes,
                     Some(_) => {
                         without.insert(peer);
                         continue;
@@ -161,15 +161,15 @@ fn chunks<S: Servers, D: Disk>(
                         servers.blame(peer);
                         liars.insert(peer);
                     }
-                    Err(error) => return Ok(Ended::Lie(error)),
+                    Err(error) => return Ok(DownloadOutcome::Lie(error)),
                 }
             }
         }
-        return Ok(Ended::NobodyLeft);
+        return Ok(DownloadOutcome::NobodyLeft);
     }
     match intake.finish() {
-        Ok(manifest) => draft.finish(&manifest, proof).map(|()| Ended::Whole),
-        Err(error) => Ok(Ended::Lie(error)),
+        Ok(manifest) => draft.finish(&manifest, proof).map(|()| DownloadOutcome::Whole),
+        Err(error) => Ok(DownloadOutcome::Lie(error)),
     }
 }
 
@@ -230,8 +230,8 @@ mod tests {
     /// The snapshot data that an honest member serves in these tests.
     struct World {
         genesis: Genesis,
-        offer: Offer,
-        proof: Proof,
+        offer: SnapshotOffer,
+        proof: SnapshotProof,
         chunks: Vec<Bytes>,
         manifest: Manifest,
     }
@@ -252,7 +252,8 @@ mod tests {
             blocks[from as usize..to as usize].iter().map(|block| block.header).collect()
         };
         let certified = certificate(&genesis, CERTIFIED, blocks[CERTIFIED as usize - 1].hash, 3);
-        let proof = Proof { ends: Vec::new(), certificate: certified, headers: headers(HEIGHT, CERTIFIED) };
+        let proof =
+            SnapshotProof { ends: Vec::new(), certificate: certified, headers: headers(HEIGHT, CERTIFIED) };
         let (snapshots, _) = Snapshots::open(SimDisk::new(0), &genesis).unwrap();
         let block = &blocks[HEIGHT as usize - 1];
         let manifest = make(&snapshots, &genesis, block, headers(0, HEIGHT), &proof.to_bytes()).unwrap();
@@ -260,7 +261,7 @@ mod tests {
         let chunks: Vec<Bytes> =
             chunks.map(|index| snapshots.chunk(Height(HEIGHT), index).unwrap().into()).collect();
         assert_eq!(chunks.len(), 2);
-        let offer = Offer { manifest: manifest.to_bytes().into(), proof: proof.to_bytes().into() };
+        let offer = SnapshotOffer { manifest: manifest.to_bytes().into(), proof: proof.to_bytes().into() };
         World { genesis, offer, proof, chunks, manifest }
     }
 
@@ -277,7 +278,7 @@ mod tests {
 
     impl World {
         /// Returns a forged snapshot offer whose manifest lists these chunks.
-        fn naming(&self, chunks: &[Bytes]) -> Offer {
+        fn naming(&self, chunks: &[Bytes]) -> SnapshotOffer {
             let mut written: Written = codec::decode::<_, ANSWER_LIMIT>(&self.offer.manifest).unwrap();
             // An endless list repeats a few chunks. Each is hashed once.
             let mut hashes = std::collections::BTreeMap::new();
@@ -286,19 +287,19 @@ mod tests {
                 ChunkName { hash, length: bytes.len() as u32 }
             };
             written.chunks = chunks.iter().map(name).collect();
-            Offer { manifest: codec::encode(&written).into(), ..self.offer.clone() }
+            SnapshotOffer { manifest: codec::encode(&written).into(), ..self.offer.clone() }
         }
 
         /// Returns a mock peer that serves this snapshot offer and these chunks.
-        fn serving(&self, offer: &Offer, chunks: &[Bytes]) -> Server {
+        fn serving(&self, offer: &SnapshotOffer, chunks: &[Bytes]) -> Server {
             let offer = Bytes::from(codec::encode(offer));
             let chunks = chunks.to_vec();
             Box::new(move |query| match query {
-                Query::Snapshot => Some(Answer::Here(offer.clone())),
-                Query::Chunk { height: Height(HEIGHT), index } => {
-                    Some(chunks.get(index as usize).cloned().map_or(Answer::None, Answer::Here))
+                SyncRequest::Snapshot => Some(SyncResponse::Here(offer.clone())),
+                SyncRequest::Chunk { height: Height(HEIGHT), index } => {
+                    Some(chunks.get(index as usize).cloned().map_or(SyncResponse::None, SyncResponse::Here))
                 }
-                _ => Some(Answer::None),
+                _ => Some(SyncResponse::None),
             })
         }
 
@@ -320,7 +321,7 @@ mod tests {
                     snapshots.load(Height(HEIGHT)).unwrap().view().entries().accounts.len(),
                     ACCOUNTS as usize
                 );
-                let proof = Proof::from_bytes(&snapshots.proof(Height(HEIGHT)).unwrap());
+                let proof = SnapshotProof::from_bytes(&snapshots.proof(Height(HEIGHT)).unwrap());
                 assert_eq!(proof.as_ref(), Some(&self.proof));
             } else {
                 assert_eq!(disk.list().unwrap(), Vec::<String>::new(), "no unfinished snapshot is left");
@@ -329,12 +330,12 @@ mod tests {
         }
     }
 
-    type Server = Box<dyn Fn(Query) -> Option<Answer>>;
+    type Server = Box<dyn Fn(SyncRequest) -> Option<SyncResponse>>;
 
     struct Crowd {
         peers: BTreeMap<PeerName, Server>,
         blamed: RefCell<Vec<u8>>,
-        asked: RefCell<Vec<(u8, Query)>>,
+        asked: RefCell<Vec<(u8, SyncRequest)>>,
     }
 
     /// The outcome of a test download: whether it completed, which peers were penalised, and which requests
@@ -342,21 +343,21 @@ mod tests {
     struct Fetched {
         is_whole: bool,
         blamed: Vec<u8>,
-        asked: Vec<(u8, Query)>,
+        asked: Vec<(u8, SyncRequest)>,
     }
 
     impl Fetched {
         fn highest_chunk(&self, peer: u8) -> Option<u32> {
             let chunks = self.asked.iter().filter(|(asked, _)| *asked == peer);
             let chunks = chunks.filter_map(|(_, query)| match query {
-                Query::Chunk { index, .. } => Some(*index),
+                SyncRequest::Chunk { index, .. } => Some(*index),
                 _ => None,
             });
             chunks.max()
         }
     }
 
-    impl Servers for Crowd {
+    impl SnapshotPeers for Crowd {
         fn peers(&self) -> Vec<PeerName> {
             self.peers.keys().copied().collect()
         }
@@ -364,8 +365,8 @@ mod tests {
         fn responses(
             &self,
             peers: Vec<PeerName>,
-            query: Query,
-        ) -> impl Iterator<Item = (PeerName, Option<Answer>)> {
+            query: SyncRequest,
+        ) -> impl Iterator<Item = (PeerName, Option<SyncResponse>)> {
             peers.into_iter().map(move |peer| {
                 self.asked.borrow_mut().push((peer.as_bytes()[0], query));
                 (peer, self.peers[&peer](query))
@@ -382,7 +383,7 @@ mod tests {
     }
 
     fn nobody() -> Server {
-        Box::new(|_| Some(Answer::None))
+        Box::new(|_| Some(SyncResponse::None))
     }
 
     fn silent() -> Server {
@@ -401,14 +402,17 @@ mod tests {
         );
 
         // Nonsense, and invalid proofs.
-        let unproven = |change: &dyn Fn(&mut Proof)| {
+        let unproven = |change: &dyn Fn(&mut SnapshotProof)| {
             let mut proof = world.proof.clone();
             change(&mut proof);
-            world.serving(&Offer { proof: proof.to_bytes().into(), ..world.offer.clone() }, &world.chunks)
+            world.serving(
+                &SnapshotOffer { proof: proof.to_bytes().into(), ..world.offer.clone() },
+                &world.chunks,
+            )
         };
         let other = BlockHash(B256::repeat_byte(9));
         let liars: Vec<Server> = vec![
-            Box::new(|_| Some(Answer::Here(Bytes::from_static(b"nonsense")))),
+            Box::new(|_| Some(SyncResponse::Here(Bytes::from_static(b"nonsense")))),
             unproven(&|proof| {
                 let hash = proof.certificate.statement.block_hash;
                 proof.certificate = certificate(&world.genesis, CERTIFIED, hash, 2);
@@ -456,7 +460,7 @@ mod tests {
         let shifted = [&world.chunks[1..], &world.chunks[..1]].concat();
         let fetched = world.taken(vec![world.serving(&world.offer, &shifted), world.honest()], 1);
         assert_eq!((fetched.is_whole, &fetched.blamed, fetched.highest_chunk(2)), (true, &vec![1], Some(1)));
-        assert!(!fetched.asked.contains(&(2, Query::Snapshot)), "one manifest was enough");
+        assert!(!fetched.asked.contains(&(2, SyncRequest::Snapshot)), "one manifest was enough");
         // A peer that replaces its snapshot in the middle.
         let cut = world.serving(&world.offer, &world.chunks[..1]);
         let fetched = world.taken(vec![cut, silent(), world.honest()], 1);
@@ -479,7 +483,7 @@ mod tests {
         let world = world();
         let fetched = world.taken(vec![world.honest()], HEIGHT + 1);
         assert_eq!((fetched.is_whole, fetched.blamed), (false, vec![]), "it would save too few blocks");
-        assert_eq!(fetched.asked, [(1, Query::Snapshot)]);
+        assert_eq!(fetched.asked, [(1, SyncRequest::Snapshot)]);
         assert!(world.taken(vec![world.honest()], HEIGHT).is_whole);
         let fetched = world.taken(vec![], 1);
         assert!(!fetched.is_whole);
@@ -487,6 +491,6 @@ mod tests {
         assert!(world.proof.proves(&world.genesis, Height(HEIGHT), world.manifest.hash()));
         assert!(!world.proof.proves(&abroad, Height(HEIGHT), world.manifest.hash()));
         assert!(!world.proof.proves(&world.genesis, Height(HEIGHT - 1), world.manifest.hash()));
-        assert_eq!(Proof::from_bytes(&[0xff; 100]), None);
+        assert_eq!(SnapshotProof::from_bytes(&[0xff; 100]), None);
     }
 }

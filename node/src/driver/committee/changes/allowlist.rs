@@ -9,7 +9,7 @@ use synod_ledger::execution::Rules;
 use synod_ledger::execution::lists::Register;
 use synod_types::committee::EpochRecord;
 
-use crate::driver::chain::Chain;
+use crate::driver::chain::SharedChain;
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::network::{AdmissionPolicy, Allowlist, KeyProof, PeerName};
 
@@ -31,11 +31,11 @@ pub(in crate::driver) fn of_epoch(
 }
 
 /// Returns the peer admission policy to use at startup, before an epoch has been opened.
-pub(in crate::driver) fn at_start(chain: &Chain, name: PeerName, keys: &OwnKeys) -> AdmissionPolicy {
+pub(in crate::driver) fn at_start(chain: &SharedChain, name: PeerName, keys: &OwnKeys) -> AdmissionPolicy {
     let reader = chain.reader();
     let head = chain.reader().head();
     let Some(record) = reader.record_after(&head) else { return AdmissionPolicy::default() };
     let guests = of_epoch(&reader.rules_after(&head), &head, &record);
-    let pass = KeyProof::new(reader.rules().genesis, name, &keys.all());
+    let pass = KeyProof::new(reader.rules().genesis, name, &keys.advertised());
     AdmissionPolicy { epoch: record.epoch, guests, pass }
 }

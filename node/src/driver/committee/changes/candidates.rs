@@ -5,10 +5,10 @@ use alloy_primitives::Bytes;
 use serde::{Deserialize, Serialize};
 use synod_types::{B256, Height, PublicKey, SecretKey, codec};
 
-use super::outlook::Outlook;
-use crate::driver::committee::epoch::Known;
-use crate::driver::committee::queries::{Query, TIMEOUT, ask};
-use crate::driver::committee::seat::{Offer, OwnSeat};
+use super::capabilities::CapabilityReporter;
+use crate::driver::committee::epoch::EpochHistory;
+use crate::driver::committee::queries::{MembershipRequest, TIMEOUT, ask};
+use crate::driver::committee::seat::{OwnSeat, SeatOffer};
 use crate::network::{KeyProof, Network, PeerName, RequestError};
 use crate::rpc::types::CandidateView;
 
@@ -17,13 +17,13 @@ const TAG: &[u8] = b"synod/candidate/v1";
 
 /// A node that could join the committee, with proof of the validator keys that it holds.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-struct Candidate {
+struct CandidateNode {
     keys: KeyProof,
     /// The height of the candidate node's chain tip.
     height: Height,
 }
 
-impl Candidate {
+impl CandidateNode {
     /// Describes this node as a committee candidate. `name` is its peer ID.
     fn own(keys: &[SecretKey], genesis: B256, name: PeerName, height: Height) -> Self {
         Self { keys: KeyProof::with_tag(TAG, genesis, name, keys), height }
@@ -32,16 +32,16 @@ impl Candidate {
 
 /// A node's validator keys (the current key first), and whether the node could vote with each key.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(in crate::driver) struct Seats {
-    node: Candidate,
-    offers: Vec<Offer>,
+pub(in crate::driver) struct CandidateSeats {
+    node: CandidateNode,
+    offers: Vec<SeatOffer>,
 }
 
-impl Seats {
+impl CandidateSeats {
     /// Describes this node's validator keys. `name` is its peer ID.
     pub(in crate::driver) fn own(seat: &OwnSeat, genesis: B256, name: PeerName, height: Height) -> Self {
         let (keys, offers): (Vec<_>, _) = seat.offers().into_iter().unzip();
-        Self { node: Candidate::own(&keys, genesis, name, height), offers }
+        Self { node: CandidateNode::own(&keys, genesis, name, height), offers }
     }
 
     /// Returns the height of the node's chain tip.
@@ -57,11 +57,11 @@ impl Seats {
         name: PeerName,
     ) -> Vec<Result<CandidateView, PublicKey>> {
         let keys = self.node.keys.proven(TAG, genesis, name);
-        let view = |(&key, offer): (&PublicKey, &Offer)| {
+        let view = |(&key, offer): (&PublicKey, &SeatOffer)| {
             let incarnation = match offer {
-                Offer::None => return Err(key),
-                Offer::Unknown => None,
-                Offer::Incarnation(incarnation) => Some(*incarnation),
+                SeatOffer::None => return Err(key),
+                SeatOffer::Unknown => None,
+                SeatOffer::Incarnation(incarnation) => Some(*incarnation),
             };
             let replaces = keys.first().copied().filter(|present| *present != key);
             Ok(CandidateView { key, height: self.node.height, incarnation, replaces })
@@ -77,18 +77,18 @@ pub(in crate::driver) fn answer(
     seat: &OwnSeat,
     genesis: B256,
     name: PeerName,
-    epochs: &impl Known,
-    outlook: &Outlook,
+    epochs: &impl EpochHistory,
+    capabilities: &CapabilityReporter,
 ) -> Option<Bytes> {
-    let answer = match codec::decode::<Query, 16>(query).ok()? {
-        Query::Keys => {
-            let usable = seat.offers().into_iter().filter(|(_, offer)| *offer != Offer::None);
+    let answer = match codec::decode::<MembershipRequest, 16>(query).ok()? {
+        MembershipRequest::Keys => {
+            let usable = seat.offers().into_iter().filter(|(_, offer)| *offer != SeatOffer::None);
             let keys: Vec<SecretKey> = usable.map(|(key, _)| key).collect();
-            codec::encode(&Candidate::own(&keys, genesis, name, epochs.tip()))
+            codec::encode(&CandidateNode::own(&keys, genesis, name, epochs.tip()))
         }
-        Query::Seats => codec::encode(&Seats::own(seat, genesis, name, epochs.tip())),
-        Query::Signed => codec::encode(&epochs.newest_of_each_signer()),
-        Query::Outlook => codec::encode(&outlook.seen()),
+        MembershipRequest::Seats => codec::encode(&CandidateSeats::own(seat, genesis, name, epochs.tip())),
+        MembershipRequest::Signed => codec::encode(&epochs.newest_of_each_signer()),
+        MembershipRequest::Outlook => codec::encode(&capabilities.report()),
     };
     Some(answer.into())
 }
@@ -97,12 +97,12 @@ pub(in crate::driver) fn answer(
 pub(in crate::driver::committee) async fn ask_seats(
     network: &Network,
     peer: PeerName,
-) -> Result<Seats, RequestError> {
+) -> Result<CandidateSeats, RequestError> {
     let asking = async {
-        match ask(network, peer, Query::Seats).await {
-            Err(RequestError::Unsupported) => Ok(Seats {
-                node: ask(network, peer, Query::Keys).await?,
-                offers: vec![Offer::Unknown; KeyProof::KEYS],
+        match ask(network, peer, MembershipRequest::Seats).await {
+            Err(RequestError::Unsupported) => Ok(CandidateSeats {
+                node: ask(network, peer, MembershipRequest::Keys).await?,
+                offers: vec![SeatOffer::Unknown; KeyProof::KEYS],
             }),
             answer => answer,
         }

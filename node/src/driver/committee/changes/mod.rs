@@ -2,10 +2,10 @@
 //!
 //! - [`readiness`] queries the members before a change.
 //! - [`candidates`] discovers the keys that could vote.
-//! - [`outlook`] reports the rules that a member supports and the nodes that follow it.
+//! - [`capabilities`] reports the rules that a member supports and the nodes that follow it.
 //! - [`allowlist`] determines which peers a closed network admits in an epoch.
 
 pub(in crate::driver) mod allowlist;
 pub(super) mod candidates;
-pub(in crate::driver) mod outlook;
+pub(in crate::driver) mod capabilities;
 pub(in crate::driver) mod readiness;

@@ -20,11 +20,11 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::candidates::{Seats, ask_seats};
-use super::outlook::{Outlook, Seen, ask_outlook};
-use crate::driver::committee::epoch::{Current, Epochs, Known, Now};
-use crate::driver::committee::proofs::evidence::{Caught, EvidenceFolder, TOLD};
-use crate::driver::committee::reads::stand;
+use super::candidates::{CandidateSeats, ask_seats};
+use super::capabilities::{CapabilityReport, CapabilityReporter, request_capabilities};
+use crate::driver::committee::epoch::{EpochHistory, EpochState, SharedEpoch, StoredEpochs};
+use crate::driver::committee::proofs::evidence::{EvidenceFolder, MisbehaviourProof, SHARED_PROOFS_LIMIT};
+use crate::driver::committee::reads::own_status;
 use crate::driver::committee::seat::OwnSeat;
 use crate::network::{Demerit, Network, PeerName, RequestError, Subject};
 use crate::rpc::types::{
@@ -51,96 +51,110 @@ pub(in crate::driver) struct ReadinessResponse {
     stand: Stand,
     orderings: Vec<String>,
     /// One proof of misbehaviour for each Byzantine member that the responder knows of.
-    pub(in crate::driver) caught: Vec<Caught>,
+    pub(in crate::driver) caught: Vec<MisbehaviourProof>,
 }
 
 /// Builds this node's readiness response.
-fn tell(now: &Now, epochs: &impl Known, kept: &EvidenceFolder) -> ReadinessResponse {
+fn own_readiness(
+    shared_epoch: &SharedEpoch,
+    epochs: &impl EpochHistory,
+    evidence_folder: &EvidenceFolder,
+) -> ReadinessResponse {
     let committees = Ordering::ALL.into_iter().filter(|ordering| ordering.has_committee());
     let orderings = committees.map(|ordering| ordering.name().to_owned()).collect();
-    ReadinessResponse { stand: stand(now, epochs), orderings, caught: kept.caught() }
+    ReadinessResponse { stand: own_status(shared_epoch, epochs), orderings, caught: evidence_folder.proofs() }
 }
 
 /// Responds to a peer's readiness request. Returns `None` if the request is malformed.
 pub(in crate::driver) fn answer(
     query: &[u8],
-    now: &Now,
-    epochs: &impl Known,
-    kept: &EvidenceFolder,
+    shared_epoch: &SharedEpoch,
+    epochs: &impl EpochHistory,
+    evidence_folder: &EvidenceFolder,
 ) -> Option<Bytes> {
-    (query == QUERY).then(|| codec::encode(&tell(now, epochs, kept)).into())
+    (query == QUERY).then(|| codec::encode(&own_readiness(shared_epoch, epochs, evidence_folder)).into())
 }
 
 /// Queries all members about their readiness for a committee change.
-pub(in crate::driver) struct Readiness {
-    now: Now,
-    epochs: Epochs,
-    kept: EvidenceFolder,
+pub(in crate::driver) struct ReadinessSurvey {
+    shared_epoch: SharedEpoch,
+    epochs: StoredEpochs,
+    evidence_folder: EvidenceFolder,
     network: Network,
     seat: OwnSeat,
-    outlook: Outlook,
+    capabilities: CapabilityReporter,
     /// Allows only one readiness query at a time, because each query fans out to every member.
-    place: Semaphore,
+    query_permit: Semaphore,
 }
 
-impl Readiness {
+impl ReadinessSurvey {
     pub(in crate::driver) fn new(
-        now: Now,
-        epochs: Epochs,
-        kept: EvidenceFolder,
+        shared_epoch: SharedEpoch,
+        epochs: StoredEpochs,
+        evidence_folder: EvidenceFolder,
         network: Network,
         seat: OwnSeat,
-        outlook: Outlook,
+        capabilities: CapabilityReporter,
     ) -> Self {
-        Self { now, epochs, kept, network, seat, outlook, place: Semaphore::new(1) }
+        Self {
+            shared_epoch,
+            epochs,
+            evidence_folder,
+            network,
+            seat,
+            capabilities,
+            query_permit: Semaphore::new(1),
+        }
     }
 
     /// Queries every member, and returns the combined readiness report.
     ///
     /// # Errors
     /// Fails with `busy` while another client's query is in progress.
-    pub(in crate::driver) async fn ask(&self) -> Result<ReadinessView, Refusal> {
-        let _place = self.place.try_acquire().map_err(|_| {
+    pub(in crate::driver) async fn query_members(&self) -> Result<ReadinessView, Refusal> {
+        let _place = self.query_permit.try_acquire().map_err(|_| {
             Refusal::new(ErrorCode::Busy, "another readiness query is already in progress")
                 .hint("try again in a few seconds")
         })?;
-        let current = self.now.current();
+        let current = self.shared_epoch.current();
         let mut answers = JoinSet::new();
         for member in current.committee().indexes() {
             let network = self.network.clone();
             let current = Arc::clone(&current);
-            let own =
-                (current.config.me() == Some(member)).then(|| tell(&self.now, &self.epochs, &self.kept));
+            let own = (current.config.me() == Some(member))
+                .then(|| own_readiness(&self.shared_epoch, &self.epochs, &self.evidence_folder));
             answers.spawn(async move {
-                let told = match own {
+                let response = match own {
                     Some(own) => Ok(own),
                     None => match current.members.peer(member) {
-                        Some(peer) => ask(&network, peer).await,
+                        Some(peer) => request_readiness(&network, peer).await,
                         None => Err(MemberAnswer::NotConnected),
                     },
                 };
-                (member, told)
+                (member, response)
             });
         }
-        let (candidates, mut outlooks) = tokio::join!(self.candidates(), self.outlooks(&current));
-        let told: BTreeMap<MemberIndex, Result<ReadinessResponse, MemberAnswer>> =
+        let (candidates, mut capabilities) =
+            tokio::join!(self.candidates(), self.query_capabilities(&current));
+        let response: BTreeMap<MemberIndex, Result<ReadinessResponse, MemberAnswer>> =
             answers.join_all().await.into_iter().collect();
         // Include this node's own evidence, because a follower can also detect misbehaviour.
-        let own = self.kept.caught();
-        let caught = told.values().flatten().flat_map(|told| &told.caught).chain(&own);
-        let caught = self.proven(caught);
+        let own = self.evidence_folder.proofs();
+        let caught = response.values().flatten().flat_map(|response| &response.caught).chain(&own);
+        let caught = self.verify_evidence(caught);
         let record = current.committee().record();
-        let member = |(index, told): (MemberIndex, Result<ReadinessResponse, MemberAnswer>)| {
+        let member = |(index, response): (MemberIndex, Result<ReadinessResponse, MemberAnswer>)| {
             let member = &record.members[usize::from(index.0)];
             // A member that connects between the two requests must not appear to support no rules.
-            let told = told.and_then(|told| {
-                if outlooks.contains_key(&index) { Ok(told) } else { Err(MemberAnswer::NotConnected) }
+            let response = response.and_then(|response| {
+                if capabilities.contains_key(&index) { Ok(response) } else { Err(MemberAnswer::NotConnected) }
             });
-            let Seen { rules, followers, has_tokens } = outlooks.remove(&index).unwrap_or_default();
+            let CapabilityReport { rules, followers, has_tokens } =
+                capabilities.remove(&index).unwrap_or_default();
             let index = index.0;
             let name = member.name.clone();
             let key = member.key;
-            match told {
+            match response {
                 Ok(ReadinessResponse { stand, orderings, .. }) => ReadyMemberView {
                     index,
                     name,
@@ -170,7 +184,7 @@ impl Readiness {
         Ok(ReadinessView {
             epoch: record.epoch.0,
             height: self.epochs.tip(),
-            members: told.into_iter().map(member).collect(),
+            members: response.into_iter().map(member).collect(),
             caught,
             without_votes: candidates.iter().filter_map(|one| one.as_ref().err().copied()).collect(),
             candidates: candidates.into_iter().flatten().collect(),
@@ -180,62 +194,63 @@ impl Readiness {
     /// Asks each validator which chain rules it supports and which non-voting nodes are connected to it.
     /// Validators that do not respond are omitted. A validator whose release does not support the request
     /// gets an empty report.
-    async fn outlooks(&self, current: &Current) -> BTreeMap<MemberIndex, Seen> {
+    async fn query_capabilities(&self, current: &EpochState) -> BTreeMap<MemberIndex, CapabilityReport> {
         let mut answers = JoinSet::new();
         for member in current.committee().indexes() {
             let network = self.network.clone();
             let peer = current.members.peer(member);
             answers.spawn(async move {
-                match ask_outlook(&network, peer?).await {
-                    Err(RequestError::Unsupported) => Some((member, Seen::default())),
+                match request_capabilities(&network, peer?).await {
+                    Err(RequestError::Unsupported) => Some((member, CapabilityReport::default())),
                     seen => Some((member, seen.ok()?)),
                 }
             });
         }
-        let own = current.config.me().map(|me| (me, self.outlook.seen()));
+        let own = current.config.me().map(|me| (me, self.capabilities.report()));
         answers.join_all().await.into_iter().flatten().chain(own).collect()
     }
 
     /// Returns the validator keys that this node and its peers prove they hold.
     async fn candidates(&self) -> Vec<Result<CandidateView, PublicKey>> {
-        let genesis = self.now.current().committee().genesis();
+        let genesis = self.shared_epoch.current().committee().genesis();
         let own = self.network.name();
         let mut answers = JoinSet::new();
         for peer in self.network.peers() {
             let network = self.network.clone();
             answers.spawn(async move { Some((peer.name, ask_seats(&network, peer.name).await.ok()?)) });
         }
-        let mut nodes: Vec<(PeerName, Seats)> = answers.join_all().await.into_iter().flatten().collect();
-        nodes.push((own, Seats::own(&self.seat, genesis, own, self.epochs.tip())));
+        let mut nodes: Vec<(PeerName, CandidateSeats)> =
+            answers.join_all().await.into_iter().flatten().collect();
+        nodes.push((own, CandidateSeats::own(&self.seat, genesis, own, self.epochs.tip())));
         nodes.iter().flat_map(|(name, node)| node.proven(genesis, *name)).collect()
     }
 
     /// Verifies the reported evidence, and returns the members that it proves to be Byzantine.
-    fn proven<'a>(&self, caught: impl Iterator<Item = &'a Caught>) -> Vec<CaughtView> {
-        let caught: Vec<&Caught> = caught.collect();
+    fn verify_evidence<'a>(&self, caught: impl Iterator<Item = &'a MisbehaviourProof>) -> Vec<CaughtView> {
+        let caught: Vec<&MisbehaviourProof> = caught.collect();
         if caught.is_empty() {
             return Vec::new();
         }
-        let genesis = self.now.current().committee().genesis();
+        let genesis = self.shared_epoch.current().committee().genesis();
         let committees = self.epochs.committees(genesis, caught.iter().map(|caught| caught.epoch));
-        let mut liars = BTreeMap::<PublicKey, CaughtView>::new();
-        for Caught { epoch, evidence } in caught {
+        let mut byzantine = BTreeMap::<PublicKey, CaughtView>::new();
+        for MisbehaviourProof { epoch, evidence } in caught {
             let Some(committee) = committees.get(epoch) else { continue };
             let members = &committee.record().members;
             let Some(member) = members.get(usize::from(evidence.member.0)) else { continue };
-            if !liars.contains_key(&member.key)
+            if !byzantine.contains_key(&member.key)
                 && let Some(proves) = proves(evidence, committee)
             {
                 let view = CaughtView { name: member.name.clone(), key: member.key, epoch: epoch.0, proves };
-                liars.insert(member.key, view);
+                byzantine.insert(member.key, view);
             }
         }
-        liars.into_values().collect()
+        byzantine.into_values().collect()
     }
 }
 
 /// Sends a readiness request to a peer, retrying until the timeout while the peer is busy.
-pub(in crate::driver) async fn ask(
+pub(in crate::driver) async fn request_readiness(
     network: &Network,
     peer: PeerName,
 ) -> Result<ReadinessResponse, MemberAnswer> {
@@ -253,10 +268,11 @@ pub(in crate::driver) async fn ask(
         RequestError::Unsupported => MemberAnswer::OldRelease,
         _ => MemberAnswer::NotConnected,
     })?;
-    let told = codec::decode::<ReadinessResponse, ANSWER_LIMIT>(&answer).ok();
-    let is_bounded =
-        |told: &ReadinessResponse| told.orderings.len() <= ORDERINGS && told.caught.len() <= TOLD;
-    told.filter(is_bounded).ok_or_else(|| {
+    let response = codec::decode::<ReadinessResponse, ANSWER_LIMIT>(&answer).ok();
+    let is_bounded = |response: &ReadinessResponse| {
+        response.orderings.len() <= ORDERINGS && response.caught.len() <= SHARED_PROOFS_LIMIT
+    };
+    response.filter(is_bounded).ok_or_else(|| {
         network.demote(peer, Demerit::Invalid);
         MemberAnswer::NotConnected
     })

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use synod_types::committee::{EpochRecord, MEMBERS_LIMIT};
 use synod_types::{B256, PublicKey, codec};
 
-use super::statement::{Contact, Links, SignedContact};
-use super::{Own, Rule};
+use super::statement::{ConnectedMembers, Contact, SignedContact};
+use super::{ContactVerifier, OwnContact};
 use crate::files;
 use crate::network::{LearntPeer, PeerName};
 
@@ -40,7 +40,7 @@ struct Known {
 
 /// An entry in a contacts request: the version of a member's contact record that the requester already has.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-struct Has {
+struct ContactVersion {
     member: PublicKey,
     counter: u64,
     is_near: bool,
@@ -49,23 +49,23 @@ struct Has {
 /// The error for a response that is not a valid list of contact records.
 #[derive(Debug, thiserror::Error)]
 #[error("not a list of members' contacts")]
-pub(in crate::driver::committee) struct Malformed;
+pub(in crate::driver::committee) struct MalformedContacts;
 
 /// The store of the members' signed contact records. Clones share their state.
 #[derive(Clone)]
-pub(in crate::driver) struct Contacts(Arc<Inner>);
+pub(in crate::driver) struct Contacts(Arc<ContactStore>);
 
-struct Inner {
+struct ContactStore {
     genesis: B256,
-    own: Option<Own>,
+    own: Option<OwnContact>,
     path: PathBuf,
     /// Whether this node dials members that it learns of (`p2p.learn`).
     learns: bool,
-    state: Mutex<State>,
+    state: Mutex<ContactRecords>,
 }
 
 #[derive(Default)]
-struct State {
+struct ContactRecords {
     /// The newest contact record of each current member.
     known: BTreeMap<PublicKey, Known>,
     /// True if the records have changed since the file was last written.
@@ -77,20 +77,20 @@ impl Contacts {
     pub(in crate::driver) fn open(
         folder: &Path,
         genesis: B256,
-        own: Option<Own>,
+        own: Option<OwnContact>,
         learns: bool,
         record: &EpochRecord,
     ) -> Self {
         let path = folder.join(FILE);
         let kept = if learns { read(&path) } else { Vec::new() };
-        let rule = Rule { genesis, record };
+        let rule = ContactVerifier { genesis, record };
         let known = kept.into_iter().filter(|known| rule.admits(&known.signed));
         let known = known.map(|known| (known.signed.contact.member, known)).collect();
-        let state = Mutex::new(State { known, is_unsaved: false });
-        Self(Arc::new(Inner { genesis, own, path, learns, state }))
+        let state = Mutex::new(ContactRecords { known, is_unsaved: false });
+        Self(Arc::new(ContactStore { genesis, own, path, learns, state }))
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, ContactRecords> {
         self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -106,41 +106,41 @@ impl Contacts {
 
     /// Removes the contact records of former members. If this node is a member, also updates and signs its
     /// own record.
-    pub(super) fn update(&self, record: &EpochRecord, votes: bool, links: Links, now_ms: u64) {
+    pub(super) fn update(&self, record: &EpochRecord, votes: bool, links: ConnectedMembers, now_ms: u64) {
         let mut state = self.state();
         let before = state.known.len();
         state.known.retain(|member, _| record.find(member).is_some());
         state.is_unsaved |= state.known.len() != before;
         let Some(own) = &self.0.own else { return };
-        let Some(key) = own.keys.present().filter(|key| record.find(&key.public()).is_some()) else { return };
+        let Some(key) = own.keys.current().filter(|key| record.find(&key.public()).is_some()) else { return };
         let member = key.public();
         let mut contact = Contact::new(member, own.peer, own.current_addresses(), votes, links);
         let last = state.known.get(&member).map(|known| &known.signed.contact);
-        if last.is_some_and(|last| last.says_what(&contact)) {
+        if last.is_some_and(|last| last.has_same_content(&contact)) {
             return;
         }
         // Follow the clock: if this node has lost its disk, peers may still hold a record with a higher
         // counter than it knows of.
         contact.counter = last.map_or(0, |last| last.counter.saturating_add(1)).max(now_ms);
-        state.is_unsaved |= last.is_none_or(|last| !last.is_where(&contact));
+        state.is_unsaved |= last.is_none_or(|last| !last.has_same_location(&contact));
         let signed = SignedContact::new(contact, &key, self.0.genesis);
         state.known.insert(member, Known { signed, is_near: true });
     }
 
     /// Encodes a contacts request, which lists the record versions that this node already has.
     pub(in crate::driver) fn query(&self) -> Vec<u8> {
-        let has = |(member, known): (&PublicKey, &Known)| Has {
+        let has = |(member, known): (&PublicKey, &Known)| ContactVersion {
             member: *member,
             counter: known.signed.contact.counter,
             is_near: known.is_near,
         };
-        codec::encode(&self.state().known.iter().map(has).collect::<Vec<Has>>())
+        codec::encode(&self.state().known.iter().map(has).collect::<Vec<ContactVersion>>())
     }
 
     /// Responds to a contacts request with the records that the requester lacks. Returns `None` if the
     /// request is malformed.
     pub(in crate::driver::committee) fn answer(&self, query: &[u8], over_loopback: bool) -> Option<Vec<u8>> {
-        let has = codec::decode::<Vec<Has>, QUERY_LIMIT>(query).ok()?;
+        let has = codec::decode::<Vec<ContactVersion>, QUERY_LIMIT>(query).ok()?;
         let has: BTreeMap<PublicKey, (u64, bool)> =
             has.into_iter().map(|has| (has.member, (has.counter, has.is_near))).collect();
         let lacks = |known: &&Known| {
@@ -156,26 +156,26 @@ impl Contacts {
     /// are skipped, since the peer may be in another epoch.
     ///
     /// # Errors
-    /// Returns [`Malformed`] if the response cannot be decoded or has too many records.
-    pub(in crate::driver::committee) fn take(
+    /// Returns [`MalformedContacts`] if the response cannot be decoded or has too many records.
+    pub(in crate::driver::committee) fn merge_response(
         &self,
         answer: &[u8],
         over_loopback: bool,
         record: &EpochRecord,
-    ) -> Result<(), Malformed> {
-        let told = codec::decode::<Vec<Known>, ANSWER_LIMIT>(answer).map_err(|_| Malformed)?;
+    ) -> Result<(), MalformedContacts> {
+        let told = codec::decode::<Vec<Known>, ANSWER_LIMIT>(answer).map_err(|_| MalformedContacts)?;
         if told.len() > MEMBERS_LIMIT {
-            return Err(Malformed);
+            return Err(MalformedContacts);
         }
-        let rule = Rule { genesis: self.0.genesis, record };
+        let rule = ContactVerifier { genesis: self.0.genesis, record };
         for mut known in told {
             known.is_near &= over_loopback;
-            self.take_one(known, rule);
+            self.merge_record(known, rule);
         }
         Ok(())
     }
 
-    fn take_one(&self, told: Known, rule: Rule<'_>) {
+    fn merge_record(&self, told: Known, rule: ContactVerifier<'_>) {
         let member = told.signed.contact.member;
         let is_news = |here: Option<&Known>| match here {
             None => true,
@@ -189,7 +189,8 @@ impl Contacts {
         let mut state = self.state();
         let here = state.known.get(&member);
         if is_news(here) {
-            let is_moved = here.is_none_or(|here| !here.signed.contact.is_where(&told.signed.contact));
+            let is_moved =
+                here.is_none_or(|here| !here.signed.contact.has_same_location(&told.signed.contact));
             state.is_unsaved |= is_moved;
             state.known.insert(member, told);
         }

@@ -30,16 +30,16 @@ use synod_types::B256;
 use synod_types::committee::EpochRecord;
 
 pub(in crate::driver) use self::book::Contacts;
-use self::statement::{ADDRESSES, Links};
+use self::statement::{ADDRESSES, ConnectedMembers};
 pub(in crate::driver) use self::task::ContactExchange;
-use super::epoch::Current;
+use super::epoch::EpochState;
 use super::seat::keys::OwnKeys;
 use crate::config::P2pConfig;
 use crate::network::{Endpoint, Network, PeerName};
 use crate::port_mapping::NatStatus;
 
 /// The keys, peer ID and addresses from which this node builds its own contact record.
-pub(in crate::driver) struct Own {
+pub(in crate::driver) struct OwnContact {
     keys: OwnKeys,
     peer: PeerName,
     addresses: Vec<String>,
@@ -47,7 +47,7 @@ pub(in crate::driver) struct Own {
     nat: Option<NatStatus>,
 }
 
-impl Own {
+impl OwnContact {
     pub(in crate::driver) fn new(
         keys: OwnKeys,
         config: &P2pConfig,
@@ -82,24 +82,24 @@ fn announced(config: &P2pConfig, network: &Network) -> Vec<Endpoint> {
 
 /// Returns the set of committee members that this node is connected to. A peer counts as a member if it has
 /// proved that it holds the member's key, or if the member's contact record names its peer ID.
-fn links(current: &Current, contacts: &Contacts, connected: &BTreeSet<PeerName>) -> Links {
+fn links(current: &EpochState, contacts: &Contacts, connected: &BTreeSet<PeerName>) -> ConnectedMembers {
     let committee = current.committee();
     let is_connected = |index: &MemberIndex| {
         let member = &committee.record().members[usize::from(index.0)];
         current.members.peer(*index).is_some()
             || contacts.find(&member.key).is_some_and(|contact| connected.contains(&contact.peer()))
     };
-    Links::new(committee.epoch(), committee.indexes().filter(is_connected))
+    ConnectedMembers::new(committee.epoch(), committee.indexes().filter(is_connected))
 }
 
 /// The genesis hash and committee against which contact records are verified.
 #[derive(Clone, Copy)]
-struct Rule<'a> {
+struct ContactVerifier<'a> {
     genesis: B256,
     record: &'a EpochRecord,
 }
 
-impl Rule<'_> {
+impl ContactVerifier<'_> {
     /// Returns true if a current member has validly signed the contact record.
     fn admits(&self, contact: &statement::SignedContact) -> bool {
         self.record.find(&contact.contact.member).is_some() && contact.is_valid(self.genesis)

@@ -32,17 +32,17 @@ pub(in crate::driver::committee) struct Contact {
     /// True if the member has its vote journal and is therefore voting.
     pub(in crate::driver::committee) votes: bool,
     /// The other members that this member is connected to.
-    pub(in crate::driver::committee) links: Links,
+    pub(in crate::driver::committee) links: ConnectedMembers,
 }
 
 /// A bit set of committee members, indexed by their positions in one epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::driver::committee) struct Links {
+pub(in crate::driver::committee) struct ConnectedMembers {
     epoch: Epoch,
     members: u64,
 }
 
-impl Links {
+impl ConnectedMembers {
     /// Returns an empty set of members.
     #[cfg(test)]
     pub(in crate::driver::committee) const fn none(epoch: Epoch) -> Self {
@@ -69,7 +69,7 @@ impl Contact {
         peer: PeerName,
         addresses: Vec<String>,
         votes: bool,
-        links: Links,
+        links: ConnectedMembers,
     ) -> Self {
         Self { member, counter: 0, peer: B256::new(*peer.as_bytes()), addresses, votes, links }
     }
@@ -86,18 +86,18 @@ impl Contact {
 
     /// Returns the member's addresses for display. Invalid addresses are omitted, because they may contain
     /// arbitrary text.
-    pub(in crate::driver::committee) fn shown(&self) -> Vec<String> {
+    pub(in crate::driver::committee) fn display_addresses(&self) -> Vec<String> {
         self.endpoints().iter().map(ToString::to_string).collect()
     }
 
     /// Returns true if two contact records are equal apart from their counters.
-    pub(in crate::driver::committee) fn says_what(&self, other: &Self) -> bool {
+    pub(in crate::driver::committee) fn has_same_content(&self, other: &Self) -> bool {
         *self == Self { counter: self.counter, ..other.clone() }
     }
 
     /// Returns true if two contact records have the same peer ID and addresses. Only changes to these fields
     /// need to be saved.
-    pub(in crate::driver::committee) fn is_where(&self, other: &Self) -> bool {
+    pub(in crate::driver::committee) fn has_same_location(&self, other: &Self) -> bool {
         (self.peer, &self.addresses) == (other.peer, &other.addresses)
     }
 

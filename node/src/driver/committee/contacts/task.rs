@@ -10,8 +10,8 @@ use tokio::time::MissedTickBehavior;
 
 use super::{Contacts, links};
 use crate::driver::clock::Clock;
-use crate::driver::committee::epoch::Now;
-use crate::driver::stop::Stop;
+use crate::driver::committee::epoch::SharedEpoch;
+use crate::driver::stop::StopHandle;
 use crate::network::{Demerit, LearntPeer, Network, PeerName, RequestError, Subject};
 
 /// The interval between rounds of contact requests to peers.
@@ -27,15 +27,15 @@ const OLD_RELEASE: Duration = Duration::from_secs(60);
 const DOWN: Duration = Duration::from_secs(3);
 
 /// A peer and the result of the contact request sent to it.
-type Answered = (PeerName, Result<Bytes, RequestError>);
+type ContactResponse = (PeerName, Result<Bytes, RequestError>);
 
 /// The task that exchanges members' contact records with peers.
 pub(in crate::driver) struct ContactExchange {
     pub(in crate::driver) contacts: Contacts,
     pub(in crate::driver) network: Network,
-    pub(in crate::driver) now: Now,
+    pub(in crate::driver) shared_epoch: SharedEpoch,
     pub(in crate::driver) clock: Clock,
-    pub(in crate::driver) stop: Stop,
+    pub(in crate::driver) stop: StopHandle,
 }
 
 impl ContactExchange {
@@ -49,9 +49,9 @@ impl ContactExchange {
         let mut missing = BTreeMap::new();
         while !self.stop.is_stopping() {
             tokio::select! {
-                _ = ticks.tick() => self.ask(&mut asked, &mut answers),
+                _ = ticks.tick() => self.poll_peers(&mut asked, &mut answers),
                 Some(answer) = answers.join_next() => if let Ok(answer) = answer {
-                    self.take(answer, &mut asked);
+                    self.handle_response(answer, &mut asked);
                 },
                 _ = self.stop.stopped() => return,
             }
@@ -62,9 +62,13 @@ impl ContactExchange {
 
     /// Updates this node's own contact record, and polls new peers and the most overdue peers. `asked` maps
     /// each peer to the time of its next poll, or to `None` while a request is in flight.
-    fn ask(&self, asked: &mut BTreeMap<PeerName, Option<Instant>>, answers: &mut JoinSet<Answered>) {
+    fn poll_peers(
+        &self,
+        asked: &mut BTreeMap<PeerName, Option<Instant>>,
+        answers: &mut JoinSet<ContactResponse>,
+    ) {
         let connected: BTreeSet<PeerName> = self.network.peers().into_iter().map(|peer| peer.name).collect();
-        let current = self.now.current();
+        let current = self.shared_epoch.current();
         let links = links(&current, &self.contacts, &connected);
         let votes = current.config.signer().is_some();
         self.contacts.update(current.committee().record(), votes, links, self.clock.wall().0);
@@ -83,13 +87,17 @@ impl ContactExchange {
         }
     }
 
-    fn take(&self, (peer, answer): Answered, asked: &mut BTreeMap<PeerName, Option<Instant>>) {
+    fn handle_response(
+        &self,
+        (peer, answer): ContactResponse,
+        asked: &mut BTreeMap<PeerName, Option<Instant>>,
+    ) {
         let is_old = matches!(answer, Err(RequestError::Unsupported));
         asked.insert(peer, Some(Instant::now() + if is_old { OLD_RELEASE } else { PAUSE / 2 }));
         let Ok(answer) = answer else { return };
-        let current = self.now.current();
+        let current = self.shared_epoch.current();
         let is_near = self.network.is_near(peer);
-        if let Err(error) = self.contacts.take(&answer, is_near, current.committee().record()) {
+        if let Err(error) = self.contacts.merge_response(&answer, is_near, current.committee().record()) {
             tracing::warn!(%peer, %error, "malformed list of members' contacts");
             self.network.demote(peer, Demerit::Invalid);
         }
@@ -108,7 +116,7 @@ impl ContactExchange {
     /// Updates the set of members that the network stays connected to. `missing` records since when each of
     /// those members has been disconnected.
     fn connect(&self, told: &mut Vec<LearntPeer>, missing: &mut BTreeMap<PeerName, Instant>) {
-        let current = self.now.current();
+        let current = self.shared_epoch.current();
         let record = current.committee().record();
         self.network.allow_discovery(!self.contacts.is_member(record));
         let apart = told.iter().map(|peer| peer.name).filter(|name| !self.network.is_connected(*name));

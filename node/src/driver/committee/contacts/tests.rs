@@ -8,14 +8,14 @@ use synod_consensus_core::committee::MemberIndex;
 use synod_types::committee::EpochRecord;
 use synod_types::{B256, Epoch, PublicKey, SecretKey};
 
-use super::statement::{Contact, Links, SignedContact};
-use super::{Contacts, Own};
+use super::statement::{ConnectedMembers, Contact, SignedContact};
+use super::{Contacts, OwnContact};
 use crate::driver::committee::fixture::Four;
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::network::PeerName;
 
 const GENESIS: B256 = B256::repeat_byte(1);
-const NOBODY: Links = Links::none(Epoch(0));
+const NOBODY: ConnectedMembers = ConnectedMembers::none(Epoch(0));
 
 fn key(seed: u8) -> SecretKey {
     SecretKey::from_seed(&[seed; 32])
@@ -32,7 +32,7 @@ fn record() -> EpochRecord {
 
 /// The contacts of the node with this key, which listens at `address`.
 fn book(folder: &Path, seed: u8, address: &str) -> Contacts {
-    let own = Own {
+    let own = OwnContact {
         keys: OwnKeys::of(key(seed)),
         peer: peer(seed),
         addresses: vec![address.to_owned()],
@@ -57,7 +57,7 @@ impl Node {
     /// Asks another node, over loopback or from another machine.
     fn asks(&self, other: &Self, over_loopback: bool) {
         let answer = other.contacts.answer(&self.contacts.query(), over_loopback).unwrap();
-        self.contacts.take(&answer, over_loopback, &record()).unwrap();
+        self.contacts.merge_response(&answer, over_loopback, &record()).unwrap();
     }
 
     fn knows(&self, seed: u8) -> Option<Contact> {
@@ -83,7 +83,7 @@ fn contact(seed: u8, counter: u64, addresses: usize) -> Contact {
 /// Gives a node one contact, as a peer would.
 fn tell(node: &Node, signed: &SignedContact) {
     let answer = synod_types::codec::encode(&vec![(signed.clone(), false)]);
-    node.contacts.take(&answer, false, &record()).unwrap();
+    node.contacts.merge_response(&answer, false, &record()).unwrap();
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn a_member_learns_of_the_others_through_the_one_that_it_knows() {
     known.asks(&third, false);
     late.asks(&known, false);
     assert_eq!(late.dials(), [(2, false), (3, false)]);
-    assert_eq!(late.knows(3).unwrap().shown(), ["/dns4/rome.example/tcp/1"]);
+    assert_eq!(late.knows(3).unwrap().display_addresses(), ["/dns4/rome.example/tcp/1"]);
     // Contacts that the asker has are not sent again.
     let nothing = known.contacts.answer(&late.contacts.query(), false).unwrap();
     assert_eq!(nothing, synod_types::codec::encode(&Vec::<(SignedContact, bool)>::new()));
@@ -147,7 +147,7 @@ fn a_member_whose_disk_was_lost_goes_on_above_what_it_said_before() {
     again.contacts.update(&record(), true, NOBODY, 2_000);
     other.asks(&again, false);
     let known = other.knows(1).unwrap();
-    assert_eq!((known.counter, known.shown()), (9_001, vec!["/ip4/192.0.2.9/tcp/1".to_owned()]));
+    assert_eq!((known.counter, known.display_addresses()), (9_001, vec!["/ip4/192.0.2.9/tcp/1".to_owned()]));
     again.contacts.update(&record(), true, NOBODY, 50_000);
     assert_eq!(again.knows(1).unwrap().counter, 9_001, "nothing has changed");
 }
@@ -159,7 +159,7 @@ fn what_was_learnt_survives_a_restart_and_a_damaged_file_costs_nothing_else() {
     let learn = || {
         let contacts = book(folder.path(), 1, "/ip4/192.0.2.1/tcp/1");
         let answer = other.contacts.answer(&contacts.query(), false).unwrap();
-        contacts.take(&answer, false, &record()).unwrap();
+        contacts.merge_response(&answer, false, &record()).unwrap();
         assert!(contacts.is_unsaved());
         contacts.save().unwrap();
         assert!(!contacts.is_unsaved());
@@ -186,7 +186,7 @@ fn a_follower_keeps_a_connection_to_some_members_and_one_behind_proxies_to_none(
     let hear = |contacts: &Contacts| {
         for member in &members {
             let answer = member.contacts.answer(&contacts.query(), false).unwrap();
-            contacts.take(&answer, false, &record()).unwrap();
+            contacts.merge_response(&answer, false, &record()).unwrap();
         }
         let followed = contacts.peers(peer(9), &record(), &[]);
         if let Some(dead) = followed.first() {
@@ -207,14 +207,15 @@ fn a_follower_keeps_a_connection_to_some_members_and_one_behind_proxies_to_none(
 fn garbage_is_refused() {
     let node = Node::new(1, "/ip4/192.0.2.1/tcp/1");
     assert!(node.contacts.answer(&[1, 2, 3], false).is_none());
-    assert!(node.contacts.take(&[255; 40], false, &record()).is_err());
+    assert!(node.contacts.merge_response(&[255; 40], false, &record()).is_err());
     let many = vec![(SignedContact::new(contact(2, 1, 0), &key(2), GENESIS), false); 65];
-    assert!(node.contacts.take(&synod_types::codec::encode(&many), false, &record()).is_err());
+    assert!(node.contacts.merge_response(&synod_types::codec::encode(&many), false, &record()).is_err());
 }
 
 #[test]
 fn connections_are_said_of_one_epoch() {
-    let links = Links::new(Epoch(3), [MemberIndex(0), MemberIndex(5), MemberIndex(63)].into_iter());
+    let links =
+        ConnectedMembers::new(Epoch(3), [MemberIndex(0), MemberIndex(5), MemberIndex(63)].into_iter());
     assert_eq!(links.in_epoch(Epoch(3)), Some(vec![0, 5, 63]));
     assert_eq!(links.in_epoch(Epoch(4)), None, "the indexes may mean other members now");
 }

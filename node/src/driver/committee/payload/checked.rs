@@ -11,7 +11,7 @@ use synod_types::B256;
 use synod_types::genesis::Limits;
 
 use super::footprint::footprint_of;
-use super::{check_payload, of_kinds};
+use super::{check_payload, reject_disabled_types};
 use crate::driver::intake::{DemandReport, SignatureCheck};
 
 /// The maximum number of cached payloads. The oldest is evicted when this limit or the size limit `BYTES` is
@@ -22,12 +22,12 @@ const BYTES: usize = 8 << 20;
 /// A cache of decoded and verified payloads, oldest first. Clones share their state.
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver) struct CheckedPayloads {
-    payloads: Arc<Mutex<VecDeque<Checked>>>,
+    payloads: Arc<Mutex<VecDeque<CachedPayload>>>,
     prefetcher: Prefetcher,
 }
 
 #[derive(Debug)]
-struct Checked {
+struct CachedPayload {
     digest: B256,
     bytes: usize,
     content: Proposal,
@@ -46,7 +46,7 @@ impl CheckedPayloads {
             self.prefetcher.hint(&content.transactions);
         }
         all.retain(|one| one.digest != digest);
-        all.push_back(Checked { digest, bytes: payload.bytes().len(), content });
+        all.push_back(CachedPayload { digest, bytes: payload.bytes().len(), content });
         while all.len() > PAYLOADS || all.iter().map(|one| one.bytes).sum::<usize>() > BYTES {
             all.pop_front();
         }
@@ -59,7 +59,7 @@ impl CheckedPayloads {
         all.remove(at).map(|one| one.content)
     }
 
-    fn all(&self) -> MutexGuard<'_, VecDeque<Checked>> {
+    fn all(&self) -> MutexGuard<'_, VecDeque<CachedPayload>> {
         self.payloads.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -67,7 +67,7 @@ impl CheckedPayloads {
 /// Validates a proposed batch of transactions (payload) before this node votes for it. The batch must decode,
 /// fit into a block and contain only valid signatures. The mempool is also told that another node has
 /// proposed these transactions, to avoid duplicate proposals.
-pub(in crate::driver) struct Payloads {
+pub(in crate::driver) struct PayloadValidator {
     pub(in crate::driver) signatures: Arc<SignatureCheck>,
     pub(in crate::driver) demand: Arc<DemandReport>,
     pub(in crate::driver) limits: Limits,
@@ -76,16 +76,16 @@ pub(in crate::driver) struct Payloads {
     pub(in crate::driver) checked: CheckedPayloads,
 }
 
-impl std::fmt::Debug for Payloads {
+impl std::fmt::Debug for PayloadValidator {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str("Payloads")
     }
 }
 
-impl Validity for Payloads {
+impl Validity for PayloadValidator {
     fn check(&self, payload: &Payload) -> Result<(), String> {
         let content = check_payload(payload, &self.limits, |transactions| {
-            let verdicts = of_kinds(&self.chain, self.signatures.verify(transactions));
+            let verdicts = reject_disabled_types(&self.chain, self.signatures.verify(transactions));
             self.demand.offered_elsewhere(&verdicts);
             verdicts
         })?;

@@ -18,7 +18,7 @@ const FRAME: usize = 64;
 
 /// The reason why a payload is invalid.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum PayloadError {
+pub(super) enum InvalidPayload {
     #[error("{0} bytes exceed the block size limit")]
     TooLong(usize),
     #[error("{0} transactions exceed the limit for one block")]
@@ -46,7 +46,7 @@ pub fn check_payload(
 }
 
 /// Replaces the verification result of each transaction whose type the chain does not accept with an error.
-pub(super) fn of_kinds(chain: &Chain, verdicts: Verdicts) -> Verdicts {
+pub(super) fn reject_disabled_types(chain: &Chain, verdicts: Verdicts) -> Verdicts {
     let taken = |verified| chain.takes(&verified).map(|()| verified);
     verdicts.into_iter().map(|verdict| verdict.and_then(taken)).collect()
 }
@@ -55,15 +55,15 @@ fn checked_content(
     payload: &Payload,
     limits: &Limits,
     verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
-) -> Result<Proposal, PayloadError> {
+) -> Result<Proposal, InvalidPayload> {
     let bytes = payload.bytes();
     if bytes.len() > limits.block_bytes as usize + 1024 {
-        return Err(PayloadError::TooLong(bytes.len()));
+        return Err(InvalidPayload::TooLong(bytes.len()));
     }
-    let decoded = Decoded::from_bytes(bytes).map_err(PayloadError::Malformed)?;
+    let decoded = Decoded::from_bytes(bytes).map_err(InvalidPayload::Malformed)?;
     let count = decoded.transactions.len();
     if count > limits.block_transactions as usize {
-        return Err(PayloadError::TooManyTransactions(count));
+        return Err(InvalidPayload::TooManyTransactions(count));
     }
     content_of(decoded, verify)
 }
@@ -71,15 +71,15 @@ fn checked_content(
 fn content_of(
     Decoded { time, proposer, fee_recipient, transactions }: Decoded,
     verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
-) -> Result<Proposal, PayloadError> {
+) -> Result<Proposal, InvalidPayload> {
     let verdicts = verify(transactions).into_iter().enumerate();
-    let valid =
-        verdicts.map(|(index, verdict)| verdict.map_err(|error| PayloadError::Transaction { index, error }));
+    let valid = verdicts
+        .map(|(index, verdict)| verdict.map_err(|error| InvalidPayload::Transaction { index, error }));
     Ok(Proposal { time, proposer, fee_recipient, transactions: valid.collect::<Result<_, _>>()? })
 }
 
 /// Raises a block proposal's timestamp to its parent's timestamp, if it is earlier.
-pub(super) fn after(parent: UnixMillis, content: Proposal) -> Proposal {
+pub(super) fn not_earlier_than(parent: UnixMillis, content: Proposal) -> Proposal {
     Proposal { time: content.time.max(parent), ..content }
 }
 
@@ -102,15 +102,15 @@ pub(super) fn read_decided(
     body: &[u8],
     parent: UnixMillis,
     verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
-) -> Result<Proposal, PayloadError> {
+) -> Result<Proposal, InvalidPayload> {
     if body.is_empty() {
         let nobody = Address::ZERO;
         let proposer = nobody;
         let fee_recipient = nobody;
         return Ok(Proposal { time: parent, proposer, fee_recipient, transactions: Vec::new() });
     }
-    let payload = Decoded::from_bytes(body).map_err(PayloadError::Unreadable)?;
-    Ok(after(parent, content_of(payload, verify)?))
+    let payload = Decoded::from_bytes(body).map_err(InvalidPayload::Unreadable)?;
+    Ok(not_earlier_than(parent, content_of(payload, verify)?))
 }
 
 /// Returns the capacity for transactions in a payload with these limits. `whole` is the capacity of an empty

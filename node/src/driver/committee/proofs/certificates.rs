@@ -26,7 +26,7 @@ use synod_types::{Height, codec};
 
 use super::sealed_certificates::{FRAME_LIMIT, decode, lowest, open_sealed};
 use crate::driver::error::{NodeError, random};
-use crate::driver::stop::Stop;
+use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::{NodeDisk, open_disk};
 
 /// The maximum number of finality certificates waiting to be written to disk. If the queue is full, a new
@@ -44,31 +44,31 @@ pub(in crate::driver) const GROUP: usize = 128;
 const SIGNERS: &str = "signers";
 
 /// The persistent store of finality certificates. Clones share their state.
-pub(in crate::driver) struct Certificates<D: Disk> {
-    shared: Arc<Mutex<Store<D>>>,
+pub(in crate::driver) struct CertificateStore<D: Disk> {
+    shared: Arc<Mutex<IndexedLog<D>>>,
     /// A lock that a writer holds from appending a record until it is synced, because the log allows only one
     /// unsynced record. Readers do not take this lock.
     writing: Arc<Mutex<()>>,
     sealed: Arc<SealedSegments<D>>,
     disk: Arc<D>,
-    news: Arc<Condvar>,
+    certificate_added: Arc<Condvar>,
     queue: Sender<Certificate>,
 }
 
-impl<D: Disk> Clone for Certificates<D> {
+impl<D: Disk> Clone for CertificateStore<D> {
     fn clone(&self) -> Self {
         Self {
             shared: Arc::clone(&self.shared),
             writing: Arc::clone(&self.writing),
             sealed: Arc::clone(&self.sealed),
             disk: Arc::clone(&self.disk),
-            news: Arc::clone(&self.news),
+            certificate_added: Arc::clone(&self.certificate_added),
             queue: self.queue.clone(),
         }
     }
 }
 
-struct Store<D: Disk> {
+struct IndexedLog<D: Disk> {
     log: FrameLog<D>,
     /// Maps a block height to the log record (frame) that holds its certificate. Only the newest log segments
     /// are covered, because older, sealed segments have an index on disk.
@@ -80,7 +80,7 @@ struct Store<D: Disk> {
     by_signer: BTreeMap<MemberIndex, Arc<Certificate>>,
 }
 
-impl<D> Certificates<D>
+impl<D> CertificateStore<D>
 where
     D: Disk + Send + 'static,
     D::File: Send + Sync,
@@ -122,7 +122,7 @@ where
                 }
             }
         };
-        let mut store = Store {
+        let mut store = IndexedLog {
             log,
             frames: BTreeMap::new(),
             recent: VecDeque::new(),
@@ -143,8 +143,8 @@ where
         let sealed = Arc::new(sealed);
         let disk = Arc::new(disk);
         let certificates =
-            Self { shared, writing: Arc::default(), sealed, disk, news: Arc::default(), queue };
-        saved.chunks(GROUP).try_for_each(|group| certificates.secure_all(group))?;
+            Self { shared, writing: Arc::default(), sealed, disk, certificate_added: Arc::default(), queue };
+        saved.chunks(GROUP).try_for_each(|group| certificates.store_all_durably(group))?;
         Ok((certificates, waiting))
     }
 
@@ -155,19 +155,19 @@ where
     pub(in crate::driver) fn spawn(
         &self,
         waiting: Receiver<Certificate>,
-        stop: Stop,
+        stop: StopHandle,
     ) -> std::io::Result<JoinHandle<()>> {
         let shared = Arc::clone(&self.shared);
         let writing = Arc::clone(&self.writing);
         std::thread::Builder::new()
             .name("certificates".to_owned())
-            .spawn(move || write(&shared, &writing, &waiting, &stop))
+            .spawn(move || run_writer(&shared, &writing, &waiting, &stop))
     }
 
     /// Stores a certificate. It is visible to readers immediately, and is written to disk in the background.
-    pub(in crate::driver) fn keep(&self, certificate: &Certificate) {
-        self.store().note(certificate.clone());
-        self.news.notify_all();
+    pub(in crate::driver) fn store_in_background(&self, certificate: &Certificate) {
+        self.lock().note(certificate.clone());
+        self.certificate_added.notify_all();
         if self.queue.try_send(certificate.clone()).is_err() {
             tracing::debug!(height = %certificate.statement.height, "the queue is full: a certificate was \
                                                                      not written to disk");
@@ -178,15 +178,15 @@ where
     ///
     /// # Errors
     /// Fails on an I/O error, after which the node must stop.
-    pub(in crate::driver) fn secure(&self, certificate: &Certificate) -> Result<(), LogError> {
-        self.secure_all(std::slice::from_ref(certificate))
+    pub(in crate::driver) fn store_durably(&self, certificate: &Certificate) -> Result<(), LogError> {
+        self.store_all_durably(std::slice::from_ref(certificate))
     }
 
     /// Stores up to [`GROUP`] certificates and waits until they are durable.
-    pub(in crate::driver) fn secure_all(&self, group: &[Certificate]) -> Result<(), LogError> {
+    pub(in crate::driver) fn store_all_durably(&self, group: &[Certificate]) -> Result<(), LogError> {
         append(&self.shared, &self.writing, group)?;
-        group.iter().for_each(|certificate| self.store().note(certificate.clone()));
-        self.news.notify_all();
+        group.iter().for_each(|certificate| self.lock().note(certificate.clone()));
+        self.certificate_added.notify_all();
         Ok(())
     }
 
@@ -203,7 +203,7 @@ where
         write_signers(&*self.disk, &self.newest_of_each_signer())?;
         self.sealed.seal_next()?;
         let boundary = self.sealed.boundary();
-        let mut store = self.store();
+        let mut store = self.lock();
         store.frames.retain(|_, frame| *frame >= boundary.frame);
         store.log.forget_below(boundary.segment);
         Ok(true)
@@ -215,17 +215,17 @@ where
         let first = self
             .sealed
             .summaries(|all| all.iter().find(|one| one.next > height.0).or(all.last()).map(|one| one.begin));
-        first.map_or(Ok(()), |floor| self.store().log.remove_below(floor, &self.sealed))
+        first.map_or(Ok(()), |floor| self.lock().log.remove_below(floor, &self.sealed))
     }
 
     /// Returns the certificate with the greatest height.
     pub(in crate::driver) fn newest(&self) -> Option<Certificate> {
-        self.store().newest.clone()
+        self.lock().newest.clone()
     }
 
     /// Returns, for each member, the highest certificate that contains its signature.
     pub(in crate::driver) fn newest_of_each_signer(&self) -> Vec<Certificate> {
-        let store = self.store();
+        let store = self.lock();
         let distinct: BTreeMap<Height, &Certificate> =
             store.by_signer.values().map(|one| (one.statement.height, &**one)).collect();
         distinct.into_values().cloned().collect()
@@ -235,13 +235,13 @@ where
     /// if the deadline `until` passes first.
     pub(in crate::driver) fn wait_for(&self, height: Height, until: Instant) -> Option<Certificate> {
         loop {
-            let store = self.store();
+            let store = self.lock();
             if store.newest.as_ref().is_some_and(|newest| newest.statement.height >= height) {
                 drop(store);
                 return self.covering(height);
             }
             let left = until.checked_duration_since(Instant::now())?;
-            drop(self.news.wait_timeout(store, left).unwrap_or_else(PoisonError::into_inner));
+            drop(self.certificate_added.wait_timeout(store, left).unwrap_or_else(PoisonError::into_inner));
         }
     }
 
@@ -255,7 +255,7 @@ where
 
     /// Returns the lowest certificate at or above `height`, ignoring sealed log segments.
     fn covering_in_memory(&self, height: Height) -> Option<Certificate> {
-        let store = self.store();
+        let store = self.lock();
         let known = store.recent.iter().filter(|one| one.statement.height >= height);
         let recent = known.min_by_key(|one| one.statement.height).cloned();
         let Some((at, frame)) = store.frames.range(height..).next() else { return recent };
@@ -266,12 +266,12 @@ where
         stored.into_iter().find(|one| one.statement.height == *at).or(recent)
     }
 
-    fn store(&self) -> MutexGuard<'_, Store<D>> {
+    fn lock(&self) -> MutexGuard<'_, IndexedLog<D>> {
         self.shared.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl<D: Disk> Store<D> {
+impl<D: Disk> IndexedLog<D> {
     fn note(&mut self, certificate: Certificate) {
         let is_newer = |known: &Certificate| certificate.statement.height > known.statement.height;
         if self.newest.as_ref().is_none_or(is_newer) {
@@ -322,11 +322,11 @@ fn write_signers<D: Disk>(disk: &D, certificates: &[Certificate]) -> Result<(), 
     disk.rename(&draft, SIGNERS)
 }
 
-fn write<D: Disk>(
-    shared: &Mutex<Store<D>>,
+fn run_writer<D: Disk>(
+    shared: &Mutex<IndexedLog<D>>,
     writing: &Mutex<()>,
     waiting: &Receiver<Certificate>,
-    stop: &Stop,
+    stop: &StopHandle,
 ) {
     loop {
         let first = select! {
@@ -351,7 +351,7 @@ fn write<D: Disk>(
 }
 
 fn append<D: Disk>(
-    shared: &Mutex<Store<D>>,
+    shared: &Mutex<IndexedLog<D>>,
     writing: &Mutex<()>,
     group: &[Certificate],
 ) -> Result<(), LogError> {
@@ -381,7 +381,7 @@ const CERTIFICATES_SEGMENT: u32 = 1 << 20;
 pub(in crate::driver) fn open_certificates(
     folder: &Path,
     sync: bool,
-) -> Result<(Certificates<NodeDisk>, Receiver<Certificate>), NodeError> {
+) -> Result<(CertificateStore<NodeDisk>, Receiver<Certificate>), NodeError> {
     let disk = open_disk(&folder.join("certificates"), sync)?;
     let options = LogOptions {
         segment_bytes: CERTIFICATES_SEGMENT,
@@ -389,7 +389,7 @@ pub(in crate::driver) fn open_certificates(
         keeps: 0,
         ..LogOptions::votes(Salt(random()?))
     };
-    Certificates::open(disk, options).map_err(NodeError::Certificates)
+    CertificateStore::open(disk, options).map_err(NodeError::Certificates)
 }
 
 #[cfg(test)]
@@ -409,17 +409,17 @@ mod tests {
         Four::new(1).certificate(height, BlockHash(B256::with_last_byte(height as u8)))
     }
 
-    fn heights(store: &Certificates<SimDisk>, asked: u64) -> Option<u64> {
+    fn heights(store: &CertificateStore<SimDisk>, asked: u64) -> Option<u64> {
         store.covering(Height(asked)).map(|certificate| certificate.statement.height.0)
     }
 
     /// Stores certificates, and waits until the writer has ended.
     fn written(disk: &SimDisk, kept: &[u64]) {
-        let (store, waiting) = Certificates::open(disk.clone(), options()).unwrap();
-        let stop = Stop::new();
+        let (store, waiting) = CertificateStore::open(disk.clone(), options()).unwrap();
+        let stop = StopHandle::new();
         let thread = store.spawn(waiting, stop.clone()).unwrap();
         for height in kept {
-            store.keep(&at(*height));
+            store.store_in_background(&at(*height));
         }
         drop(store);
         thread.join().unwrap();
@@ -431,7 +431,7 @@ mod tests {
         let disk = SimDisk::new(0);
         written(&disk, &[1, 2, 5]);
         written(&disk, &[9]);
-        let (store, _waiting) = Certificates::open(disk, options()).unwrap();
+        let (store, _waiting) = CertificateStore::open(disk, options()).unwrap();
         assert_eq!(store.newest(), Some(at(9)));
         let covered: Vec<_> = (0..=10).map(|asked| heights(&store, asked)).collect();
         let one = Some(1);
@@ -439,7 +439,7 @@ mod tests {
         let five = Some(5);
         let nine = Some(9);
         assert_eq!(covered, [one, one, two, five, five, five, nine, nine, nine, nine, None]);
-        store.keep(&at(10));
+        store.store_in_background(&at(10));
         assert_eq!(heights(&store, 10), Some(10), "readers do not wait for the disk");
     }
 
@@ -447,16 +447,16 @@ mod tests {
     #[test]
     fn securing_a_certificate_waits_for_the_writer() {
         let roomy = LogOptions { segment_bytes: 1 << 20, step_bytes: 1 << 20, ..options() };
-        let (store, waiting) = Certificates::open(SimDisk::new(0), roomy).unwrap();
-        let stop = Stop::new();
+        let (store, waiting) = CertificateStore::open(SimDisk::new(0), roomy).unwrap();
+        let stop = StopHandle::new();
         let writer = store.spawn(waiting, stop.clone()).unwrap();
         let certificate = at(1);
         std::thread::scope(|scope| {
             for _ in 0..4 {
                 scope.spawn(|| {
                     for _ in 0..300 {
-                        store.keep(&certificate);
-                        store.secure(&certificate).unwrap();
+                        store.store_in_background(&certificate);
+                        store.store_durably(&certificate).unwrap();
                     }
                 });
             }
@@ -472,21 +472,21 @@ mod tests {
         written(&disk, &[1]);
         written(&disk, &[3]);
         assert!(disk.flip("0000000000.seg", 8_192 + 150, 1) && disk.flip("marker", 20, 1));
-        assert_eq!(heights(&Certificates::open(disk.clone(), options()).unwrap().0, 1), Some(3));
+        assert_eq!(heights(&CertificateStore::open(disk.clone(), options()).unwrap().0, 1), Some(3));
         written(&disk, &[4]);
-        let (store, _waiting) = Certificates::open(disk, options()).unwrap();
+        let (store, _waiting) = CertificateStore::open(disk, options()).unwrap();
         assert_eq!(store.newest(), Some(at(4)));
     }
 
     #[test]
     fn a_wait_for_a_certificate_gets_it_or_times_out() {
-        let (store, _waiting) = Certificates::open(SimDisk::new(0), options()).unwrap();
+        let (store, _waiting) = CertificateStore::open(SimDisk::new(0), options()).unwrap();
         assert_eq!(store.wait_for(Height(1), Instant::now()), None);
         let waiter = store.clone();
         let long = Instant::now() + Duration::from_secs(600);
         let thread = std::thread::spawn(move || waiter.wait_for(Height(2), long));
-        store.keep(&at(1));
-        store.keep(&at(3));
+        store.store_in_background(&at(1));
+        store.store_in_background(&at(3));
         assert_eq!(thread.join().unwrap(), Some(at(3)));
     }
 }

@@ -11,11 +11,11 @@ use synod_ledger::execution::committee::record_in_body;
 use synod_ledger::snapshot::{Manifest, Snapshots};
 use synod_types::{Block, Genesis, Height, Transaction};
 
-use super::certificates::Certificates;
-use super::snapshot::Proof;
-use crate::driver::chain::Chain;
+use super::certificates::CertificateStore;
+use super::snapshot::SnapshotProof;
+use crate::driver::chain::SharedChain;
 use crate::driver::error::NodeError;
-use crate::driver::storage::archive_file::{Archive, Entry};
+use crate::driver::storage::archive_file::{ArchiveEntry, ArchiveReader};
 use crate::driver::storage::disk::NodeDisk;
 
 pub(in crate::driver) const EPOCHS: &str = "epochs";
@@ -36,8 +36,8 @@ pub(in crate::driver) fn stored_ends(folder: &Path, genesis: &Genesis) -> Vec<Su
         |name| listing::read_dir(folder.join(name)).into_iter().flatten().flatten().map(|file| file.path());
     let hash = genesis.hash();
     let read = |path: PathBuf| {
-        let mut archive = Archive::open(&path, hash).ok()?;
-        let (Entry::Block(block), Entry::Certificate(certificate)) =
+        let mut archive = ArchiveReader::open(&path, hash).ok()?;
+        let (ArchiveEntry::Block(block), ArchiveEntry::Certificate(certificate)) =
             (archive.next().ok()??, archive.next().ok()??)
         else {
             return None;
@@ -46,13 +46,19 @@ pub(in crate::driver) fn stored_ends(folder: &Path, genesis: &Genesis) -> Vec<Su
         Some(Succession { header: block.header, commitment: block.commitment, certificate, next })
     };
     let proofs = files("snapshots").filter(|path| path.extension().is_some_and(|kind| kind == "proof"));
-    let proofs = proofs.filter_map(|path| Proof::from_bytes(&std::fs::read(path).ok()?));
-    proven(genesis, files(EPOCHS).filter_map(read).chain(proofs.flat_map(|proof| proof.ends)).collect())
+    let proofs = proofs.filter_map(|path| SnapshotProof::from_bytes(&std::fs::read(path).ok()?));
+    verified_successions(
+        genesis,
+        files(EPOCHS).filter_map(read).chain(proofs.flat_map(|proof| proof.ends)).collect(),
+    )
 }
 
 /// Verifies proofs of committee changes starting from the genesis committee, and returns the longest valid
 /// sequence, with one proof per epoch.
-pub(in crate::driver) fn proven(genesis: &Genesis, mut ends: Vec<Succession>) -> Vec<Succession> {
+pub(in crate::driver) fn verified_successions(
+    genesis: &Genesis,
+    mut ends: Vec<Succession>,
+) -> Vec<Succession> {
     let Ok(Some(mut committee)) = first_committee(genesis) else { return Vec::new() };
     ends.sort_by_key(|end| end.next.epoch);
     ends.retain(|end| {
@@ -75,10 +81,10 @@ pub(in crate::driver) fn first_committee(genesis: &Genesis) -> Result<Option<Com
 ///
 /// The list is empty if the node has all blocks or no snapshot is usable. Missing proofs are restored later
 /// in the background.
-pub(in crate::driver) fn inherited(
-    chain: &Chain,
+pub(in crate::driver) fn successions_from_snapshot(
+    chain: &SharedChain,
     snapshots: &Snapshots<NodeDisk>,
-    certificates: &Certificates<NodeDisk>,
+    certificates: &CertificateStore<NodeDisk>,
 ) -> Result<Vec<Succession>, NodeError> {
     let base = chain.reader().base();
     if base == Height(0) {
@@ -86,17 +92,17 @@ pub(in crate::driver) fn inherited(
     }
     let is_usable = |manifest: &&Manifest| chain.is_best(manifest.height(), manifest.hash());
     let read = |manifest: &Manifest| {
-        let proof = Proof::from_bytes(&snapshots.proof(manifest.height()).ok()?)?;
+        let proof = SnapshotProof::from_bytes(&snapshots.proof(manifest.height()).ok()?)?;
         proof.proves(chain.reader().genesis(), manifest.height(), manifest.hash()).then_some(proof)
     };
-    let Some(Proof { ends, certificate, .. }) =
+    let Some(SnapshotProof { ends, certificate, .. }) =
         snapshots.manifests().iter().rev().filter(is_usable).find_map(read)
     else {
         return Ok(Vec::new());
     };
     let is_newer = |newest: &Certificate| newest.statement.height >= certificate.statement.height;
     if !certificates.newest().as_ref().is_some_and(is_newer) {
-        certificates.secure(&certificate).map_err(NodeError::Certificates)?;
+        certificates.store_durably(&certificate).map_err(NodeError::Certificates)?;
     }
     Ok(ends)
 }

@@ -32,13 +32,13 @@ const FILE_LIMIT: u64 = 24 * 1024 * 1024;
 
 /// The maximum size of a proof of misbehaviour that is sent to peers, in bytes. The usual proof, a pair of
 /// conflicting votes, is much smaller.
-const TOLD_BYTES: usize = 64 * 1024;
+const SHARED_PROOF_BYTES: usize = 64 * 1024;
 /// The maximum number of Byzantine members that are reported to peers.
-pub(in crate::driver) const TOLD: usize = 64;
+pub(in crate::driver) const SHARED_PROOFS_LIMIT: usize = 64;
 
 /// Proof that a member signed conflicting statements, with the epoch whose committee can verify the proof.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(in crate::driver) struct Caught {
+pub(in crate::driver) struct MisbehaviourProof {
     pub(in crate::driver) epoch: Epoch,
     pub(in crate::driver) evidence: Evidence,
 }
@@ -48,7 +48,7 @@ pub(in crate::driver) struct Caught {
 pub(in crate::driver) struct EvidenceFolder {
     path: PathBuf,
     /// The shortest proof of misbehaviour for each Byzantine member's key.
-    caught: Arc<Mutex<BTreeMap<PublicKey, Caught>>>,
+    caught: Arc<Mutex<BTreeMap<PublicKey, MisbehaviourProof>>>,
 }
 
 impl EvidenceFolder {
@@ -63,20 +63,20 @@ impl EvidenceFolder {
         for view in all {
             if let EvidenceView::Contradiction(ContradictionView { key: Some(key), epoch, evidence, .. }) =
                 view
-                && let Ok(evidence) = codec::decode::<Evidence, TOLD_BYTES>(&evidence)
+                && let Ok(evidence) = codec::decode::<Evidence, SHARED_PROOF_BYTES>(&evidence)
             {
-                folder.remember(key, Caught { epoch: Epoch(epoch), evidence });
+                folder.remember(key, MisbehaviourProof { epoch: Epoch(epoch), evidence });
             }
         }
         folder
     }
 
-    fn remember(&self, key: PublicKey, caught: Caught) {
-        let length = |caught: &Caught| codec::encode(&caught.evidence).len();
+    fn remember(&self, key: PublicKey, caught: MisbehaviourProof) {
+        let length = |caught: &MisbehaviourProof| codec::encode(&caught.evidence).len();
         let mut known = self.caught.lock().unwrap_or_else(PoisonError::into_inner);
         let is_better = match known.get(&key) {
             Some(before) => length(&caught) < length(before),
-            None => known.len() < TOLD && length(&caught) <= TOLD_BYTES,
+            None => known.len() < SHARED_PROOFS_LIMIT && length(&caught) <= SHARED_PROOF_BYTES,
         };
         if is_better {
             known.insert(key, caught);
@@ -84,18 +84,18 @@ impl EvidenceFolder {
     }
 
     /// Returns one proof of misbehaviour for each known Byzantine member.
-    pub(in crate::driver) fn caught(&self) -> Vec<Caught> {
+    pub(in crate::driver) fn proofs(&self) -> Vec<MisbehaviourProof> {
         self.caught.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
     }
 
     /// Returns true if this node has proof that the member with this key misbehaved.
-    pub(in crate::driver) fn knows(&self, liar: &PublicKey) -> bool {
+    pub(in crate::driver) fn has_proof_against(&self, liar: &PublicKey) -> bool {
         self.caught.lock().unwrap_or_else(PoisonError::into_inner).contains_key(liar)
     }
 
     /// Stores proof of conflicting signatures, unless it is a duplicate or the limit for that member has been
     /// reached.
-    pub(in crate::driver) fn contradiction(
+    pub(in crate::driver) fn store_contradiction(
         &self,
         evidence: &Evidence,
         proves: String,
@@ -111,7 +111,7 @@ impl EvidenceFolder {
         }
         let record = committee.record().members.get(usize::from(member.0));
         if let Some(record) = record {
-            self.remember(record.key, Caught { epoch, evidence: evidence.clone() });
+            self.remember(record.key, MisbehaviourProof { epoch, evidence: evidence.clone() });
         }
         let view = EvidenceView::Contradiction(ContradictionView {
             id: evidence.id(),
@@ -129,7 +129,7 @@ impl EvidenceFolder {
 
     /// Writes an evidence file recording that this node's block at `height` differs from the committee's, and
     /// returns the file's name. The node stops after such a divergence.
-    pub(in crate::driver) fn divergence(
+    pub(in crate::driver) fn store_divergence(
         &self,
         position: Position,
         height: Height,
@@ -227,16 +227,25 @@ mod tests {
     fn a9_what_is_kept_can_be_checked_by_whoever_reads_it() {
         let four = Four::new(1);
         let folder = tempfile::tempdir().unwrap();
-        let kept = EvidenceFolder::of(folder.path());
-        assert_eq!(kept.all().unwrap(), []);
+        let evidence_folder = EvidenceFolder::of(folder.path());
+        assert_eq!(evidence_folder.all().unwrap(), []);
         let evidence = two_blocks(&four, 7);
         let proves = proves(&evidence, &four.committee).unwrap();
         assert_eq!(proves, "attested two blocks at one place");
         for _ in 0..2 {
-            kept.contradiction(&evidence, proves.clone(), &four.committee, Height(6)).unwrap();
+            evidence_folder
+                .store_contradiction(&evidence, proves.clone(), &four.committee, Height(6))
+                .unwrap();
         }
-        assert_eq!(kept.caught(), EvidenceFolder::of(folder.path()).caught(), "it is known after a restart");
-        assert_eq!(kept.caught(), [Caught { epoch: Epoch(0), evidence: evidence.clone() }]);
+        assert_eq!(
+            evidence_folder.proofs(),
+            EvidenceFolder::of(folder.path()).proofs(),
+            "it is known after a restart"
+        );
+        assert_eq!(
+            evidence_folder.proofs(),
+            [MisbehaviourProof { epoch: Epoch(0), evidence: evidence.clone() }]
+        );
         let all = EvidenceFolder::of(folder.path()).all().unwrap();
         let [EvidenceView::Contradiction(view)] = &all[..] else { panic!("{all:?}") };
         assert_eq!((view.member, view.name.as_str(), view.height), (2, "2", Height(6)));
@@ -249,7 +258,7 @@ mod tests {
     fn evidence_of_each_ordering_is_recognised_told_and_kept_after_a_switch() {
         let four = Four::new(1);
         let folder = tempfile::tempdir().unwrap();
-        let kept = EvidenceFolder::of(folder.path());
+        let evidence_folder = EvidenceFolder::of(folder.path());
         let under = |epoch, ordering: &str| {
             let epoch = Epoch(epoch);
             let ordering = ordering.to_owned();
@@ -271,11 +280,12 @@ mod tests {
             let found = proves(evidence, committee).unwrap();
             assert!(found.starts_with(told), "{found}");
             assert_eq!(proves(evidence, other), None, "it was signed in another epoch");
-            kept.contradiction(evidence, found, committee, Height(0)).unwrap();
+            evidence_folder.store_contradiction(evidence, found, committee, Height(0)).unwrap();
         }
-        let mut caught = EvidenceFolder::of(folder.path()).caught();
+        let mut caught = EvidenceFolder::of(folder.path()).proofs();
         caught.sort_by_key(|caught| caught.epoch);
-        let told: Vec<_> = caught.into_iter().map(|Caught { epoch, evidence }| (epoch, evidence)).collect();
+        let told: Vec<_> =
+            caught.into_iter().map(|MisbehaviourProof { epoch, evidence }| (epoch, evidence)).collect();
         let expected = cases.map(|(evidence, committee, ..)| (committee.epoch(), evidence));
         assert_eq!(told, expected);
     }
@@ -292,24 +302,30 @@ mod tests {
     fn a7_a_member_that_contradicts_itself_without_end_fills_no_disk() {
         let four = Four::new(1);
         let folder = tempfile::tempdir().unwrap();
-        let kept = EvidenceFolder::of(folder.path());
+        let evidence_folder = EvidenceFolder::of(folder.path());
         for height in 1..100 {
             let evidence = two_blocks(&four, height);
-            kept.contradiction(&evidence, "lied".to_owned(), &four.committee, Height(0)).unwrap();
+            evidence_folder
+                .store_contradiction(&evidence, "lied".to_owned(), &four.committee, Height(0))
+                .unwrap();
         }
         let position = Position { epoch: Epoch(0), slot: Slot(9) };
-        let name = kept.divergence(position, Height(9), "this".to_owned(), "that".to_owned()).unwrap();
+        let name = evidence_folder
+            .store_divergence(position, Height(9), "this".to_owned(), "that".to_owned())
+            .unwrap();
         assert_eq!(name, "divergence-9.json");
-        assert_eq!(kept.all().unwrap().len(), OF_ONE_MEMBER + 1);
+        assert_eq!(evidence_folder.all().unwrap().len(), OF_ONE_MEMBER + 1);
     }
 
     #[test]
     fn a_damaged_file_hides_no_other() {
         let four = Four::new(1);
         let folder = tempfile::tempdir().unwrap();
-        let kept = EvidenceFolder::of(folder.path());
-        kept.contradiction(&two_blocks(&four, 1), "lied".to_owned(), &four.committee, Height(0)).unwrap();
+        let evidence_folder = EvidenceFolder::of(folder.path());
+        evidence_folder
+            .store_contradiction(&two_blocks(&four, 1), "lied".to_owned(), &four.committee, Height(0))
+            .unwrap();
         fs::write(folder.path().join("evidence/a.json"), b"{").unwrap();
-        assert_eq!(kept.all().unwrap().len(), 1);
+        assert_eq!(evidence_folder.all().unwrap().len(), 1);
     }
 }

@@ -13,7 +13,7 @@ const PROOF_LIMIT: usize = 4 * 1024 * 1024;
 pub(in crate::driver) const LINKS: u64 = 1_024;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::driver) struct Proof {
+pub(in crate::driver) struct SnapshotProof {
     /// The proofs of all committee changes before the certificate's epoch, oldest first.
     pub(in crate::driver) ends: Vec<Succession>,
     /// The certificate of the snapshot's block or of a descendant.
@@ -22,7 +22,7 @@ pub(in crate::driver) struct Proof {
     pub(in crate::driver) headers: Vec<Header>,
 }
 
-impl Proof {
+impl SnapshotProof {
     /// Returns the proof's canonical encoding.
     pub(in crate::driver) fn to_bytes(&self) -> Vec<u8> {
         codec::encode(self)

@@ -7,7 +7,7 @@
 use std::ops::RangeInclusive;
 
 use super::is_mutant;
-use super::rule::Place;
+use super::rule::AttestationPosition;
 
 /// The maximum number of height ranges used to remember which blocks this process has signed (attested). A
 /// new range starts with each epoch, and after each stretch of blocks that were fetched from peers instead of
@@ -16,12 +16,12 @@ const RANGE_LIMIT: usize = 1_024;
 
 /// The disjoint ranges of blocks that this process has attested, in ascending order.
 #[derive(Debug, Default)]
-pub(super) struct AttestedRanges(Vec<RangeInclusive<Place>>);
+pub(super) struct AttestedRanges(Vec<RangeInclusive<AttestationPosition>>);
 
 impl AttestedRanges {
     /// Records that this process signs the block at the given epoch and height. Blocks must be recorded in
     /// ascending order, and the last one may be repeated.
-    pub(super) fn record(&mut self, place: Place) {
+    pub(super) fn record(&mut self, place: AttestationPosition) {
         let is_full = self.0.len() >= RANGE_LIMIT;
         match self.0.last_mut() {
             // Merging ranges can hide evidence, but cannot cause a false alarm. Keep the oldest gaps, because
@@ -32,7 +32,7 @@ impl AttestedRanges {
     }
 
     /// Returns true if this process may have signed the block at the given epoch and height.
-    pub(super) fn contains(&self, place: Place) -> bool {
+    pub(super) fn contains(&self, place: AttestationPosition) -> bool {
         let index = self.0.partition_point(|range| *range.end() < place);
         self.0
             .get(index)
@@ -40,7 +40,7 @@ impl AttestedRanges {
     }
 }
 
-fn continues((last_epoch, last_height): Place, (epoch, height): Place) -> bool {
+fn continues((last_epoch, last_height): AttestationPosition, (epoch, height): AttestationPosition) -> bool {
     epoch == last_epoch && height.0 <= last_height.0.saturating_add(1)
 }
 
@@ -53,7 +53,8 @@ mod tests {
     #[test]
     fn a_full_list_keeps_every_attested_block_and_its_oldest_gaps() {
         let mut ranges = AttestedRanges::default();
-        let places: Vec<Place> = (1..3_000).map(|number| (Epoch(number / 700), Height(2 * number))).collect();
+        let places: Vec<AttestationPosition> =
+            (1..3_000).map(|number| (Epoch(number / 700), Height(2 * number))).collect();
         for place in &places {
             ranges.record(*place);
         }

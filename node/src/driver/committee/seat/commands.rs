@@ -11,8 +11,8 @@ use synod_types::{Address, B256, Epoch, PublicKey};
 
 use super::files::{self, OUTDATED};
 use super::is_mutant;
-use super::rule::{Baseline, Facts, MadeFor, Memory, Seat};
-use super::vote_journal::{Owner, Stored, VOTES};
+use super::rule::{JournalBinding, JournalMetadata, StartupBaseline, VotingFacts, VotingIdentity};
+use super::vote_journal::{JournalHeader, StoredJournal, VOTES};
 use crate::driver::error::NodeError;
 use crate::driver::storage::disk::NodeDisk;
 use crate::identity::{self, KeyPaths, NEXT_VALIDATOR_KEY_FILE};
@@ -56,14 +56,19 @@ pub fn begin_seat(folder: &Path, key: &PublicKey) -> Result<(), NodeError> {
 /// used from `first_epoch` on. The caller must have confirmed with a quorum that this epoch has not begun, so
 /// that the key cannot have voted in it already.
 pub fn begin_seat_in(folder: &Path, key: &PublicKey, first_epoch: Epoch) -> Result<(), NodeError> {
-    files::make(folder, MadeFor { seat: Seat { key: address_of(key), incarnation: 0 }, first_epoch })
+    files::create_journal(
+        folder,
+        JournalBinding { seat: VotingIdentity { key: address_of(key), incarnation: 0 }, first_epoch },
+    )
 }
 
 /// Creates an empty vote journal for the given incarnation (rejoin count). The journal does not name a
 /// validator key, so the node uses it with whichever key is in the data directory.
 #[deprecated(since = "0.4.0", note = "`begin_seat` and `synod validator rejoin` bind the journal to its key")]
 pub fn begin_member(folder: &Path, incarnation: u32) -> Result<(), NodeError> {
-    Stored::open(&folder.join(VOTES), true)?.begin(Owner { incarnation, epoch: None }).map(drop)
+    StoredJournal::open(&folder.join(VOTES), true)?
+        .reset(JournalHeader { incarnation, epoch: None })
+        .map(drop)
 }
 
 /// Prepares a key rotation by recording that the newly generated `key` may take over the existing vote
@@ -88,7 +93,7 @@ pub fn member_memory(folder: &Path) -> Result<MemberMemory, NodeError> {
     if is_in_use(&votes) {
         return Ok(MemberMemory::InUse);
     }
-    let owner = Stored::open_if_whole(&votes, true)?.and_then(|stored| stored.owner());
+    let owner = StoredJournal::open_if_intact(&votes, true)?.and_then(|stored| stored.owner());
     Ok(owner.map_or(MemberMemory::Missing, |owner| MemberMemory::Of(owner.incarnation)))
 }
 
@@ -96,7 +101,7 @@ pub fn member_memory(folder: &Path) -> Result<MemberMemory, NodeError> {
 /// either be unused, as `synod validator key` creates it, or belong to this genesis.
 pub fn journal_fits_genesis(folder: &Path, genesis: B256) -> Result<bool, NodeError> {
     let Ok(notes) = files::read_notes(folder) else { return Ok(false) };
-    let stored = Stored::open_if_whole(&folder.join(VOTES), true)?;
+    let stored = StoredJournal::open_if_intact(&folder.join(VOTES), true)?;
     let Some(owner) = stored.and_then(|stored| stored.owner()) else { return Ok(false) };
     let is_unused = owner.incarnation == 0 && (owner.epoch.is_none() || is_mutant("gen-3-init-any-journal"));
     Ok(is_unused || notes.genesis == Some(genesis))
@@ -111,7 +116,7 @@ pub fn prepare_rejoin(
     epoch: Epoch,
     genesis: B256,
 ) -> Result<u32, RejoinError> {
-    let lost = Seat::of(member);
+    let lost = VotingIdentity::of(member);
     let votes = folder.join(VOTES);
     let mut keys = KeyPaths::of_folder(folder).validator_files().map_err(NodeError::from)?;
     if !keys.iter().any(|file| file.address == lost.key) {
@@ -120,8 +125,8 @@ pub fn prepare_rejoin(
             None => RejoinError::NoKey(find_key(folder, lost.key)),
         });
     }
-    let present = keys.current.map(|file| file.address);
-    let next = if present == Some(lost.key) {
+    let current_key = keys.current.map(|file| file.address);
+    let next_key = if current_key == Some(lost.key) {
         keys.pending.first().map(|file| file.address)
     } else {
         Some(lost.key)
@@ -130,25 +135,33 @@ pub fn prepare_rejoin(
         .incarnation
         .checked_add(1)
         .ok_or_else(|| NodeError::Damaged("too many incarnations".to_owned()))?;
-    let wanted =
-        MadeFor { seat: Seat { incarnation, ..lost }, first_epoch: Epoch(epoch.0.saturating_add(1)) };
+    let wanted = JournalBinding {
+        seat: VotingIdentity { incarnation, ..lost },
+        first_epoch: Epoch(epoch.0.saturating_add(1)),
+    };
     if is_in_use(&votes) {
         return Err(RejoinError::HasMemory);
     }
     if let Ok(notes) = files::read_notes(folder)
-        && let Some(owner) = Stored::open_if_whole(&votes, true)?.and_then(|stored| stored.owner())
-        && !Memory::new(owner, notes).is_of_other_network(genesis)
+        && let Some(owner) = StoredJournal::open_if_intact(&votes, true)?.and_then(|stored| stored.owner())
+        && !JournalMetadata::new(owner, notes).is_of_other_network(genesis)
     {
-        let memory = Memory::new(owner, notes);
-        let facts = Facts { present, next, memory, baseline: Baseline::of(owner), shown: BTreeMap::new() };
-        if facts.may_sign(lost, epoch.max(memory.earliest())).is_ok() {
+        let journal = JournalMetadata::new(owner, notes);
+        let facts = VotingFacts {
+            current_key,
+            next_key,
+            journal,
+            baseline: StartupBaseline::of(owner),
+            seen_signatures: BTreeMap::new(),
+        };
+        if facts.may_sign(lost, epoch.max(journal.earliest_usable_epoch())).is_ok() {
             return Err(RejoinError::HasMemory);
         }
-        if memory.notes.made_for == Some(wanted) {
+        if journal.notes.binding == Some(wanted) {
             return Ok(incarnation);
         }
     }
-    files::make(folder, wanted)?;
+    files::create_journal(folder, wanted)?;
     Ok(incarnation)
 }
 

@@ -14,9 +14,9 @@ use synod_types::hash::sha256;
 use synod_types::{Address, B256};
 
 use super::before_write;
-use super::rule::{MadeFor, Notes};
-use super::voided::has_lied;
-use super::vote_journal::{Owner, Stored, VOTES};
+use super::quarantine::has_lied;
+use super::rule::{JournalBinding, JournalNotes};
+use super::vote_journal::{JournalHeader, StoredJournal, VOTES};
 use crate::driver::error::NodeError;
 use crate::driver::storage::disk::rename_durably;
 use crate::files::{self, FileError};
@@ -46,7 +46,7 @@ impl NetworkNote {
 }
 
 /// Reads the metadata files in `votes/`, or returns the reason why the node has no usable vote journal.
-pub(super) fn read_notes(folder: &Path) -> Result<Notes, NoVote> {
+pub(super) fn read_notes(folder: &Path) -> Result<JournalNotes, NoVote> {
     let votes = folder.join(VOTES);
     if has_lied(folder) {
         return Err(NoVote::Lied);
@@ -54,9 +54,9 @@ pub(super) fn read_notes(folder: &Path) -> Result<Notes, NoVote> {
     if !votes.is_dir() {
         return Err(if folder.join(OUTDATED).is_dir() { NoVote::Outdated } else { NoVote::Missing });
     }
-    Ok(Notes {
-        made_for: read(&votes.join(SEAT_NOTE))?,
-        next: read(&votes.join(NEXT_NOTE)).unwrap_or(None),
+    Ok(JournalNotes {
+        binding: read(&votes.join(SEAT_NOTE))?,
+        next_key: read(&votes.join(NEXT_NOTE)).unwrap_or(None),
         genesis: read_genesis(&votes),
     })
 }
@@ -65,7 +65,7 @@ pub(super) fn note_genesis(folder: &Path, genesis: B256) -> Result<(), NodeError
     write(&folder.join(VOTES).join(NETWORK_NOTE), &NetworkNote::of(genesis))
 }
 
-pub(super) fn note_seat(folder: &Path, made_for: MadeFor) -> Result<(), NodeError> {
+pub(super) fn note_seat(folder: &Path, made_for: JournalBinding) -> Result<(), NodeError> {
     write(&folder.join(VOTES).join(SEAT_NOTE), &made_for)
 }
 
@@ -74,23 +74,24 @@ pub(super) fn note_next(folder: &Path, key: Address) -> Result<(), NodeError> {
 }
 
 /// Atomically creates an empty vote journal, moving any existing journal aside.
-pub(super) fn make(folder: &Path, made_for: MadeFor) -> Result<(), NodeError> {
+pub(super) fn create_journal(folder: &Path, made_for: JournalBinding) -> Result<(), NodeError> {
     let draft = folder.join(DRAFT);
     let votes = folder.join(VOTES);
     if draft.exists() {
         fs::remove_dir_all(&draft).map_err(failed(&draft))?;
     }
-    Stored::open(&draft, true)?.begin(Owner { incarnation: made_for.seat.incarnation, epoch: None })?;
+    StoredJournal::open(&draft, true)?
+        .reset(JournalHeader { incarnation: made_for.seat.incarnation, epoch: None })?;
     write(&draft.join(SEAT_NOTE), &made_for)?;
     if votes.exists() {
-        put_aside(folder)?;
+        move_journal_aside(folder)?;
     }
     before_write()?;
     rename_durably(&draft, &votes)
 }
 
 /// Renames `votes/`, so that this member never votes with that journal again.
-pub(super) fn put_aside(folder: &Path) -> Result<(), NodeError> {
+pub(super) fn move_journal_aside(folder: &Path) -> Result<(), NodeError> {
     let mut aside = folder.join(OUTDATED);
     for number in 2u64.. {
         if !aside.exists() {

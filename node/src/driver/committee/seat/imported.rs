@@ -16,9 +16,9 @@ use synod_types::address::address_of;
 use synod_types::genesis::Limits;
 use synod_types::{Height, PublicKey, UnixMillis};
 
-use super::rule::{Baseline, Facts, Memory, Place};
-use super::vote_journal::{Owner, Stored, VOTES};
-use super::{files, is_mutant, place_of};
+use super::rule::{AttestationPosition, JournalMetadata, StartupBaseline, VotingFacts};
+use super::vote_journal::{JournalHeader, StoredJournal, VOTES};
+use super::{attestation_position, files, is_mutant};
 use crate::driver::clock::Clock;
 use crate::driver::error::NodeError;
 use crate::driver::storage::lost_blocks::may_lack_signed;
@@ -26,7 +26,7 @@ use crate::identity::KeyPaths;
 
 /// The latest block that each member has signed in an archive.
 #[derive(Debug, Default)]
-pub(in crate::driver) struct LatestSignatures(BTreeMap<PublicKey, Place>);
+pub(in crate::driver) struct LatestSignatures(BTreeMap<PublicKey, AttestationPosition>);
 
 /// The end of a data directory's chain before an import.
 pub(in crate::driver) struct ChainEnd {
@@ -44,7 +44,7 @@ impl LatestSignatures {
     pub(in crate::driver) fn record(&mut self, committee: &Committee, certificate: &Certificate) {
         for (index, member) in committee.indexes().zip(&committee.record().members) {
             if certificate.signatures.has(index) {
-                self.0.insert(member.key, place_of(certificate));
+                self.0.insert(member.key, attestation_position(certificate));
             }
         }
     }
@@ -55,15 +55,21 @@ impl LatestSignatures {
     ///
     /// # Errors
     /// Fails on an I/O error, or if a validator key cannot be read.
-    pub(in crate::driver) fn judge(&self, folder: &Path, end: &ChainEnd) -> Result<bool, NodeError> {
+    pub(in crate::driver) fn retire_journal_if_outdated(
+        &self,
+        folder: &Path,
+        end: &ChainEnd,
+    ) -> Result<bool, NodeError> {
         let Ok(notes) = files::read_notes(folder) else { return Ok(false) };
-        let Some(stored) = Stored::open_if_whole(&folder.join(VOTES), true)? else { return Ok(false) };
+        let Some(stored) = StoredJournal::open_if_intact(&folder.join(VOTES), true)? else {
+            return Ok(false);
+        };
         let Some(owner) = stored.owner() else { return Ok(false) };
-        let memory = Memory::new(owner, notes);
-        if memory.is_of_other_network(end.committee.genesis()) {
+        let journal = JournalMetadata::new(owner, notes);
+        if journal.is_of_other_network(end.committee.genesis()) {
             return Ok(false);
         }
-        let mut baseline = Baseline::of(owner);
+        let mut baseline = StartupBaseline::of(owner);
         if owner.epoch == Some(end.committee.epoch()) && !may_lack_signed(folder, end.time, true)? {
             baseline.height = Some(end.height.max(highest_voted(stored, owner, &end.committee)?));
         }
@@ -71,20 +77,22 @@ impl LatestSignatures {
         if let Some(error) = keys.unreadable.pop() {
             return Err(error.into());
         }
-        let facts = |next| Facts {
-            present: keys.current.as_ref().map(|file| file.address),
-            next,
-            memory,
+        let facts = |next_key| VotingFacts {
+            current_key: keys.current.as_ref().map(|file| file.address),
+            next_key,
+            journal,
             baseline,
-            shown: self.0.iter().map(|(key, place)| (address_of(key), *place)).collect(),
+            seen_signatures: self.0.iter().map(|(key, place)| (address_of(key), *place)).collect(),
         };
         // The imported blocks may have made any of the other keys the member's key.
         let others = keys.pending.iter().chain(&keys.retired).map(|file| Some(file.address));
         let mut replacements = others.chain([keys.pending.first().map(|file| file.address)]);
-        if !replacements.any(|next| facts(next).is_outdated(None)) || is_mutant("gen-3-import-unjudged") {
+        if !replacements.any(|next_key| facts(next_key).is_outdated(None))
+            || is_mutant("gen-3-import-unjudged")
+        {
             return Ok(false);
         }
-        files::put_aside(folder)?;
+        files::move_journal_aside(folder)?;
         Ok(true)
     }
 }
@@ -92,7 +100,11 @@ impl LatestSignatures {
 /// Returns the greatest block height that appears in a vote journal. The journal must belong to the epoch of
 /// `committee`. Its records are specific to the consensus protocol, so they are read by replaying them into a
 /// temporary protocol instance that cannot sign.
-fn highest_voted(stored: Stored, owner: Owner, committee: &Committee) -> Result<Height, NodeError> {
+fn highest_voted(
+    stored: StoredJournal,
+    owner: JournalHeader,
+    committee: &Committee,
+) -> Result<Height, NodeError> {
     let (journal, records) = stored.resume(owner);
     let config = Config::new(committee.clone(), None, Arc::new(AlreadyChecked), &Limits::default())?;
     let clock = Clock::start();

@@ -16,9 +16,9 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::OwnSeat;
-use crate::driver::committee::epoch::Now;
-use crate::driver::committee::queries::ask_signed;
-use crate::driver::stop::Stop;
+use crate::driver::committee::epoch::SharedEpoch;
+use crate::driver::committee::queries::request_latest_signatures;
+use crate::driver::stop::StopHandle;
 use crate::network::{Network, PeerName, RequestError};
 
 /// The longest time that a validator delays voting at startup while it asks peers for its own latest
@@ -37,9 +37,9 @@ const REST: u32 = 10;
 
 /// A latch that opens when the startup check for a restored backup has finished.
 #[derive(Clone)]
-pub(in crate::driver) struct Inquired(Receiver<()>);
+pub(in crate::driver) struct InquiryLatch(Receiver<()>);
 
-impl Inquired {
+impl InquiryLatch {
     /// Creates the latch, which opens when the returned sender is dropped.
     pub(in crate::driver) fn new() -> (Sender<()>, Self) {
         let (sender, receiver) = crossbeam_channel::bounded(0);
@@ -60,30 +60,30 @@ impl Inquired {
 /// Collects certificates from peers, and stops the node from voting if they prove that its data directory is
 /// an outdated backup.
 #[derive(Clone)]
-pub(in crate::driver) struct Inquiry {
+pub(in crate::driver) struct BackupInquiry {
     pub(in crate::driver) seat: OwnSeat,
-    pub(in crate::driver) now: Now,
+    pub(in crate::driver) shared_epoch: SharedEpoch,
     pub(in crate::driver) network: Network,
-    pub(in crate::driver) stop: Stop,
+    pub(in crate::driver) stop: StopHandle,
 }
 
 #[derive(Default)]
-struct Queries {
+struct InquiryRequests {
     asked: BTreeSet<PeerName>,
     answered: BTreeSet<PeerName>,
     open: JoinSet<(PeerName, Result<Vec<Certificate>, RequestError>)>,
 }
 
-impl Inquiry {
+impl BackupInquiry {
     /// Asks each peer that connects for this validator's latest signatures, until the node stops. Once enough
-    /// peers have responded or the timeout has passed, drops `waiting`, which opens the [`Inquired`] latch
+    /// peers have responded or the timeout has passed, drops `waiting`, which opens the [`InquiryLatch`] latch
     /// and lets the node vote.
     pub(in crate::driver) async fn run(self, waiting: Sender<()>) {
-        let mut queries = Queries::default();
+        let mut queries = InquiryRequests::default();
         let mut until = Instant::now() + TIMEOUT;
         while Instant::now() < until && !self.stop.is_stopping() {
             self.ask_peers(&mut queries, TICK).await;
-            until = until.min(Instant::now() + self.time_limit(&queries.answered));
+            until = until.min(Instant::now() + self.remaining_wait(&queries.answered));
         }
         if !self.stop.is_stopping() {
             self.seat.end_inquiry();
@@ -104,7 +104,7 @@ impl Inquiry {
     /// Returns false if the node must not continue.
     pub(in crate::driver) fn wait_for_late_members(&self) -> bool {
         let has_waited = self.seat.0.late_members.wait_for(|| {
-            let current = self.now.current();
+            let current = self.shared_epoch.current();
             if current.config.signer().is_some() { current.members.peers() } else { Vec::new() }
         });
         !(has_waited && self.stop.is_stopping())
@@ -112,11 +112,11 @@ impl Inquiry {
 
     fn note_responses(&self, answered: &BTreeSet<PeerName>) {
         let late_members = &self.seat.0.late_members;
-        let has_quorum_responded = self.time_limit(answered) < TIMEOUT;
+        let has_quorum_responded = self.remaining_wait(answered) < TIMEOUT;
         if has_quorum_responded {
             return late_members.release();
         }
-        let members = self.now.current().members.peers();
+        let members = self.shared_epoch.current().members.peers();
         late_members.note_responses(members.into_iter().filter(|peer| answered.contains(peer)));
     }
 
@@ -127,11 +127,11 @@ impl Inquiry {
         let mut requests = JoinSet::new();
         for peer in self.network.peers() {
             let network = self.network.clone();
-            requests.spawn(async move { ask_signed(&network, peer.name).await });
+            requests.spawn(async move { request_latest_signatures(&network, peer.name).await });
         }
         while let Some(response) = requests.join_next().await {
             if let Ok(Ok(certificates)) = response {
-                self.judge_response(certificates).await;
+                self.check_response(certificates).await;
             }
         }
     }
@@ -139,7 +139,7 @@ impl Inquiry {
     /// Records that this node will sign the block just decided at `position`. The check for a restored backup
     /// then does not mistake that signature for a forgotten one.
     pub(in crate::driver) fn note_decided(&self, position: Position) {
-        let current = self.now.current();
+        let current = self.shared_epoch.current();
         if current.config.signer().is_some() {
             let base = current.committee().record().base;
             self.seat.will_attest(position.epoch, Height(base.0.saturating_add(position.slot.0)));
@@ -149,17 +149,17 @@ impl Inquiry {
     /// Checks whether a certificate that consensus has accepted holds a signature that this validator has no
     /// record of making. Such a signature proves that the data directory is an outdated backup. Returns true
     /// if the node may continue.
-    pub(in crate::driver) fn judge_adopted(&self, certificate: &Certificate) -> bool {
+    pub(in crate::driver) fn check_adopted_certificate(&self, certificate: &Certificate) -> bool {
         let has_own_signature =
-            self.now.current().config.me().is_some_and(|me| certificate.signatures.has(me));
-        !has_own_signature || self.judge(std::slice::from_ref(certificate))
+            self.shared_epoch.current().config.me().is_some_and(|me| certificate.signatures.has(me));
+        !has_own_signature || self.check_certificates(std::slice::from_ref(certificate))
     }
 
     /// Returns how much longer the startup check for a restored backup should wait, given the peers that have
     /// responded. Responses from a quorum of the *other* members are enough. For every certificate that this
     /// member has signed, such a quorum includes an honest member that signed it too.
-    fn time_limit(&self, answered: &BTreeSet<PeerName>) -> Duration {
-        let current = self.now.current();
+    fn remaining_wait(&self, answered: &BTreeSet<PeerName>) -> Duration {
+        let current = self.shared_epoch.current();
         let committee = current.committee();
         let is_member = self.seat.0.keys.public().is_some_and(|key| committee.record().find(&key).is_some());
         let members = answered.iter().filter_map(|peer| current.members.member(*peer));
@@ -172,15 +172,15 @@ impl Inquiry {
 
     /// Queries newly connected peers, and processes one response if it arrives within `tick`. Returns the
     /// processing time.
-    async fn ask_peers(&self, queries: &mut Queries, tick: Duration) -> Duration {
-        let Queries { asked, answered, open } = queries;
+    async fn ask_peers(&self, queries: &mut InquiryRequests, tick: Duration) -> Duration {
+        let InquiryRequests { asked, answered, open } = queries;
         let peers: BTreeSet<PeerName> = self.network.peers().into_iter().map(|peer| peer.name).collect();
         asked.retain(|peer| peers.contains(peer));
         answered.retain(|peer| peers.contains(peer));
         let room = peers.len().saturating_sub(open.len());
         for peer in peers.into_iter().filter(|peer| asked.insert(*peer)).take(room) {
             let network = self.network.clone();
-            open.spawn(async move { (peer, ask_signed(&network, peer).await) });
+            open.spawn(async move { (peer, request_latest_signatures(&network, peer).await) });
         }
         let (peer, answer) = tokio::select! {
             Some(Ok(answer)) = open.join_next() => answer,
@@ -188,7 +188,7 @@ impl Inquiry {
         };
         let began = Instant::now();
         match answer {
-            Ok(certificates) => self.judge_response(certificates).await,
+            Ok(certificates) => self.check_response(certificates).await,
             Err(RequestError::Unsupported) => {}
             Err(_) => {
                 asked.remove(&peer);
@@ -200,19 +200,24 @@ impl Inquiry {
         began.elapsed()
     }
 
-    async fn judge_response(&self, certificates: Vec<Certificate>) {
+    async fn check_response(&self, certificates: Vec<Certificate>) {
         let inquiry = self.clone();
-        if let Err(error) = tokio::task::spawn_blocking(move || inquiry.judge(&certificates)).await {
+        if let Err(error) =
+            tokio::task::spawn_blocking(move || inquiry.check_certificates(&certificates)).await
+        {
             self.stop.fail(error.to_string());
         }
     }
 
     /// Restarts the node as a follower if the certificates prove that its data directory is an outdated
     /// backup. Returns true if the node may continue.
-    fn judge(&self, certificates: &[Certificate]) -> bool {
-        match self.seat.hear(certificates, self.now.current().committee().genesis()) {
+    fn check_certificates(&self, certificates: &[Certificate]) -> bool {
+        match self
+            .seat
+            .detect_outdated_journal(certificates, self.shared_epoch.current().committee().genesis())
+        {
             Ok(false) => return true,
-            Ok(true) => self.stop.again(),
+            Ok(true) => self.stop.restart(),
             Err(error) => self.stop.fail(error.to_string()),
         }
         false

@@ -17,7 +17,7 @@ use synod_types::{Address, Epoch, PublicKey, SecretKey};
 
 use super::before_write;
 use crate::driver::error::NodeError;
-use crate::driver::stop::Stop;
+use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::rename_durably;
 use crate::identity::{KeyPaths, Password, ValidatorFile, ValidatorFiles};
 use crate::network::Network;
@@ -27,27 +27,27 @@ const PAUSE: Duration = Duration::from_millis(250);
 
 /// This node's current validator key and its replacement, if any. Clones share their state.
 #[derive(Clone, Default)]
-pub(in crate::driver) struct OwnKeys(Arc<Inner>);
+pub(in crate::driver) struct OwnKeys(Arc<KeyStore>);
 
 #[derive(Default)]
-struct Inner {
+struct KeyStore {
     /// The locations of the key files, or `None` if the key did not come from a file.
     paths: Option<KeyPaths>,
     testnet: bool,
     password: Option<Password>,
-    keys: Mutex<Keys>,
+    keys: Mutex<LoadedKeys>,
     /// The state of the replacement files when they were last read. The mutex is held while they are
     /// decrypted.
-    read_at: Mutex<Vec<Stamp>>,
+    read_at: Mutex<Vec<KeyFileStamp>>,
 }
 
 /// A key file's modification time, length, inode and owner. The owner matters because a file written with
 /// `sudo` becomes readable only once it is handed to the node's user.
-type Stamp = (SystemTime, u64, u64, u32);
+type KeyFileStamp = (SystemTime, u64, u64, u32);
 
 #[derive(Default)]
-struct Keys {
-    present: Option<SecretKey>,
+struct LoadedKeys {
+    current: Option<SecretKey>,
     /// The keys that may replace the current key. The first is the *next* key.
     pending: Vec<SecretKey>,
     /// The replaced keys whose files are still in place.
@@ -65,54 +65,59 @@ impl OwnKeys {
     ) -> Result<Self, NodeError> {
         let read_at = Mutex::new(stamps(&paths));
         let files = paths.validator_files()?;
-        let present = files.current.as_ref().map(|file| file.open(testnet, password)).transpose()?;
-        let keys = Mutex::new(Keys { present, ..Keys::default() });
-        let own =
-            Self(Arc::new(Inner { paths: Some(paths), testnet, password: password.cloned(), keys, read_at }));
+        let current = files.current.as_ref().map(|file| file.open(testnet, password)).transpose()?;
+        let keys = Mutex::new(LoadedKeys { current, ..LoadedKeys::default() });
+        let own = Self(Arc::new(KeyStore {
+            paths: Some(paths),
+            testnet,
+            password: password.cloned(),
+            keys,
+            read_at,
+        }));
         own.load_others(&files);
         Ok(own)
     }
 
     /// Wraps a validator key that is already decrypted.
     pub(in crate::driver) fn of(key: SecretKey) -> Self {
-        Self(Arc::new(Inner {
-            keys: Mutex::new(Keys { present: Some(key), ..Keys::default() }),
-            ..Inner::default()
+        Self(Arc::new(KeyStore {
+            keys: Mutex::new(LoadedKeys { current: Some(key), ..LoadedKeys::default() }),
+            ..KeyStore::default()
         }))
     }
 
-    fn keys(&self) -> MutexGuard<'_, Keys> {
+    fn keys(&self) -> MutexGuard<'_, LoadedKeys> {
         self.0.keys.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(in crate::driver) fn present(&self) -> Option<SecretKey> {
-        self.keys().present.clone()
+    pub(in crate::driver) fn current(&self) -> Option<SecretKey> {
+        self.keys().current.clone()
     }
 
     pub(in crate::driver) fn public(&self) -> Option<PublicKey> {
-        self.keys().present.as_ref().map(SecretKey::public)
+        self.keys().current.as_ref().map(SecretKey::public)
     }
 
     /// Returns the keys that the node proves to its peers, who accept two: the current key and its likeliest
     /// replacement.
-    pub(in crate::driver) fn all(&self) -> Vec<SecretKey> {
+    pub(in crate::driver) fn advertised(&self) -> Vec<SecretKey> {
         self.loaded().into_iter().take(2).collect()
     }
 
     /// Returns every key that a committee could make this node use, starting with the current key.
     pub(super) fn loaded(&self) -> Vec<SecretKey> {
         let keys = self.keys();
-        keys.present.iter().chain(&keys.pending).chain(&keys.retired).cloned().collect()
+        keys.current.iter().chain(&keys.pending).chain(&keys.retired).cloned().collect()
     }
 
     /// Returns the addresses of the current validator key and its replacement.
     pub(in crate::driver) fn addresses(&self) -> [Option<Address>; 2] {
         let keys = self.keys();
-        [keys.present.as_ref(), keys.pending.first()].map(|key| key.map(address))
+        [keys.current.as_ref(), keys.pending.first()].map(|key| key.map(address))
     }
 
     /// Reloads the replacement keys if their files have changed.
-    pub(super) fn read_next(&self) {
+    pub(super) fn reload_replacements(&self) {
         let Some(paths) = &self.0.paths else { return };
         let mut read_at = self.0.read_at.lock().unwrap_or_else(PoisonError::into_inner);
         let written_at = stamps(paths);
@@ -156,13 +161,13 @@ impl OwnKeys {
 
     /// Polls for replacement keys until the node stops, and sends peers a new proof of possession
     /// whenever the keys change.
-    pub(in crate::driver) async fn watch(self, network: Network, stop: Stop) {
+    pub(in crate::driver) async fn poll_replacements(self, network: Network, stop: StopHandle) {
         let mut proven = Vec::new();
         while tokio::time::timeout(PAUSE, stop.stopped()).await.is_err() {
             let keys = self.clone();
             // The task fails only while the runtime is shutting down.
-            let _ = tokio::task::spawn_blocking(move || keys.read_next()).await;
-            let all = self.all();
+            let _ = tokio::task::spawn_blocking(move || keys.reload_replacements()).await;
+            let all = self.advertised();
             let public: Vec<PublicKey> = all.iter().map(SecretKey::public).collect();
             if std::mem::replace(&mut proven, public) != proven {
                 network.prove(&all);
@@ -173,11 +178,11 @@ impl OwnKeys {
     /// Returns whichever of this node's validator keys is in the committee that `record` describes. If both
     /// the current key and its replacement are, returns the current key.
     pub(in crate::driver) fn member_key(&self, record: &EpochRecord) -> Option<SecretKey> {
-        self.read_next();
+        self.reload_replacements();
         let keys = self.keys();
         // A node that fetches old blocks again passes through the epochs of its retired keys.
         let retired = keys.retired.iter().filter(|_| keys.rotated_in < Some(record.epoch));
-        keys.present
+        keys.current
             .iter()
             .chain(&keys.pending)
             .chain(retired)
@@ -189,13 +194,13 @@ impl OwnKeys {
     ///
     /// # Errors
     /// Fails if the data directory cannot be written.
-    pub(super) fn make_present(&self, key: &SecretKey, epoch: Epoch) -> Result<(), NodeError> {
+    pub(super) fn rotate_to(&self, key: &SecretKey, epoch: Epoch) -> Result<(), NodeError> {
         let Some(paths) = self.0.paths.as_ref().filter(|_| self.public() != Some(key.public())) else {
             return Ok(());
         };
         let _reading = self.0.read_at.lock().unwrap_or_else(PoisonError::into_inner);
         if self.rename_files(paths, key)? {
-            *self.keys() = Keys { present: Some(key.clone()), ..Keys::default() };
+            *self.keys() = LoadedKeys { current: Some(key.clone()), ..LoadedKeys::default() };
         } else {
             self.retire_in_place(paths, key, epoch)?;
         }
@@ -225,12 +230,12 @@ impl OwnKeys {
         let mut pending = self.keys().pending.clone();
         let newer = pending.iter().take_while(|other| is_other(other)).count();
         let mut retired = pending.split_off(newer);
-        retired.extend(self.present());
+        retired.extend(self.current());
         retired.extend(self.keys().retired.clone());
         retired.retain(is_other);
         before_write()?;
         paths.record_rotation(address(key), &retired.iter().map(address).collect::<Vec<_>>(), epoch)?;
-        *self.keys() = Keys { present: Some(key.clone()), pending, retired, rotated_in: Some(epoch) };
+        *self.keys() = LoadedKeys { current: Some(key.clone()), pending, retired, rotated_in: Some(epoch) };
         Ok(())
     }
 }
@@ -239,7 +244,7 @@ fn address(key: &SecretKey) -> Address {
     address_of(&key.public())
 }
 
-fn stamps(paths: &KeyPaths) -> Vec<Stamp> {
+fn stamps(paths: &KeyPaths) -> Vec<KeyFileStamp> {
     let stamp = |path: PathBuf| {
         let file = path.metadata().ok()?;
         Some((file.modified().ok()?, file.len(), file.ino(), file.uid()))

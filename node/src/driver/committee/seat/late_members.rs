@@ -22,12 +22,12 @@ const PEER_LIMIT: usize = 1_024;
 /// Tracks which members have responded to the check for a restored backup.
 #[derive(Default)]
 pub(super) struct LateMembers {
-    state: Mutex<State>,
+    state: Mutex<LateResponses>,
     changed: Condvar,
 }
 
 #[derive(Default)]
-struct State {
+struct LateResponses {
     responded: BTreeSet<PeerName>,
     waited: Duration,
     is_released: bool,
@@ -53,7 +53,7 @@ impl LateMembers {
     /// Blocks until every validator that `connected` lists has responded to the check for a restored backup,
     /// or until the time budget is used up. Returns true if it had to wait.
     pub(super) fn wait_for(&self, connected: impl Fn() -> Vec<PeerName>) -> bool {
-        let is_pending = |state: &mut State| {
+        let is_pending = |state: &mut LateResponses| {
             !state.is_released && connected().iter().any(|peer| !state.responded.contains(peer))
         };
         let mut state = lock(&self.state);

@@ -5,7 +5,7 @@
 //!   and `synod doctor` all use it.
 //! - `keys` holds the current validator key and its replacement.
 //! - `vote_journal` stores the durable voting state, and `files` manages its metadata in `votes/`.
-//! - `voided` quarantines the journal of a deliberately Byzantine member.
+//! - `quarantine` quarantines the journal of a deliberately Byzantine member.
 //! - `commands` implements the operator commands that change the journal.
 //! - `inquiry` queries peers for this member's signatures, and `late_members` waits for members that connect
 //!   late.
@@ -21,10 +21,10 @@ pub(in crate::driver) mod keys;
 mod late_members;
 #[cfg(test)]
 mod model;
+pub(in crate::driver) mod quarantine;
 mod rule;
 #[cfg(test)]
 mod tests;
-pub(in crate::driver) mod voided;
 pub(in crate::driver) mod vote_journal;
 
 use std::collections::BTreeMap;
@@ -40,48 +40,50 @@ use synod_types::{Address, B256, Epoch, Height, SecretKey};
 use self::attested::AttestedRanges;
 use self::keys::OwnKeys;
 use self::late_members::LateMembers;
-use self::rule::{Baseline, Facts, MadeFor, Memory, Place, Seat};
-use self::vote_journal::{Owner, Stored, VOTES, VoteJournal};
+use self::rule::{
+    AttestationPosition, JournalBinding, JournalMetadata, StartupBaseline, VotingFacts, VotingIdentity,
+};
+use self::vote_journal::{JournalHeader, StoredJournal, VOTES, VoteJournal};
 use crate::driver::error::NodeError;
 use crate::rpc::types::NoVote;
 
 /// This node's right to vote: its validator keys and the state of its vote journal. Clones share their state.
 #[derive(Clone, Default)]
-pub(in crate::driver) struct OwnSeat(Arc<Inner>);
+pub(in crate::driver) struct OwnSeat(Arc<SeatData>);
 
 #[derive(Default)]
-struct Inner {
+struct SeatData {
     /// The directory that contains `votes/`.
     folder: PathBuf,
     sync: bool,
     keys: OwnKeys,
     /// The known state of the vote journal. The lock is held while an epoch is being opened.
-    state: Mutex<State>,
+    state: Mutex<SeatState>,
     attested: Mutex<AttestedRanges>,
     late_members: LateMembers,
     no_vote: Mutex<Option<NoVote>>,
 }
 
 #[derive(Default)]
-struct State {
+struct SeatState {
     /// The vote journal's metadata as of the start of the current epoch.
-    memory: Option<Memory>,
+    journal: Option<JournalMetadata>,
     /// Set if the vote journal was unusable at the start of the epoch. The inner value is its `seat.json`
     /// metadata, if any.
-    unusable: Option<Option<MadeFor>>,
+    unusable: Option<Option<JournalBinding>>,
     /// The epoch and height that the node had reached when this process first read the vote journal. Used to
     /// detect a restored backup. The value changes only if the journal is replaced.
-    baseline: Baseline,
+    baseline: StartupBaseline,
     /// The current epoch, if the node votes in it.
-    seated: Option<Epoch>,
+    voting_epoch: Option<Epoch>,
     is_inquiring: bool,
     /// For each of this node's validator keys, the epoch and height of the latest known block signature that
-    /// this process did not make itself. Such signatures can reveal a restored backup; see [`Facts`].
-    shown: BTreeMap<Address, Place>,
+    /// this process did not make itself. Such signatures can reveal a restored backup; see [`VotingFacts`].
+    seen_signatures: BTreeMap<Address, AttestationPosition>,
 }
 
 /// The opened vote journal and signer with which a node begins an epoch.
-pub(in crate::driver) struct Opened {
+pub(in crate::driver) struct OpenedSeat {
     pub(in crate::driver) journal: VoteJournal,
     /// The voting records that the journal already holds for this epoch.
     pub(in crate::driver) records: Vec<Record>,
@@ -89,12 +91,12 @@ pub(in crate::driver) struct Opened {
     pub(in crate::driver) signer: Option<Signer>,
     /// The incarnation (rejoin count) and epoch in the vote journal's header, before the header was updated
     /// for the new epoch. `None` if the node does not vote.
-    pub(in crate::driver) found: Option<Owner>,
+    pub(in crate::driver) previous_header: Option<JournalHeader>,
 }
 
 /// Whether a node would vote with one of its keys in the next epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::driver) enum Offer {
+pub(in crate::driver) enum SeatOffer {
     /// The node has no vote journal for the key.
     None,
     /// The node has a vote journal, but the journal's incarnation (rejoin count) is unknown. Older releases
@@ -107,7 +109,7 @@ pub(in crate::driver) enum Offer {
 
 impl OwnSeat {
     pub(in crate::driver) fn new(folder: PathBuf, sync: bool, keys: OwnKeys) -> Self {
-        Self(Arc::new(Inner { folder, sync, keys, ..Inner::default() }))
+        Self(Arc::new(SeatData { folder, sync, keys, ..SeatData::default() }))
     }
 
     /// Opens the vote journal for the epoch of `committee`. A node that may not vote gets a disposable
@@ -118,24 +120,24 @@ impl OwnSeat {
     ///
     /// # Errors
     /// Fails if the journal or the key files cannot be read or written.
-    pub(in crate::driver) fn enter(&self, committee: &Committee) -> Result<Opened, NodeError> {
-        let Inner { folder, sync, keys, .. } = &*self.0;
+    pub(in crate::driver) fn enter_epoch(&self, committee: &Committee) -> Result<OpenedSeat, NodeError> {
+        let SeatData { folder, sync, keys, .. } = &*self.0;
         let key = keys.member_key(committee.record());
         let mut state = lock(&self.0.state);
         let signer = key.clone().and_then(|key| Signer::new(committee, key));
         let opened = self.open_votes(&mut state, committee, signer)?;
-        key.map_or(Ok(()), |key| keys.make_present(&key, committee.epoch()))?;
-        state.seated = opened.is_ok().then(|| committee.epoch());
+        key.map_or(Ok(()), |key| keys.rotate_to(&key, committee.epoch()))?;
+        state.voting_epoch = opened.is_ok().then(|| committee.epoch());
         *lock(&self.0.no_vote) = opened.as_ref().err().copied();
         opened.or_else(|reason| {
             tracing::warn!("{reason}: this node follows the committee and does not vote");
             let journal = VoteJournal::of_follower(folder, *sync, committee.epoch())?;
-            Ok(Opened { journal, records: Vec::new(), signer: None, found: None })
+            Ok(OpenedSeat { journal, records: Vec::new(), signer: None, previous_header: None })
         })
     }
 
     /// Starts checking whether the data directory was restored from an outdated backup. `height` is the
-    /// highest block that the node has stored or voted on, if known, and is saved in the [`Baseline`]. Call
+    /// highest block that the node has stored or voted on, if known, and is saved in the [`StartupBaseline`]. Call
     /// this at startup, after the vote journal has been opened.
     pub(in crate::driver) fn begin_inquiry(&self, height: Option<Height>) {
         let mut state = lock(&self.0.state);
@@ -169,52 +171,56 @@ impl OwnSeat {
     ///
     /// # Errors
     /// Fails if the journal cannot be moved.
-    pub(super) fn hear(&self, shown: &[Certificate], genesis: B256) -> Result<bool, NodeError> {
+    pub(super) fn detect_outdated_journal(
+        &self,
+        shown: &[Certificate],
+        genesis: B256,
+    ) -> Result<bool, NodeError> {
         let mut unexplained: Vec<&Certificate> =
-            shown.iter().filter(|one| !lock(&self.0.attested).contains(place_of(one))).collect();
+            shown.iter().filter(|one| !lock(&self.0.attested).contains(attestation_position(one))).collect();
         // The consensus thread calls this for each block, and must not read files then.
         if unexplained.is_empty() {
             return Ok(false);
         }
         let Some(facts) = self.facts(&lock(&self.0.state)) else { return Ok(false) };
         unexplained.retain(|one| {
-            let (epoch, height) = place_of(one);
-            facts.is_beyond(epoch, height, Some(Epoch(0)))
+            let (epoch, height) = attestation_position(one);
+            facts.is_beyond_baseline(epoch, height, Some(Epoch(0)))
         });
         let latest = |key: &SecretKey| {
             let own = unexplained.iter().copied().filter(|one| one.is_signed_by(&key.public(), genesis));
-            Some((address_of(&key.public()), own.map(place_of).max()?))
+            Some((address_of(&key.public()), own.map(attestation_position).max()?))
         };
         let own: Vec<_> = self.0.keys.loaded().iter().filter_map(latest).collect();
 
         let mut state = lock(&self.0.state);
         for (key, place) in own {
-            state.shown.entry(key).and_modify(|known| *known = place.max(*known)).or_insert(place);
+            state.seen_signatures.entry(key).and_modify(|known| *known = place.max(*known)).or_insert(place);
         }
         // A journal created since the epoch began has not been read yet. It is checked when the next epoch
         // begins.
-        let notes = files::read_notes(&self.0.folder).map(|notes| notes.made_for);
-        let is_read = state.memory.is_some_and(|known| Ok(known.notes.made_for) == notes);
-        let is_outdated = self.facts(&state).is_some_and(|facts| facts.is_outdated(state.seated));
+        let notes = files::read_notes(&self.0.folder).map(|notes| notes.binding);
+        let is_read = state.journal.is_some_and(|known| Ok(known.notes.binding) == notes);
+        let is_outdated = self.facts(&state).is_some_and(|facts| facts.is_outdated(state.voting_epoch));
         if !is_read || !is_outdated || is_mutant("gen-3-no-inquiry") {
             return Ok(false);
         }
-        self.put_aside(&mut state)?;
-        Ok(state.seated.is_some())
+        self.retire_outdated_journal(&mut state)?;
+        Ok(state.voting_epoch.is_some())
     }
 
     /// Returns this node's validator keys, and whether it could vote with each of them in a future epoch.
-    pub(super) fn offers(&self) -> Vec<(SecretKey, Offer)> {
+    pub(super) fn offers(&self) -> Vec<(SecretKey, SeatOffer)> {
         let state = lock(&self.0.state);
         let facts = self.facts(&state);
         let offer = |key: &SecretKey| match &facts {
             Some(facts) => facts
-                .offer(address_of(&key.public()), Epoch(u64::MAX))
-                .map_or(Offer::None, Offer::Incarnation),
-            None if state.unusable.is_none() && commands::has_votes(&self.0.folder) => Offer::Unknown,
-            None => Offer::None,
+                .usable_incarnation(address_of(&key.public()), Epoch(u64::MAX))
+                .map_or(SeatOffer::None, SeatOffer::Incarnation),
+            None if state.unusable.is_none() && commands::has_votes(&self.0.folder) => SeatOffer::Unknown,
+            None => SeatOffer::None,
         };
-        self.0.keys.all().iter().map(|key| (key.clone(), offer(key))).collect()
+        self.0.keys.advertised().iter().map(|key| (key.clone(), offer(key))).collect()
     }
 
     /// Returns true if the node has both a member's key and a vote journal.
@@ -230,47 +236,49 @@ impl OwnSeat {
     /// Opens the member's vote journal, or returns the reason why the node may not vote with it.
     fn open_votes(
         &self,
-        state: &mut State,
+        state: &mut SeatState,
         committee: &Committee,
         signer: Option<Signer>,
-    ) -> Result<Result<Opened, NoVote>, NodeError> {
+    ) -> Result<Result<OpenedSeat, NoVote>, NodeError> {
         let Some(signer) = signer else {
             // Read the journal anyway, because the node may be added to the committee later. A follower
             // tolerates a damaged journal.
             if let Ok(Ok((_, facts))) = self.read_votes(state, committee.genesis())
-                && facts.present.is_some()
+                && facts.current_key.is_some()
             {
-                self.bind(state, &facts)?;
+                self.bind_journal_to_key(state, &facts)?;
             }
             return Ok(Err(NoVote::NoMember));
         };
-        let seat = Seat::of(&committee.record().members[usize::from(signer.index().0)]);
+        let seat = VotingIdentity::of(&committee.record().members[usize::from(signer.index().0)]);
         let epoch = committee.epoch();
         if is_mutant("gen-3-key-creates-memory") && self.0.keys.addresses()[1] == Some(seat.key) {
-            files::make(&self.0.folder, MadeFor { seat, first_epoch: epoch })?;
+            files::create_journal(&self.0.folder, JournalBinding { seat, first_epoch: epoch })?;
         }
         let (stored, mut facts) = match self.read_votes(state, committee.genesis())? {
             Ok(read) => read,
             Err(reason) => return Ok(Err(reason)),
         };
         // Among several other keys, the committee decides which one is the replacement.
-        if facts.present != Some(seat.key) && facts.memory.notes.made_for.is_some() {
-            facts.next = Some(seat.key);
+        if facts.current_key != Some(seat.key) && facts.journal.notes.binding.is_some() {
+            facts.next_key = Some(seat.key);
         }
         // Only a node that is stopping begins an epoch before its inquiry has ended.
         let in_time = if state.is_inquiring { Err(NoVote::Behind) } else { Ok(()) };
         match facts.may_sign(seat, epoch).and(in_time) {
             Ok(()) => {}
-            Err(NoVote::Outdated) => return self.put_aside(state).map(|()| Err(NoVote::Outdated)),
+            Err(NoVote::Outdated) => {
+                return self.retire_outdated_journal(state).map(|()| Err(NoVote::Outdated));
+            }
             Err(NoVote::OtherKey) => {
-                return self.bind(state, &facts).map(|()| Err(NoVote::OtherKey));
+                return self.bind_journal_to_key(state, &facts).map(|()| Err(NoVote::OtherKey));
             }
             Err(reason) => return Ok(Err(reason)),
         }
 
-        let Memory { owner: found, mut notes } = facts.memory;
-        let owner = Owner { incarnation: seat.incarnation, epoch: Some(epoch) };
-        if facts.journal_key() != Some(seat.key) && notes.next != Some(seat.key) {
+        let JournalMetadata { owner: found, mut notes } = facts.journal;
+        let owner = JournalHeader { incarnation: seat.incarnation, epoch: Some(epoch) };
+        if facts.journal_key() != Some(seat.key) && notes.next_key != Some(seat.key) {
             // Record the key first: once the journal names this epoch, nothing else shows that the journal
             // predates the key's first vote.
             files::note_next(&self.0.folder, seat.key)?;
@@ -278,32 +286,35 @@ impl OwnSeat {
         let (journal, records) = if found.epoch == owner.epoch {
             stored.resume(owner)
         } else {
-            (stored.begin(owner)?, Vec::new())
+            (stored.reset(owner)?, Vec::new())
         };
-        if notes.made_for.is_none_or(|made| made.seat != seat) {
-            files::note_seat(&self.0.folder, *notes.made_for.insert(MadeFor { seat, first_epoch: epoch }))?;
+        if notes.binding.is_none_or(|made| made.seat != seat) {
+            files::note_seat(
+                &self.0.folder,
+                *notes.binding.insert(JournalBinding { seat, first_epoch: epoch }),
+            )?;
         }
-        state.memory = Some(Memory { owner, notes });
-        Ok(Ok(Opened { journal, records, signer: Some(signer), found: Some(found) }))
+        state.journal = Some(JournalMetadata { owner, notes });
+        Ok(Ok(OpenedSeat { journal, records, signer: Some(signer), previous_header: Some(found) }))
     }
 
     fn read_votes(
         &self,
-        state: &mut State,
+        state: &mut SeatState,
         genesis: B256,
-    ) -> Result<Result<(Stored, Facts), NoVote>, NodeError> {
-        let previous = state.memory.take();
+    ) -> Result<Result<(StoredJournal, VotingFacts), NoVote>, NodeError> {
+        let previous = state.journal.take();
         state.unusable = None;
         let notes = match files::read_notes(&self.0.folder) {
             Ok(notes) => notes,
             Err(reason) => return Ok(Err(reason)),
         };
-        state.unusable = Some(notes.made_for);
-        let Some(stored) = Stored::open_if_whole(&self.0.folder.join(VOTES), self.0.sync)? else {
+        state.unusable = Some(notes.binding);
+        let Some(stored) = StoredJournal::open_if_intact(&self.0.folder.join(VOTES), self.0.sync)? else {
             return Ok(Err(NoVote::Missing));
         };
         let Some(owner) = stored.owner() else { return Ok(Err(NoVote::Missing)) };
-        if Memory::new(owner, notes).is_of_other_network(genesis) {
+        if JournalMetadata::new(owner, notes).is_of_other_network(genesis) {
             return Ok(Err(NoVote::OtherNetwork));
         }
         // The genesis hash must be durable before the journal begins an epoch of this network.
@@ -311,63 +322,75 @@ impl OwnSeat {
             files::note_genesis(&self.0.folder, genesis)?;
         }
         let is_same_journal =
-            previous.is_some_and(|known| known.owner == owner && known.notes.made_for == notes.made_for);
+            previous.is_some_and(|known| known.owner == owner && known.notes.binding == notes.binding);
         if !is_same_journal {
-            state.baseline = Baseline::of(owner);
+            state.baseline = StartupBaseline::of(owner);
         }
-        state.memory = Some(Memory { owner, notes });
+        state.journal = Some(JournalMetadata { owner, notes });
         state.unusable = None;
-        Ok(Ok((stored, self.facts_of(state, Memory::new(owner, notes)))))
+        Ok(Ok((stored, self.facts_of(state, JournalMetadata::new(owner, notes)))))
     }
 
     /// Writes `seat.json`, the file that names a vote journal's validator key, if it is missing. A journal
     /// without this file implicitly belongs to the key in `validator.key`. The link must be made explicit
     /// before a key rotation replaces that key.
-    fn bind(&self, state: &mut State, facts: &Facts) -> Result<(), NodeError> {
-        let Memory { owner, mut notes } = facts.memory;
-        if notes.made_for.is_some() || facts.memory.is_of_unknown_rejoin() {
+    fn bind_journal_to_key(&self, state: &mut SeatState, facts: &VotingFacts) -> Result<(), NodeError> {
+        let JournalMetadata { owner, mut notes } = facts.journal;
+        if notes.binding.is_some() || facts.journal.is_of_unknown_rejoin() {
             return Ok(());
         }
-        if let Some(next) = facts.next.filter(|_| owner.epoch.is_none()) {
-            files::note_next(&self.0.folder, *notes.next.insert(next))?;
+        if let Some(next) = facts.next_key.filter(|_| owner.epoch.is_none()) {
+            files::note_next(&self.0.folder, *notes.next_key.insert(next))?;
         }
-        let seat = Seat { key: facts.present.unwrap_or_default(), incarnation: owner.incarnation };
-        let made_for = *notes.made_for.insert(MadeFor { seat, first_epoch: facts.memory.earliest() });
-        state.memory = Some(Memory { owner, notes });
+        let seat =
+            VotingIdentity { key: facts.current_key.unwrap_or_default(), incarnation: owner.incarnation };
+        let made_for = *notes
+            .binding
+            .insert(JournalBinding { seat, first_epoch: facts.journal.earliest_usable_epoch() });
+        state.journal = Some(JournalMetadata { owner, notes });
         files::note_seat(&self.0.folder, made_for)
     }
 
-    fn put_aside(&self, state: &mut State) -> Result<(), NodeError> {
+    fn retire_outdated_journal(&self, state: &mut SeatState) -> Result<(), NodeError> {
         tracing::error!(
             "THIS DATA DIRECTORY IS AN OLDER COPY: this member has signed a block that the directory \
              never contained"
         );
-        state.memory = None;
-        files::put_aside(&self.0.folder)
+        state.journal = None;
+        files::move_journal_aside(&self.0.folder)
     }
 
     /// Collects the inputs for deciding whether the node may vote. The vote journal's metadata files are read
     /// again, because an operator command may have changed them. The journal's header is taken from `state`.
-    fn facts(&self, state: &State) -> Option<Facts> {
+    fn facts(&self, state: &SeatState) -> Option<VotingFacts> {
         let notes = files::read_notes(&self.0.folder).ok()?;
-        if let Some(known) = state.memory.filter(|known| known.notes.made_for == notes.made_for) {
-            return Some(self.facts_of(state, Memory::new(known.owner, notes)));
+        if let Some(known) = state.journal.filter(|known| known.notes.binding == notes.binding) {
+            return Some(self.facts_of(state, JournalMetadata::new(known.owner, notes)));
         }
-        if state.unusable == Some(notes.made_for) {
+        if state.unusable == Some(notes.binding) {
             return None;
         }
         // A command has made a new journal since the epoch began.
-        let owner = Owner { incarnation: notes.made_for?.seat.incarnation, epoch: None };
-        Some(Facts { baseline: Baseline::of(owner), ..self.facts_of(state, Memory::new(owner, notes)) })
+        let owner = JournalHeader { incarnation: notes.binding?.seat.incarnation, epoch: None };
+        Some(VotingFacts {
+            baseline: StartupBaseline::of(owner),
+            ..self.facts_of(state, JournalMetadata::new(owner, notes))
+        })
     }
 
-    fn facts_of(&self, state: &State, memory: Memory) -> Facts {
-        let [present, next] = self.0.keys.addresses();
-        Facts { present, next, memory, baseline: state.baseline, shown: state.shown.clone() }
+    fn facts_of(&self, state: &SeatState, journal: JournalMetadata) -> VotingFacts {
+        let [current_key, next_key] = self.0.keys.addresses();
+        VotingFacts {
+            current_key,
+            next_key,
+            journal,
+            baseline: state.baseline,
+            seen_signatures: state.seen_signatures.clone(),
+        }
     }
 }
 
-fn place_of(certificate: &Certificate) -> Place {
+fn attestation_position(certificate: &Certificate) -> AttestationPosition {
     (certificate.statement.position.epoch, certificate.statement.height)
 }
 

@@ -5,7 +5,7 @@
 //! created for that seat before its first vote. It stops signing if a peer presents one of its signatures
 //! that the data directory cannot account for. Having the key is never enough to create a journal.
 //!
-//! Signatures are compared with the [`Baseline`], which is fixed when the process first reads the journal.
+//! Signatures are compared with the [`StartupBaseline`], which is fixed when the process first reads the journal.
 //! Blocks and epochs fetched afterwards do not change the baseline, so a late response proves as much as an
 //! early one.
 //!
@@ -31,17 +31,17 @@ use synod_types::committee::Member;
 use synod_types::{Address, B256, Epoch, Height};
 
 use super::is_mutant;
-use super::vote_journal::Owner;
+use super::vote_journal::JournalHeader;
 use crate::rpc::types::NoVote;
 
 /// A member's voting identity: its validator key and its incarnation, which increases with each rejoin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Seat {
+pub(super) struct VotingIdentity {
     pub(super) key: Address,
     pub(super) incarnation: u32,
 }
 
-impl Seat {
+impl VotingIdentity {
     pub(super) fn of(member: &Member) -> Self {
         Self { key: address_of(&member.key), incarnation: member.incarnation }
     }
@@ -49,64 +49,64 @@ impl Seat {
 
 /// The voting identity and first epoch for which a vote journal was created.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct MadeFor {
+pub(super) struct JournalBinding {
     #[serde(flatten)]
-    pub(super) seat: Seat,
+    pub(super) seat: VotingIdentity,
     /// The first epoch in which the journal is valid. It holds no votes from earlier epochs.
     pub(super) first_epoch: Epoch,
 }
 
 /// The contents of the metadata files in `votes/`. Releases up to 0.3.0 wrote no such files.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Notes {
-    pub(super) made_for: Option<MadeFor>,
+pub(super) struct JournalNotes {
+    pub(super) binding: Option<JournalBinding>,
     /// A replacement validator key that was generated while this journal existed, and may therefore take it
     /// over.
-    pub(super) next: Option<Address>,
+    pub(super) next_key: Option<Address>,
     /// The genesis hash of the network in which a node has used the journal. Releases up to 0.4.0 did not write it.
     pub(super) genesis: Option<B256>,
 }
 
 /// The position of an attestation: its epoch, and the height of its block.
-pub(super) type Place = (Epoch, Height);
+pub(super) type AttestationPosition = (Epoch, Height);
 
 /// The epoch and height that the data directory had reached when this process first read its vote journal.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Baseline {
+pub(super) struct StartupBaseline {
     /// The epoch recorded in the vote journal, or `None` if the journal had not been used yet.
     pub(super) epoch: Option<Epoch>,
     /// The highest block that the node had stored or voted on. `None` if the node may have lost blocks.
     pub(super) height: Option<Height>,
 }
 
-impl Baseline {
+impl StartupBaseline {
     /// Returns the starting point for detecting a restored backup, with the epoch from the vote journal's
     /// header and an unknown block height.
-    pub(super) fn of(owner: Owner) -> Self {
+    pub(super) fn of(owner: JournalHeader) -> Self {
         Self { epoch: owner.epoch, height: None }
     }
 }
 
 /// The metadata of a vote journal, without its voting records.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Memory {
-    pub(super) owner: Owner,
-    pub(super) notes: Notes,
+pub(super) struct JournalMetadata {
+    pub(super) owner: JournalHeader,
+    pub(super) notes: JournalNotes,
 }
 
-impl Memory {
-    pub(super) fn new(owner: Owner, notes: Notes) -> Self {
+impl JournalMetadata {
+    pub(super) fn new(owner: JournalHeader, notes: JournalNotes) -> Self {
         // An older release's `rejoin` resets the journal but leaves the previous journal's metadata files
         // behind.
         let are_stale = owner.epoch.is_none()
-            && notes.made_for.is_some_and(|made| made.seat.incarnation < owner.incarnation);
-        Self { owner, notes: if are_stale { Notes::default() } else { notes } }
+            && notes.binding.is_some_and(|made| made.seat.incarnation < owner.incarnation);
+        Self { owner, notes: if are_stale { JournalNotes::default() } else { notes } }
     }
 
     /// Returns true if the journal is unused and was created by an older release's `rejoin`. Its key and
     /// first epoch are then unknown.
     pub(super) fn is_of_unknown_rejoin(&self) -> bool {
-        self.notes.made_for.is_none() && self.owner.epoch.is_none() && self.owner.incarnation > 0
+        self.notes.binding.is_none() && self.owner.epoch.is_none() && self.owner.incarnation > 0
     }
 
     /// Returns true if the journal holds votes that were cast in a network with another genesis.
@@ -116,99 +116,99 @@ impl Memory {
     }
 
     /// Returns the earliest epoch in which the vote journal may be used.
-    pub(super) fn earliest(&self) -> Epoch {
+    pub(super) fn earliest_usable_epoch(&self) -> Epoch {
         self.first_epoch().max(self.owner.epoch.unwrap_or(Epoch(0)))
     }
 
     /// Returns the first epoch for which the vote journal was created.
     fn first_epoch(&self) -> Epoch {
-        let made_for = self.notes.made_for.filter(|_| !is_mutant("gen-3-any-epoch"));
+        let made_for = self.notes.binding.filter(|_| !is_mutant("gen-3-any-epoch"));
         made_for.map_or(Epoch(0), |made| made.first_epoch)
     }
 }
 
 /// All inputs to the decision whether this node may vote.
 #[derive(Debug, Clone)]
-pub(super) struct Facts {
+pub(super) struct VotingFacts {
     /// The address of the current validator key.
-    pub(super) present: Option<Address>,
+    pub(super) current_key: Option<Address>,
     /// The address of the replacement key.
-    pub(super) next: Option<Address>,
-    pub(super) memory: Memory,
-    pub(super) baseline: Baseline,
+    pub(super) next_key: Option<Address>,
+    pub(super) journal: JournalMetadata,
+    pub(super) baseline: StartupBaseline,
     /// For each validator key, the epoch and height of the latest block signature that this process has seen
     /// in a certificate but did not make itself.
-    pub(super) shown: BTreeMap<Address, Place>,
+    pub(super) seen_signatures: BTreeMap<Address, AttestationPosition>,
 }
 
-impl Facts {
+impl VotingFacts {
     /// Checks whether the node may vote in `epoch` under the identity `seat`, which consists of a validator
     /// key and its incarnation (rejoin count).
-    pub(super) fn may_sign(&self, seat: Seat, epoch: Epoch) -> Result<(), NoVote> {
+    pub(super) fn may_sign(&self, seat: VotingIdentity, epoch: Epoch) -> Result<(), NoVote> {
         if self.incarnation_of(seat.key, epoch).ok_or(NoVote::OtherKey)? != seat.incarnation {
             return Err(NoVote::OtherIncarnation);
         }
         if self.is_outdated(Some(epoch)) && !is_mutant("gen-3-no-inquiry") {
             return Err(NoVote::Outdated);
         }
-        if epoch < self.memory.earliest() { Err(NoVote::Behind) } else { Ok(()) }
+        if epoch < self.journal.earliest_usable_epoch() { Err(NoVote::Behind) } else { Ok(()) }
     }
 
     /// Returns the incarnation (rejoin count) under which the node may vote with `key` in `epoch`, or `None`
     /// if it may not vote.
-    pub(super) fn offer(&self, key: Address, epoch: Epoch) -> Option<u32> {
+    pub(super) fn usable_incarnation(&self, key: Address, epoch: Epoch) -> Option<u32> {
         let incarnation = self.incarnation_of(key, epoch)?;
-        self.may_sign(Seat { key, incarnation }, epoch).ok().map(|()| incarnation)
+        self.may_sign(VotingIdentity { key, incarnation }, epoch).ok().map(|()| incarnation)
     }
 
     /// Returns the address of the key that the vote journal belongs to.
     pub(super) fn journal_key(&self) -> Option<Address> {
-        match self.memory.notes.made_for.filter(|_| !is_mutant("gen-3-any-key")) {
+        match self.journal.notes.binding.filter(|_| !is_mutant("gen-3-any-key")) {
             Some(made) => Some(made.seat.key),
             // Prefer the next key: it may be the member's key by now, and the current key may have used this
             // incarnation long ago.
-            None if self.memory.is_of_unknown_rejoin() => self.next.or(self.present),
-            None => self.present,
+            None if self.journal.is_of_unknown_rejoin() => self.next_key.or(self.current_key),
+            None => self.current_key,
         }
     }
 
     fn incarnation_of(&self, key: Address, epoch: Epoch) -> Option<u32> {
         if self.journal_key() == Some(key) {
-            return Some(self.memory.owner.incarnation);
+            return Some(self.journal.owner.incarnation);
         }
-        self.passes_to(key, epoch).then_some(0)
+        self.may_inherit_journal(key, epoch).then_some(0)
     }
 
     /// Returns true if, in a key rotation, the new `key` may take over the existing vote journal. The journal
     /// must be older than any vote that the key could have cast in `epoch`; otherwise it might lack such a
     /// vote.
-    fn passes_to(&self, key: Address, epoch: Epoch) -> bool {
-        let Memory { owner, notes } = self.memory;
+    fn may_inherit_journal(&self, key: Address, epoch: Epoch) -> bool {
+        let JournalMetadata { owner, notes } = self.journal;
         let is_older = match owner.epoch {
             Some(named) => named < epoch,
-            None => notes.made_for.is_none() && owner.incarnation == 0,
+            None => notes.binding.is_none() && owner.incarnation == 0,
         };
-        notes.next == Some(key) || (self.next == Some(key) && is_older)
+        notes.next_key == Some(key) || (self.next_key == Some(key) && is_older)
     }
 
     /// Returns true if this validator is known to have signed a block that its data directory has no record
     /// of, which proves that the directory is an outdated backup. `seated` is an epoch in which the vote
     /// journal's owner is known to be a committee member.
     pub(super) fn is_outdated(&self, seated: Option<Epoch>) -> bool {
-        self.shown.iter().any(|(key, (epoch, height))| {
-            self.incarnation_of(*key, *epoch).is_some() && self.is_beyond(*epoch, *height, seated)
+        self.seen_signatures.iter().any(|(key, (epoch, height))| {
+            self.incarnation_of(*key, *epoch).is_some() && self.is_beyond_baseline(*epoch, *height, seated)
         })
     }
 
     /// Returns true if the block at `epoch` and `height` is newer than anything that this validator can have
     /// signed, according to its data directory. Its signature on such a block proves that the directory is
     /// outdated.
-    pub(super) fn is_beyond(&self, epoch: Epoch, height: Height, seated: Option<Epoch>) -> bool {
+    pub(super) fn is_beyond_baseline(&self, epoch: Epoch, height: Height, seated: Option<Epoch>) -> bool {
         match self.baseline.epoch {
             Some(named) if epoch == named => self.baseline.height.is_some_and(|held| height > held),
             Some(named) => epoch > named,
-            None if self.memory.is_of_unknown_rejoin() => seated.is_some_and(|seated| epoch >= seated),
-            None => epoch >= self.memory.first_epoch(),
+            None if self.journal.is_of_unknown_rejoin() => seated.is_some_and(|seated| epoch >= seated),
+            None => epoch >= self.journal.first_epoch(),
         }
     }
 }

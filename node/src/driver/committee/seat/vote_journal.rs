@@ -33,7 +33,7 @@ const FOLLOWER: &str = "follower";
 /// The header of a vote journal. It names the member's incarnation (rejoin count) and the epoch to which the
 /// votes belong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::driver) struct Owner {
+pub(in crate::driver) struct JournalHeader {
     pub(super) incarnation: u32,
     /// The epoch of the voting records that follow, or `None` if the journal has not been used yet.
     pub(in crate::driver) epoch: Option<Epoch>,
@@ -41,45 +41,45 @@ pub(in crate::driver) struct Owner {
 
 /// A record in the vote journal.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-enum Kept {
+enum JournalEntry {
     /// A new journal header, which supersedes all earlier records.
-    Owner(Owner),
+    Owner(JournalHeader),
     Said(Record),
     /// A voting record that is still needed, and was copied while the journal was being compacted. The copy
-    /// is valid only if a [`Kept::Copied`] marker follows.
+    /// is valid only if a [`JournalEntry::Copied`] marker follows.
     Copy(Record),
     /// The marker that completes a compaction of the journal. It holds the journal's header and the number of
     /// preceding `Copy` records, which replace all earlier records.
-    Copied(Owner, u64),
+    Copied(JournalHeader, u64),
 }
 
 /// The open vote journal of one epoch.
 #[derive(Debug)]
 pub(in crate::driver) struct VoteJournal {
-    log: DiskRecords<NodeDisk, Kept>,
-    owner: Owner,
+    log: DiskRecords<NodeDisk, JournalEntry>,
+    owner: JournalHeader,
     /// Records how long the journal's syncs take.
     pub(in crate::driver) syncs: SyncTimes,
 }
 
 /// A vote journal as read from disk, before it is resumed or reset for a new epoch.
-pub(super) struct Stored {
-    log: DiskRecords<NodeDisk, Kept>,
-    /// The journal's records that have not been superseded, starting with the latest `Owner` header.
-    records: Vec<Kept>,
+pub(super) struct StoredJournal {
+    log: DiskRecords<NodeDisk, JournalEntry>,
+    /// The journal's records that have not been superseded, starting with the latest `JournalHeader` header.
+    records: Vec<JournalEntry>,
 }
 
-impl Stored {
+impl StoredJournal {
     /// Opens and locks the vote journal at `path`. If none exists, creates an empty journal without an owner.
     pub(in crate::driver) fn open(path: &Path, sync: bool) -> Result<Self, NodeError> {
         let (log, records) =
             DiskRecords::open(open_disk(path, sync)?, LogOptions::votes(Salt(random()?)), |all| all)?;
-        Ok(Self { log, records: newest(records) })
+        Ok(Self { log, records: live_entries(records) })
     }
 
     /// Opens the vote journal at `path`, or returns `None` if it is damaged. A damaged journal is treated as
     /// missing, and stays in place until a rejoin moves it aside (GEN-3).
-    pub(super) fn open_if_whole(path: &Path, sync: bool) -> Result<Option<Self>, NodeError> {
+    pub(super) fn open_if_intact(path: &Path, sync: bool) -> Result<Option<Self>, NodeError> {
         match Self::open(path, sync) {
             Err(NodeError::Records(error)) if error.is_damage() => {
                 tracing::error!(path = %path.display(), "this vote journal is damaged, and is not used");
@@ -89,44 +89,44 @@ impl Stored {
         }
     }
 
-    pub(super) fn owner(&self) -> Option<Owner> {
+    pub(super) fn owner(&self) -> Option<JournalHeader> {
         match self.records.first() {
-            Some(Kept::Owner(owner)) => Some(*owner),
+            Some(JournalEntry::Owner(owner)) => Some(*owner),
             _ => None,
         }
     }
 
     /// Resumes the journal's current epoch, and returns the voting records of that epoch.
-    pub(in crate::driver) fn resume(self, owner: Owner) -> (VoteJournal, Vec<Record>) {
+    pub(in crate::driver) fn resume(self, owner: JournalHeader) -> (VoteJournal, Vec<Record>) {
         let said = |kept| match kept {
-            Kept::Said(record) => Some(record),
-            Kept::Owner(_) | Kept::Copy(_) | Kept::Copied(..) => None,
+            JournalEntry::Said(record) => Some(record),
+            JournalEntry::Owner(_) | JournalEntry::Copy(_) | JournalEntry::Copied(..) => None,
         };
         let journal = VoteJournal { log: self.log, owner, syncs: SyncTimes::default() };
         (journal, self.records.into_iter().filter_map(said).collect())
     }
 
-    /// Resets the journal by writing a new `Owner` header, which discards all earlier records.
-    pub(in crate::driver) fn begin(mut self, owner: Owner) -> Result<VoteJournal, NodeError> {
+    /// Resets the journal by writing a new `JournalHeader` header, which discards all earlier records.
+    pub(in crate::driver) fn reset(mut self, owner: JournalHeader) -> Result<VoteJournal, NodeError> {
         before_write()?;
         let number = self.log.durable_through().next();
-        let frame = Frame { number, records: vec![Kept::Owner(owner)], restates: true };
+        let frame = Frame { number, records: vec![JournalEntry::Owner(owner)], restates: true };
         self.log.write(&frame).map_err(NodeError::Memory)?;
         Ok(VoteJournal { log: self.log, owner, syncs: SyncTimes::default() })
     }
 }
 
-/// Replays the journal's records, and returns the latest `Owner` header followed by the live voting records.
-fn newest(records: Vec<Kept>) -> Vec<Kept> {
+/// Replays the journal's records, and returns the latest `JournalHeader` header followed by the live voting records.
+fn live_entries(records: Vec<JournalEntry>) -> Vec<JournalEntry> {
     let mut live = Vec::new();
     let mut copies = Vec::new();
     for kept in records {
         match kept {
-            Kept::Owner(_) => live = vec![kept],
-            Kept::Said(_) => live.push(kept),
-            Kept::Copy(record) => copies.push(Kept::Said(record)),
-            Kept::Copied(owner, count) => {
-                live = vec![Kept::Owner(owner)];
+            JournalEntry::Owner(_) => live = vec![kept],
+            JournalEntry::Said(_) => live.push(kept),
+            JournalEntry::Copy(record) => copies.push(JournalEntry::Said(record)),
+            JournalEntry::Copied(owner, count) => {
+                live = vec![JournalEntry::Owner(owner)];
                 live.extend(copies.drain(copies.len().saturating_sub(count as usize)..));
             }
         }
@@ -135,24 +135,28 @@ fn newest(records: Vec<Kept>) -> Vec<Kept> {
 }
 
 impl VoteJournal {
-    fn records_of(&self, frame: &Frame<Record>) -> Vec<Kept> {
-        let owner = frame.restates.then_some(Kept::Owner(self.owner));
-        let records = Vec::from_iter(owner.into_iter().chain(frame.records.iter().cloned().map(Kept::Said)));
+    fn records_of(&self, frame: &Frame<Record>) -> Vec<JournalEntry> {
+        let owner = frame.restates.then_some(JournalEntry::Owner(self.owner));
+        let records =
+            Vec::from_iter(owner.into_iter().chain(frame.records.iter().cloned().map(JournalEntry::Said)));
         if !frame.restates || self.log.is_atomic(&records) {
             return records;
         }
-        let end = Kept::Copied(self.owner, frame.records.len() as u64);
-        frame.records.iter().cloned().map(Kept::Copy).chain([end]).collect()
+        let end = JournalEntry::Copied(self.owner, frame.records.len() as u64);
+        frame.records.iter().cloned().map(JournalEntry::Copy).chain([end]).collect()
     }
 
     /// Creates an empty journal for a non-voting node in its data directory.
     pub(super) fn of_follower(folder: &Path, sync: bool, epoch: Epoch) -> Result<Self, NodeError> {
         let path = folder.join(FOLLOWER);
-        let anew =
-            || std::fs::remove_dir_all(&path).map_err(failed(&path)).and_then(|()| Stored::open(&path, sync));
-        Stored::open_if_whole(&path, sync)?
+        let anew = || {
+            std::fs::remove_dir_all(&path)
+                .map_err(failed(&path))
+                .and_then(|()| StoredJournal::open(&path, sync))
+        };
+        StoredJournal::open_if_intact(&path, sync)?
             .map_or_else(anew, Ok)?
-            .begin(Owner { incarnation: 0, epoch: Some(epoch) })
+            .reset(JournalHeader { incarnation: 0, epoch: Some(epoch) })
     }
 }
 
@@ -198,37 +202,37 @@ mod tests {
 
     use super::*;
 
-    const OWNER: Owner = Owner { incarnation: 0, epoch: Some(Epoch(0)) };
+    const OWNER: JournalHeader = JournalHeader { incarnation: 0, epoch: Some(Epoch(0)) };
 
     #[test]
     fn a_journal_whose_file_was_cut_short_is_not_used_at_any_later_start() {
         let folder = tempfile::tempdir().unwrap();
-        drop(Stored::open(folder.path(), false).unwrap().begin(OWNER).unwrap());
+        drop(StoredJournal::open(folder.path(), false).unwrap().reset(OWNER).unwrap());
         let file = std::fs::File::options().write(true).open(folder.path().join("0000000000.seg")).unwrap();
         file.set_len(file.metadata().unwrap().len() / 2).unwrap();
         for _ in 0..2 {
-            assert!(Stored::open_if_whole(folder.path(), false).unwrap().is_none());
+            assert!(StoredJournal::open_if_intact(folder.path(), false).unwrap().is_none());
         }
     }
 
     #[test]
     fn a_crash_while_a_large_memory_is_written_again_loses_no_promise() {
         let folder = tempfile::tempdir().unwrap();
-        let open = || Stored::open(folder.path(), false).unwrap();
+        let open = || StoredJournal::open(folder.path(), false).unwrap();
         let payload = Payload::new(vec![7; 3_500_000].into()).unwrap();
         let body = |slot| Record::Pbft(pbft::Record::Body { slot: Slot(slot), payload: payload.clone() });
-        let mut journal = open().begin(OWNER).unwrap();
+        let mut journal = open().reset(OWNER).unwrap();
         let number = journal.durable_through().next();
         let frame = Frame { number, records: (1..=5).map(body).collect(), restates: true };
-        let before = [Kept::Owner(OWNER), Kept::Said(body(9))];
+        let before = [JournalEntry::Owner(OWNER), JournalEntry::Said(body(9))];
         let written = journal.records_of(&frame);
         for cut in 1..written.len() {
-            let torn = [&before[..], &written[..cut], &[Kept::Said(body(10))]].concat();
+            let torn = [&before[..], &written[..cut], &[JournalEntry::Said(body(10))]].concat();
             assert!(
-                newest(torn.clone())[1..] == [9, 10].map(body).map(Kept::Said),
+                live_entries(torn.clone())[1..] == [9, 10].map(body).map(JournalEntry::Said),
                 "cut after {cut} records"
             );
-            assert_eq!(newest([torn, written.clone()].concat()).len(), 6);
+            assert_eq!(live_entries([torn, written.clone()].concat()).len(), 6);
         }
         journal.write(&frame).unwrap();
         let end = journal.durable_through();

@@ -25,19 +25,19 @@ use synod_consensus_core::committee::{Certificate, MemberIndex};
 use synod_consensus_core::{Input, Peer, Protocol};
 use synod_types::{Epoch, Height, codec};
 
-use super::catch_up::queries::Query;
-use super::changes::outlook::Outlook;
+use super::catch_up::queries::SyncRequest;
+use super::changes::capabilities::CapabilityReporter;
 use super::changes::{candidates, readiness};
 use super::contacts::Contacts;
-use super::epoch::{Current, Known, Now};
-use super::members::{Claims, Introduction, Refused};
+use super::epoch::{EpochHistory, EpochState, SharedEpoch};
+use super::members::{Introduction, IntroductionError, MemberClaims};
 use super::proofs::evidence::EvidenceFolder;
-use super::reads::stand;
+use super::reads::own_status;
 use super::seat::OwnSeat;
-use crate::driver::chain::Chain;
+use crate::driver::chain::SharedChain;
 use crate::driver::intake::TransactionHandler;
 use crate::driver::peers::PeerTable;
-use crate::driver::stop::Stop;
+use crate::driver::stop::StopHandle;
 use crate::network::{
     Class, Demerit, Network, NetworkEvent, NetworkEvents, PeerName, Reply, Subject, Topic, Verdict,
 };
@@ -47,25 +47,25 @@ pub(super) const WIRE_LIMIT: usize = MESSAGE_LIMIT + 1024;
 
 /// Messages up to this size, in bytes, are decoded directly by the network task that receives them. This
 /// saves a hand-off to the `wire` thread, which decodes all other messages.
-const SHORT: usize = 4 * 1024;
+const FAST_PATH_BYTES: usize = 4 * 1024;
 /// Proposals up to this size, in bytes, are verified directly by the network task instead of the `wire`
 /// thread. They contain fewer than ten transactions, so verification is quick.
-const SHORT_WITH_BODY: usize = 1024;
+const FAST_PATH_PROPOSAL_BYTES: usize = 1024;
 
 /// The minimum interval between certificates sent to the same lagging peer.
-const SHOWING_PAUSE: Duration = Duration::from_millis(250);
+const CATCH_UP_INTERVAL: Duration = Duration::from_millis(250);
 /// The interval at which this node announces its epoch and height to its peers.
-const SAYING_PAUSE: Duration = Duration::from_secs(2);
+const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(2);
 /// A gossiped transaction batch of at least this many bytes is not relayed if its sender is directly
 /// connected to all validators. The validators probably have the batch already, so relaying would waste
 /// bandwidth.
 const LARGE_BATCH: usize = 16 * 1024;
 /// The placeholder sender ID for messages from a peer that is not a committee member.
-const STRANGER: Peer = Peer(u64::MAX);
+const NON_MEMBER: Peer = Peer(u64::MAX);
 
 /// A message that is sent directly from one node to another, rather than by gossip.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(super) enum Wire {
+pub(super) enum DirectMessage {
     /// Proves which committee member the sender is.
     Introduction(Introduction),
     /// A message of the consensus protocol.
@@ -88,57 +88,57 @@ pub(super) enum Wire {
     Waiting(Vec<Bytes>),
     /// The sender's report of its leader timeout, disk latency and connections. Older releases cannot decode
     /// this variant or the following ones.
-    Claims(Claims),
+    Claims(MemberClaims),
     /// Asks the leader to prioritise this transaction, which is next in line in the sending member's mempool.
     Urge(Bytes),
 }
 
 /// The state of the `wire` thread, which decodes, verifies and dispatches messages from peers.
-pub(in crate::driver) struct Reader<T, K> {
+pub(in crate::driver) struct CommitteeReceiver<T, K> {
     pub(in crate::driver) events: NetworkEvents,
     /// The network handle, used to send replies, validate gossip and penalise peers.
     pub(in crate::driver) network: Network,
     /// The current epoch's committee, its members' peer IDs, and the consensus thread's input queue.
-    pub(in crate::driver) now: Now,
+    pub(in crate::driver) shared_epoch: SharedEpoch,
     /// The history of earlier committees and their certificates.
     pub(in crate::driver) epochs: K,
     /// For each peer, when it was last sent a catch-up message and which epoch it was in at the time. Used to
     /// rate-limit these messages.
-    pub(in crate::driver) shown: BTreeMap<PeerName, (Epoch, Instant)>,
+    pub(in crate::driver) catch_up_sent_at: BTreeMap<PeerName, (Epoch, Instant)>,
     /// The members' addresses.
     pub(in crate::driver) contacts: Contacts,
     /// This node's validator keys, and whether it could vote with them.
     pub(in crate::driver) seat: OwnSeat,
     /// Builds the report that peers request before a change of the chain rules: the rules that this release
     /// supports, and the non-voting nodes connected to this node.
-    pub(in crate::driver) outlook: Outlook,
+    pub(in crate::driver) capabilities: CapabilityReporter,
     /// The stored evidence against Byzantine members.
-    pub(in crate::driver) kept: EvidenceFolder,
+    pub(in crate::driver) evidence_folder: EvidenceFolder,
     /// The heights that peers reported.
     pub(in crate::driver) heights: PeerTable,
     /// The handler for transaction gossip and mempool requests.
     pub(in crate::driver) transactions: T,
     /// Forwards peers' block and snapshot requests to the `serving` thread.
-    pub(in crate::driver) queries: Sender<(PeerName, Query, Reply)>,
+    pub(in crate::driver) queries: Sender<(PeerName, SyncRequest, Reply)>,
 }
 
-impl<T: TransactionHandler, K: Known> Reader<T, K> {
+impl<T: TransactionHandler, K: EpochHistory> CommitteeReceiver<T, K> {
     /// Starts the `wire` thread, which runs until the network shuts down.
     ///
     /// # Errors
     /// Fails if the thread cannot be spawned.
     pub(in crate::driver) fn spawn(mut self) -> std::io::Result<JoinHandle<()>> {
-        let now = self.now.clone();
+        let now = self.shared_epoch.clone();
         let heights = self.heights.clone();
-        self.events.take_directly(move |from, data| take_vote(&now, &heights, from, data).is_some());
+        self.events.take_directly(move |from, data| try_fast_path(&now, &heights, from, data).is_some());
         std::thread::Builder::new().name("wire".to_owned()).spawn(move || {
             while let Some(event) = self.events.blocking_recv() {
-                self.take(event);
+                self.handle_event(event);
             }
         })
     }
 
-    fn take(&mut self, event: NetworkEvent) {
+    fn handle_event(&mut self, event: NetworkEvent) {
         match event {
             NetworkEvent::Connected { peer, address, outbound } => {
                 tracing::info!(%peer, %address, outbound, "peer connected");
@@ -146,17 +146,17 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
             }
             NetworkEvent::Disconnected { peer } => {
                 tracing::info!(%peer, "peer disconnected");
-                self.shown.remove(&peer);
-                let current = self.now.current();
+                self.catch_up_sent_at.remove(&peer);
+                let current = self.shared_epoch.current();
                 if let Some(member) = current.members.disconnected(peer) {
-                    current.hand_on(Input::Disconnected(member.peer()));
+                    current.send_to_consensus(Input::Disconnected(member.peer()));
                 }
             }
-            NetworkEvent::Message { from, data } if self.heights.takes_reply(from, &data) => {}
-            NetworkEvent::Message { from, data } => self.direct(from, &data),
+            NetworkEvent::Message { from, data } if self.heights.intercept_reply(from, &data) => {}
+            NetworkEvent::Message { from, data } => self.on_direct_message(from, &data),
             NetworkEvent::Gossip { id, topic: Topic::Blocks, .. } => self.network.report(id, Verdict::Reject),
             NetworkEvent::Gossip { id, topic: Topic::Transactions, from, data } => {
-                if self.is_everywhere(from, data.len()) {
+                if self.has_reached_all_peers(from, data.len()) {
                     self.transactions.gossiped_to_all(id, from, data);
                 } else {
                     self.transactions.gossiped(id, from, data);
@@ -170,13 +170,17 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
                 );
             }
             NetworkEvent::Request { from, subject: Subject::Readiness, data, reply } => {
-                self.answer(from, reply, readiness::answer(&data, &self.now, &self.epochs, &self.kept));
+                self.answer(
+                    from,
+                    reply,
+                    readiness::answer(&data, &self.shared_epoch, &self.epochs, &self.evidence_folder),
+                );
             }
             NetworkEvent::Request { from, subject: Subject::Membership | Subject::Seats, data, reply } => {
-                let genesis = self.now.current().committee().genesis();
+                let genesis = self.shared_epoch.current().committee().genesis();
                 let name = self.network.name();
                 let answer =
-                    candidates::answer(&data, &self.seat, genesis, name, &self.epochs, &self.outlook);
+                    candidates::answer(&data, &self.seat, genesis, name, &self.epochs, &self.capabilities);
                 self.answer(from, reply, answer);
             }
             NetworkEvent::Request { from, subject: Subject::Pool, data, reply } => {
@@ -188,9 +192,9 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
                 ..
             } => reply.refuse(),
             NetworkEvent::Request { from, subject: Subject::Sync, data, reply } => {
-                match Query::from_bytes(&data) {
-                    Some(Query::Stand) => {
-                        reply.send(Bytes::from(codec::encode(&stand(&self.now, &self.epochs))));
+                match SyncRequest::from_bytes(&data) {
+                    Some(SyncRequest::Stand) => {
+                        reply.send(Bytes::from(codec::encode(&own_status(&self.shared_epoch, &self.epochs))));
                     }
                     Some(query) => {
                         // If the queue is full, reject the request, so that the peer tries another node.
@@ -227,60 +231,62 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
     /// A batch from a non-member may have reached only a few peers. That risk is accepted for large batches,
     /// which would compete with proposals for bandwidth. Peers that miss a batch, even through a false
     /// report, still get it through mempool sync.
-    fn is_everywhere(&self, from: PeerName, bytes: usize) -> bool {
-        let current = self.now.current();
+    fn has_reached_all_peers(&self, from: PeerName, bytes: usize) -> bool {
+        let current = self.shared_epoch.current();
         let members = &current.members;
         let all = current.committee().len();
         members.claims(from).is_some_and(|claims| claims.reaches >= all as u64)
-            && (bytes >= LARGE_BATCH || members.are_among_themselves(all))
+            && (bytes >= LARGE_BATCH || members.form_closed_mesh(all))
             && self.network.peers().iter().all(|peer| members.member(peer.name).is_some())
     }
 
     fn introduce_to(&self, peer: PeerName) {
-        let current = self.now.current();
+        let current = self.shared_epoch.current();
         let Some(signer) = current.config.signer() else { return };
         let introduction = Introduction::new(current.committee(), signer, self.network.name());
-        send(&self.network, peer, Class::Vote, &Wire::Introduction(introduction));
+        send(&self.network, peer, Class::Vote, &DirectMessage::Introduction(introduction));
         if let Some(certificate) = self.epochs.newest() {
-            self.show(peer, certificate);
+            self.send_certificate(peer, certificate);
         }
     }
 
     /// Sends a finality certificate to a peer. The message uses the format of the consensus protocol that ran
     /// in the certificate's epoch, because the peer may still be in that epoch and run an older release.
-    fn show(&self, peer: PeerName, certificate: Certificate) {
+    fn send_certificate(&self, peer: PeerName, certificate: Certificate) {
         let epoch = certificate.statement.position.epoch;
-        let current = self.now.current();
+        let current = self.shared_epoch.current();
         let own = || current.committee().record().ordering.clone();
         let ordering =
             if epoch == current.epoch() { own() } else { self.epochs.ordering_of(epoch).unwrap_or_else(own) };
         let message = Message::certified(&ordering, certificate);
-        send(&self.network, peer, Class::Vote, &Wire::Ordering { epoch, message });
+        send(&self.network, peer, Class::Vote, &DirectMessage::Ordering { epoch, message });
     }
 
-    fn direct(&mut self, from: PeerName, data: &[u8]) {
-        let current = self.now.current();
-        match codec::decode::<Wire, WIRE_LIMIT>(data) {
-            Ok(Wire::Introduction(introduction)) => self.introduced(from, &introduction, &current),
-            Ok(Wire::Ordering { epoch, .. }) if epoch != current.epoch() => {
-                self.elsewhere(from, epoch, &current);
+    fn on_direct_message(&mut self, from: PeerName, data: &[u8]) {
+        let current = self.shared_epoch.current();
+        match codec::decode::<DirectMessage, WIRE_LIMIT>(data) {
+            Ok(DirectMessage::Introduction(introduction)) => {
+                self.on_introduction(from, &introduction, &current)
             }
-            Ok(Wire::Ordering { message, .. }) if message.as_certified().is_some() => {
-                self.certified(from, message, &current);
+            Ok(DirectMessage::Ordering { epoch, .. }) if epoch != current.epoch() => {
+                self.on_other_epoch(from, epoch, &current);
             }
-            Ok(Wire::Ordering { message, .. }) => {
+            Ok(DirectMessage::Ordering { message, .. }) if message.as_certified().is_some() => {
+                self.on_certificate(from, message, &current);
+            }
+            Ok(DirectMessage::Ordering { message, .. }) => {
                 // Messages that arrive before the introduction are dropped. The sender repeats them.
                 let Some(member) = current.members.member(from) else { return };
                 note_height(&self.heights, &current, from, &message);
-                if let Err(fault) = check_and_hand_on(&current, member.peer(), message) {
-                    blame(&self.network, from, &fault);
+                if let Err(fault) = check_and_forward(&current, member.peer(), message) {
+                    penalise(&self.network, from, &fault);
                 }
             }
-            Ok(Wire::Where { epoch, height }) => self.located(from, epoch, height, &current),
-            Ok(Wire::Waiting(_)) if self.network.is_sync_only(from) => {}
-            Ok(Wire::Waiting(batch)) => self.transactions.pushed(from, batch),
-            Ok(Wire::Claims(claims)) => current.members.claimed(from, claims),
-            Ok(Wire::Urge(transaction)) => {
+            Ok(DirectMessage::Where { epoch, height }) => self.on_position(from, epoch, height, &current),
+            Ok(DirectMessage::Waiting(_)) if self.network.is_sync_only(from) => {}
+            Ok(DirectMessage::Waiting(batch)) => self.transactions.pushed(from, batch),
+            Ok(DirectMessage::Claims(claims)) => current.members.record_claims(from, claims),
+            Ok(DirectMessage::Urge(transaction)) => {
                 if let Some(member) = current.members.may_urge(from, Instant::now()) {
                     self.transactions.urged(from, member.0, &transaction);
                 }
@@ -294,11 +300,11 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
 
     /// Handles a received certificate. Certificates are self-authenticating, so they are accepted from any
     /// peer.
-    fn certified(&self, from: PeerName, message: Message, current: &Current) {
+    fn on_certificate(&self, from: PeerName, message: Message, current: &EpochState) {
         let Some(certificate) = message.as_certified() else { return };
         let height = certificate.statement.height;
         if self.heights.height(from).is_none_or(|told| told < height) {
-            self.heights.told_height(from, height);
+            self.heights.record_height(from, height);
         }
         // Ignore stored certificates of later epochs: a node that has lost its blocks passes through all
         // epochs again.
@@ -307,29 +313,29 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
         if is_known {
             return;
         }
-        let peer = current.members.member(from).map_or(STRANGER, MemberIndex::peer);
-        if let Err(fault) = check_and_hand_on(current, peer, message) {
-            blame(&self.network, from, &fault);
+        let peer = current.members.member(from).map_or(NON_MEMBER, MemberIndex::peer);
+        if let Err(fault) = check_and_forward(current, peer, message) {
+            penalise(&self.network, from, &fault);
         }
     }
 
-    fn introduced(&mut self, from: PeerName, introduction: &Introduction, current: &Current) {
+    fn on_introduction(&mut self, from: PeerName, introduction: &Introduction, current: &EpochState) {
         if introduction.epoch != current.epoch() {
-            return self.elsewhere(from, introduction.epoch, current);
+            return self.on_other_epoch(from, introduction.epoch, current);
         }
-        match current.members.introduced(from, introduction) {
+        match current.members.register_introduction(from, introduction) {
             Ok(Some(member)) => {
                 tracing::info!(peer = %from, %member, "a member introduced itself");
-                current.hand_on(Input::Connected(member.peer()));
+                current.send_to_consensus(Input::Connected(member.peer()));
                 // The peer may have reached this epoch only after it got our introduction.
                 self.introduce_to(from);
             }
             Ok(None) => {}
-            Err(Refused::Forged) => {
+            Err(IntroductionError::Forged) => {
                 tracing::warn!(peer = %from, "this peer claims to be a member, but its signature is wrong");
                 self.network.demote(from, Demerit::Invalid);
             }
-            Err(Refused::Twin) => {
+            Err(IntroductionError::Twin) => {
                 tracing::error!(peer = %from, "TWO PEERS CLAIM TO BE ONE MEMBER: its validator key is in two \
                                                places");
             }
@@ -337,52 +343,52 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
     }
 
     /// Handles a message from a peer in a different epoch, by helping whichever node is behind to catch up.
-    fn elsewhere(&mut self, from: PeerName, epoch: Epoch, current: &Current) {
+    fn on_other_epoch(&mut self, from: PeerName, epoch: Epoch, current: &EpochState) {
         if epoch < current.epoch() {
-            self.lead_on(from, epoch);
-        } else if self.may_show(from, epoch) {
+            self.send_epoch_end(from, epoch);
+        } else if self.take_catch_up_permit(from, epoch) {
             let height = self.epochs.tip();
-            send(&self.network, from, Class::Vote, &Wire::Where { epoch: current.epoch(), height });
+            send(&self.network, from, Class::Vote, &DirectMessage::Where { epoch: current.epoch(), height });
         }
     }
 
-    fn located(&mut self, from: PeerName, epoch: Epoch, height: Height, current: &Current) {
-        self.heights.told_height(from, height);
+    fn on_position(&mut self, from: PeerName, epoch: Epoch, height: Height, current: &EpochState) {
+        self.heights.record_height(from, height);
         if epoch < current.epoch() {
-            return self.lead_on(from, epoch);
+            return self.send_epoch_end(from, epoch);
         }
         let newest = self
             .epochs
             .newest()
             .filter(|newest| epoch == current.epoch() && newest.statement.height > height);
-        if let Some(newest) = newest.filter(|_| self.may_show(from, epoch)) {
-            self.show(from, newest);
+        if let Some(newest) = newest.filter(|_| self.take_catch_up_permit(from, epoch)) {
+            self.send_certificate(from, newest);
         }
     }
 
     /// Helps a peer that is still in the earlier `epoch`, by sending it the certificate of that epoch's last
     /// block. Also sends this node's height, so that a peer that is far behind can choose to sync from a
     /// snapshot.
-    fn lead_on(&mut self, peer: PeerName, epoch: Epoch) {
-        if self.may_show(peer, epoch)
+    fn send_epoch_end(&mut self, peer: PeerName, epoch: Epoch) {
+        if self.take_catch_up_permit(peer, epoch)
             && let Some(end) = self.epochs.end_of(epoch)
         {
-            let current = self.now.current().epoch();
+            let current = self.shared_epoch.current().epoch();
             let height = self.epochs.tip();
-            send(&self.network, peer, Class::Vote, &Wire::Where { epoch: current, height });
-            self.show(peer, end);
+            send(&self.network, peer, Class::Vote, &DirectMessage::Where { epoch: current, height });
+            self.send_certificate(peer, end);
         }
     }
 
     /// Rate-limits the certificates sent to a peer: one is allowed immediately for each epoch that the peer
     /// reaches, and then a few per second.
-    fn may_show(&mut self, peer: PeerName, epoch: Epoch) -> bool {
+    fn take_catch_up_permit(&mut self, peer: PeerName, epoch: Epoch) -> bool {
         let now = Instant::now();
-        let last = self.shown.get(&peer);
+        let last = self.catch_up_sent_at.get(&peer);
         let is_soon =
-            last.is_some_and(|(shown, at)| *shown >= epoch && now.duration_since(*at) < SHOWING_PAUSE);
+            last.is_some_and(|(shown, at)| *shown >= epoch && now.duration_since(*at) < CATCH_UP_INTERVAL);
         if !is_soon {
-            self.shown.insert(peer, (epoch, now));
+            self.catch_up_sent_at.insert(peer, (epoch, now));
         }
         !is_soon
     }
@@ -392,12 +398,15 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
 /// queues it for the consensus thread, without blocking. Returns `None` if the message is not eligible, is
 /// invalid, or finds the queue full. The message then takes the normal path through the `wire` thread, which
 /// can wait or penalise the sender.
-fn take_vote(now: &Now, heights: &PeerTable, from: PeerName, data: &[u8]) -> Option<()> {
-    let current = now.current();
-    let data = Some(data).filter(|data| data.len() <= SHORT)?;
+fn try_fast_path(shared_epoch: &SharedEpoch, heights: &PeerTable, from: PeerName, data: &[u8]) -> Option<()> {
+    let current = shared_epoch.current();
+    let data = Some(data).filter(|data| data.len() <= FAST_PATH_BYTES)?;
     // A different limit would compile the decoders of all protocols a second time.
-    let Ok(Wire::Ordering { epoch, message }) = codec::decode::<Wire, WIRE_LIMIT>(data) else { return None };
-    let is_heavy = message.has_body() && data.len() > SHORT_WITH_BODY;
+    let Ok(DirectMessage::Ordering { epoch, message }) = codec::decode::<DirectMessage, WIRE_LIMIT>(data)
+    else {
+        return None;
+    };
+    let is_heavy = message.has_body() && data.len() > FAST_PATH_PROPOSAL_BYTES;
     if epoch != current.epoch() || message.as_certified().is_some() || is_heavy {
         return None;
     }
@@ -411,51 +420,51 @@ fn take_vote(now: &Now, heights: &PeerTable, from: PeerName, data: &[u8]) -> Opt
 }
 
 /// Records the height that a member has executed, if the message contains it.
-fn note_height(heights: &PeerTable, current: &Current, from: PeerName, message: &Message) {
+fn note_height(heights: &PeerTable, current: &EpochState, from: PeerName, message: &Message) {
     if let Some(executed) = message.executed() {
         let base = current.committee().record().base.0;
-        heights.told_height(from, Height(base.saturating_add(executed.0)));
+        heights.record_height(from, Height(base.saturating_add(executed.0)));
     }
 }
 
-fn check_and_hand_on(current: &Current, from: Peer, message: Message) -> Result<(), Fault> {
+fn check_and_forward(current: &EpochState, from: Peer, message: Message) -> Result<(), Fault> {
     if !Agreement::awaits(&current.config, &message) {
         return Ok(());
     }
     let message = Agreement::check(&current.config, from, message)?;
-    current.hand_on(Input::Message { from, message });
+    current.send_to_consensus(Input::Message { from, message });
     Ok(())
 }
 
 /// Encodes the consensus protocol's outgoing messages and sends them to peers.
 #[derive(Clone)]
-pub(in crate::driver) struct Writer {
+pub(in crate::driver) struct CommitteeSender {
     pub(in crate::driver) network: Network,
     /// The current epoch and its members' peer IDs.
-    pub(in crate::driver) now: Now,
+    pub(in crate::driver) shared_epoch: SharedEpoch,
 }
 
-impl Writer {
+impl CommitteeSender {
     /// Sends a consensus message to one member. The message is dropped if the member is not connected or its
     /// queue is full.
     pub(in crate::driver) fn send(&self, to: Peer, message: Message) {
-        let current = self.now.current();
+        let current = self.shared_epoch.current();
         let member = u8::try_from(to.0).ok().map(MemberIndex);
         if let Some(peer) = member.and_then(|member| current.members.peer(member)) {
-            self.post(&[peer], current.epoch(), message);
+            self.send_to_peers(&[peer], current.epoch(), message);
         }
     }
 
     /// Sends a consensus message to all other connected members.
     pub(in crate::driver) fn broadcast(&self, message: Message) {
-        let current = self.now.current();
-        self.post(&current.members.peers(), current.epoch(), message);
+        let current = self.shared_epoch.current();
+        self.send_to_peers(&current.members.peers(), current.epoch(), message);
     }
 
-    fn post(&self, peers: &[PeerName], epoch: Epoch, message: Message) {
+    fn send_to_peers(&self, peers: &[PeerName], epoch: Epoch, message: Message) {
         let is_new = message.is_complaint();
         let class = class(&message);
-        let bytes = Bytes::from(codec::encode(&Wire::Ordering { epoch, message }));
+        let bytes = Bytes::from(codec::encode(&DirectMessage::Ordering { epoch, message }));
         for peer in peers {
             match is_new {
                 true => self.network.send_new(*peer, bytes.clone()),
@@ -465,9 +474,9 @@ impl Writer {
     }
 
     /// Reports this validator's leader timeout, disk latency and connection count to the other validators.
-    pub(super) fn claim(&self, claims: Claims) {
-        let bytes = Bytes::from(codec::encode(&Wire::Claims(claims)));
-        for peer in self.now.current().members.peers() {
+    pub(super) fn broadcast_claims(&self, claims: MemberClaims) {
+        let bytes = Bytes::from(codec::encode(&DirectMessage::Claims(claims)));
+        for peer in self.shared_epoch.current().members.peers() {
             self.network.send_new(peer, bytes.clone());
         }
     }
@@ -475,45 +484,55 @@ impl Writer {
     /// Asks the leader to prioritise a transaction. A leader with an older release only adds the transaction
     /// to its mempool.
     pub(super) fn urge(&self, leader: MemberIndex, transaction: Bytes) {
-        let Some(peer) = self.now.current().members.peer(leader) else { return };
-        if !self.network.send_new(peer, codec::encode(&Wire::Urge(transaction.clone())).into()) {
-            self.network.send(peer, Class::Transaction, waiting_message(vec![transaction]));
+        let Some(peer) = self.shared_epoch.current().members.peer(leader) else { return };
+        if !self.network.send_new(peer, codec::encode(&DirectMessage::Urge(transaction.clone())).into()) {
+            self.network.send(peer, Class::Transaction, encode_transaction_batch(vec![transaction]));
         }
     }
 
     /// Sends a new certificate to the connected followers, so that they fetch the certified blocks.
-    pub(super) fn tell_followers(&self, certificate: &Certificate) {
-        let current = self.now.current();
+    pub(super) fn send_to_followers(&self, certificate: &Certificate) {
+        let current = self.shared_epoch.current();
         let epoch = certificate.statement.position.epoch;
         let followers = self.network.peers().into_iter().map(|peer| peer.name);
         for peer in followers.filter(|peer| current.members.member(*peer).is_none()) {
             let ordering = &current.committee().record().ordering;
             let message = Message::certified(ordering, certificate.clone());
-            send(&self.network, peer, Class::Vote, &Wire::Ordering { epoch, message });
+            send(&self.network, peer, Class::Vote, &DirectMessage::Ordering { epoch, message });
         }
     }
 
     /// Announces this node's epoch, height and proof of membership to every peer.
-    pub(super) fn say_where(&self, height: Height) {
-        let current = self.now.current();
+    pub(super) fn announce_position(&self, height: Height) {
+        let current = self.shared_epoch.current();
         let signer = current.config.signer();
         let introduction =
             signer.map(|signer| Introduction::new(current.committee(), signer, self.network.name()));
         for peer in self.network.peers() {
             if let Some(introduction) = &introduction {
-                send(&self.network, peer.name, Class::Vote, &Wire::Introduction(introduction.clone()));
+                send(
+                    &self.network,
+                    peer.name,
+                    Class::Vote,
+                    &DirectMessage::Introduction(introduction.clone()),
+                );
             }
-            send(&self.network, peer.name, Class::Vote, &Wire::Where { epoch: current.epoch(), height });
+            send(
+                &self.network,
+                peer.name,
+                Class::Vote,
+                &DirectMessage::Where { epoch: current.epoch(), height },
+            );
         }
     }
 
     /// Periodically announces this node's epoch and height (GEN-8). Without the repetition, a message that is
     /// lost or arrives during an epoch change could leave a node behind.
-    pub(in crate::driver) async fn keep_saying(self, chain: Arc<Chain>, stop: Stop) {
-        let mut ticks = tokio::time::interval(SAYING_PAUSE);
+    pub(in crate::driver) async fn announce_periodically(self, chain: Arc<SharedChain>, stop: StopHandle) {
+        let mut ticks = tokio::time::interval(ANNOUNCE_INTERVAL);
         while !stop.is_stopping() {
             tokio::select! {
-                _ = ticks.tick() => self.say_where(chain.reader().head().height()),
+                _ = ticks.tick() => self.announce_position(chain.reader().head().height()),
                 _ = stop.stopped() => return,
             }
         }
@@ -522,30 +541,33 @@ impl Writer {
     /// Penalises a committee member for a protocol violation, by lowering the peer score of its node.
     pub(in crate::driver) fn accuse(&self, member: Peer, fault: &Fault) {
         let member = u8::try_from(member.0).ok().map(MemberIndex);
-        if let Some(peer) = member.and_then(|member| self.now.current().members.peer(member)) {
-            blame(&self.network, peer, fault);
+        if let Some(peer) = member.and_then(|member| self.shared_epoch.current().members.peer(member)) {
+            penalise(&self.network, peer, fault);
         }
     }
 }
 
 /// Encodes a batch of pending transactions as a direct message.
-pub(in crate::driver) fn waiting_message(batch: Vec<Bytes>) -> Bytes {
-    codec::encode(&Wire::Waiting(batch)).into()
+pub(in crate::driver) fn encode_transaction_batch(batch: Vec<Bytes>) -> Bytes {
+    codec::encode(&DirectMessage::Waiting(batch)).into()
 }
 
 /// Encodes a status announcement that prompts a peer in a later epoch to send the certificate that ended
 /// `epoch`.
 pub(in crate::driver) fn query_for_end(epoch: Epoch, height: Height) -> Vec<u8> {
-    codec::encode(&Wire::Where { epoch, height })
+    codec::encode(&DirectMessage::Where { epoch, height })
 }
 
 pub(in crate::driver) fn certificate_in(data: &[u8]) -> Option<Certificate> {
-    let Ok(Wire::Ordering { message, .. }) = codec::decode::<Wire, WIRE_LIMIT>(data) else { return None };
+    let Ok(DirectMessage::Ordering { message, .. }) = codec::decode::<DirectMessage, WIRE_LIMIT>(data) else {
+        return None;
+    };
     message.as_certified().cloned()
 }
 
-fn send(network: &Network, to: PeerName, class: Class, message: &Wire) {
-    let send = if matches!(message, Wire::Where { .. }) { Network::send_to_any } else { Network::send };
+fn send(network: &Network, to: PeerName, class: Class, message: &DirectMessage) {
+    let send =
+        if matches!(message, DirectMessage::Where { .. }) { Network::send_to_any } else { Network::send };
     send(network, to, class, Bytes::from(codec::encode(message)));
 }
 
@@ -553,7 +575,7 @@ fn class(message: &Message) -> Class {
     if message.has_body() { Class::Block } else { Class::Vote }
 }
 
-fn blame(network: &Network, peer: PeerName, fault: &Fault) {
+fn penalise(network: &Network, peer: PeerName, fault: &Fault) {
     tracing::warn!(%peer, %fault, "member misbehaved");
     network.demote(peer, Demerit::Invalid);
 }

@@ -2,7 +2,7 @@
 //! timeout is calculated (GEN-14).
 //!
 //! Round-trip times come from the short requests that nodes exchange anyway. Members report to each other
-//! what cannot be measured remotely ([`Claims`]). A Byzantine member's reports have little effect, because
+//! what cannot be measured remotely ([`MemberClaims`]). A Byzantine member's reports have little effect, because
 //! only the fastest quorum counts. From the same list of connected members, a non-voting node chooses the member
 //! that proposes for it.
 
@@ -13,12 +13,12 @@ use synod_consensus_core::Input;
 use synod_consensus_core::committee::{Measurements, Outcome, Reach};
 use synod_types::genesis::Ordering;
 
-use super::Writer;
-use crate::driver::committee::epoch::Current;
-use crate::driver::committee::members::Claims;
+use super::CommitteeSender;
+use crate::driver::committee::epoch::EpochState;
+use crate::driver::committee::members::MemberClaims;
 use crate::driver::committee::seat::vote_journal::SyncTimes;
-use crate::driver::intake::{DemandReport, Route};
-use crate::driver::stop::Stop;
+use crate::driver::intake::{DemandReport, ProposerRoute};
+use crate::driver::stop::StopHandle;
 use crate::network::{LinkInfo, PeerName};
 
 /// The interval at which new latency measurements are passed to the consensus protocol.
@@ -28,13 +28,13 @@ const TICKS_BETWEEN_CLAIMS: u64 = 4;
 
 /// The task that periodically reports network and disk latencies to the consensus protocol.
 pub(in crate::driver) struct RoundTripProbe {
-    pub(in crate::driver) writer: Writer,
+    pub(in crate::driver) writer: CommitteeSender,
     pub(in crate::driver) syncs: SyncTimes,
     /// This member's minimum leader timeout, in milliseconds.
     pub(in crate::driver) timeout_ms: u64,
     pub(in crate::driver) demand: Arc<DemandReport>,
-    pub(in crate::driver) route: Arc<Route>,
-    pub(in crate::driver) stop: Stop,
+    pub(in crate::driver) route: Arc<ProposerRoute>,
+    pub(in crate::driver) stop: StopHandle,
 }
 
 impl RoundTripProbe {
@@ -50,16 +50,21 @@ impl RoundTripProbe {
     }
 
     fn measure(&self, tells_members: bool) {
-        let current = self.writer.now.current();
+        let current = self.writer.shared_epoch.current();
         let links = self.writer.network.links();
         let members: Vec<Reach> = links.iter().filter_map(|link| reach(&current, link)).collect();
         let sync_ms = self.syncs.usual_ms();
         let reaches = members.len() as u64 + 1;
         if tells_members && current.config.me().is_some() {
             let has_others = links.iter().filter(|link| link.connected).count() > members.len();
-            self.writer.claim(Claims { timeout_ms: self.timeout_ms, sync_ms, reaches, has_others });
+            self.writer.broadcast_claims(MemberClaims {
+                timeout_ms: self.timeout_ms,
+                sync_ms,
+                reaches,
+                has_others,
+            });
         }
-        self.demand.measured(members.iter().map(|reach| reach.round_trip_ms).max().unwrap_or(0));
+        self.demand.set_round_trip(members.iter().map(|reach| reach.round_trip_ms).max().unwrap_or(0));
         self.route.set_delegate(delegate(&current, &members));
         // A full queue loses one measurement, and the next one follows soon.
         let _ = current.ordering.try_send(Input::Done(Outcome::Measured(Measurements { sync_ms, members })));
@@ -68,7 +73,7 @@ impl RoundTripProbe {
 
 /// Returns the member that proposes a non-voting node's transactions under a protocol in which every member
 /// proposes. All such nodes prefer the same member, so that their transactions do not collide.
-fn delegate(current: &Current, connected: &[Reach]) -> Option<PeerName> {
+fn delegate(current: &EpochState, connected: &[Reach]) -> Option<PeerName> {
     let ordering = &current.committee().record().ordering;
     let all_propose = [Ordering::FastPaxos, Ordering::EPaxos].iter().any(|one| one.name() == ordering);
     if !all_propose || current.config.me().is_some() {
@@ -79,7 +84,7 @@ fn delegate(current: &Current, connected: &[Reach]) -> Option<PeerName> {
 
 /// Returns the latency and status of the member at the other end of a link, or `None` if the peer is not a
 /// connected member.
-fn reach(current: &Current, link: &LinkInfo) -> Option<Reach> {
+fn reach(current: &EpochState, link: &LinkInfo) -> Option<Reach> {
     let member = current.members.member(link.name).filter(|_| link.connected)?;
     let reach = Reach { is_old: link.is_old, ..Reach::new(member, link.health.recent_ms.into()) };
     Some(current.members.claims(link.name).map_or(reach, |claims| Reach {

@@ -21,7 +21,7 @@ use crate::driver::committee::seat::files::NETWORK_NOTE;
 use crate::driver::committee::seat::imported::{ChainEnd, LatestSignatures};
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::driver::committee::seat::vote_journal::VOTES;
-use crate::driver::committee::seat::{Offer, Opened, OwnSeat};
+use crate::driver::committee::seat::{OpenedSeat, OwnSeat, SeatOffer};
 use crate::driver::error::NodeError;
 use crate::driver::ordering::RecordJournal;
 use crate::identity::{self, KeyPaths, VALIDATOR_KEY_FILE};
@@ -37,7 +37,7 @@ pub(crate) struct Machine {
 
 struct Node {
     seat: OwnSeat,
-    opened: Opened,
+    opened: OpenedSeat,
 }
 
 pub(super) struct Backup {
@@ -115,7 +115,7 @@ impl Machine {
     }
 
     pub(crate) fn key(&self) -> Option<PublicKey> {
-        self.keys().all().first().map(SecretKey::public)
+        self.keys().advertised().first().map(SecretKey::public)
     }
 
     pub(super) fn reached(&self) -> (Epoch, Height) {
@@ -170,7 +170,7 @@ impl Machine {
     /// Processes the block at `height`. A voting node writes a record to its journal and attests the block.
     pub(crate) fn vote(&mut self, committee: &Committee, height: Height) -> Option<Certificate> {
         self.reached.1 = height;
-        let Node { seat, opened: Opened { journal, records, signer, .. } } = self.node.as_mut()?;
+        let Node { seat, opened: OpenedSeat { journal, records, signer, .. } } = self.node.as_mut()?;
         let attestation = attestation(committee, signer.as_ref()?, height);
         seat.will_attest(committee.epoch(), height);
         records.push(Record::Pbft(pbft::Record::Stable(attestation.clone())));
@@ -211,7 +211,7 @@ impl Machine {
             signatures.record(committee_of(certificate.statement.position.epoch), certificate);
         }
         let (epoch, height) = self.reached;
-        signatures.judge(
+        signatures.retire_journal_if_outdated(
             self.folder(),
             &ChainEnd { committee: committee_of(epoch).clone(), height, time: UnixMillis(0) },
         )?;
@@ -243,7 +243,7 @@ impl Machine {
         note_next_key(self.folder(), &key)?;
         may_write()?;
         identity::write_plain(&KeyPaths::of_folder(self.folder()).new_replacement(), &seed)?;
-        self.node.iter().for_each(|node| node.seat.0.keys.read_next());
+        self.node.iter().for_each(|node| node.seat.0.keys.reload_replacements());
         Ok(key)
     }
 
@@ -259,15 +259,15 @@ impl Machine {
     pub(crate) fn start(&mut self, committee: &Committee, shown: &[Certificate]) -> Result<(), NodeError> {
         self.stop();
         let seat = OwnSeat::new(self.folder().to_owned(), false, self.keys());
-        let opened = seat.enter(committee)?;
-        seat.begin_inquiry(opened.found.map(|_| self.reached.1));
+        let opened = seat.enter_epoch(committee)?;
+        seat.begin_inquiry(opened.previous_header.map(|_| self.reached.1));
         self.node = Some(Node { seat: seat.clone(), opened });
         self.hear(committee, shown).map(|()| seat.end_inquiry())
     }
 
     pub(crate) fn hear(&mut self, committee: &Committee, shown: &[Certificate]) -> Result<(), NodeError> {
         let node = self.node.take().unwrap();
-        let starts_again = node.seat.hear(shown, committee.genesis())?;
+        let starts_again = node.seat.detect_outdated_journal(shown, committee.genesis())?;
         self.node = Some(node);
         if starts_again { self.start(committee, shown) } else { Ok(()) }
     }
@@ -276,7 +276,7 @@ impl Machine {
     pub(crate) fn enter(&mut self, committee: &Committee) -> Result<(), NodeError> {
         let seat = self.node.take().unwrap().seat;
         self.reached = (committee.epoch(), committee.record().base);
-        self.node = Some(Node { opened: seat.enter(committee)?, seat });
+        self.node = Some(Node { opened: seat.enter_epoch(committee)?, seat });
         Ok(())
     }
 
@@ -284,7 +284,7 @@ impl Machine {
     /// `key`, or `None` if it could not.
     pub(crate) fn offer(&self, key: &PublicKey) -> Option<u32> {
         self.node.as_ref()?.seat.offers().into_iter().find_map(|(own, offer)| match offer {
-            Offer::Incarnation(incarnation) if own.public() == *key => Some(incarnation),
+            SeatOffer::Incarnation(incarnation) if own.public() == *key => Some(incarnation),
             _ => None,
         })
     }

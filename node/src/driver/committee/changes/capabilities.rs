@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 use synod_types::Genesis;
 use synod_types::rules::{Amendment, NodeId, Settings};
 
-use crate::driver::committee::epoch::Now;
-use crate::driver::committee::queries::{Query, ask};
+use crate::driver::committee::epoch::SharedEpoch;
+use crate::driver::committee::queries::{MembershipRequest, ask};
 use crate::network::{Network, PeerInfo, PeerName, RequestError};
 use crate::rpc::types::FollowerView;
 
@@ -18,14 +18,14 @@ const LISTED: usize = 256;
 /// validator's release supports and the non-voting nodes (followers) connected to it, and says whether its
 /// RPC requires access tokens.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(in crate::driver::committee) struct Seen {
+pub(in crate::driver::committee) struct CapabilityReport {
     /// The names of the chain rule changes that the member's release supports.
     pub(in crate::driver) rules: Vec<String>,
     pub(in crate::driver) followers: Vec<FollowerView>,
     pub(super) has_tokens: bool,
 }
 
-impl Seen {
+impl CapabilityReport {
     /// Truncates the report's lists to their maximum length.
     pub(in crate::driver) fn bounded(mut self) -> Self {
         self.rules.truncate(LISTED);
@@ -36,20 +36,25 @@ impl Seen {
 
 /// Builds this node's report of its supported chain rules and connected followers.
 #[derive(Clone)]
-pub(in crate::driver) struct Outlook {
-    now: Now,
+pub(in crate::driver) struct CapabilityReporter {
+    shared_epoch: SharedEpoch,
     network: Network,
     rules: Vec<String>,
     has_tokens: bool,
 }
 
-impl Outlook {
-    pub(in crate::driver) fn new(genesis: &Genesis, now: Now, network: Network, has_tokens: bool) -> Self {
-        Self { now, network, rules: Amendment::known_names(&Settings::of(genesis)), has_tokens }
+impl CapabilityReporter {
+    pub(in crate::driver) fn new(
+        genesis: &Genesis,
+        shared_epoch: SharedEpoch,
+        network: Network,
+        has_tokens: bool,
+    ) -> Self {
+        Self { shared_epoch, network, rules: Amendment::known_names(&Settings::of(genesis)), has_tokens }
     }
 
-    pub(super) fn seen(&self) -> Seen {
-        let current = self.now.current();
+    pub(super) fn report(&self) -> CapabilityReport {
+        let current = self.shared_epoch.current();
         let links = self.network.links();
         let is_member = |peer: &PeerInfo| {
             let record = current.committee().record();
@@ -62,12 +67,19 @@ impl Outlook {
                 ip: peer.address.ip().to_string(),
                 is_old: links.iter().any(|link| link.name == peer.name && link.is_old),
             });
-        Seen { rules: self.rules.clone(), followers: followers.collect(), has_tokens: self.has_tokens }
-            .bounded()
+        CapabilityReport {
+            rules: self.rules.clone(),
+            followers: followers.collect(),
+            has_tokens: self.has_tokens,
+        }
+        .bounded()
     }
 }
 
 /// Requests a member's report of its supported chain rules and connected followers.
-pub(super) async fn ask_outlook(network: &Network, peer: PeerName) -> Result<Seen, RequestError> {
-    ask(network, peer, Query::Outlook).await.map(Seen::bounded)
+pub(super) async fn request_capabilities(
+    network: &Network,
+    peer: PeerName,
+) -> Result<CapabilityReport, RequestError> {
+    ask(network, peer, MembershipRequest::Outlook).await.map(CapabilityReport::bounded)
 }

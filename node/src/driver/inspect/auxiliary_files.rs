@@ -54,9 +54,9 @@ fn check_once(folder: &Path, genesis: &Genesis, lowest: Option<Height>) -> Resul
         ("node.toml", settings.err().map(|error| error.to_string())),
         (FLOOR, (floor.is_none() && folder.join(FLOOR).exists()).then(|| "its checksum is wrong".to_owned())),
         (VALIDATOR_KEY_FILE, key_error.map(|error| error.to_string())),
-        ("votes/", votes(folder)),
-        (HEADERS, if genesis.ordering.has_committee() { None } else { removed_headers(folder) }),
-        ("index/accounts/", accounts(&folder.join(INDEX).join("accounts"), hash)?),
+        ("votes/", check_vote_journal(folder)),
+        (HEADERS, if genesis.ordering.has_committee() { None } else { check_pruned_headers(folder) }),
+        ("index/accounts/", check_account_database(&folder.join(INDEX).join("accounts"), hash)?),
     ];
     let faults = faults.into_iter().filter_map(|(file, problem)| Some(Damage::of(file, problem?)));
     let floor = floor.zip(lowest).map(|(floor, lowest)| floor.at_least(lowest));
@@ -66,7 +66,7 @@ fn check_once(folder: &Path, genesis: &Genesis, lowest: Option<Height>) -> Resul
         .collect())
 }
 
-fn votes(folder: &Path) -> Option<String> {
+fn check_vote_journal(folder: &Path) -> Option<String> {
     match ReadOnlyLog::open(disk(folder, VOTES).ok()?, LogOptions::votes(SALT), &mut |_, _| {}) {
         Ok(log) => (log.damaged() > 0 || log.ends_early()).then(|| "some of its frames are lost".to_owned()),
         Err(LogError::Missing { .. }) => None,
@@ -74,7 +74,7 @@ fn votes(folder: &Path) -> Option<String> {
     }
 }
 
-fn removed_headers(folder: &Path) -> Option<String> {
+fn check_pruned_headers(folder: &Path) -> Option<String> {
     let options = LogOptions::blocks(SALT);
     let sealed = open_sealed(disk(folder, BLOCKS).ok()?, options, true).ok()?;
     let blocks: ReadOnlyBlocks<RealDisk> =
@@ -83,13 +83,13 @@ fn removed_headers(folder: &Path) -> Option<String> {
     let base = Tip { height: Height(first.0 - 1), hash: blocks.block_at(first).ok()?.parent };
     let (found, stored) =
         headers::read(folder, base, |height| header_of(&blocks.sealed_head(height).ok()?).ok());
-    let is_whole = headers::reach(&found, base) && (stored == found.len() || !folder.join(HEADERS).exists());
+    let is_whole = headers::end_at(&found, base) && (stored == found.len() || !folder.join(HEADERS).exists());
     (!is_whole).then(|| "the headers of some pruned blocks cannot be read".to_owned())
 }
 
 /// Checks the account database. sled has no read-only mode, so the check runs on a copy in the system's
 /// temporary directory.
-fn accounts(accounts: &Path, genesis: B256) -> Result<Option<String>, NodeError> {
+fn check_account_database(accounts: &Path, genesis: B256) -> Result<Option<String>, NodeError> {
     let Ok(files) = fs::read_dir(accounts) else { return Ok(None) };
     let copy = std::env::temp_dir().join(format!("synod-check-{}", u128::from_be_bytes(random()?)));
     let changed = || fs::metadata(accounts.join("db")).and_then(|file| file.modified()).ok();

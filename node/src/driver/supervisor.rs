@@ -10,39 +10,39 @@ use std::time::Duration;
 use tokio::task::AbortHandle;
 
 use super::error::panic_message;
-use super::stop::Stop;
+use super::stop::StopHandle;
 
 /// The interval between liveness checks of the supervised threads.
-const PAUSE: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A supervisor for the threads and tasks that the node cannot run without.
 #[derive(Default)]
-pub(super) struct Guard {
+pub(super) struct Supervisor {
     threads: Vec<JoinHandle<()>>,
-    others: Vec<Other>,
+    components: Vec<SupervisedComponent>,
 }
 
 /// A supervised task or thread pool that is owned elsewhere, with a function that checks whether it is
 /// running.
-struct Other {
+struct SupervisedComponent {
     name: &'static str,
-    runs: Box<dyn Fn() -> bool + Send>,
+    is_running: Box<dyn Fn() -> bool + Send>,
 }
 
-impl Guard {
+impl Supervisor {
     /// Supervises threads that must run until the node stops.
-    pub(super) fn threads(&mut self, threads: impl IntoIterator<Item = JoinHandle<()>>) {
+    pub(super) fn add_threads(&mut self, threads: impl IntoIterator<Item = JoinHandle<()>>) {
         self.threads.extend(threads);
     }
 
     /// Supervises a tokio task that must run until the node stops.
-    pub(super) fn task(&mut self, name: &'static str, task: AbortHandle) {
-        self.other(name, move || !task.is_finished());
+    pub(super) fn add_task(&mut self, name: &'static str, task: AbortHandle) {
+        self.add_component(name, move || !task.is_finished());
     }
 
-    /// Supervises a component through `runs`, which returns whether the component is still running.
-    pub(super) fn other(&mut self, name: &'static str, runs: impl Fn() -> bool + Send + 'static) {
-        self.others.push(Other { name, runs: Box::new(runs) });
+    /// Supervises a component through `is_running`, which returns whether the component is still running.
+    pub(super) fn add_component(&mut self, name: &'static str, runs: impl Fn() -> bool + Send + 'static) {
+        self.components.push(SupervisedComponent { name, is_running: Box::new(runs) });
     }
 
     /// Starts the supervisor thread. It exits after all supervised threads, and returns a message for each
@@ -50,43 +50,43 @@ impl Guard {
     ///
     /// # Errors
     /// Fails if the thread cannot be spawned.
-    pub(super) fn start(self, stop: Stop) -> std::io::Result<JoinHandle<Vec<String>>> {
+    pub(super) fn start(self, stop: StopHandle) -> std::io::Result<JoinHandle<Vec<String>>> {
         std::thread::Builder::new().name("guard".to_owned()).spawn(move || self.run(&stop))
     }
 
-    fn run(mut self, stop: &Stop) -> Vec<String> {
+    fn run(mut self, stop: &StopHandle) -> Vec<String> {
         let mut panicked = Vec::new();
-        while stop.signal().recv_timeout(PAUSE).is_err_and(|error| error.is_timeout()) {
-            let Some(gone) = self.first_gone() else { continue };
+        while stop.signal().recv_timeout(CHECK_INTERVAL).is_err_and(|error| error.is_timeout()) {
+            let Some(exit) = self.first_exited() else { continue };
             // It is normal for a thread to end because the node stops, or after it reported a failure itself.
-            if gone.panicked || !stop.is_stopping() {
-                stop.fail(gone.sentence.clone());
-                panicked.push(gone.sentence);
+            if exit.panicked || !stop.is_stopping() {
+                stop.fail(exit.sentence.clone());
+                panicked.push(exit.sentence);
             }
         }
         // Drop these first, because a thread may be waiting for a resource that they hold.
-        drop(self.others);
-        let gone = self.threads.into_iter().map(Gone::join);
-        panicked.extend(gone.filter(|gone| gone.panicked).map(|gone| gone.sentence));
+        drop(self.components);
+        let exit = self.threads.into_iter().map(ExitReport::join);
+        panicked.extend(exit.filter(|exit| exit.panicked).map(|exit| exit.sentence));
         panicked
     }
 
-    fn first_gone(&mut self) -> Option<Gone> {
+    fn first_exited(&mut self) -> Option<ExitReport> {
         if let Some(at) = self.threads.iter().position(JoinHandle::is_finished) {
-            return Some(Gone::join(self.threads.swap_remove(at)));
+            return Some(ExitReport::join(self.threads.swap_remove(at)));
         }
-        let gone = self.others.iter().find(|other| !(other.runs)())?;
-        Some(Gone { sentence: format!("{} ended unexpectedly", gone.name), panicked: false })
+        let exit = self.components.iter().find(|component| !(component.is_running)())?;
+        Some(ExitReport { sentence: format!("{} ended unexpectedly", exit.name), panicked: false })
     }
 }
 
 /// A report on a thread or task that has exited.
-struct Gone {
+struct ExitReport {
     sentence: String,
     panicked: bool,
 }
 
-impl Gone {
+impl ExitReport {
     fn join(thread: JoinHandle<()>) -> Self {
         let name = thread.thread().name().unwrap_or_default().to_owned();
         match thread.join() {
@@ -112,53 +112,53 @@ mod tests {
         std::thread::Builder::new().name(name.to_owned()).spawn(run).unwrap()
     }
 
-    fn waits(stop: &Stop) -> impl FnOnce() + Send + 'static {
+    fn waits(stop: &StopHandle) -> impl FnOnce() + Send + 'static {
         let stop = stop.clone();
         move || assert!(stop.signal().recv().is_err())
     }
 
     #[tokio::test]
     async fn a_thread_that_panics_ends_the_node_with_its_name_and_reason() {
-        let stop = Stop::new();
-        let mut guard = Guard::default();
-        guard.threads([
+        let stop = StopHandle::new();
+        let mut supervisor = Supervisor::default();
+        supervisor.add_threads([
             thread("whole", waits(&stop)),
             thread("ordering", || panic!("a slot without a payload")),
         ]);
-        let guard = guard.start(stop.clone()).unwrap();
+        let supervisor = supervisor.start(stop.clone()).unwrap();
         let Reason::Failed(reason) = stop.stopped().await else { panic!("not a failure") };
         assert!(reason.contains("ordering") && reason.contains("a slot without a payload"), "{reason}");
-        assert_eq!(guard.join().unwrap(), [reason], "the other thread ended with the node");
+        assert_eq!(supervisor.join().unwrap(), [reason], "the other thread ended with the node");
     }
 
     #[tokio::test]
     async fn so_does_a_thread_or_task_that_just_ends() {
-        let stop = Stop::new();
-        let mut guard = Guard::default();
-        guard.threads([thread("wire", || ())]);
-        guard.start(stop.clone()).unwrap();
+        let stop = StopHandle::new();
+        let mut supervisor = Supervisor::default();
+        supervisor.add_threads([thread("wire", || ())]);
+        supervisor.start(stop.clone()).unwrap();
         assert!(matches!(stop.stopped().await, Reason::Failed(reason) if reason.contains("wire")));
 
-        let stop = Stop::new();
-        let mut guard = Guard::default();
-        guard.task("the RPC server", tokio::spawn(async { panic!("on purpose") }).abort_handle());
-        guard.start(stop.clone()).unwrap();
+        let stop = StopHandle::new();
+        let mut supervisor = Supervisor::default();
+        supervisor.add_task("the RPC server", tokio::spawn(async { panic!("on purpose") }).abort_handle());
+        supervisor.start(stop.clone()).unwrap();
         assert!(matches!(stop.stopped().await, Reason::Failed(reason) if reason.contains("the RPC server")));
     }
 
     #[tokio::test]
     async fn what_panics_while_the_node_ends_is_told() {
-        let stop = Stop::new();
-        let mut guard = Guard::default();
+        let stop = StopHandle::new();
+        let mut supervisor = Supervisor::default();
         let waiting = waits(&stop);
         let panics = move || {
             waiting();
             panic!("the last group is not written");
         };
-        guard.threads([thread("whole", waits(&stop)), thread("execution", panics)]);
-        let guard = guard.start(stop.clone()).unwrap();
-        stop.ask();
-        let panicked = guard.join().unwrap();
+        supervisor.add_threads([thread("whole", waits(&stop)), thread("execution", panics)]);
+        let supervisor = supervisor.start(stop.clone()).unwrap();
+        stop.request();
+        let panicked = supervisor.join().unwrap();
         assert!(panicked.len() == 1 && panicked[0].contains("the last group"), "{panicked:?}");
         assert_eq!(stop.stopped().await, Reason::Asked);
     }

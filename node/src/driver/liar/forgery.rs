@@ -72,7 +72,7 @@ impl Forger<'_> {
 
 /// Falsifies the messages of one consensus protocol. The default methods use only the message types that all
 /// protocols share.
-pub(super) trait Lies: CommitteeMessage + Clone {
+pub(super) trait Falsifiable: CommitteeMessage + Clone {
     /// Returns a message that conflicts with this message, or `None` if there is no statement to contradict.
     fn contradicted(&self, forger: &Forger<'_>) -> Option<Self> {
         self.as_attestation().map(|known| Self::attestation(forger.attest_another(known)))
@@ -87,11 +87,14 @@ pub(super) trait Lies: CommitteeMessage + Clone {
     /// Returns a copy of the message with an invalid signature.
     fn forged(&self) -> Self {
         if let Some(known) = self.as_attestation() {
-            return Self::attestation(Attestation { signature: wrong(known.signature), ..*known });
+            return Self::attestation(Attestation {
+                signature: corrupt_signature(known.signature),
+                ..*known
+            });
         }
         match self.as_certified() {
             Some(known) => {
-                let signatures = all_wrong(&known.signatures);
+                let signatures = corrupt_signatures(&known.signatures);
                 Self::certified(Certificate { signatures, ..known.clone() })
             }
             None => self.clone(),
@@ -104,7 +107,7 @@ pub(super) trait Lies: CommitteeMessage + Clone {
     }
 }
 
-impl Lies for pbft::Message {
+impl Falsifiable for pbft::Message {
     fn contradicted(&self, forger: &Forger<'_>) -> Option<Self> {
         Some(match self {
             Self::PrePrepare { vote, body } => {
@@ -129,13 +132,13 @@ impl Lies for pbft::Message {
         let mut message = self.clone();
         match &mut message {
             Self::PrePrepare { vote, .. } | Self::Prepare(vote) | Self::Commit(vote) => {
-                vote.signature = wrong(vote.signature);
+                vote.signature = corrupt_signature(vote.signature);
             }
-            Self::Attestation(known) => known.signature = wrong(known.signature),
-            Self::ViewChange(change) => change.signature = wrong(change.signature),
-            Self::NewView(new_view) => new_view.signature = wrong(new_view.signature),
-            Self::Decided(decision) => decision.commits = all_wrong(&decision.commits),
-            Self::Certified(known) => known.signatures = all_wrong(&known.signatures),
+            Self::Attestation(known) => known.signature = corrupt_signature(known.signature),
+            Self::ViewChange(change) => change.signature = corrupt_signature(change.signature),
+            Self::NewView(new_view) => new_view.signature = corrupt_signature(new_view.signature),
+            Self::Decided(decision) => decision.commits = corrupt_signatures(&decision.commits),
+            Self::Certified(known) => known.signatures = corrupt_signatures(&known.signatures),
             Self::AskBody { .. } | Self::Body(_) | Self::Standing(_) | Self::Complaint(_) => {}
         }
         message
@@ -147,7 +150,7 @@ impl Lies for pbft::Message {
     }
 }
 
-impl Lies for bpcon::Message {
+impl Falsifiable for bpcon::Message {
     fn contradicted(&self, forger: &Forger<'_>) -> Option<Self> {
         Some(match self {
             Self::PrePrepare { vote, body } => {
@@ -172,14 +175,14 @@ impl Lies for bpcon::Message {
         let mut message = self.clone();
         match &mut message {
             Self::PrePrepare { vote, .. } | Self::Echo(vote) | Self::Accepted(vote) => {
-                vote.signature = wrong(vote.signature);
+                vote.signature = corrupt_signature(vote.signature);
             }
-            Self::Prepare(proof) => proof.echoes = all_wrong(&proof.echoes),
-            Self::Committed(decision) => decision.commits = all_wrong(&decision.commits),
-            Self::Attestation(known) => known.signature = wrong(known.signature),
-            Self::Promise(promise) => promise.signature = wrong(promise.signature),
-            Self::NewBallot(new_ballot) => new_ballot.signature = wrong(new_ballot.signature),
-            Self::Certified(known) => known.signatures = all_wrong(&known.signatures),
+            Self::Prepare(proof) => proof.echoes = corrupt_signatures(&proof.echoes),
+            Self::Committed(decision) => decision.commits = corrupt_signatures(&decision.commits),
+            Self::Attestation(known) => known.signature = corrupt_signature(known.signature),
+            Self::Promise(promise) => promise.signature = corrupt_signature(promise.signature),
+            Self::NewBallot(new_ballot) => new_ballot.signature = corrupt_signature(new_ballot.signature),
+            Self::Certified(known) => known.signatures = corrupt_signatures(&known.signatures),
             Self::AskBody { .. } | Self::Body(_) | Self::Standing(_) | Self::Complaint(_) => {}
         }
         message
@@ -195,7 +198,7 @@ impl Lies for bpcon::Message {
 
 /// Multi-Paxos does not tolerate Byzantine members, and its proposals and votes are unsigned. A leader can
 /// therefore break agreement just by sending different proposals to different members.
-impl Lies for paxos::Message {
+impl Falsifiable for paxos::Message {
     fn contradicted(&self, forger: &Forger<'_>) -> Option<Self> {
         match self {
             Self::Accept { vote, body: Some(body) } => {
@@ -208,9 +211,9 @@ impl Lies for paxos::Message {
     }
 }
 
-impl Lies for zab::Message {}
-impl Lies for fast_paxos::Message {}
-impl Lies for epaxos::Message {}
+impl Falsifiable for zab::Message {}
+impl Falsifiable for fast_paxos::Message {}
+impl Falsifiable for epaxos::Message {}
 
 /// Returns an equally valid payload with the same transactions and a different timestamp.
 fn another_payload(payload: &Payload) -> Option<Payload> {
@@ -223,13 +226,13 @@ fn another_digest(digest: Option<B256>) -> B256 {
     digest.unwrap_or_default() ^ B256::with_last_byte(1)
 }
 
-fn wrong(signature: Signature) -> Signature {
+fn corrupt_signature(signature: Signature) -> Signature {
     let mut bytes = signature.0;
     bytes[0] ^= 1;
     Signature(bytes)
 }
 
-fn all_wrong(signatures: &Signatures) -> Signatures {
+fn corrupt_signatures(signatures: &Signatures) -> Signatures {
     let (signers, list) = signatures.parts();
-    Signatures::from_parts(signers, list.iter().copied().map(wrong).collect())
+    Signatures::from_parts(signers, list.iter().copied().map(corrupt_signature).collect())
 }
