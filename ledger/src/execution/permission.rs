@@ -55,10 +55,11 @@ pub fn check<S: StateRead + ?Sized>(
     let sender = transaction.sender();
     let body = transaction.body();
     let is_valid_change = || {
-        let current = committee::record_in_force(rules, state).filter(|_| committee::is_change(rules, &body));
-        let Some((current, signed)) = current.zip(SignedChange::from_bytes(body.data).ok()) else {
+        let Some(current) = committee::record_in_force(rules, state) else { return false };
+        if !committee::is_change(rules, &body) {
             return false;
-        };
+        }
+        let Ok(signed) = SignedChange::from_bytes(body.data) else { return false };
         // Verify the signatures first, so that a forged change costs only one check. The height does not
         // affect validity.
         !signed.approvals.is_empty()

@@ -97,7 +97,9 @@ fn a_transactions_length_follows_from_its_layout() {
     let (rules, _) = setup();
     for case in 0..16_usize {
         let mut native = unsigned(&rules, key(1).public(), 0, account(2), SYN);
-        native.to = native.to.filter(|_| case & 1 == 0);
+        if case & 1 != 0 {
+            native.to = None;
+        }
         native.valid_until = (case & 2 == 0).then_some(Height(9));
         native.data = Bytes::from(vec![1; case * 7]);
         let item = |slots| AccessListItem { address: account(3), slots: vec![B256::ZERO; slots] };

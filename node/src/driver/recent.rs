@@ -72,17 +72,17 @@ impl RecentChanges {
     ) {
         let Ok(leader) = u8::try_from(leader) else { return };
         // Under EPaxos the event means that a member recovers one instance.
-        let Some(member) = record.members.get(usize::from(leader)).filter(|_| record.ordering != "epaxos")
-        else {
+        if record.ordering == "epaxos" {
             return;
-        };
+        }
+        let Some(member) = record.members.get(usize::from(leader)) else { return };
         let mut known = self.lock();
         let liars = std::mem::take(&mut known.equivocators);
         let leaders = &mut known.view.leaders;
         let in_epoch = leaders.first().filter(|last| Epoch(last.epoch) == record.epoch);
         // Primaries rotate, and no event announces the first primary, so derive the previous one from the
         // view number.
-        let by_turn = round.checked_sub(1).filter(|_| record.model == FaultModel::Byzantine);
+        let by_turn = if record.model == FaultModel::Byzantine { round.checked_sub(1) } else { None };
         let by_turn = by_turn.map(|round| (round, (round % record.members.len() as u64) as u8));
         let last = in_epoch.map(|last| (last.round, last.leader)).or(by_turn);
         let reason = match last {

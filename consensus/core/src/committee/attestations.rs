@@ -112,7 +112,10 @@ impl Common {
     /// Signs an attestation that a block is locally durable. A halted member signs nothing, because its
     /// signature could help to certify a wrong result.
     fn sign_attestation(&self, slot: Slot, block_hash: BlockHash) -> Option<Attestation> {
-        let signer = self.config.signer.as_ref().filter(|_| self.halted.is_none())?;
+        let signer = self.config.signer.as_ref()?;
+        if self.halted.is_some() {
+            return None;
+        }
         let statement = Attested { position: self.position(slot), height: self.height(slot), block_hash };
         Some(Attestation::new(&self.config.committee, signer, statement))
     }
@@ -148,7 +151,10 @@ impl Common {
             ends.insert(slot);
         }
         let is_late = slot <= self.executed && slot > self.certified();
-        let block_hash = self.attestations.own_hashes.get(&slot).copied().filter(|_| is_late);
+        if !is_late {
+            return false;
+        }
+        let block_hash = self.attestations.own_hashes.get(&slot).copied();
         block_hash.is_some_and(|block_hash| self.attest(slot, block_hash, cx))
     }
 

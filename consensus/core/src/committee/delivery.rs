@@ -58,9 +58,12 @@ impl Common {
         while self.fetching.is_none() && self.halted.is_none() {
             let next = Slot(self.delivered.0 + 1);
             let first = self.decided.range(next..).next().map(|(slot, _)| *slot);
-            let slot = first.filter(|_| mutant!("delivered-out-of-order")).unwrap_or(next);
+            let slot = if mutant!("delivered-out-of-order") { first.unwrap_or(next) } else { next };
             let is_void = self.is_past_end(slot) && !mutant!("delivered-past-the-end");
-            let Some(digest) = self.decided(slot).filter(|_| !is_void) else { break };
+            let Some(digest) = self.decided(slot) else { break };
+            if is_void {
+                break;
+            }
             let Some(body) = self.body_of(digest) else { break };
             let position = self.position(slot);
             cx.effect(Effect::Append { position, block_hash: None, body, digest, settled: position });

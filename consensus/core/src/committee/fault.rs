@@ -114,7 +114,8 @@ impl Evidence {
     pub fn is_double_attestation(&self, committee: &Committee) -> bool {
         let read = |statement: &SignedStatement| {
             let is_signed = statement.is_by(self.member, ATTESTATION_TAG, committee);
-            codec::decode::<Attested, 256>(&statement.content).ok().filter(|_| is_signed)
+            let attested = codec::decode::<Attested, 256>(&statement.content).ok()?;
+            if is_signed { Some(attested) } else { None }
         };
         match (read(&self.first), read(&self.second)) {
             (Some(first), Some(second)) => first.position == second.position && first != second,

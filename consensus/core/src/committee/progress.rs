@@ -80,8 +80,10 @@ impl Common {
     pub(crate) fn block_expected_since(&self) -> Option<Time> {
         let waiting = self.progress.open_since.or(self.proposing.demand.oldest_since);
         let waiting = waiting.or_else(|| self.heartbeat_overdue_since(self.censorship.leader()?));
-        let waiting = waiting.or_else(|| mutant!("pbft-18-no-lull").then_some(self.progress.leader_began));
-        let waiting = waiting.filter(|_| self.may_blame_leader() && !self.is_executing())?;
+        let waiting = waiting.or_else(|| mutant!("pbft-18-no-lull").then_some(self.progress.leader_began))?;
+        if !self.may_blame_leader() || self.is_executing() {
+            return None;
+        }
         Some(waiting.max(self.progress_at()))
     }
 
@@ -95,8 +97,11 @@ impl Common {
     /// Returns the time at which this member gives up on an elected leader that is alive but makes no
     /// progress.
     pub(crate) fn live_leader_deadline(&self, timeout_ms: u64) -> Option<Time> {
-        let deadline = self.progress_deadline(timeout_ms.saturating_mul(TIMEOUT_FACTOR));
-        deadline.filter(|_| self.fetching.is_none() && !mutant!("gen-18-alive-is-enough"))
+        let deadline = self.progress_deadline(timeout_ms.saturating_mul(TIMEOUT_FACTOR))?;
+        if self.fetching.is_some() || mutant!("gen-18-alive-is-enough") {
+            return None;
+        }
+        Some(deadline)
     }
 
     /// Returns the time of the last progress: a slot delivered or executed, or a change of leader.
@@ -114,7 +119,10 @@ impl Common {
     /// idle chain). The block must be overdue, and `proposer` must also have missed two of its periodic
     /// progress reports.
     pub(super) fn heartbeat_overdue_since(&self, proposer: MemberIndex) -> Option<Time> {
-        let idle_ms = self.limits().idle_block_ms.filter(|_| !mutant!("gen-18-no-heartbeat-owed"))?;
+        let idle_ms = self.limits().idle_block_ms?;
+        if mutant!("gen-18-no-heartbeat-owed") {
+            return None;
+        }
         let answered_at = self.progress.reported_at.get(&proposer).copied().unwrap_or_default();
         let silence_ms = self.limits().heartbeat_ms.saturating_mul(5) / 2;
         let silent_at = answered_at.max(self.progress_at()).plus_ms(silence_ms);

@@ -191,8 +191,10 @@ impl Common {
         if !is_busy || self.has_batch() {
             return Some(interval_ms);
         }
-        let distance_ms =
-            self.timeout.slow_round_trip_ms().filter(|_| !mutant!("gen-15-one-small-payload"))?;
+        let distance_ms = self.timeout.slow_round_trip_ms()?;
+        if mutant!("gen-15-one-small-payload") {
+            return None;
+        }
         Some(interval_ms.max(distance_ms / SMALL_PAYLOADS))
     }
 
@@ -223,7 +225,10 @@ impl Common {
     pub(crate) fn request_heartbeat<P: CommitteeProtocol>(&mut self, next: Slot, cx: &mut Context<'_, P>) {
         let is_idle =
             next.0 == self.executed.0 + 1 && self.may_propose_at(next) && !self.proposing.is_assembling;
-        let Some(idle_ms) = self.config.limits.idle_block_ms.filter(|_| is_idle) else { return };
+        let Some(idle_ms) = self.config.limits.idle_block_ms else { return };
+        if !is_idle {
+            return;
+        }
         let last = self.proposing.block_at.max(self.proposing.proposed_at.unwrap_or_default());
         if self.proposing.is_due(last.plus_ms(idle_ms), cx.now()) && !mutant!("gen-17-no-heartbeat") {
             self.start_assembly(Job::Heartbeat, cx);

@@ -326,7 +326,10 @@ impl<R: Rules> Protocol for R {
             common.progress.stuck_at,
             self.deadline(),
         ];
-        all.into_iter().flatten().min().filter(|_| common.halted().is_none())
+        if common.halted().is_some() {
+            return None;
+        }
+        all.into_iter().flatten().min()
     }
 
     fn status(&self) -> Status {

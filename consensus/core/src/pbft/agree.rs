@@ -173,7 +173,10 @@ impl Pbft {
     /// other proposal can then be prepared for this slot and view.
     pub(super) fn check_prepared(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let view = self.view;
-        let Some(state) = self.slots.get(&slot).filter(|_| self.is_active) else { return };
+        let Some(state) = self.slots.get(&slot) else { return };
+        if !self.is_active {
+            return;
+        }
         let Some(accepted) = state.accepted_in(view) else { return };
         if state.prepared.as_ref().is_some_and(|prepared| prepared.choice().view == view) {
             return;

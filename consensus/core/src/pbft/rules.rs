@@ -146,9 +146,12 @@ impl Rules for Pbft {
         let digest = payload.digest();
         let may_propose = self.may_propose() && self.common.may_propose_at(slot);
         let choice = Choice { view: self.view, slot, digest: Some(digest) };
-        let Some(vote) = self.sign(Phase::PrePrepare, choice).filter(|_| may_propose) else {
+        let Some(vote) = self.sign(Phase::PrePrepare, choice) else {
             return self.common.abandon_payloads([digest], cx);
         };
+        if !may_propose {
+            return self.common.abandon_payloads([digest], cx);
+        }
         self.common.proposing.next = Slot(slot.0 + 1);
         let waited = self.common.record_own_proposal(&payload, slot, cx);
         let state = self.slots.entry(slot).or_default();

@@ -52,17 +52,22 @@ impl Pbft {
         // The highest view has no successor. A member reaches it only if more members are Byzantine than the
         // committee tolerates. The member then sends no second VIEW-CHANGE for that view, because that would
         // be equivocation.
-        let Some(signer) = self.common.config.signer.clone().filter(|_| is_another) else { return };
+        if !is_another {
+            return;
+        }
+        let Some(signer) = self.common.config.signer.clone() else { return };
         let stable = self.common.attestations.newest().cloned();
         let low = self.common.certified();
         let window_end = low.0.saturating_add(self.common.limits().window);
-        let prepared = self
+        let mut prepared: Vec<_> = self
             .slots
             .range(low..)
             .filter(|(slot, _)| **slot > low && slot.0 <= window_end)
             .filter_map(|(_, state)| state.prepared.clone())
-            .filter(|_| !mutant!("pbft-7-carry-nothing"))
             .collect();
+        if mutant!("pbft-7-carry-nothing") {
+            prepared.clear();
+        }
         let content = CarriedOver { view, stable, prepared };
         let change = ViewChange::new(&self.common.config.committee, &signer, content);
         if !mutant!("gen-2-forget-left") {

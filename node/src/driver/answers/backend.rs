@@ -214,10 +214,13 @@ impl Backend for NodeBackend {
             None => self.chain.settled_height(),
         };
         let is_durable = height <= self.chain.durable_height();
-        rpc_backend.certificate(height, tip).filter(|_| is_durable).ok_or_else(|| {
-            Refusal::new(ErrorCode::NotFound, format!("block {height} is not certified yet"))
-                .hint("run `synod chain status` to see the last final block")
-        })
+        if let Some(certificate) = rpc_backend.certificate(height, tip)
+            && is_durable
+        {
+            return Ok(certificate);
+        }
+        Err(Refusal::new(ErrorCode::NotFound, format!("block {height} is not certified yet"))
+            .hint("run `synod chain status` to see the last final block"))
     }
 
     fn account(&self, address: Address, at: Option<BlockReference>) -> Result<AccountView, Refusal> {
@@ -533,7 +536,9 @@ impl Backend for NodeBackend {
             // Avoid a disk read if the subscriber needs only a summary and the block is still in memory.
             let needs_body = query.transactions || query.logs.is_some();
             let kept = self.chain.reader().recent_block(&step.block).filter(|kept| kept.has_receipts());
-            if let Some(kept) = kept.filter(|_| !needs_body) {
+            if let Some(kept) = kept
+                && !needs_body
+            {
                 let cursor = step.cursor;
                 let block = views::executed_summary(&kept);
                 events.push(Event { kind, cursor, block, transactions: None, logs: None, truncated: false });
@@ -692,11 +697,12 @@ impl NodeBackend {
                 return Err(damage.map_or_else(|| self.missing_block_error(&reference), refusals::internal));
             }
         };
-        let is_kept = |_: &BlockHash| height == Height(0) || height >= self.chain.reader().base();
+        let is_kept = || height == Height(0) || height >= self.chain.reader().base();
         let header = self.chain.reader().header_at(height).map_err(refusals::internal)?;
-        let hash = header.map(|header| header.hash()).filter(is_kept);
-        let hash = hash.ok_or_else(|| self.missing_block_error(&BlockReference::Height(height)))?;
-        Ok((height, hash))
+        match header {
+            Some(header) if is_kept() => Ok((height, header.hash())),
+            _ => Err(self.missing_block_error(&BlockReference::Height(height))),
+        }
     }
 
     /// Returns the height of the oldest stored block, or `None` if this node has the whole chain (GEN-13).

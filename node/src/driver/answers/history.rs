@@ -55,13 +55,12 @@ impl NodeBackend {
         for (gained, lost) in items.iter().map(|item| item.gained_and_lost(account)) {
             money = money.saturating_add(lost).saturating_sub(gained);
         }
-        let next_cursor = movements[..taken]
-            .last()
-            .filter(|_| taken == limit || taken < movements.len())
-            .map(|last| match (kinds, last.place) {
-                (HistoryKinds::Transactions, place) => format!("{}.{}", place.height, place.index),
-                (_, place) => format!("{}.{}.{}.{money}", place.height, place.index, place.part),
-            });
+        let may_have_more = taken == limit || taken < movements.len();
+        let resume_after = if may_have_more { movements[..taken].last() } else { None };
+        let next_cursor = resume_after.map(|last| match (kinds, last.place) {
+            (HistoryKinds::Transactions, place) => format!("{}.{}", place.height, place.index),
+            (_, place) => format!("{}.{}.{}.{money}", place.height, place.index, place.part),
+        });
         let base_height = reader.base();
         // A pruned node ends the history with an opening balance, so that the items still add up.
         if wanted.money && next_cursor.is_none() && base_height > Height(0) {

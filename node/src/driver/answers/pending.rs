@@ -41,7 +41,8 @@ impl NodeBackend {
         let is_before = |one: &VerifiedTransaction| {
             Some(one.sender()) != call.from || call.nonce.is_none_or(|nonce| one.body().nonce < nonce)
         };
-        let waiting = call.from.filter(|_| !as_latest).map(|from| {
+        let pending_sender = if as_latest { None } else { call.from };
+        let waiting = pending_sender.map(|from| {
             let pool = self.intake.pool.lock();
             pool.of_sender(from).map(|listed| listed.transaction.clone()).filter(is_before).collect()
         });

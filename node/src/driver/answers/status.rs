@@ -37,8 +37,8 @@ impl NodeBackend {
                 ("spacing_seconds", genesis.pow.spacing_seconds.into()),
                 (StatusView::SETTLED_BY_WORK, self.chain.firmly_settled_height().0),
             ];
-            let pow = pow.into_iter().filter(|_| self.rpc_backend.mining().is_some());
-            let facts = facts.chain(pow.map(|(name, value)| (name.to_owned(), value.to_string())));
+            let pow = if self.rpc_backend.mining().is_some() { pow.as_slice() } else { &[] };
+            let facts = facts.chain(pow.iter().map(|&(name, value)| (name.to_owned(), value.to_string())));
             let facts =
                 facts.chain(self.config.p2p.solo.then(|| (StatusView::SOLO.to_owned(), true.to_string())));
             let external = self.rpc_backend.mining().filter(|mining| mining.has_external_miner());

@@ -115,7 +115,8 @@ pub fn export_chain(
         Ok(()) => {
             let uncovered =
                 || (wanted <= source.settled).then(|| format!("no certificate covers block {wanted}"));
-            source.shortfall(last).or_else(uncovered).filter(|_| last < wanted)
+            let shortfall = source.shortfall(last).or_else(uncovered);
+            if last < wanted { shortfall } else { None }
         }
     };
     if let Some(problem) = problem {

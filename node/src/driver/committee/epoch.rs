@@ -248,7 +248,8 @@ impl EpochHistory for StoredEpochs {
 
     fn end_of(&self, epoch: Epoch) -> Option<Certificate> {
         let next = self.records().take_while(|record| record.epoch > epoch).last()?;
-        self.certificate_at(next.base).filter(|_| next.epoch.0 == epoch.0.saturating_add(1))
+        let certificate = self.certificate_at(next.base)?;
+        if next.epoch.0 == epoch.0.saturating_add(1) { Some(certificate) } else { None }
     }
 
     fn ordering_of(&self, epoch: Epoch) -> Option<String> {

@@ -205,7 +205,8 @@ impl CommitteeExecutor {
         // If one member proposes all payloads, remember it so that clients' transactions can be sent to it
         // directly.
         let has_one = context.intake.demand.has_one_proposer();
-        context.intake.route.set(self.proposer_of(&extended.executed).filter(|_| has_one));
+        let proposer = self.proposer_of(&extended.executed);
+        context.intake.route.set(if has_one { proposer } else { None });
         self.note_epoch_end(&extended.executed, context);
         context.note_appended(&extended.executed, Some(position));
         if let Some(digest) = digest {

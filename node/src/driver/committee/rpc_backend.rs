@@ -142,7 +142,7 @@ impl CommitteeBackend {
                         .filter(|contact| self.network.is_connected(contact.peer()))
                         .map(|contact| contact.votes),
                 },
-                no_vote: self.no_vote().filter(|_| this_node),
+                no_vote: if this_node { self.no_vote() } else { None },
                 connected_to: contact.as_ref().and_then(|contact| contact.links.in_epoch(committee.epoch())),
                 peer_id: contact.as_ref().map(|contact| contact.peer().to_string()),
                 addresses: contact.map(|contact| contact.display_addresses()).unwrap_or_default(),

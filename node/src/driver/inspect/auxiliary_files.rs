@@ -101,7 +101,10 @@ fn check_account_database(accounts: &Path, genesis: B256) -> Result<Option<Strin
     });
     // A copy that was made during a checkpoint may be torn.
     let is_steady = changed() == before;
-    let problem = copied.map(|()| check_accounts(&copy, genesis).err().filter(|_| is_steady));
+    let problem = copied.map(|()| {
+        let checked = check_accounts(&copy, genesis);
+        if is_steady { checked.err() } else { None }
+    });
     let _gone = fs::remove_dir_all(&copy);
     problem.map(|found| found.map(|_| "some accounts cannot be read".to_owned())).map_err(|error| {
         NodeError::Folder {

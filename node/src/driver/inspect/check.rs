@@ -119,9 +119,12 @@ fn check_snapshots(
     for (done, manifest) in all.iter().enumerate() {
         reached("snapshots", done, all.len());
         // A running node may have replaced the snapshot during the check.
-        let is_there = |_: &String| folder.join(format!("snapshots/{}.manifest", manifest.height())).exists();
-        let problem = snapshots::find_damage(&found, manifest, genesis, true, state_base).filter(is_there);
-        damaged.extend(problem.map(|problem| Damage::of("snapshots/", problem)));
+        let is_there = || folder.join(format!("snapshots/{}.manifest", manifest.height())).exists();
+        if let Some(problem) = snapshots::find_damage(&found, manifest, genesis, true, state_base)
+            && is_there()
+        {
+            damaged.push(Damage::of("snapshots/", problem));
+        }
     }
     Ok(all.iter().map(|manifest| manifest.height()).collect())
 }
@@ -166,7 +169,7 @@ fn check_log(
         };
         // A running node may have pruned the segment during the check.
         let is_pruned = || disk(folder, name).is_ok_and(|disk| sealed.is_removed_on(&disk, segment));
-        let block = at.filter(|_| name == BLOCKS).map(|at| Height(summary.low + u64::from(at)));
+        let block = if name == BLOCKS { at.map(|at| Height(summary.low + u64::from(at))) } else { None };
         if !is_pruned() {
             damaged.push(Damage { file: format!("{name}/{segment:010}.{kind}"), problem, block });
         }

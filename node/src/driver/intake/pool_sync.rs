@@ -149,13 +149,13 @@ fn batches(pool: &Pool, after: u64, now: UnixMillis, batch_bytes: usize) -> Vec<
             break;
         }
         let bytes = Bytes::from(listed.transaction.transaction().to_bytes());
-        match batches.last_mut().filter(|_| listed.bytes <= room) {
-            Some((last, batch)) => {
+        match batches.last_mut() {
+            Some((last, batch)) if listed.bytes <= room => {
                 room -= listed.bytes;
                 *last = place;
                 batch.push(bytes);
             }
-            None => {
+            _ => {
                 room = batch_bytes.saturating_sub(listed.bytes);
                 batches.push((place, vec![bytes]));
             }

@@ -178,7 +178,10 @@ impl<'a> BlockRefetcher<'a> {
         }
         if self.is_mined {
             loop {
-                let peer = *self.remaining_peers.last().filter(|_| !self.peers.stop.is_stopping())?;
+                let peer = *self.remaining_peers.last()?;
+                if self.peers.stop.is_stopping() {
+                    return None;
+                }
                 if let Some(block) = self.body(peer, header.hash()).as_ref().and_then(read) {
                     return Some(block);
                 }

@@ -28,8 +28,10 @@ impl FinalityProofs {
     /// `None` for an epoch's last block, so that no snapshot is taken there. That block's state already holds
     /// the next committee, so a node starting from it would not know the committee that certified it.
     pub(in crate::driver) fn proof(&self, block: &Commitment) -> Option<Vec<u8>> {
-        let certificate =
-            self.certificates.covering(block.height).filter(|_| block.next_committee == B256::ZERO)?;
+        let certificate = self.certificates.covering(block.height)?;
+        if block.next_committee != B256::ZERO {
+            return None;
+        }
         let certified = certificate.statement.height;
         let epoch = certificate.statement.position.epoch;
         if epoch != block.position.epoch || certified.0 - block.height.0 > LINKS {

@@ -77,7 +77,10 @@ fn scrub_tables(chain: &SharedChain, first: usize, stop: &StopHandle) {
     let reader = chain.reader();
     let mut scrub_at = Instant::now();
     let rebuild = || {
-        while let Some(damage) = reader.damaged_table().filter(|_| !stop.is_stopping()) {
+        while let Some(damage) = reader.damaged_table() {
+            if stop.is_stopping() {
+                break;
+            }
             tracing::warn!("{damage}");
             reader.rebuild_table(&|| !stop.is_stopping())?;
         }

@@ -37,9 +37,10 @@ pub(in crate::driver) fn repair(
     peers: &RepairClient,
 ) -> Result<RepairOutcome, JobError> {
     let sealed = blocks.sealed().expect("a node's block log seals its segments");
-    let Some(summary) = sealed.summary(segment).filter(|_| segment >= sealed.floor().segment) else {
+    let Some(summary) = sealed.summary(segment) else { return Ok(RepairOutcome::InPlace) };
+    if segment < sealed.floor().segment {
         return Ok(RepairOutcome::InPlace);
-    };
+    }
     // If the segment itself is intact, at most its derived table needs to be replaced.
     if let Ok(table) = sealed.check(&summary) {
         table.iter().try_for_each(|table| sealed.replace_table(&summary, table))?;

@@ -62,7 +62,7 @@ pub(in crate::driver) fn start(
         ordering: inputs.answers.clone(),
     };
     spawn_until_stop(shared.stop.clone(), measurements.run());
-    let reward_to = config.mining.reward_to.filter(|_| config.mining.enabled);
+    let reward_to = if config.mining.enabled { config.mining.reward_to } else { None };
     let execution = ExecutionThread {
         context: shared.ledger_context(stores.ledger, inputs.answers),
         worker: MiningExecutor {

@@ -54,7 +54,12 @@ pub(super) fn keep_earlier_aside(config: &Config) -> Result<(), NodeError> {
     let free = (1..u32::MAX)
         .map(|number| aside.with_added_extension(number.to_string()))
         .find(|path| !path.exists());
-    free.filter(|_| aside.is_dir()).map_or(Ok(()), |free| rename_durably(&aside, &free))
+    if let Some(free) = free
+        && aside.is_dir()
+    {
+        rename_durably(&aside, &free)?;
+    }
+    Ok(())
 }
 
 /// Copies the damaged segment and all later segments into `blocks.aside`.

@@ -25,9 +25,10 @@ pub fn footprint_of(payload: &Payload) -> Footprint {
     touched.is_paid.insert(decoded.fee_recipient);
     for transaction in &decoded.transactions {
         let body = transaction.body();
-        let Some(to) = body.to.filter(|_| body.authorizations.is_empty()) else {
+        let Some(to) = body.to else { return Footprint::everywhere() };
+        if !body.authorizations.is_empty() {
             return Footprint::everywhere();
-        };
+        }
         touched.pays.insert(transaction.sender());
         if body.gas_limit <= intrinsic_gas(&body) {
             touched.is_paid.insert(to);

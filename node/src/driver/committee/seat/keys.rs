@@ -181,7 +181,7 @@ impl OwnKeys {
         self.reload_replacements();
         let keys = self.keys();
         // A node that fetches old blocks again passes through the epochs of its retired keys.
-        let retired = keys.retired.iter().filter(|_| keys.rotated_in < Some(record.epoch));
+        let retired = if keys.rotated_in < Some(record.epoch) { keys.retired.as_slice() } else { &[] };
         keys.current
             .iter()
             .chain(&keys.pending)
@@ -195,9 +195,10 @@ impl OwnKeys {
     /// # Errors
     /// Fails if the data directory cannot be written.
     pub(super) fn rotate_to(&self, key: &SecretKey, epoch: Epoch) -> Result<(), NodeError> {
-        let Some(paths) = self.0.paths.as_ref().filter(|_| self.public() != Some(key.public())) else {
+        let Some(paths) = &self.0.paths else { return Ok(()) };
+        if self.public() == Some(key.public()) {
             return Ok(());
-        };
+        }
         let _reading = self.0.read_at.lock().unwrap_or_else(PoisonError::into_inner);
         if self.rename_files(paths, key)? {
             *self.keys() = LoadedKeys { current: Some(key.clone()), ..LoadedKeys::default() };
@@ -213,7 +214,9 @@ impl OwnKeys {
     fn rename_files(&self, paths: &KeyPaths, key: &SecretKey) -> Result<bool, NodeError> {
         let Some(next) = paths.renamable(address(key)) else { return Ok(false) };
         let present = paths.validator();
-        if let Some(old) = self.public().filter(|_| present.exists()) {
+        if let Some(old) = self.public()
+            && present.exists()
+        {
             before_write()?;
             let kept = present.with_file_name(format!("validator.{}.key", &old.to_string()[2..10]));
             if rename_durably(&present, &kept).is_err() {

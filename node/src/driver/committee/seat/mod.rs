@@ -339,7 +339,9 @@ impl OwnSeat {
         if notes.binding.is_some() || facts.journal.is_of_unknown_rejoin() {
             return Ok(());
         }
-        if let Some(next) = facts.next_key.filter(|_| owner.epoch.is_none()) {
+        if let Some(next) = facts.next_key
+            && owner.epoch.is_none()
+        {
             files::note_next(&self.0.folder, *notes.next_key.insert(next))?;
         }
         let seat =

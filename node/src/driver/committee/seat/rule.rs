@@ -122,8 +122,10 @@ impl JournalMetadata {
 
     /// Returns the first epoch for which the vote journal was created.
     fn first_epoch(&self) -> Epoch {
-        let made_for = self.notes.binding.filter(|_| !is_mutant("gen-3-any-epoch"));
-        made_for.map_or(Epoch(0), |made| made.first_epoch)
+        match self.notes.binding {
+            Some(binding) if !is_mutant("gen-3-any-epoch") => binding.first_epoch,
+            _ => Epoch(0),
+        }
     }
 }
 
@@ -163,7 +165,8 @@ impl VotingFacts {
 
     /// Returns the address of the key that the vote journal belongs to.
     pub(super) fn journal_key(&self) -> Option<Address> {
-        match self.journal.notes.binding.filter(|_| !is_mutant("gen-3-any-key")) {
+        let binding = if is_mutant("gen-3-any-key") { None } else { self.journal.notes.binding };
+        match binding {
             Some(made) => Some(made.seat.key),
             // Prefer the next key: it may be the member's key by now, and the current key may have used this
             // incarnation long ago.

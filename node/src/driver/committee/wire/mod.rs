@@ -361,7 +361,9 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReceiver<T, K> {
             .epochs
             .newest()
             .filter(|newest| epoch == current.epoch() && newest.statement.height > height);
-        if let Some(newest) = newest.filter(|_| self.take_catch_up_permit(from, epoch)) {
+        if let Some(newest) = newest
+            && self.take_catch_up_permit(from, epoch)
+        {
             self.send_certificate(from, newest);
         }
     }

@@ -85,7 +85,10 @@ fn delegate(current: &EpochState, connected: &[Reach]) -> Option<PeerName> {
 /// Returns the latency and status of the member at the other end of a link, or `None` if the peer is not a
 /// connected member.
 fn reach(current: &EpochState, link: &LinkInfo) -> Option<Reach> {
-    let member = current.members.member(link.name).filter(|_| link.connected)?;
+    let member = current.members.member(link.name)?;
+    if !link.connected {
+        return None;
+    }
     let reach = Reach { is_old: link.is_old, ..Reach::new(member, link.health.recent_ms.into()) };
     Some(current.members.claims(link.name).map_or(reach, |claims| Reach {
         sync_ms: claims.sync_ms,

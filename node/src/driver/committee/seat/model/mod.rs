@@ -230,7 +230,11 @@ impl World {
             Step::Submit => self.file.take().into_iter().for_each(|change| self.submit(change)),
             Step::Remove => self.submit(self.change(None)),
             Step::Add => {
-                self.machine.key().filter(|_| ours.is_none()).into_iter().for_each(|key| self.seat(key));
+                if let Some(key) = self.machine.key()
+                    && ours.is_none()
+                {
+                    self.seat(key);
+                }
             }
             Step::OtherChange => self.submit(self.change(ours.map(|ours| (ours.key, ours.incarnation)))),
             Step::Doctor => return self.ask_doctor(),
