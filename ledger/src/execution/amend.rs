@@ -61,6 +61,8 @@ impl Constitution {
                     nodes.insert(name.clone(), (*id, since));
                 }
                 Amendment::DenyNode(name) => drop(nodes.remove(name)),
+                // Without this check, a quorum could create coins on a network whose genesis promises that it
+                // cannot.
                 Amendment::Mint(..) if !self.mintable => return Err(RuleError::NotMintable),
                 Amendment::Mint(_, wei) => next.issued = next.issued.saturating_add(*wei),
                 _ => {}
@@ -69,6 +71,8 @@ impl Constitution {
         if nodes.len() > NODES_LIMIT {
             return Err(RuleError::TooManyNodes);
         }
+        // Unlimited minting could overflow a balance or a supply total, and every node would panic on that
+        // block.
         if next.issued.bit_len() > 128 {
             return Err(RuleError::TooMuchMoney);
         }

@@ -144,6 +144,8 @@ impl<'a> BlockBuilder<'a> {
         let tip = if self.rules.free { 0 } else { gas::price_of(body, self.base_fee) - self.base_fee };
         let receipt = if committee::is_change(self.rules, body) {
             let verdict = self.change_committee(body, changes);
+            // Only the fee is charged. Any value would be lost, because nobody can spend from the committee's
+            // address.
             self.charge_and_transfer(body, &transaction.sender(), gas, tip, U256::ZERO, changes);
             self.receipt_of_change(transaction.id(), gas, tip, verdict)
         } else if contract::runs_code(self.fork, body, changes) {
@@ -179,6 +181,8 @@ impl<'a> BlockBuilder<'a> {
             inclusion::forbids_signing(&changes.code(&hash).unwrap_or_default(), self.fork, transaction)
         });
         let sender = Sender { nonce: account.nonce, balance: account.balance, is_contract };
+        // A plain transfer gets no other check of its nonce and balance. Without this one, a proposer could
+        // replay a payment, or include one that its sender cannot afford.
         let gas = inclusion::validate(transaction, &self.inclusion_terms(), &sender)?;
         Ok((transaction.transaction().encoded_length(), gas.0))
     }
@@ -239,6 +243,8 @@ impl<'a> BlockBuilder<'a> {
         let current = current.expect("a change needs a committee");
         let next =
             committee::validate_committee_change(self.rules, changes.parent(), current, body, self.height)?;
+        // A second change would skip an epoch. The block would then name a committee that does not follow the
+        // one that certifies it, and nobody could verify the handover.
         if self.committee_change.is_some() {
             return Err(ChangeFailure::EpochEnded);
         }

@@ -92,10 +92,14 @@ pub(super) fn validate_committee_change<S: StateRead + ?Sized>(
     body: &Body<'_>,
     height: Height,
 ) -> Result<ValidatedChange, ChangeFailure> {
+    // A change never transfers its value, so a successful receipt would suggest a payment that did not
+    // happen.
     if !body.value.is_zero() {
         return Err(ChangeFailure::CarriesValue);
     }
     let validated = SignedChange::from_bytes(body.data).and_then(|signed| {
+        // Anyone can send this transaction. Without the quorum's approvals, which `apply` verifies, its
+        // sender could take over the committee or mint coins.
         let record = signed.apply(current, rules.genesis, height)?;
         let amendments = signed.change.amendments();
         let is_early = || record_in_force(rules, state).is_some_and(|open| open.epoch != current.epoch);

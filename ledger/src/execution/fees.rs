@@ -37,6 +37,8 @@ pub fn base_fee_at(rules: &Rules, time: UnixMillis, system: &System) -> u128 {
 pub(super) fn advance_fee_period(rules: &Rules, time: UnixMillis, system: &mut System) -> u128 {
     let since_genesis = time.0.saturating_sub(rules.genesis_time.0);
     let period = since_genesis / rules.fees.period_ms;
+    // Adjusting the fee within a period, or for a timestamp that went back, would let a proposer move the fee
+    // with every block.
     if period > system.period {
         let idle_periods = period - system.period - 1;
         let moved = base_fee_after_period(rules, system.base_fee, system.period_gas);

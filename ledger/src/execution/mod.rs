@@ -164,6 +164,8 @@ pub fn execute<S: StateRead + ?Sized>(
     }
     rewards::issue(rules, height, proposal.fee_recipient, &mut changes);
     let diff = changes.finish();
+    // Every node runs the same code, so without this check all would agree on a block in which a bug has
+    // created or destroyed coins.
     assert_supply_conserved(&diff);
     Outcome {
         height,

@@ -37,6 +37,7 @@ pub(super) fn issue<S: StateRead + ?Sized>(
     recipient: Address,
     changes: &mut DiffBuilder<'_, S>,
 ) {
+    // A committee's blocks cost no work, so a reward would let its proposers create coins at will.
     if rules.ordering != Ordering::Pow {
         return;
     }

@@ -25,6 +25,8 @@ impl<I> PrecomputedVerdicts<I> {
 
 impl<E, I: Iterator<Item = Result<VerifiedTransaction, E>>> AlreadyVerified for PrecomputedVerdicts<I> {
     fn verified(&self, transaction: &Transaction) -> Option<VerifiedTransaction> {
+        // Results are matched by position. Without the comparison, one skipped request would let a
+        // transaction pass with another transaction's result.
         self.0.borrow_mut().next()?.ok().filter(|checked| checked.transaction() == transaction)
     }
 }

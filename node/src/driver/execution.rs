@@ -232,6 +232,8 @@ where
         if !self.uncommitted.changed {
             return Ok(());
         }
+        // The sync must come first. A member attests a block when it is reported as executed, so a power
+        // failure could otherwise erase a final block from every signer.
         self.ledger.commit()?;
         let group = std::mem::take(&mut self.uncommitted);
         self.publish(&group.included, group.reverted, group.written, &group.payloads);

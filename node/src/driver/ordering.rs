@@ -222,6 +222,8 @@ where
             // Effects that need no sync were released above. Sync now, and then release the effects that
             // depend on the records.
             if let Err(reason) = self.write_records() {
+                // The records may not be on disk. If their votes were sent anyway, the member could
+                // contradict them after a restart.
                 self.replica.stop(reason.clone());
                 self.stop.fail(reason);
                 return;

@@ -46,6 +46,8 @@ impl Attestations {
     /// Stores a certificate if it is newer than the current certificate. Returns whether it was stored.
     pub(crate) fn adopt(&mut self, certificate: &Certificate) -> bool {
         let is_newer = certificate.slot() > self.certified();
+        // Anyone can replay an old certificate. Adopting it would move finality and the low watermark
+        // backwards.
         if is_newer {
             self.newest = Some(certificate.clone());
         }
@@ -205,6 +207,8 @@ impl Common {
             return false;
         }
         let said = self.attestations.by_slot.entry(slot).or_default();
+        // Only a member's first attestation counts. Otherwise a Byzantine member could withdraw its
+        // signature, or support two blocks in turn.
         if let Some(known) = said.get(&member) {
             if known.statement != statement {
                 let evidence = Evidence { member, first: known.into(), second: (&attestation).into() };
@@ -214,6 +218,8 @@ impl Common {
         }
         said.insert(member, attestation);
         let agreeing = said.values().filter(|known| known.statement == statement);
+        // With less than a quorum for one hash, two different blocks could become final. With more, the
+        // certificate has already been formed.
         if agreeing.clone().count() != quorum {
             return false;
         }

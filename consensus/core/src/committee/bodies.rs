@@ -70,6 +70,7 @@ impl Bodies {
             held.slot = held.slot.max(slot);
             return waited;
         }
+        // Evicting a payload that this member has voted for could destroy the last copy of a decided value.
         let loose = self.held.iter().filter(|(_, held)| !held.is_voted_for);
         if loose.clone().count() >= UNVOTED_LIMIT
             && let Some(last) = loose.max_by_key(|(_, held)| held.slot).map(|(digest, _)| *digest)

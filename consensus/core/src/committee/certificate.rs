@@ -125,6 +125,8 @@ impl Signatures {
         content: &[u8],
         needed: usize,
     ) -> Result<(), CertificateError> {
+        // Only signatures with a bit in the bitmap are verified. Surplus ones would count towards the quorum
+        // unchecked.
         if self.signatures.len() != self.count() && !mutant!("gen-7-duplicate-signer") {
             return Err(CertificateError::Miscounted {
                 signers: self.count(),
@@ -135,6 +137,8 @@ impl Signatures {
             return Err(CertificateError::NotAMember);
         }
         let needed = if mutant!("gen-7-one-signature") { 1 } else { needed };
+        // Two smaller sets of signers need not share an honest member, so they could certify conflicting
+        // statements.
         if self.signatures.len() < needed {
             return Err(CertificateError::TooFew { signatures: self.count(), needed });
         }
@@ -221,6 +225,7 @@ impl Certificate {
     /// Fails if the statement does not belong to the committee's epoch, or if the signatures are invalid or
     /// too few.
     pub fn verify(&self, committee: &Committee) -> Result<(), CertificateError> {
+        // Without this check, a replaced committee could sign for a position in a later epoch.
         if !self.statement.is_of(committee) {
             let position = self.statement.position;
             let epoch = committee.epoch().0;

@@ -19,6 +19,8 @@ impl Common {
         cx: &mut Context<'_, P>,
     ) -> Option<B256> {
         let known = *self.decided.entry(slot).or_insert(digest);
+        // Two decisions for one slot mean that agreement has failed. Continuing with either could make a fork
+        // final.
         if known != digest {
             self.halt_on_divergence(slot, format!("{known:?}"), format!("{digest:?}"), cx);
             return None;
@@ -55,12 +57,17 @@ impl Common {
     /// Passes decided slots with their payloads to the ledger, in order. Returns whether there were any.
     pub(crate) fn deliver<P: CommitteeProtocol>(&mut self, cx: &mut Context<'_, P>) -> bool {
         let before = self.delivered;
+        // A running fetch appends blocks too, so a delivery could give the ledger the same slot twice.
         while self.fetching.is_none() && self.halted.is_none() {
             let next = Slot(self.delivered.0 + 1);
             let first = self.decided.range(next..).next().map(|(slot, _)| *slot);
+            // Members learn of decisions in different orders. Skipping a gap would give them different
+            // chains.
             let slot = if mutant!("delivered-out-of-order") { first.unwrap_or(next) } else { next };
             let is_void = self.is_past_end(slot) && !mutant!("delivered-past-the-end");
             let Some(digest) = self.decided(slot) else { break };
+            // The heights after the epoch's last block belong to the next committee, which may decide other
+            // payloads for them.
             if is_void {
                 break;
             }
@@ -94,6 +101,8 @@ impl Common {
     ) -> bool {
         let slot = position.slot;
         let is_next = slot.0 == self.executed.0 + 1 && position.epoch == self.config.committee.epoch();
+        // The attestation takes its height from the slot, so this member would otherwise sign the block for
+        // the wrong height.
         assert!(is_next, "the block log appends slots in order: {position} after slot {}", self.executed);
         self.proposing.note_execution(self.censorship.busy_since, cx.now());
         self.note_execution(cx.now());

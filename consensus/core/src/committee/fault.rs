@@ -115,6 +115,7 @@ impl Evidence {
         let read = |statement: &SignedStatement| {
             let is_signed = statement.is_by(self.member, ATTESTATION_TAG, committee);
             let attested = codec::decode::<Attested, 256>(&statement.content).ok()?;
+            // Without the signature check, anyone could fabricate evidence against an honest member.
             if is_signed { Some(attested) } else { None }
         };
         match (read(&self.first), read(&self.second)) {

@@ -56,6 +56,8 @@ impl ReadRound {
         let counts = self.committee.has(member)
             && (stand.epoch == epoch || mutant!("read-of-another-epoch"))
             && (stand.votes || mutant!("read-of-a-learner"));
+        // Any other responder may be unaware of a final block, so its low height could make the read miss a
+        // payment.
         if counts {
             self.heights.insert(member, stand.height);
         }

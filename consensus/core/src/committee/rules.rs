@@ -254,7 +254,11 @@ impl<R: Rules> Protocol for R {
             certificate.verify(committee)?;
             return Ok(Verified::new(message));
         }
+        // The crash-fault-tolerant protocols do not sign their votes, so only the sender's identity keeps an
+        // untrusted peer's vote out of a quorum.
         let from = committee.member(from).ok_or(Fault::NotAMember)?;
+        // Attestations are combined without another check. A forged one would make this member report a block
+        // as final without a quorum.
         if let Some(attestation) = message.as_attestation() {
             check_sender_is_author(from, attestation.member)?;
             config.horizon.check_once("attestation", attestation, || {
@@ -262,6 +266,7 @@ impl<R: Rules> Protocol for R {
             })?;
         }
         <R as Rules>::check(config, from, &message)?;
+        // A decision cannot be undone, and a decided payload that the ledger rejects halts every member.
         if let Some(payload) = message.payload() {
             config.validity.check(payload).map_err(Fault::InvalidPayload)?;
         }
@@ -294,6 +299,7 @@ impl<R: Rules> Protocol for R {
 
     /// Processes one input, and then updates the timers and the journal. A halted member ignores all inputs.
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+        // A halted member's state contradicts the committee's, so its votes could help to extend a fork.
         if self.common().halted().is_none() {
             self.handle_input(input, cx);
         }

@@ -69,6 +69,9 @@ impl Succession {
     pub fn follow(&self, current: &Committee) -> Result<Committee, SuccessionError> {
         let epoch = current.epoch();
         self.certificate.verify(current).map_err(|error| SuccessionError::Certificate { epoch, error })?;
+        // The certificate covers the next committee only through the header and the commitment. If any of
+        // these three links were unchecked, anyone could attach a committee of their own to a real
+        // certificate.
         if self.certificate.statement.block_hash != self.header.hash() {
             return Err(SuccessionError::OtherBlock(epoch));
         }

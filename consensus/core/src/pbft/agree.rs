@@ -18,6 +18,8 @@ use crate::views::votes::{Cast, Votes, cast};
 impl Pbft {
     pub(super) fn on_pre_prepare(&mut self, vote: Vote, body: Option<Payload>, cx: &mut Cx<'_>) {
         let Choice { view, slot, .. } = vote.choice;
+        // A proposal of an earlier view must not displace the slot's current proposal, which may carry over a
+        // decided value.
         if view < self.view {
             return self.send_view_proof(vote.member.peer(), cx);
         }
@@ -27,6 +29,8 @@ impl Pbft {
         let current = self.view;
         let now = cx.now();
         let state = self.slots.entry(slot).or_default();
+        // Until the NEW-VIEW arrives, this member does not know which values the view must carry over. A vote
+        // now could help to replace a decided value.
         if view > current || !(self.is_active || mutant!("pbft-6-vote-between-views")) {
             // The lowest view above the current one is the next that can begin.
             if state.early.is_none_or(|early| early.choice.view < current || view < early.choice.view) {
@@ -37,6 +41,7 @@ impl Pbft {
             return;
         }
         match state.in_view(view) {
+            // If members voted for both proposals, a Byzantine primary could collect a quorum for each.
             Some(known) if evidence::is_double(&known, &vote) && !mutant!("pbft-2-two-digests") => {
                 return self.common.report_equivocation(evidence::of_votes(&known, &vote), cx);
             }
@@ -81,6 +86,8 @@ impl Pbft {
         if mutant!("pbft-11-not-again") && slot <= self.common.executed {
             return;
         }
+        // Accepting before the view has begun, or twice in one view, could help to decide two values for the
+        // slot. A vote beyond the watermarks could not be reported in a VIEW-CHANGE.
         if !is_ready || is_done || is_same || !self.common.is_in_window(slot) || self.common.is_past_end(slot)
         {
             return;
@@ -93,6 +100,8 @@ impl Pbft {
             return;
         };
         match self.common.bodies.get(digest) {
+            // Without the payload, this member could help to decide a value that is invalid or that no honest
+            // member can supply.
             None if !mutant!("pbft-2-vote-without-body") => self.want_body(digest, slot, cx),
             // A new proposal waits until its time is near enough. A proposal that the view carries over never
             // waits.
@@ -113,9 +122,12 @@ impl Pbft {
         if let Some(body) = digest.and_then(|digest| self.common.bodies.begin_journalling(digest)) {
             self.persist(Record::Body { slot, payload: body }, cx);
         }
+        // Without this record, a restarted member could accept a different proposal for the same slot and
+        // view.
         if !mutant!("pbft-2-forget-accepted") {
             self.persist(Record::Accepted(vote), cx);
         }
+        // The PRE-PREPARE is already the primary's vote. With a PREPARE too, it would count twice.
         let prepares = vote.member != me || mutant!("pbft-3-primary-prepares");
         let prepare = if prepares { self.sign(Phase::Prepare, vote.choice) } else { None };
         let state = self.slots.entry(slot).or_default();
@@ -174,6 +186,8 @@ impl Pbft {
     pub(super) fn check_prepared(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let view = self.view;
         let Some(state) = self.slots.get(&slot) else { return };
+        // The VIEW-CHANGE has already reported what this member prepared. A COMMIT sent during the view
+        // change could decide a value that the new primary never hears of.
         if !self.is_active {
             return;
         }
@@ -186,6 +200,8 @@ impl Pbft {
         let state = self.slots.entry(slot).or_default();
         state.prepared = Some(prepared.clone());
         state.commits.insert(commit.member, commit);
+        // Without this record, a restarted member would omit the certificate from its VIEW-CHANGE, and the
+        // next view could replace a value that its COMMIT helped to decide.
         if !mutant!("gen-2-forget-prepared") {
             self.persist(Record::Prepared(prepared), cx);
         }
@@ -196,6 +212,8 @@ impl Pbft {
     fn check_decided(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let Some(state) = self.slots.get(&slot) else { return };
         let quorum = self.common.quorum();
+        // With fewer commits, a later quorum of VIEW-CHANGEs might include no honest member that has prepared
+        // the value.
         let needed = if mutant!("pbft-3-commit-short") { quorum - 1 } else { quorum };
         if let Some(decision) = state.quorum_of_commits(needed) {
             self.decide(decision, cx);

@@ -33,11 +33,15 @@ pub(super) fn check(config: &Config, from: MemberIndex, message: &Message) -> Re
         Message::PrePrepare { vote, body } => check_pre_prepare(config, from, vote, body.as_ref()),
         Message::Prepare(vote) => {
             let is_primary = vote.choice.view.primary(committee) == vote.member;
+            // A signature of another phase would make the prepared certificate invalid, and a PREPARE from
+            // the primary would count the primary twice.
             if vote.phase != Phase::Prepare || (is_primary && !mutant!("pbft-3-primary-prepares")) {
                 return Err(wrong_role());
             }
             check_vote(config, from, vote)
         }
+        // A signed PREPARE must not count as a COMMIT: the resulting commit certificate would convince no
+        // other member.
         Message::Commit(vote) if vote.phase != Phase::Commit => Err(wrong_role()),
         Message::Commit(vote) => check_vote(config, from, vote),
         Message::ViewChange(change) => {
@@ -64,6 +68,8 @@ fn check_vote(config: &Config, from: MemberIndex, vote: &Vote) -> Result<(), Fau
     if mutant!("pbft-16-trust-links") {
         return Ok(());
     }
+    // The connection identifies the sender, but votes are forwarded in certificates. One invalid signature
+    // would make the other members reject this member's VIEW-CHANGE.
     check_signature(config, vote)
 }
 
@@ -79,6 +85,7 @@ fn check_pre_prepare(
     vote: &Vote,
     body: Option<&Payload>,
 ) -> Result<(), Fault> {
+    // Without this check, any member could propose, and split the backups' votes under an honest primary.
     if vote.phase != Phase::PrePrepare || vote.choice.view.primary(&config.committee) != vote.member {
         return Err(wrong_role());
     }
@@ -105,6 +112,8 @@ fn check_prepared(config: &Config, prepared: &Prepared) -> Result<(), Fault> {
     if pre_prepare.phase != Phase::PrePrepare || pre_prepare.member != primary {
         return Err(Fault::wrong("view change", "a pre-prepare is not from the primary of its view"));
     }
+    // Counting the primary twice would leave the certificate one member short of a quorum, so two values
+    // could be prepared in one view.
     if prepares.has(primary) && !mutant!("pbft-3-primary-prepares") {
         return Err(Fault::wrong(
             "view change",
@@ -132,6 +141,8 @@ fn check_view_change(config: &Config, change: &ViewChange) -> Result<(), Fault> 
     let mut last = stable;
     for prepared in &content.prepared {
         let Choice { view, slot, .. } = prepared.choice();
+        // The plan takes each slot's certificate of the highest earlier view, and fills the gaps below the
+        // last slot. A certificate outside these bounds could distort or inflate that plan.
         if slot <= last || slot.0 > stable.0.saturating_add(window) || view >= content.view {
             return Err(Fault::wrong("view change", "a certificate's slot or view is out of place"));
         }
@@ -143,12 +154,14 @@ fn check_view_change(config: &Config, change: &ViewChange) -> Result<(), Fault> 
         if !change.is_signed(committee) {
             return Err(Fault::BadSignature(change.member));
         }
+        // A forged checkpoint would make the new view skip slots that are not final.
         if let Some(certificate) = &content.stable {
             certificate.verify(committee)?;
         }
         if mutant!("pbft-7-unchecked") {
             return Ok(());
         }
+        // With a forged certificate of a high view, one Byzantine member could replace a decided value.
         content.prepared.iter().try_for_each(|prepared| check_prepared(config, prepared))
     })
 }
@@ -160,9 +173,13 @@ fn check_new_view(config: &Config, new_view: &NewView) -> Result<(), Fault> {
     let view = new_view.view;
     let primary = view.primary(committee);
     let changes = &new_view.view_changes;
+    // With less than a quorum, a Byzantine primary could leave out every member that has prepared a decided
+    // value.
     if changes.len() < committee.quorum() || changes.len() > committee.len() {
         return Err(Fault::wrong("new view", "it has no quorum of view changes"));
     }
+    // A repeated member would fake the quorum, and a VIEW-CHANGE for an earlier view omits what its sender
+    // has prepared since.
     if changes.windows(2).any(|pair| pair[0].member >= pair[1].member)
         || changes.iter().any(|change| change.view() != view)
     {
@@ -171,6 +188,8 @@ fn check_new_view(config: &Config, new_view: &NewView) -> Result<(), Fault> {
             "its view changes are not from distinct members, or are for another view",
         ));
     }
+    // Any member may forward a NEW-VIEW, so without the signature any member could also start the view with a
+    // quorum of its own choice.
     if !committee.verify(primary, NEW_VIEW_TAG, &new_view.signed_content(), &new_view.signature) {
         return Err(Fault::BadSignature(primary));
     }
@@ -178,6 +197,8 @@ fn check_new_view(config: &Config, new_view: &NewView) -> Result<(), Fault> {
     changes.iter().try_for_each(|change| check_view_change(config, change))?;
     let planned = plan(changes);
     let is_planned = planned.choices(view).eq(new_view.pre_prepares.iter().map(|vote| vote.choice));
+    // Without this check, a Byzantine primary could attach valid VIEW-CHANGEs and still propose another value
+    // for a decided slot.
     if !is_planned && !mutant!("pbft-8-verify-o-off") {
         return Err(Fault::wrong("new view", "its proposals do not follow from its view changes"));
     }

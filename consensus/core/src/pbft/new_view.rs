@@ -17,11 +17,14 @@ impl Pbft {
         let committee = self.common.config.committee.clone();
         let view = self.view;
         let Some(signer) = self.common.config.signer.clone() else { return };
+        // A second NEW-VIEW could rest on other VIEW-CHANGEs and propose other values, which would be
+        // equivocation.
         if self.is_active || self.has_entered(view) || view.primary(&committee) != signer.index() {
             return;
         }
         let wanting = self.view_changes.values().filter(|change| change.view() == view);
         let changes: Vec<ViewChange> = wanting.cloned().collect();
+        // Fewer VIEW-CHANGEs might all omit a value that an earlier view has decided.
         if changes.len() < committee.quorum() {
             return;
         }
@@ -45,6 +48,8 @@ impl Pbft {
         if mutant!("pbft-10-bodies-first") && new_view.pre_prepares.iter().any(lacks_body) {
             return;
         }
+        // Returning to an earlier view would break the promise of this member's VIEW-CHANGE. Entering a view
+        // twice would let its primary replace the proposals of its first NEW-VIEW.
         if is_news {
             return self.enter_view(new_view, cx);
         }
@@ -58,6 +63,8 @@ impl Pbft {
     /// Enters a view. The proposals in the NEW-VIEW replace all earlier proposals above the stable
     /// checkpoint.
     fn enter_view(&mut self, new_view: NewView, cx: &mut Cx<'_>) {
+        // Without this record, a restarted member could return to an earlier view, or begin this view again
+        // with different proposals.
         if !mutant!("gen-2-forget-begun") {
             self.persist(Record::NewView(new_view.clone()), cx);
         }

@@ -79,6 +79,8 @@ impl Rules for Pbft {
         let stable = self.common.attestations.newest().cloned().map(Record::Stable);
         let begun = self.new_view.as_ref().map(|new_view| new_view.view);
         let own = self.common.me().and_then(|me| self.view_changes.get(&me));
+        // The VIEW-CHANGE is replayed after the NEW-VIEW. An outdated one would take a restarted member out
+        // of the view that it has entered.
         let own = own.filter(|own| begun.is_none_or(|begun| own.view() > begun)).cloned();
         let new_view = self.new_view.clone().map(Record::NewView);
         // An executed block without a certificate may have to be proposed again, and this may be its last copy.
@@ -149,6 +151,8 @@ impl Rules for Pbft {
         let Some(vote) = self.sign(Phase::PrePrepare, choice) else {
             return self.common.abandon_payloads([digest], cx);
         };
+        // The view or the watermarks may have changed while the payload was assembled. Sending the vote then
+        // could contradict the NEW-VIEW, or claim a role that this member has lost.
         if !may_propose {
             return self.common.abandon_payloads([digest], cx);
         }

@@ -59,6 +59,8 @@ impl SlotState {
     /// for it (PBFT-3).
     pub(super) fn prepared_certificate(&self, accepted: Vote, quorum: usize) -> Option<Prepared> {
         let is_other_ballot = mutant!("gen-7-other-ballot");
+        // A PREPARE for another view or digest, or one from the primary, would complete a certificate that no
+        // quorum supports.
         let matching = self.prepares.values().filter(|vote| {
             (vote.choice == accepted.choice || is_other_ballot && vote.choice.slot == accepted.choice.slot)
                 && (vote.member != accepted.member || mutant!("pbft-3-primary-prepares"))

@@ -70,6 +70,8 @@ impl Pbft {
         }
         let content = CarriedOver { view, stable, prepared };
         let change = ViewChange::new(&self.common.config.committee, &signer, content);
+        // Without this record, a restarted member would vote in the old view again, and could help to decide
+        // a value that its VIEW-CHANGE does not report.
         if !mutant!("gen-2-forget-left") {
             self.persist(Record::ViewChange(change.clone()), cx);
         }
@@ -86,6 +88,8 @@ impl Pbft {
             if known.view() == change.view() && known.content != change.content {
                 return self.common.report_equivocation(evidence::of_view_changes(known, &change), cx);
             }
+            // A delayed VIEW-CHANGE must not replace the sender's newer one, which the next NEW-VIEW may need
+            // for its quorum.
             if known.view() >= change.view() {
                 return;
             }
@@ -107,6 +111,7 @@ impl Pbft {
         let higher = self.view_changes.values().filter(|change| change.view() > self.view);
         let others = higher.filter(|change| Some(change.member) != me);
         let views: Vec<View> = others.map(ViewChange::view).collect();
+        // With a lower threshold, the Byzantine members alone could drive this member out of every view.
         if views.len() > self.common.config.committee.faults() && !mutant!("pbft-12-join-off") {
             let smallest = views.into_iter().min().expect("f + 1 is at least one");
             self.start_view_change(smallest, cx);

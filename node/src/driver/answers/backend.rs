@@ -213,6 +213,8 @@ impl Backend for NodeBackend {
             Some(at) => self.resolve_block(at)?.0,
             None => self.chain.settled_height(),
         };
+        // A client takes the certificate as this node's report that the block is final, but a power failure
+        // could still remove an unsynced block from this node.
         let is_durable = height <= self.chain.durable_height();
         if let Some(certificate) = rpc_backend.certificate(height, tip)
             && is_durable
@@ -226,6 +228,8 @@ impl Backend for NodeBackend {
     fn account(&self, address: Address, at: Option<BlockReference>) -> Result<AccountView, Refusal> {
         let block = self.resolve_block(at.unwrap_or(BlockReference::Latest))?;
         let view = self.chain.reader().view_at(block.0).map_err(refusals::no_state)?;
+        // States are read by height, so a reverted block would otherwise be reported with the balance of
+        // another branch.
         if !self.chain.is_best(block.0, block.1) {
             return Err(refusals::not_on_best_chain(block.1));
         }

@@ -358,6 +358,8 @@ impl ImportTarget {
         };
         archives.for_each_entry(|entry| {
             match entry {
+                // No certificate or proof of work covers the blocks above `proven`, so they could hold
+                // payments that the network never made.
                 ArchiveEntry::Block(block) if block.height().0 == head.0 + 1 && block.height() <= proven => {
                     if ahead.len() >= AHEAD_BLOCKS || bytes >= AHEAD_BYTES {
                         execute(std::mem::take(&mut ahead))?;

@@ -130,6 +130,8 @@ impl ChainVerifier {
     /// Checks the next block and makes it the verifier's tip.
     pub(super) fn add_block(&mut self, block: &Block) -> Result<(), ArchiveError> {
         let height = block.height();
+        // A certificate covers earlier blocks only through their hashes. Without this link, an archive could
+        // insert forged blocks below a real certificate.
         if block.header.parent != self.tip.hash || self.tip.height.next() != Some(height) {
             return Err(refused(
                 height,
@@ -138,6 +140,8 @@ impl ChainVerifier {
         }
         block.check_body().map_err(|error| refused(height, format!("was changed: {error}")))?;
         match &mut self.method {
+            // Only this block's own certificate hands over to the next committee. Without it, the replaced
+            // members could certify the later blocks.
             ProofMethod::Certificates(_, Some(end)) => {
                 return Err(refused(end.height(), "ends an epoch, but has no certificate"));
             }
@@ -174,6 +178,7 @@ impl ChainVerifier {
         let ProofMethod::Certificates(committee, end) = &mut self.method else {
             return Err(wrong(&"this network has no committee"));
         };
+        // Without this check, any valid certificate of the epoch would prove a forged block.
         if (statement.height, statement.block_hash) != (height, self.tip.hash) {
             return Err(wrong(&"it names another block"));
         }

@@ -153,6 +153,8 @@ impl EpochStarter {
     fn history(&self, committee: &Committee, has_ended: bool) -> History {
         let head = self.chain.reader().head();
         let base = committee.record().base;
+        // Slots restart in each epoch, so another epoch's certificate would mark undecided slots of this
+        // epoch as final.
         let newest = self.certificates.newest().filter(|newest| newest.verify(committee).is_ok());
         let certified = newest.as_ref().map_or(base, |newest| newest.statement.height);
         History {
@@ -193,8 +195,12 @@ impl EpochStarter {
         shared_epoch: &SharedEpoch,
         writer: &CommitteeSender,
     ) -> Result<NextEpoch<Agreement, VoteJournal>, NodeError> {
+        // Without this certificate on disk, a restart would return to the old epoch, whose votes the journal
+        // is about to discard.
         self.certificates.store_durably(certificate).map_err(NodeError::Certificates)?;
         let (committee, has_ended) = self.current_committee()?;
+        // A node that started without a vote has not waited for the check for a restored backup. It could
+        // otherwise vote in an epoch whose earlier votes it has forgotten.
         if self.seat.might_vote(&committee) {
             self.inquiry_latch.wait();
         }

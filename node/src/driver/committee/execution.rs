@@ -179,10 +179,13 @@ impl CommitteeExecutor {
     ) -> Result<(), ExecutionError> {
         let head = context.ledger.head();
         let next = position_in(Some(&self.record), Height(head.height().0 + 1));
+        // The old committee may have decided further payloads before it learned of its end. Members that
+        // executed them would fork from those that did not.
         if position.epoch < next.epoch {
             tracing::debug!(%position, "a payload was decided after its epoch's last block, and is void");
             return Ok(());
         }
+        // A skipped or repeated payload would give this member a different chain from the other members.
         if position != next {
             return Err(ExecutionError::OutOfOrder { position, next });
         }
@@ -197,6 +200,8 @@ impl CommitteeExecutor {
                 return Ok(());
             }
         };
+        // This release would treat the change as failed while newer releases apply it, and would attest a
+        // different block.
         self.ensure_known_ordering(payload.transactions.iter().map(VerifiedTransaction::body), context)?;
         let extended = context.ledger.extend(payload)?;
         for (transaction, reason) in &extended.left_out {

@@ -92,10 +92,14 @@ impl MemberPeers {
         if self.table().members.contains_key(&peer) {
             return Ok(None);
         }
+        // Unsigned votes are attributed by connection, so without this signature any peer could vote as a
+        // member.
         let Some(member) = introduction.member(&self.committee, peer) else {
             return Err(IntroductionError::Forged);
         };
         let mut table = self.table();
+        // Two nodes with one key have separate vote journals, so together they could cast conflicting votes
+        // as one member.
         if table.peers.contains_key(&member) {
             return Err(IntroductionError::Twin);
         }

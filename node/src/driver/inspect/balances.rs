@@ -150,6 +150,8 @@ pub(super) fn read_decided<T>(
         let ends = epochs.successions(statement.position.epoch).ok_or_else(unproven)?;
         ordering = ends.last().map_or(ordering, |end| end.next.ordering.clone());
         let proof = SnapshotProof { ends, certificate, headers: Vec::new() };
+        // Without this check, a new network could start from the balances of a fork that the committee never
+        // certified.
         if !(chain.is_best(certified, statement.block_hash)
             && proof.proves(&genesis, certified, statement.block_hash))
         {

@@ -39,6 +39,8 @@ impl<D: Disk + Clone, R: Serialize + DeserializeOwned> DiskRecords<D, R> {
         live: impl FnOnce(Vec<R>) -> Vec<R>,
     ) -> Result<(Self, Vec<R>), RecordsError> {
         let mut log = match open(disk.clone(), options) {
+            // A shortened journal looks intact, but may lack votes that were sent. A member that used it
+            // could contradict them.
             Ok(Opened::Whole(_, report)) if report.rolled_back_from.is_some() => {
                 return Err(RecordsError::Damaged("it is shorter than it was".to_owned()));
             }

@@ -475,6 +475,8 @@ pub(in crate::driver) fn read_headers(answer: &[u8], count: u32, expected: Block
     let mut headers = Vec::with_capacity(chunks.len());
     for chunk in chunks.iter().rev() {
         let header = Header::from_bytes(chunk);
+        // Only the hash links a header to the certificate. Without this check, a peer could supply a chain
+        // that the committee never decided.
         if header.hash() != expected {
             return None;
         }

@@ -113,6 +113,8 @@ fn read_offer(bytes: &[u8], genesis: &Genesis) -> Option<(Manifest, Bytes)> {
     let offer: SnapshotOffer = codec::decode::<_, ANSWER_LIMIT>(bytes).ok()?;
     let manifest = Manifest::read(&offer.manifest, genesis).ok()?;
     let proof = SnapshotProof::from_bytes(&offer.proof)?;
+    // The chunks are checked only against the manifest's state root. Without the proof, a peer could invent
+    // every balance.
     proof.proves(genesis, manifest.height(), manifest.hash()).then_some((manifest, offer.proof))
 }
 

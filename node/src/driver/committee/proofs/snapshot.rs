@@ -48,6 +48,7 @@ impl SnapshotProof {
             }
             expected = header.parent;
         }
+        // Without this link, any real certificate would vouch for a snapshot with invented balances.
         if expected != hash {
             return false;
         }

@@ -139,6 +139,7 @@ pub fn prepare_rejoin(
         seat: VotingIdentity { incarnation, ..lost },
         first_epoch: Epoch(epoch.0.saturating_add(1)),
     };
+    // Replacing the journal of a running node would move its votes aside while it is still signing.
     if is_in_use(&votes) {
         return Err(RejoinError::HasMemory);
     }
@@ -154,6 +155,8 @@ pub fn prepare_rejoin(
             baseline: StartupBaseline::of(owner),
             seen_signatures: BTreeMap::new(),
         };
+        // Replacing a usable journal would take a working member's vote away until the committee admits the
+        // new incarnation.
         if facts.may_sign(lost, epoch.max(journal.earliest_usable_epoch())).is_ok() {
             return Err(RejoinError::HasMemory);
         }

@@ -202,6 +202,8 @@ impl OwnSeat {
         let notes = files::read_notes(&self.0.folder).map(|notes| notes.binding);
         let is_read = state.journal.is_some_and(|known| Ok(known.notes.binding) == notes);
         let is_outdated = self.facts(&state).is_some_and(|facts| facts.is_outdated(state.voting_epoch));
+        // Anyone can replay this member's signatures. Moving the journal aside for one that the journal
+        // accounts for would let an untrusted peer take the member's vote away.
         if !is_read || !is_outdated || is_mutant("gen-3-no-inquiry") {
             return Ok(false);
         }
@@ -283,6 +285,7 @@ impl OwnSeat {
             // predates the key's first vote.
             files::note_next(&self.0.folder, seat.key)?;
         }
+        // Resetting the journal within its epoch would erase votes that this member could then contradict.
         let (journal, records) = if found.epoch == owner.epoch {
             stored.resume(owner)
         } else {
@@ -314,6 +317,8 @@ impl OwnSeat {
             return Ok(Err(NoVote::Missing));
         };
         let Some(owner) = stored.owner() else { return Ok(Err(NoVote::Missing)) };
+        // Another network's journal holds none of this network's votes, and reusing it could erase the votes
+        // that the other network relies on.
         if JournalMetadata::new(owner, notes).is_of_other_network(genesis) {
             return Ok(Err(NoVote::OtherNetwork));
         }

@@ -147,12 +147,18 @@ impl VotingFacts {
     /// Checks whether the node may vote in `epoch` under the identity `seat`, which consists of a validator
     /// key and its incarnation (rejoin count).
     pub(super) fn may_sign(&self, seat: VotingIdentity, epoch: Epoch) -> Result<(), NoVote> {
+        // The journal of another key or incarnation lacks this seat's votes, so the node could contradict
+        // them.
         if self.incarnation_of(seat.key, epoch).ok_or(NoVote::OtherKey)? != seat.incarnation {
             return Err(NoVote::OtherIncarnation);
         }
+        // A restored journal lacks the votes cast since the backup, so the node could vote differently in the
+        // same slots.
         if self.is_outdated(Some(epoch)) && !is_mutant("gen-3-no-inquiry") {
             return Err(NoVote::Outdated);
         }
+        // The journal holds no votes of earlier epochs. A node that passes through them again while catching
+        // up could otherwise vote there a second time.
         if epoch < self.journal.earliest_usable_epoch() { Err(NoVote::Behind) } else { Ok(()) }
     }
 

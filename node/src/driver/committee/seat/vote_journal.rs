@@ -139,6 +139,8 @@ impl VoteJournal {
         let owner = frame.restates.then_some(JournalEntry::Owner(self.owner));
         let records =
             Vec::from_iter(owner.into_iter().chain(frame.records.iter().cloned().map(JournalEntry::Said)));
+        // A header supersedes all earlier records at once. If the restated votes needed a second frame, a
+        // crash before that frame would lose them.
         if !frame.restates || self.log.is_atomic(&records) {
             return records;
         }

@@ -268,6 +268,8 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReceiver<T, K> {
             Ok(DirectMessage::Introduction(introduction)) => {
                 self.on_introduction(from, &introduction, &current)
             }
+            // Slots and ballots restart in each epoch, so an unsigned vote of another epoch would be counted
+            // for an unrelated proposal.
             Ok(DirectMessage::Ordering { epoch, .. }) if epoch != current.epoch() => {
                 self.on_other_epoch(from, epoch, &current);
             }

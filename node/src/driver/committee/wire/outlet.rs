@@ -49,6 +49,8 @@ pub(in crate::driver) struct CommitteeOutlet {
 impl Outlet<Agreement> for CommitteeOutlet {
     fn carry_out(&mut self, effect: Effect<Agreement>) -> Result<(), Box<Effect<Agreement>>> {
         self.check_for_restored_backup(&effect);
+        // The replica keeps running until the restart, and its votes could contradict those that the restored
+        // journal has forgotten.
         if self.is_silenced {
             return Ok(());
         }
