@@ -43,11 +43,11 @@ pub const INIT_CODE_LIMIT: usize = CANCUN.init_code_limit_bytes;
 /// unless the EIP-7623 floor for its data is higher.
 pub fn intrinsic_gas(transaction: &Body<'_>) -> Gas {
     let zeros = transaction.data.iter().filter(|&&byte| byte == 0).count() as u64;
-    let others = transaction.data.len() as u64 - zeros;
+    let non_zeros = transaction.data.len() as u64 - zeros;
     let slots: usize = transaction.access_list.iter().map(|item| item.slots.len()).sum();
     let parts = [
         zeros.saturating_mul(gas::DATA_ZERO_BYTE),
-        others.saturating_mul(gas::DATA_BYTE),
+        non_zeros.saturating_mul(gas::DATA_BYTE),
         (transaction.access_list.len() as u64).saturating_mul(gas::ACCESS_LIST_ADDRESS),
         (slots as u64).saturating_mul(gas::ACCESS_LIST_SLOT),
         (transaction.authorizations.len() as u64).saturating_mul(gas::AUTHORIZATION),
@@ -143,11 +143,11 @@ impl<'a> BlockBuilder<'a> {
         let (bytes, gas) = self.check_inclusion(transaction, changes)?;
         let tip = if self.rules.free { 0 } else { gas::price_of(body, self.base_fee) - self.base_fee };
         let receipt = if committee::is_change(self.rules, body) {
-            let verdict = self.change_committee(body, changes);
+            let change_result = self.change_committee(body, changes);
             // Only the fee is charged. Any value would be lost, because nobody can spend from the committee's
             // address.
             self.charge_and_transfer(body, &transaction.sender(), gas, tip, U256::ZERO, changes);
-            self.receipt_of_change(transaction.id(), gas, tip, verdict)
+            self.receipt_of_change(transaction.id(), gas, tip, change_result)
         } else if contract::runs_code(self.fork, body, changes) {
             let execution = self.execute_with_tracer(vm, transaction, changes, &mut NoTracer);
             contract::apply_execution(&execution, changes);
@@ -227,8 +227,8 @@ impl<'a> BlockBuilder<'a> {
         tracer: &mut T,
     ) -> Execution {
         let host = BlockHost::new(changes, self.parent.ancestors).with(self.rules.permissions);
-        let wanted = contract::to_vm_transaction(&transaction.body(), transaction.sender());
-        let execution = vm.execute_traced(&host, &self.environment, &wanted, tracer);
+        let vm_transaction = contract::to_vm_transaction(&transaction.body(), transaction.sender());
+        let execution = vm.execute_traced(&host, &self.environment, &vm_transaction, tracer);
         execution.expect("the earlier checks refuse everything that the VM refuses")
     }
 
@@ -283,10 +283,10 @@ impl<'a> BlockBuilder<'a> {
         transaction: TransactionId,
         gas: u64,
         tip: u128,
-        verdict: Result<(), ChangeFailure>,
+        change_result: Result<(), ChangeFailure>,
     ) -> Receipt {
         let mut receipt = self.receipt_of_transfer(transaction, gas, tip);
-        if let Err(reason) = verdict {
+        if let Err(reason) = change_result {
             receipt.succeeded = false;
             receipt.output = committee::encode_revert_reason(&reason);
         }

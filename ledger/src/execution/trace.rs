@@ -19,7 +19,7 @@ pub struct Traced {
     pub transactions: Vec<VerifiedTransaction>,
 }
 
-/// Executes the block's transactions in order, and traces the last one. `go_on` is called before each
+/// Executes the block's transactions in order, and traces the last one. `keep_running` is called before each
 /// untraced transaction, and cancels the work by returning false. Returns `None` if the work was cancelled or
 /// there are no transactions.
 ///
@@ -33,7 +33,7 @@ pub fn trace<S: StateRead + ?Sized, T: Tracer>(
     parent: &Parent<'_>,
     block: &Traced,
     tracer: &mut T,
-    go_on: &dyn Fn() -> bool,
+    keep_running: &dyn Fn() -> bool,
 ) -> Result<Option<Execution>, LeftOut> {
     let Some((last, before)) = block.transactions.split_last() else { return Ok(None) };
     let rules = &*rules.in_force(state);
@@ -41,7 +41,7 @@ pub fn trace<S: StateRead + ?Sized, T: Tracer>(
     let time = seal::clamp_time(block.time);
     let mut builder = open_block(rules, parent, time, block.fee_recipient, &mut changes);
     for transaction in before {
-        if !go_on() {
+        if !keep_running() {
             return Ok(None);
         }
         builder.execute_transaction(vm, transaction, &mut changes)?;

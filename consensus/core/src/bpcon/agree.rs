@@ -40,9 +40,9 @@ impl Bpcon {
             is_next
         };
         if is_news {
-            let mut waited = body.map(|body| self.common.bodies.hold(body, slot)).unwrap_or_default();
-            waited.insert(slot);
-            self.resume_slots(waited, cx);
+            let mut unblocked = body.map(|body| self.common.bodies.hold(body, slot)).unwrap_or_default();
+            unblocked.insert(slot);
+            self.resume_slots(unblocked, cx);
         }
     }
 
@@ -68,9 +68,9 @@ impl Bpcon {
         }
     }
 
-    /// Resumes voting on the log slots in `waited`, whose missing transaction batch has now arrived.
-    pub(super) fn resume_slots(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
-        for slot in waited {
+    /// Resumes voting on the log slots in `unblocked`, whose missing transaction batch has now arrived.
+    pub(super) fn resume_slots(&mut self, unblocked: BTreeSet<Slot>, cx: &mut Cx<'_>) {
+        for slot in unblocked {
             self.try_vote(slot, cx);
         }
         self.deliver(cx);
@@ -95,12 +95,12 @@ impl Bpcon {
         if is_proven || has_echoed || state.echoed == Some(vote) {
             return;
         }
-        let is_fresh = slot > self.last_carried_slot;
+        let is_new_proposal = slot > self.last_carried_slot;
         match vote.choice.digest {
             // Empty payloads only fill gaps at the beginning of a ballot. A primary never proposes new ones.
-            None if is_fresh => {}
+            None if is_new_proposal => {}
             Some(digest) if self.lacks_body(digest, slot, cx) => {}
-            Some(digest) if is_fresh && self.is_ahead(digest, cx) => {}
+            Some(digest) if is_new_proposal && self.is_ahead(digest, cx) => {}
             _ => self.echo(vote, cx),
         }
     }

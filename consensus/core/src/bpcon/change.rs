@@ -40,7 +40,7 @@ impl Bpcon {
 
     /// Leaves the current ballot for `ballot`.
     fn start_ballot_change(&mut self, ballot: Ballot, cx: &mut Cx<'_>) {
-        let is_another = ballot > self.ballot;
+        let is_higher_view = ballot > self.ballot;
         self.ballot = ballot;
         self.is_active = false;
         self.timers.view_left();
@@ -48,7 +48,7 @@ impl Bpcon {
         // The highest ballot has no successor. A member reaches it only if more members are Byzantine than
         // the committee tolerates. The member then sends no second promise for this ballot, because that
         // would be equivocation.
-        let Some(signer) = self.common.config.signer.clone().filter(|_| is_another) else { return };
+        let Some(signer) = self.common.config.signer.clone().filter(|_| is_higher_view) else { return };
         let promise = Promise::new(&self.common.config.committee, &signer, self.carried_over());
         if !mutant!("bpx-6-forget-promise") {
             self.persist(Record::Promised(promise.clone()), cx);

@@ -131,8 +131,8 @@ impl Rules for Bpcon {
             Message::NewBallot(new_ballot) => self.on_new_ballot(new_ballot, cx),
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => {
-                let waited = self.common.bodies.hold_wanted(body);
-                self.resume_slots(waited, cx);
+                let unblocked = self.common.bodies.hold_wanted(body);
+                self.resume_slots(unblocked, cx);
             }
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
             Message::Standing(sync_status) => {
@@ -156,13 +156,13 @@ impl Rules for Bpcon {
             return self.common.abandon_payloads([digest], cx);
         };
         self.common.proposing.next = Slot(slot.0 + 1);
-        let waited = self.common.record_own_proposal(&payload, slot, cx);
+        let unblocked = self.common.record_own_proposal(&payload, slot, cx);
         let state = self.slots.entry(slot).or_default();
         state.pre_prepare = Some(vote);
         state.since = Some(cx.now());
         cx.broadcast(Message::PrePrepare { vote, body: Some(payload) });
         self.echo(vote, cx);
-        self.resume_slots(waited, cx);
+        self.resume_slots(unblocked, cx);
     }
 
     fn on_blocks_stored(&mut self, has_new_certificate: bool, cx: &mut Cx<'_>) {

@@ -58,7 +58,7 @@ impl Attestations {
     /// oldest first.
     pub(crate) fn uncertified_by(&self, me: MemberIndex) -> impl Iterator<Item = Attestation> {
         let above = self.by_slot.range(Slot(self.certified().0 + 1)..);
-        above.filter_map(move |(_, said)| said.get(&me).copied())
+        above.filter_map(move |(_, by_member)| by_member.get(&me).copied())
     }
 
     /// Drops block hashes up to `floor`, and attestations that are too old to count.
@@ -176,7 +176,7 @@ impl Common {
         let mut has_new_certificate = false;
         for (slot, block_hash) in (first..).map(Slot).zip(newest) {
             self.record_own_block(slot, *block_hash, cx);
-            if self.is_attested(slot)
+            if self.needs_attestation(slot)
                 && let Some(attestation) = self.sign_attestation(slot, *block_hash)
             {
                 has_new_certificate |= self.record_attestation(attestation, cx);
@@ -206,18 +206,18 @@ impl Common {
         if slot.0.saturating_add(LATE_SLOTS) <= low.0 || slot.0 > high {
             return false;
         }
-        let said = self.attestations.by_slot.entry(slot).or_default();
+        let by_member = self.attestations.by_slot.entry(slot).or_default();
         // Only a member's first attestation counts. Otherwise a Byzantine member could withdraw its
         // signature, or support two blocks in turn.
-        if let Some(known) = said.get(&member) {
+        if let Some(known) = by_member.get(&member) {
             if known.statement != statement {
                 let evidence = Evidence { member, first: known.into(), second: (&attestation).into() };
                 self.report_equivocation(evidence, cx);
             }
             return false;
         }
-        said.insert(member, attestation);
-        let agreeing = said.values().filter(|known| known.statement == statement);
+        by_member.insert(member, attestation);
+        let agreeing = by_member.values().filter(|known| known.statement == statement);
         // With less than a quorum for one hash, two different blocks could become final. With more, the
         // certificate has already been formed.
         if agreeing.clone().count() != quorum {

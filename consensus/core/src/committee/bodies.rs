@@ -65,20 +65,20 @@ impl Bodies {
     #[must_use]
     pub(crate) fn hold(&mut self, payload: Payload, slot: Slot) -> BTreeSet<Slot> {
         let digest = payload.digest();
-        let waited = self.wanted.remove(&digest).map(|wanted| wanted.slots).unwrap_or_default();
+        let unblocked = self.wanted.remove(&digest).map(|wanted| wanted.slots).unwrap_or_default();
         if let Some(held) = self.held.get_mut(&digest) {
             held.slot = held.slot.max(slot);
-            return waited;
+            return unblocked;
         }
         // Evicting a payload that this member has voted for could destroy the last copy of a decided value.
-        let loose = self.held.iter().filter(|(_, held)| !held.is_voted_for);
-        if loose.clone().count() >= UNVOTED_LIMIT
-            && let Some(last) = loose.max_by_key(|(_, held)| held.slot).map(|(digest, _)| *digest)
+        let unvoted = self.held.iter().filter(|(_, held)| !held.is_voted_for);
+        if unvoted.clone().count() >= UNVOTED_LIMIT
+            && let Some(last) = unvoted.max_by_key(|(_, held)| held.slot).map(|(digest, _)| *digest)
         {
             self.held.remove(&last);
         }
         self.held.insert(digest, HeldPayload { payload, slot, is_voted_for: false, is_journalled: false });
-        waited
+        unblocked
     }
 
     /// Stores a requested payload, and returns the slots that were waiting for it. Drops an unsolicited

@@ -180,7 +180,7 @@ impl Common {
 
     /// True if members sign this slot's block to form a finality certificate. Where blocks are decided in
     /// groups, only the last block of a group or of the epoch is signed.
-    pub(super) fn is_attested(&self, slot: Slot) -> bool {
+    pub(super) fn needs_attestation(&self, slot: Slot) -> bool {
         self.ended_at == Some(slot) || self.group_ends.as_ref().is_none_or(|ends| ends.contains(&slot))
     }
 

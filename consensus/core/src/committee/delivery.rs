@@ -115,7 +115,7 @@ impl Common {
         let lost = self.proposing.on_executed(slot, self.decided(slot).flatten());
         self.abandon_payloads(lost, cx);
         self.record_own_block(slot, block_hash, cx);
-        self.is_attested(slot) && self.attest(slot, block_hash, cx)
+        self.needs_attestation(slot) && self.attest(slot, block_hash, cx)
     }
 
     /// Records that the blocks up to `position` were downloaded from other members, so that consensus
@@ -169,11 +169,11 @@ impl Common {
         if self.fetching.is_some() || mutant!("certified-not-fetched") {
             return false;
         }
-        let is_at_it = self.delivered > self.executed;
-        if is_at_it {
+        let is_ledger_busy = self.delivered > self.executed;
+        if is_ledger_busy {
             self.fetch_later(now);
         }
-        !is_at_it
+        !is_ledger_busy
     }
 
     /// Fetches the missing blocks up to the newest certificate.

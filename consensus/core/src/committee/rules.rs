@@ -70,8 +70,8 @@ pub trait Rules: Sized + Debug {
     fn handle_message(&mut self, from: MemberIndex, message: Self::Message, cx: &mut Context<'_, Self>);
     /// Proposes a payload built from the mempool.
     fn propose(&mut self, payload: Payload, cx: &mut Context<'_, Self>);
-    /// Handles blocks that this member has just stored durably. `has_new_certificate` is true if this member's
-    /// signature on them completed a new finality certificate.
+    /// Handles blocks that this member has just stored durably. `has_new_certificate` is true if this
+    /// member's signature on them completed a new finality certificate.
     fn on_blocks_stored(&mut self, has_new_certificate: bool, cx: &mut Context<'_, Self>);
     /// Handles a block certificate that is higher than any known before.
     fn on_new_certificate(&mut self, cx: &mut Context<'_, Self>);
@@ -87,7 +87,7 @@ pub trait Rules: Sized + Debug {
 
     /// Returns the next protocol-specific deadline.
     fn deadline(&self) -> Option<Time>;
-    /// Handles an expired protocol-specific deadline, for protocols that do not handle it in `pursue`.
+    /// Handles an expired protocol-specific deadline, for protocols that do not handle it in `after_input`.
     fn on_wake(&mut self, _cx: &mut Context<'_, Self>) {}
     /// Fetches certified blocks that did not arrive in time.
     fn fetch(&mut self, cx: &mut Context<'_, Self>) {

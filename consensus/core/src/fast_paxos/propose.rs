@@ -67,7 +67,7 @@ impl FastPaxos {
         else {
             return self.common.abandon_payloads([digest], cx);
         };
-        let waited = self.common.record_own_proposal(&payload, slot, cx);
+        let unblocked = self.common.record_own_proposal(&payload, slot, cx);
         match self.leadership.leads_by().filter(|_| !self.is_open(slot)) {
             Some(ballot) => {
                 self.common.proposing.next = Slot(slot.0 + 1);
@@ -79,6 +79,6 @@ impl FastPaxos {
                 self.on_propose(slot, Some(payload), cx);
             }
         }
-        self.resume_slots(waited, cx);
+        self.resume_slots(unblocked, cx);
     }
 }

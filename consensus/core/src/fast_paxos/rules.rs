@@ -164,8 +164,8 @@ impl Rules for FastPaxos {
             Message::Chosen { slot, digest } => self.choose(slot, digest, cx),
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => {
-                let waited = self.common.bodies.hold_wanted(body);
-                self.resume_slots(waited, cx);
+                let unblocked = self.common.bodies.hold_wanted(body);
+                self.resume_slots(unblocked, cx);
             }
             Message::Attestation(attestation) => self.count_attestation(attestation, cx),
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),

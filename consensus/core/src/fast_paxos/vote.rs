@@ -78,14 +78,14 @@ impl FastPaxos {
     }
 
     fn go_on_with(&mut self, slot: Slot, body: Option<Payload>, cx: &mut Cx<'_>) {
-        let mut waited = body.map(|body| self.common.bodies.hold(body, slot)).unwrap_or_default();
-        waited.insert(slot);
-        self.resume_slots(waited, cx);
+        let mut unblocked = body.map(|body| self.common.bodies.hold(body, slot)).unwrap_or_default();
+        unblocked.insert(slot);
+        self.resume_slots(unblocked, cx);
     }
 
     /// Resumes voting on slots that may have been waiting for a message or a payload.
-    pub(super) fn resume_slots(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
-        for slot in waited {
+    pub(super) fn resume_slots(&mut self, unblocked: BTreeSet<Slot>, cx: &mut Cx<'_>) {
+        for slot in unblocked {
             self.try_vote(slot, cx);
         }
         self.deliver(cx);

@@ -49,9 +49,9 @@ impl Paxos {
             return;
         }
         self.slots.entry(vote.slot).or_default().heard = Some(vote);
-        let mut waited = body.map(|body| self.common.bodies.hold(body, vote.slot)).unwrap_or_default();
-        waited.insert(vote.slot);
-        self.resume_slots(waited, cx);
+        let mut unblocked = body.map(|body| self.common.bodies.hold(body, vote.slot)).unwrap_or_default();
+        unblocked.insert(vote.slot);
+        self.resume_slots(unblocked, cx);
         let (ballot, through) = self.commit;
         if ballot == vote.ballot && vote.slot <= through {
             self.choose(vote.slot, vote.digest, cx);

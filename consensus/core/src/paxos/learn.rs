@@ -69,10 +69,10 @@ impl Paxos {
             .filter(move |(_, vote)| Some(vote.ballot) == ballot && !self.common.is_past_end(vote.slot))
     }
 
-    /// Resumes the log slots in `waited`, whose missing transaction batch has arrived: votes in them, and
+    /// Resumes the log slots in `unblocked`, whose missing transaction batch has arrived: votes in them, and
     /// passes decided ones to the ledger. This must happen now, because the batch is not sent again.
-    pub(super) fn resume_slots(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
-        for slot in waited {
+    pub(super) fn resume_slots(&mut self, unblocked: BTreeSet<Slot>, cx: &mut Cx<'_>) {
+        for slot in unblocked {
             self.try_accept(slot, cx);
         }
         if !mutant!("mpx-8-body-not-delivered") {

@@ -140,8 +140,8 @@ impl Rules for Paxos {
             Message::Chosen { slot, digest } => self.choose(slot, digest, cx),
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => {
-                let waited = self.common.bodies.hold_wanted(body);
-                self.resume_slots(waited, cx);
+                let unblocked = self.common.bodies.hold_wanted(body);
+                self.resume_slots(unblocked, cx);
             }
             Message::Attestation(attestation) => self.count_attestation(attestation, cx),
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
@@ -156,9 +156,9 @@ impl Rules for Paxos {
             return self.common.abandon_payloads([digest], cx);
         };
         self.common.proposing.next = Slot(slot.0 + 1);
-        let waited = self.common.record_own_proposal(&payload, slot, cx);
+        let unblocked = self.common.record_own_proposal(&payload, slot, cx);
         self.propose_vote(Vote { ballot, slot, digest: Some(digest) }, Some(payload), cx);
-        self.resume_slots(waited, cx);
+        self.resume_slots(unblocked, cx);
     }
 
     fn on_blocks_stored(&mut self, has_new_certificate: bool, cx: &mut Cx<'_>) {

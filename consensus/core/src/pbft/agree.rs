@@ -35,8 +35,8 @@ impl Pbft {
             // The lowest view above the current one is the next that can begin.
             if state.early.is_none_or(|early| early.choice.view < current || view < early.choice.view) {
                 state.early = Some(vote);
-                let waited = self.hold_body(slot, body);
-                self.resume_slots(waited, cx);
+                let unblocked = self.hold_body(slot, body);
+                self.resume_slots(unblocked, cx);
             }
             return;
         }
@@ -52,15 +52,15 @@ impl Pbft {
                 state.since = Some(now);
             }
         }
-        let mut waited = self.hold_body(slot, body);
-        waited.insert(slot);
-        self.resume_slots(waited, cx);
+        let mut unblocked = self.hold_body(slot, body);
+        unblocked.insert(slot);
+        self.resume_slots(unblocked, cx);
     }
 
-    /// Resumes the log slots in `waited`, whose missing transaction batch has arrived: votes in them, and
+    /// Resumes the log slots in `unblocked`, whose missing transaction batch has arrived: votes in them, and
     /// passes decided ones to the ledger. This must happen now, because the batch is not sent again.
-    pub(super) fn resume_slots(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
-        for slot in waited {
+    pub(super) fn resume_slots(&mut self, unblocked: BTreeSet<Slot>, cx: &mut Cx<'_>) {
+        for slot in unblocked {
             self.try_accept(slot, cx);
         }
         if !mutant!("pbft-10-body-not-delivered") {
@@ -81,20 +81,24 @@ impl Pbft {
         let Some(state) = self.slots.get(&slot) else { return };
         let Some(vote) = state.in_view(view) else { return };
         let is_ready = self.is_active || mutant!("pbft-6-vote-between-views");
-        let is_done = state.accepted_in(view).is_some() && !mutant!("pbft-2-two-digests");
-        let is_same = state.accepted.is_some_and(|accepted| accepted.choice == vote.choice);
+        let has_accepted_in_view = state.accepted_in(view).is_some() && !mutant!("pbft-2-two-digests");
+        let is_duplicate = state.accepted.is_some_and(|accepted| accepted.choice == vote.choice);
         if mutant!("pbft-11-not-again") && slot <= self.common.executed {
             return;
         }
         // Accepting before the view has begun, or twice in one view, could help to decide two values for the
         // slot. A vote beyond the watermarks could not be reported in a VIEW-CHANGE.
-        if !is_ready || is_done || is_same || !self.common.is_in_window(slot) || self.common.is_past_end(slot)
+        if !is_ready
+            || has_accepted_in_view
+            || is_duplicate
+            || !self.common.is_in_window(slot)
+            || self.common.is_past_end(slot)
         {
             return;
         }
-        let is_fresh = slot > self.last_carried_slot;
+        let is_new_proposal = slot > self.last_carried_slot;
         let Some(digest) = vote.choice.digest else {
-            if !is_fresh {
+            if !is_new_proposal {
                 self.accept(vote, cx);
             }
             return;
@@ -105,7 +109,7 @@ impl Pbft {
             None if !mutant!("pbft-2-vote-without-body") => self.want_body(digest, slot, cx),
             // A new proposal waits until its time is near enough. A proposal that the view carries over never
             // waits.
-            Some(body) if is_fresh && body.is_ahead_of(cx.wall()) => {}
+            Some(body) if is_new_proposal && body.is_ahead_of(cx.wall()) => {}
             _ => {
                 self.common.bodies.retain_through(digest, slot);
                 self.accept(vote, cx);

@@ -126,8 +126,8 @@ impl Rules for Pbft {
             Message::NewView(new_view) => self.on_new_view(new_view, cx),
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => {
-                let waited = self.common.bodies.hold_wanted(body);
-                self.resume_slots(waited, cx);
+                let unblocked = self.common.bodies.hold_wanted(body);
+                self.resume_slots(unblocked, cx);
             }
             Message::Decided(decision) => self.decide(decision, cx),
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
@@ -157,13 +157,13 @@ impl Rules for Pbft {
             return self.common.abandon_payloads([digest], cx);
         }
         self.common.proposing.next = Slot(slot.0 + 1);
-        let waited = self.common.record_own_proposal(&payload, slot, cx);
+        let unblocked = self.common.record_own_proposal(&payload, slot, cx);
         let state = self.slots.entry(slot).or_default();
         state.pre_prepare = Some(vote);
         state.since = Some(cx.now());
         cx.broadcast(Message::PrePrepare { vote, body: Some(payload) });
         self.accept(vote, cx);
-        self.resume_slots(waited, cx);
+        self.resume_slots(unblocked, cx);
     }
 
     fn on_blocks_stored(&mut self, has_new_certificate: bool, cx: &mut Cx<'_>) {

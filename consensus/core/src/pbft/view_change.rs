@@ -44,7 +44,7 @@ impl Pbft {
 
     /// Leaves the current view for `view`.
     fn start_view_change(&mut self, view: View, cx: &mut Cx<'_>) {
-        let is_another = view > self.view;
+        let is_higher_view = view > self.view;
         self.view = view;
         self.is_active = false;
         self.timers.view_left();
@@ -52,7 +52,7 @@ impl Pbft {
         // The highest view has no successor. A member reaches it only if more members are Byzantine than the
         // committee tolerates. The member then sends no second VIEW-CHANGE for that view, because that would
         // be equivocation.
-        if !is_another {
+        if !is_higher_view {
             return;
         }
         let Some(signer) = self.common.config.signer.clone() else { return };

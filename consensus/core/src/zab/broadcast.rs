@@ -77,7 +77,7 @@ impl Zab {
             return match self.log.get(slot).filter(|known| *known != entry) {
                 // A leader uses each zxid only once (ZAB-7).
                 Some(known) => {
-                    self.common.halt_on_divergence(slot, format!("{known:?}"), format!("{entry:?}"), cx)
+                    self.common.halt_on_divergence(slot, format!("{known:?}"), format!("{entry:?}"), cx);
                 }
                 None => self.acknowledge(cx),
             };

@@ -1,8 +1,8 @@
 //! Connects Zab to [`crate::committee`]: handles inputs, and writes and replays the vote journal.
 //!
-//! Message handlers mostly just record what has arrived. After each input, `pursue` performs every action
-//! that has become possible. After a restart, a member neither leads nor follows, because a leader's epoch
-//! must not be used again.
+//! Message handlers mostly just record what has arrived. After each input, `after_input` performs every
+//! action that has become possible. After a restart, a member neither leads nor follows, because a leader's
+//! epoch must not be used again.
 
 use alloy_primitives::B256;
 use synod_types::{Slot, mutant};

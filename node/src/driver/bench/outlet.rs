@@ -10,7 +10,7 @@ use synod_consensus_core::{Effect, Input};
 use super::calls::ClientRequests;
 use super::log::LogTask;
 use crate::driver::committee::proofs::certificates::CertificateStore;
-use crate::driver::committee::wire::CommitteeSender;
+use crate::driver::committee::wire::CommitteeWriter;
 use crate::driver::ordering::Outlet;
 use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::NodeDisk;
@@ -18,7 +18,7 @@ use crate::driver::storage::disk::NodeDisk;
 /// Performs the consensus protocol's effects, such as sending messages and appending payloads, in a benchmark
 /// member.
 pub(super) struct BenchOutlet {
-    pub(super) writer: CommitteeSender,
+    pub(super) writer: CommitteeWriter,
     pub(super) tasks: Sender<LogTask>,
     /// A finished proposal that could not be handed to the consensus thread yet, because the thread's input
     /// queue was full.

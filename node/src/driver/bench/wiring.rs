@@ -31,7 +31,7 @@ use crate::driver::committee::proofs::evidence::EvidenceFolder;
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::driver::committee::seat::vote_journal::VoteJournal;
 use crate::driver::committee::seat::{OpenedSeat, OwnSeat};
-use crate::driver::committee::wire::{CommitteeReceiver, CommitteeSender};
+use crate::driver::committee::wire::{CommitteeReader, CommitteeWriter};
 use crate::driver::error::{NodeError, random};
 use crate::driver::intake::TransactionHandler;
 use crate::driver::ordering::{self, DemandBoard, OrderingInbox, OrderingThread};
@@ -73,7 +73,7 @@ impl BenchWiring<'_> {
         let calls = Arc::new(self.calls(&rules, inputs.demand));
         let appender = self.appender(&rules, Arc::clone(&calls), inputs.answers.clone())?;
         let outlet = BenchOutlet {
-            writer: CommitteeSender { network: self.network.clone(), shared_epoch: shared_epoch.clone() },
+            writer: CommitteeWriter { network: self.network.clone(), shared_epoch: shared_epoch.clone() },
             tasks,
             assembled: None,
             answers: inputs.answers,
@@ -154,7 +154,7 @@ impl BenchWiring<'_> {
         events: NetworkEvents,
         shared_epoch: SharedEpoch,
         certificates: CertificateStore<NodeDisk>,
-    ) -> CommitteeReceiver<NoTransactions, OneEpoch> {
+    ) -> CommitteeReader<NoTransactions, OneEpoch> {
         let folder = &self.config.folder;
         // Discovery is off: all members are configured as peers, and only consensus is measured.
         let contacts = Contacts::open(
@@ -164,7 +164,7 @@ impl BenchWiring<'_> {
             false,
             shared_epoch.current().committee().record(),
         );
-        CommitteeReceiver {
+        CommitteeReader {
             capabilities: CapabilityReporter::new(
                 self.genesis,
                 shared_epoch.clone(),
@@ -207,13 +207,13 @@ impl Validity for LengthValidator {
 struct NoTransactions(Network);
 
 impl TransactionHandler for NoTransactions {
-    fn asked(&self, _: &[u8]) -> Option<Bytes> {
+    fn on_mempool_request(&self, _: &[u8]) -> Option<Bytes> {
         None
     }
 
-    fn pushed(&self, _: PeerName, _: Vec<Bytes>) {}
+    fn on_direct_batch(&self, _: PeerName, _: Vec<Bytes>) {}
 
-    fn gossiped(&self, id: GossipId, _from: PeerName, _data: Bytes) {
+    fn on_gossip(&self, id: GossipId, _from: PeerName, _data: Bytes) {
         self.0.report(id, Verdict::Ignore);
     }
 }

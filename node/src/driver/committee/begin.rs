@@ -22,7 +22,7 @@ use super::proofs::certificates::CertificateStore;
 use super::seat::inquiry::InquiryLatch;
 use super::seat::vote_journal::{JournalHeader, SyncTimes, VoteJournal};
 use super::seat::{OpenedSeat, OwnSeat};
-use super::wire::CommitteeSender;
+use super::wire::CommitteeWriter;
 use crate::driver::chain::SharedChain;
 use crate::driver::clock::Clock;
 use crate::driver::error::{NodeError, random};
@@ -177,7 +177,7 @@ impl EpochStarter {
     pub(in crate::driver) fn successor(
         self,
         shared_epoch: SharedEpoch,
-        writer: CommitteeSender,
+        writer: CommitteeWriter,
     ) -> EpochEndHook<Agreement, VoteJournal> {
         let starter = Arc::new(self);
         Box::new(move |replica| {
@@ -193,7 +193,7 @@ impl EpochStarter {
         &self,
         certificate: &Certificate,
         shared_epoch: &SharedEpoch,
-        writer: &CommitteeSender,
+        writer: &CommitteeWriter,
     ) -> Result<NextEpoch<Agreement, VoteJournal>, NodeError> {
         // Without this certificate on disk, a restart would return to the old epoch, whose votes the journal
         // is about to discard.

@@ -19,15 +19,15 @@ pub(in crate::driver) const TIMEOUT: Duration = Duration::from_secs(4);
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(in crate::driver) enum MembershipRequest {
-    /// Requests the peer's usable validator keys. The response is a `Candidate`.
+    /// Requests the peer's usable validator keys. The response is a `CandidateNode`.
     Keys,
     /// Requests the newest certificate that each member has signed. The response is a list of certificates.
     Signed,
     /// Requests the chain rules that the peer's release supports, and the non-voting nodes connected to the
-    /// peer. The response is a `Seen`.
+    /// peer. The response is a `CapabilityReport`.
     Outlook,
     /// Requests all of the peer's validator keys, and whether it can vote with each. The response is a
-    /// `Seats`.
+    /// `CandidateSeats`.
     Seats,
 }
 

@@ -167,41 +167,41 @@ impl Intake {
 pub(super) trait TransactionHandler: Send + 'static {
     /// Handles a gossiped batch of transactions. The implementation must report the gossip validation result
     /// for `id`.
-    fn gossiped(&self, id: GossipId, from: PeerName, data: Bytes);
+    fn on_gossip(&self, id: GossipId, from: PeerName, data: Bytes);
 
     /// Handles a gossiped batch that need not be relayed, because its sender has already sent it to all of
     /// this node's peers.
-    fn gossiped_to_all(&self, id: GossipId, from: PeerName, data: Bytes) {
-        self.gossiped(id, from, data);
+    fn on_gossip_to_all(&self, id: GossipId, from: PeerName, data: Bytes) {
+        self.on_gossip(id, from, data);
     }
     /// Handles a committee member's request that this leader prioritise a transaction.
-    fn urged(&self, _from: PeerName, _member: u8, _transaction: &[u8]) {}
+    fn on_urge(&self, _from: PeerName, _member: u8, _transaction: &[u8]) {}
     /// Responds to a peer's request for the contents of the mempool. Returns `None` if the request is
     /// malformed.
-    fn asked(&self, query: &[u8]) -> Option<Bytes>;
+    fn on_mempool_request(&self, query: &[u8]) -> Option<Bytes>;
 
     /// Handles pending transactions that a peer sent directly to this node.
-    fn pushed(&self, from: PeerName, batch: Vec<Bytes>);
+    fn on_direct_batch(&self, from: PeerName, batch: Vec<Bytes>);
 }
 
 impl TransactionHandler for Intake {
-    fn gossiped(&self, id: GossipId, from: PeerName, data: Bytes) {
+    fn on_gossip(&self, id: GossipId, from: PeerName, data: Bytes) {
         self.signatures.take_gossiped(id, from, &data, false);
     }
 
-    fn gossiped_to_all(&self, id: GossipId, from: PeerName, data: Bytes) {
+    fn on_gossip_to_all(&self, id: GossipId, from: PeerName, data: Bytes) {
         self.signatures.take_gossiped(id, from, &data, true);
     }
 
-    fn urged(&self, from: PeerName, member: u8, transaction: &[u8]) {
+    fn on_urge(&self, from: PeerName, member: u8, transaction: &[u8]) {
         self.signatures.take_urged(from, member, transaction);
     }
 
-    fn asked(&self, query: &[u8]) -> Option<Bytes> {
+    fn on_mempool_request(&self, query: &[u8]) -> Option<Bytes> {
         pool_sync::answer(&self.pool.lock(), query, self.pool.clock.wall())
     }
 
-    fn pushed(&self, from: PeerName, batch: Vec<Bytes>) {
+    fn on_direct_batch(&self, from: PeerName, batch: Vec<Bytes>) {
         self.signatures.take_pushed(from, &batch);
     }
 }

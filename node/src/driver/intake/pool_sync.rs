@@ -79,7 +79,8 @@ pub(super) enum MempoolRequest {
     /// Requests the IDs of the transactions whose arrival sequence number is greater than `after`. The
     /// response is a [`IdPage`].
     List { after: u64 },
-    /// Requests as many of these transactions as fit into one response. The response is a [`TransactionPiece`].
+    /// Requests as many of these transactions as fit into one response. The response is a
+    /// [`TransactionPiece`].
     Give(Vec<TransactionId>),
 }
 

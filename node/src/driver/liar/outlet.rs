@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 
 use super::ByzantineSender;
 use super::forgery::Forger;
-use crate::driver::committee::wire::CommitteeSender;
+use crate::driver::committee::wire::CommitteeWriter;
 use crate::driver::committee::wire::outlet::CommitteeOutlet;
 use crate::driver::ordering::Outlet;
 
@@ -82,7 +82,7 @@ impl Outlet<Agreement> for LyingOutlet {
 }
 
 /// Sends each delayed message at its scheduled time, until the channel closes.
-async fn send_late(writer: CommitteeSender, mut held_back: mpsc::Receiver<DelayedMessage>) {
+async fn send_late(writer: CommitteeWriter, mut held_back: mpsc::Receiver<DelayedMessage>) {
     while let Some(DelayedMessage { at, to, message }) = held_back.recv().await {
         tokio::time::sleep_until(at.into()).await;
         writer.send(to, message);

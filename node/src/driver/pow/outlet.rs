@@ -12,7 +12,7 @@ use synod_types::Block;
 
 use super::execution::MiningTask;
 use super::miner::OwnMiner;
-use super::wire::{PowSender, TipBits};
+use super::wire::{PowWriter, TipBits};
 use crate::driver::execution::LedgerCommand;
 use crate::driver::ordering::Outlet;
 use crate::driver::storage::lost_blocks::MiningPause;
@@ -20,7 +20,7 @@ use crate::driver::storage::lost_blocks::MiningPause;
 /// Performs the effects that the proof-of-work protocol requests.
 pub(in crate::driver) struct PowOutlet {
     /// Sends protocol messages to peers.
-    pub(in crate::driver) writer: PowSender,
+    pub(in crate::driver) writer: PowWriter,
     /// Sends commands to the ledger's thread.
     pub(in crate::driver) commands: Sender<LedgerCommand<MiningTask>>,
     /// Loads the state of the blocks that wait for the ledger's thread.

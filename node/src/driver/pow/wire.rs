@@ -53,7 +53,7 @@ impl TipBits {
 }
 
 /// The state of the `wire` thread, which decodes, checks and dispatches messages from peers.
-pub(in crate::driver) struct PowReceiver<D> {
+pub(in crate::driver) struct PowReader<D> {
     pub(in crate::driver) events: NetworkEvents,
     /// The network handle, used to report gossip validation results and to penalise peers.
     pub(in crate::driver) network: Network,
@@ -70,7 +70,7 @@ pub(in crate::driver) struct PowReceiver<D> {
     pub(in crate::driver) transactions: D,
 }
 
-impl<D: TransactionHandler> PowReceiver<D> {
+impl<D: TransactionHandler> PowReader<D> {
     /// Starts the `wire` thread, which runs until the network shuts down.
     ///
     /// # Errors
@@ -106,10 +106,10 @@ impl<D: TransactionHandler> PowReceiver<D> {
                 self.network.report(id, verdict);
             }
             NetworkEvent::Gossip { id, topic: Topic::Transactions, from, data } => {
-                self.transactions.gossiped(id, from, data);
+                self.transactions.on_gossip(id, from, data);
             }
             NetworkEvent::Request { from, subject: Subject::Pool, data, reply } => {
-                match self.transactions.asked(&data) {
+                match self.transactions.on_mempool_request(&data) {
                     Some(answer) => reply.send(answer),
                     None => {
                         reply.refuse();
@@ -178,13 +178,13 @@ impl<D: TransactionHandler> PowReceiver<D> {
 
 /// Encodes the proof-of-work protocol's outgoing messages and sends them to peers.
 #[derive(Clone)]
-pub(in crate::driver) struct PowSender {
+pub(in crate::driver) struct PowWriter {
     pub(in crate::driver) network: Network,
     /// The mapping between peer IDs and connection numbers.
     pub(in crate::driver) peers: PeerTable,
 }
 
-impl PowSender {
+impl PowWriter {
     /// Sends a message to one peer. The message is dropped if the peer has disconnected or its queue is full.
     pub(super) fn send(&self, to: Peer, message: &Message) {
         if let Some(name) = self.peers.name(to) {

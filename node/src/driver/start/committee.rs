@@ -42,7 +42,7 @@ use crate::driver::committee::wire::dissent_log::DissentLog;
 use crate::driver::committee::wire::evidence_sync::EvidenceSync;
 use crate::driver::committee::wire::outlet::CommitteeOutlet;
 use crate::driver::committee::wire::round_trips::RoundTripProbe;
-use crate::driver::committee::wire::{CommitteeReceiver, CommitteeSender};
+use crate::driver::committee::wire::{CommitteeReader, CommitteeWriter};
 use crate::driver::error::NodeError;
 use crate::driver::execution::{COMMAND_QUEUE, ExecutionThread, LedgerCommand};
 use crate::driver::intake::Intake;
@@ -232,7 +232,7 @@ impl<'a> CommitteeWiring<'a> {
     ) -> CommitteeOutlet {
         let NodeHandles { chain, intake, network, stop, .. } = self.shared;
         CommitteeOutlet {
-            writer: CommitteeSender { network: network.clone(), shared_epoch: shared_epoch.clone() },
+            writer: CommitteeWriter { network: network.clone(), shared_epoch: shared_epoch.clone() },
             commands,
             fetches,
             chain: Arc::clone(chain),
@@ -340,7 +340,7 @@ impl<'a> CommitteeWiring<'a> {
             stop: stop.clone(),
         };
         let writer =
-            CommitteeSender { network: network.clone(), shared_epoch: rpc_backend.shared_epoch.clone() };
+            CommitteeWriter { network: network.clone(), shared_epoch: rpc_backend.shared_epoch.clone() };
         let probe = RoundTripProbe {
             route: Arc::clone(&self.shared.intake.route),
             writer: writer.clone(),
@@ -371,8 +371,8 @@ impl<'a> CommitteeWiring<'a> {
         rpc_backend: &CommitteeBackend,
         events: NetworkEvents,
         queries: Sender<(PeerName, SyncRequest, Reply)>,
-    ) -> CommitteeReceiver<Intake, StoredEpochs> {
-        CommitteeReceiver {
+    ) -> CommitteeReader<Intake, StoredEpochs> {
+        CommitteeReader {
             events,
             network: self.shared.network.clone(),
             shared_epoch: rpc_backend.shared_epoch.clone(),

@@ -25,7 +25,7 @@ use crate::driver::pow::outlet::PowOutlet;
 use crate::driver::pow::reorganisations::Reorganisations;
 use crate::driver::pow::rpc_backend::MiningBackend;
 use crate::driver::pow::time::follow_jumps;
-use crate::driver::pow::wire::{PowReceiver, PowSender, TipBits};
+use crate::driver::pow::wire::{PowReader, PowWriter, TipBits};
 use crate::driver::shared::NodeHandles;
 use crate::driver::stop::spawn_until_stop;
 use crate::driver::storage::disk::{NodeDisk, open_disk};
@@ -75,7 +75,7 @@ pub(in crate::driver) fn start(
         stop: shared.stop.clone(),
     };
     let ordering = ordering_thread(config, shared, &rpc_backend, replica, journal, inbox);
-    let reader = PowReceiver {
+    let reader = PowReader {
         events,
         network: shared.network.clone(),
         peers: shared.peers.clone(),
@@ -155,7 +155,7 @@ fn ordering_thread(
         replica,
         journal: Some(journal),
         outlet: PowOutlet {
-            writer: PowSender { network: shared.network.clone(), peers: shared.peers.clone() },
+            writer: PowWriter { network: shared.network.clone(), peers: shared.peers.clone() },
             commands: rpc_backend.commands.clone(),
             prefetcher: shared.chain.reader().prefetcher(),
             miner: rpc_backend.miner.clone(),

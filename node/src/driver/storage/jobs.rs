@@ -26,8 +26,8 @@ pub(in crate::driver) struct BackgroundJob {
     time_limit: Duration,
 }
 
-const FREE_SPACE_HINT: &str = "free some space if the disk is nearly full; the node retries automatically, and its log has \
-     details";
+const FREE_SPACE_HINT: &str = "free some space if the disk is nearly full; the node retries \
+     automatically, and its log has details";
 pub(in crate::driver) const FETCH_OR_IMPORT: &str = "connect it to a node that has these blocks (p2p.peers of node.toml, or --peer); \
     without one, stop it, move blocks/ away, and run `synod chain import` with an archive";
 

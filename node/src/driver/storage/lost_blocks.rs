@@ -33,10 +33,11 @@ pub(in crate::driver) struct MiningPause {
 }
 
 impl MiningPause {
-    /// Records that the chain had reached height `had` before blocks were lost.
-    pub(super) fn note(folder: &Path, now: UnixMillis, had: Height) -> Result<(), NodeError> {
-        let had = Self::read(folder).map_or(had, |earlier| earlier.previous_height.max(had));
-        write_text(&folder.join(LOST), &format!("{} {had}", now.0))
+    /// Records that the chain had reached height `previous_height` before blocks were lost.
+    pub(super) fn note(folder: &Path, now: UnixMillis, previous_height: Height) -> Result<(), NodeError> {
+        let previous_height = Self::read(folder)
+            .map_or(previous_height, |earlier| earlier.previous_height.max(previous_height));
+        write_text(&folder.join(LOST), &format!("{} {previous_height}", now.0))
     }
 
     /// Reads `blocks.lost`. If the file records that stored blocks were lost, starts a pause in mining, which

@@ -78,7 +78,7 @@ pub(in crate::driver) struct PayloadValidator {
 
 impl std::fmt::Debug for PayloadValidator {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.write_str("Payloads")
+        formatter.write_str("PayloadValidator")
     }
 }
 

@@ -21,22 +21,22 @@ pub(super) struct AttestedRanges(Vec<RangeInclusive<AttestationPosition>>);
 impl AttestedRanges {
     /// Records that this process signs the block at the given epoch and height. Blocks must be recorded in
     /// ascending order, and the last one may be repeated.
-    pub(super) fn record(&mut self, place: AttestationPosition) {
+    pub(super) fn record(&mut self, position: AttestationPosition) {
         let is_full = self.0.len() >= RANGE_LIMIT;
         match self.0.last_mut() {
             // Merging ranges can hide evidence, but cannot cause a false alarm. Keep the oldest gaps, because
             // they reveal a restored backup.
-            Some(last) if is_full || continues(*last.end(), place) => *last = *last.start()..=place,
-            _ => self.0.push(place..=place),
+            Some(last) if is_full || continues(*last.end(), position) => *last = *last.start()..=position,
+            _ => self.0.push(position..=position),
         }
     }
 
     /// Returns true if this process may have signed the block at the given epoch and height.
-    pub(super) fn contains(&self, place: AttestationPosition) -> bool {
-        let index = self.0.partition_point(|range| *range.end() < place);
+    pub(super) fn contains(&self, position: AttestationPosition) -> bool {
+        let index = self.0.partition_point(|range| *range.end() < position);
         self.0
             .get(index)
-            .is_some_and(|range| range.contains(&place) || is_mutant("gen-3-fetched-blocks-count"))
+            .is_some_and(|range| range.contains(&position) || is_mutant("gen-3-fetched-blocks-count"))
     }
 }
 
@@ -55,11 +55,11 @@ mod tests {
         let mut ranges = AttestedRanges::default();
         let places: Vec<AttestationPosition> =
             (1..3_000).map(|number| (Epoch(number / 700), Height(2 * number))).collect();
-        for place in &places {
-            ranges.record(*place);
+        for position in &places {
+            ranges.record(*position);
         }
         assert_eq!(ranges.0.len(), RANGE_LIMIT);
-        assert!(places.iter().all(|place| ranges.contains(*place)));
+        assert!(places.iter().all(|position| ranges.contains(*position)));
         assert!(!ranges.contains((Epoch(0), Height(3))));
     }
 }

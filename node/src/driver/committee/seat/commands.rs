@@ -74,7 +74,7 @@ pub fn begin_member(folder: &Path, incarnation: u32) -> Result<(), NodeError> {
 /// Prepares a key rotation by recording that the newly generated `key` may take over the existing vote
 /// journal. Does nothing if the data directory has no journal.
 pub fn note_next_key(folder: &Path, key: &PublicKey) -> Result<(), NodeError> {
-    if has_votes(folder) { files::note_next(folder, address_of(key)) } else { Ok(()) }
+    if has_votes(folder) { files::write_next_key_note(folder, address_of(key)) } else { Ok(()) }
 }
 
 /// Returns true if the data directory has a vote journal with readable metadata. The journal's records are
@@ -93,8 +93,8 @@ pub fn member_memory(folder: &Path) -> Result<MemberMemory, NodeError> {
     if is_in_use(&votes) {
         return Ok(MemberMemory::InUse);
     }
-    let owner = StoredJournal::open_if_intact(&votes, true)?.and_then(|stored| stored.owner());
-    Ok(owner.map_or(MemberMemory::Missing, |owner| MemberMemory::Of(owner.incarnation)))
+    let header = StoredJournal::open_if_intact(&votes, true)?.and_then(|stored| stored.header());
+    Ok(header.map_or(MemberMemory::Missing, |header| MemberMemory::Of(header.incarnation)))
 }
 
 /// Returns true if `synod init` may initialise a directory that already has a vote journal. The journal must
@@ -102,8 +102,9 @@ pub fn member_memory(folder: &Path) -> Result<MemberMemory, NodeError> {
 pub fn journal_fits_genesis(folder: &Path, genesis: B256) -> Result<bool, NodeError> {
     let Ok(notes) = files::read_notes(folder) else { return Ok(false) };
     let stored = StoredJournal::open_if_intact(&folder.join(VOTES), true)?;
-    let Some(owner) = stored.and_then(|stored| stored.owner()) else { return Ok(false) };
-    let is_unused = owner.incarnation == 0 && (owner.epoch.is_none() || is_mutant("gen-3-init-any-journal"));
+    let Some(header) = stored.and_then(|stored| stored.header()) else { return Ok(false) };
+    let is_unused =
+        header.incarnation == 0 && (header.epoch.is_none() || is_mutant("gen-3-init-any-journal"));
     Ok(is_unused || notes.genesis == Some(genesis))
 }
 
@@ -144,15 +145,15 @@ pub fn prepare_rejoin(
         return Err(RejoinError::HasMemory);
     }
     if let Ok(notes) = files::read_notes(folder)
-        && let Some(owner) = StoredJournal::open_if_intact(&votes, true)?.and_then(|stored| stored.owner())
-        && !JournalMetadata::new(owner, notes).is_of_other_network(genesis)
+        && let Some(header) = StoredJournal::open_if_intact(&votes, true)?.and_then(|stored| stored.header())
+        && !JournalMetadata::new(header, notes).is_of_other_network(genesis)
     {
-        let journal = JournalMetadata::new(owner, notes);
+        let journal = JournalMetadata::new(header, notes);
         let facts = VotingFacts {
             current_key,
             next_key,
             journal,
-            baseline: StartupBaseline::of(owner),
+            baseline: StartupBaseline::of(header),
             seen_signatures: BTreeMap::new(),
         };
         // Replacing a usable journal would take a working member's vote away until the committee admits the

@@ -61,28 +61,28 @@ pub(super) fn read_notes(folder: &Path) -> Result<JournalNotes, NoVote> {
     })
 }
 
-pub(super) fn note_genesis(folder: &Path, genesis: B256) -> Result<(), NodeError> {
+pub(super) fn write_network_note(folder: &Path, genesis: B256) -> Result<(), NodeError> {
     write(&folder.join(VOTES).join(NETWORK_NOTE), &NetworkNote::of(genesis))
 }
 
-pub(super) fn note_seat(folder: &Path, made_for: JournalBinding) -> Result<(), NodeError> {
-    write(&folder.join(VOTES).join(SEAT_NOTE), &made_for)
+pub(super) fn write_seat_note(folder: &Path, binding: JournalBinding) -> Result<(), NodeError> {
+    write(&folder.join(VOTES).join(SEAT_NOTE), &binding)
 }
 
-pub(super) fn note_next(folder: &Path, key: Address) -> Result<(), NodeError> {
+pub(super) fn write_next_key_note(folder: &Path, key: Address) -> Result<(), NodeError> {
     write(&folder.join(VOTES).join(NEXT_NOTE), &key)
 }
 
 /// Atomically creates an empty vote journal, moving any existing journal aside.
-pub(super) fn create_journal(folder: &Path, made_for: JournalBinding) -> Result<(), NodeError> {
+pub(super) fn create_journal(folder: &Path, binding: JournalBinding) -> Result<(), NodeError> {
     let draft = folder.join(DRAFT);
     let votes = folder.join(VOTES);
     if draft.exists() {
         fs::remove_dir_all(&draft).map_err(failed(&draft))?;
     }
     StoredJournal::open(&draft, true)?
-        .reset(JournalHeader { incarnation: made_for.seat.incarnation, epoch: None })?;
-    write(&draft.join(SEAT_NOTE), &made_for)?;
+        .reset(JournalHeader { incarnation: binding.seat.incarnation, epoch: None })?;
+    write(&draft.join(SEAT_NOTE), &binding)?;
     if votes.exists() {
         move_journal_aside(folder)?;
     }

@@ -40,7 +40,7 @@ pub(in crate::driver) struct ChainEnd {
 
 impl LatestSignatures {
     /// Records a certificate's signers. Certificates must be passed in ascending order, and must be verified
-    /// before [`Self::judge`] is called.
+    /// before [`Self::retire_journal_if_outdated`] is called.
     pub(in crate::driver) fn record(&mut self, committee: &Committee, certificate: &Certificate) {
         for (index, member) in committee.indexes().zip(&committee.record().members) {
             if certificate.signatures.has(index) {
@@ -64,14 +64,14 @@ impl LatestSignatures {
         let Some(stored) = StoredJournal::open_if_intact(&folder.join(VOTES), true)? else {
             return Ok(false);
         };
-        let Some(owner) = stored.owner() else { return Ok(false) };
-        let journal = JournalMetadata::new(owner, notes);
+        let Some(header) = stored.header() else { return Ok(false) };
+        let journal = JournalMetadata::new(header, notes);
         if journal.is_of_other_network(end.committee.genesis()) {
             return Ok(false);
         }
-        let mut baseline = StartupBaseline::of(owner);
-        if owner.epoch == Some(end.committee.epoch()) && !may_lack_signed(folder, end.time, true)? {
-            baseline.height = Some(end.height.max(highest_voted(stored, owner, &end.committee)?));
+        let mut baseline = StartupBaseline::of(header);
+        if header.epoch == Some(end.committee.epoch()) && !may_lack_signed(folder, end.time, true)? {
+            baseline.height = Some(end.height.max(highest_voted(stored, header, &end.committee)?));
         }
         let mut keys = KeyPaths::of_folder(folder).validator_files()?;
         if let Some(error) = keys.unreadable.pop() {
@@ -82,7 +82,7 @@ impl LatestSignatures {
             next_key,
             journal,
             baseline,
-            seen_signatures: self.0.iter().map(|(key, place)| (address_of(key), *place)).collect(),
+            seen_signatures: self.0.iter().map(|(key, position)| (address_of(key), *position)).collect(),
         };
         // The imported blocks may have made any of the other keys the member's key.
         let others = keys.pending.iter().chain(&keys.retired).map(|file| Some(file.address));
@@ -102,10 +102,10 @@ impl LatestSignatures {
 /// temporary protocol instance that cannot sign.
 fn highest_voted(
     stored: StoredJournal,
-    owner: JournalHeader,
+    header: JournalHeader,
     committee: &Committee,
 ) -> Result<Height, NodeError> {
-    let (journal, records) = stored.resume(owner);
+    let (journal, records) = stored.resume(header);
     let config = Config::new(committee.clone(), None, Arc::new(AlreadyChecked), &Limits::default())?;
     let clock = Clock::start();
     let durable = Durable::proven_by(&journal);

@@ -76,7 +76,7 @@ struct InquiryRequests {
 
 impl BackupInquiry {
     /// Asks each peer that connects for this validator's latest signatures, until the node stops. Once enough
-    /// peers have responded or the timeout has passed, drops `waiting`, which opens the [`InquiryLatch`] latch
+    /// peers have responded or the timeout has passed, drops `waiting`, which opens the [`InquiryLatch`]
     /// and lets the node vote.
     pub(in crate::driver) async fn run(self, waiting: Sender<()>) {
         let mut queries = InquiryRequests::default();

@@ -70,7 +70,7 @@ struct SeatState {
     journal: Option<JournalMetadata>,
     /// Set if the vote journal was unusable at the start of the epoch. The inner value is its `seat.json`
     /// metadata, if any.
-    unusable: Option<Option<JournalBinding>>,
+    unusable_binding: Option<Option<JournalBinding>>,
     /// The epoch and height that the node had reached when this process first read the vote journal. Used to
     /// detect a restored backup. The value changes only if the journal is replaced.
     baseline: StartupBaseline,
@@ -125,7 +125,7 @@ impl OwnSeat {
         let key = keys.member_key(committee.record());
         let mut state = lock(&self.0.state);
         let signer = key.clone().and_then(|key| Signer::new(committee, key));
-        let opened = self.open_votes(&mut state, committee, signer)?;
+        let opened = self.open_journal(&mut state, committee, signer)?;
         key.map_or(Ok(()), |key| keys.rotate_to(&key, committee.epoch()))?;
         state.voting_epoch = opened.is_ok().then(|| committee.epoch());
         *lock(&self.0.no_vote) = opened.as_ref().err().copied();
@@ -137,8 +137,8 @@ impl OwnSeat {
     }
 
     /// Starts checking whether the data directory was restored from an outdated backup. `height` is the
-    /// highest block that the node has stored or voted on, if known, and is saved in the [`StartupBaseline`]. Call
-    /// this at startup, after the vote journal has been opened.
+    /// highest block that the node has stored or voted on, if known, and is saved in the [`StartupBaseline`].
+    /// Call this at startup, after the vote journal has been opened.
     pub(in crate::driver) fn begin_inquiry(&self, height: Option<Height>) {
         let mut state = lock(&self.0.state);
         state.baseline.height = height;
@@ -173,11 +173,13 @@ impl OwnSeat {
     /// Fails if the journal cannot be moved.
     pub(super) fn detect_outdated_journal(
         &self,
-        shown: &[Certificate],
+        certificates: &[Certificate],
         genesis: B256,
     ) -> Result<bool, NodeError> {
-        let mut unexplained: Vec<&Certificate> =
-            shown.iter().filter(|one| !lock(&self.0.attested).contains(attestation_position(one))).collect();
+        let mut unexplained: Vec<&Certificate> = certificates
+            .iter()
+            .filter(|one| !lock(&self.0.attested).contains(attestation_position(one)))
+            .collect();
         // The consensus thread calls this for each block, and must not read files then.
         if unexplained.is_empty() {
             return Ok(false);
@@ -194,17 +196,21 @@ impl OwnSeat {
         let own: Vec<_> = self.0.keys.loaded().iter().filter_map(latest).collect();
 
         let mut state = lock(&self.0.state);
-        for (key, place) in own {
-            state.seen_signatures.entry(key).and_modify(|known| *known = place.max(*known)).or_insert(place);
+        for (key, position) in own {
+            state
+                .seen_signatures
+                .entry(key)
+                .and_modify(|known| *known = position.max(*known))
+                .or_insert(position);
         }
         // A journal created since the epoch began has not been read yet. It is checked when the next epoch
         // begins.
         let notes = files::read_notes(&self.0.folder).map(|notes| notes.binding);
-        let is_read = state.journal.is_some_and(|known| Ok(known.notes.binding) == notes);
+        let is_known_journal = state.journal.is_some_and(|known| Ok(known.notes.binding) == notes);
         let is_outdated = self.facts(&state).is_some_and(|facts| facts.is_outdated(state.voting_epoch));
         // Anyone can replay this member's signatures. Moving the journal aside for one that the journal
         // accounts for would let an untrusted peer take the member's vote away.
-        if !is_read || !is_outdated || is_mutant("gen-3-no-inquiry") {
+        if !is_known_journal || !is_outdated || is_mutant("gen-3-no-inquiry") {
             return Ok(false);
         }
         self.retire_outdated_journal(&mut state)?;
@@ -219,7 +225,9 @@ impl OwnSeat {
             Some(facts) => facts
                 .usable_incarnation(address_of(&key.public()), Epoch(u64::MAX))
                 .map_or(SeatOffer::None, SeatOffer::Incarnation),
-            None if state.unusable.is_none() && commands::has_votes(&self.0.folder) => SeatOffer::Unknown,
+            None if state.unusable_binding.is_none() && commands::has_votes(&self.0.folder) => {
+                SeatOffer::Unknown
+            }
             None => SeatOffer::None,
         };
         self.0.keys.advertised().iter().map(|key| (key.clone(), offer(key))).collect()
@@ -236,7 +244,7 @@ impl OwnSeat {
     }
 
     /// Opens the member's vote journal, or returns the reason why the node may not vote with it.
-    fn open_votes(
+    fn open_journal(
         &self,
         state: &mut SeatState,
         committee: &Committee,
@@ -245,7 +253,7 @@ impl OwnSeat {
         let Some(signer) = signer else {
             // Read the journal anyway, because the node may be added to the committee later. A follower
             // tolerates a damaged journal.
-            if let Ok(Ok((_, facts))) = self.read_votes(state, committee.genesis())
+            if let Ok(Ok((_, facts))) = self.read_journal(state, committee.genesis())
                 && facts.current_key.is_some()
             {
                 self.bind_journal_to_key(state, &facts)?;
@@ -257,7 +265,7 @@ impl OwnSeat {
         if is_mutant("gen-3-key-creates-memory") && self.0.keys.addresses()[1] == Some(seat.key) {
             files::create_journal(&self.0.folder, JournalBinding { seat, first_epoch: epoch })?;
         }
-        let (stored, mut facts) = match self.read_votes(state, committee.genesis())? {
+        let (stored, mut facts) = match self.read_journal(state, committee.genesis())? {
             Ok(read) => read,
             Err(reason) => return Ok(Err(reason)),
         };
@@ -266,8 +274,8 @@ impl OwnSeat {
             facts.next_key = Some(seat.key);
         }
         // Only a node that is stopping begins an epoch before its inquiry has ended.
-        let in_time = if state.is_inquiring { Err(NoVote::Behind) } else { Ok(()) };
-        match facts.may_sign(seat, epoch).and(in_time) {
+        let inquiry_finished = if state.is_inquiring { Err(NoVote::Behind) } else { Ok(()) };
+        match facts.may_sign(seat, epoch).and(inquiry_finished) {
             Ok(()) => {}
             Err(NoVote::Outdated) => {
                 return self.retire_outdated_journal(state).map(|()| Err(NoVote::Outdated));
@@ -278,84 +286,84 @@ impl OwnSeat {
             Err(reason) => return Ok(Err(reason)),
         }
 
-        let JournalMetadata { owner: found, mut notes } = facts.journal;
-        let owner = JournalHeader { incarnation: seat.incarnation, epoch: Some(epoch) };
+        let JournalMetadata { header: previous_header, mut notes } = facts.journal;
+        let header = JournalHeader { incarnation: seat.incarnation, epoch: Some(epoch) };
         if facts.journal_key() != Some(seat.key) && notes.next_key != Some(seat.key) {
             // Record the key first: once the journal names this epoch, nothing else shows that the journal
             // predates the key's first vote.
-            files::note_next(&self.0.folder, seat.key)?;
+            files::write_next_key_note(&self.0.folder, seat.key)?;
         }
         // Resetting the journal within its epoch would erase votes that this member could then contradict.
-        let (journal, records) = if found.epoch == owner.epoch {
-            stored.resume(owner)
+        let (journal, records) = if previous_header.epoch == header.epoch {
+            stored.resume(header)
         } else {
-            (stored.reset(owner)?, Vec::new())
+            (stored.reset(header)?, Vec::new())
         };
-        if notes.binding.is_none_or(|made| made.seat != seat) {
-            files::note_seat(
+        if notes.binding.is_none_or(|binding| binding.seat != seat) {
+            files::write_seat_note(
                 &self.0.folder,
                 *notes.binding.insert(JournalBinding { seat, first_epoch: epoch }),
             )?;
         }
-        state.journal = Some(JournalMetadata { owner, notes });
-        Ok(Ok(OpenedSeat { journal, records, signer: Some(signer), previous_header: Some(found) }))
+        state.journal = Some(JournalMetadata { header, notes });
+        Ok(Ok(OpenedSeat { journal, records, signer: Some(signer), previous_header: Some(previous_header) }))
     }
 
-    fn read_votes(
+    fn read_journal(
         &self,
         state: &mut SeatState,
         genesis: B256,
     ) -> Result<Result<(StoredJournal, VotingFacts), NoVote>, NodeError> {
         let previous = state.journal.take();
-        state.unusable = None;
+        state.unusable_binding = None;
         let notes = match files::read_notes(&self.0.folder) {
             Ok(notes) => notes,
             Err(reason) => return Ok(Err(reason)),
         };
-        state.unusable = Some(notes.binding);
+        state.unusable_binding = Some(notes.binding);
         let Some(stored) = StoredJournal::open_if_intact(&self.0.folder.join(VOTES), self.0.sync)? else {
             return Ok(Err(NoVote::Missing));
         };
-        let Some(owner) = stored.owner() else { return Ok(Err(NoVote::Missing)) };
+        let Some(header) = stored.header() else { return Ok(Err(NoVote::Missing)) };
         // Another network's journal holds none of this network's votes, and reusing it could erase the votes
         // that the other network relies on.
-        if JournalMetadata::new(owner, notes).is_of_other_network(genesis) {
+        if JournalMetadata::new(header, notes).is_of_other_network(genesis) {
             return Ok(Err(NoVote::OtherNetwork));
         }
         // The genesis hash must be durable before the journal begins an epoch of this network.
         if notes.genesis != Some(genesis) {
-            files::note_genesis(&self.0.folder, genesis)?;
+            files::write_network_note(&self.0.folder, genesis)?;
         }
         let is_same_journal =
-            previous.is_some_and(|known| known.owner == owner && known.notes.binding == notes.binding);
+            previous.is_some_and(|known| known.header == header && known.notes.binding == notes.binding);
         if !is_same_journal {
-            state.baseline = StartupBaseline::of(owner);
+            state.baseline = StartupBaseline::of(header);
         }
-        state.journal = Some(JournalMetadata { owner, notes });
-        state.unusable = None;
-        Ok(Ok((stored, self.facts_of(state, JournalMetadata::new(owner, notes)))))
+        state.journal = Some(JournalMetadata { header, notes });
+        state.unusable_binding = None;
+        Ok(Ok((stored, self.facts_of(state, JournalMetadata::new(header, notes)))))
     }
 
     /// Writes `seat.json`, the file that names a vote journal's validator key, if it is missing. A journal
     /// without this file implicitly belongs to the key in `validator.key`. The link must be made explicit
     /// before a key rotation replaces that key.
     fn bind_journal_to_key(&self, state: &mut SeatState, facts: &VotingFacts) -> Result<(), NodeError> {
-        let JournalMetadata { owner, mut notes } = facts.journal;
+        let JournalMetadata { header, mut notes } = facts.journal;
         if notes.binding.is_some() || facts.journal.is_of_unknown_rejoin() {
             return Ok(());
         }
         if let Some(next) = facts.next_key
-            && owner.epoch.is_none()
+            && header.epoch.is_none()
         {
-            files::note_next(&self.0.folder, *notes.next_key.insert(next))?;
+            files::write_next_key_note(&self.0.folder, *notes.next_key.insert(next))?;
         }
         let seat =
-            VotingIdentity { key: facts.current_key.unwrap_or_default(), incarnation: owner.incarnation };
-        let made_for = *notes
+            VotingIdentity { key: facts.current_key.unwrap_or_default(), incarnation: header.incarnation };
+        let binding = *notes
             .binding
             .insert(JournalBinding { seat, first_epoch: facts.journal.earliest_usable_epoch() });
-        state.journal = Some(JournalMetadata { owner, notes });
-        files::note_seat(&self.0.folder, made_for)
+        state.journal = Some(JournalMetadata { header, notes });
+        files::write_seat_note(&self.0.folder, binding)
     }
 
     fn retire_outdated_journal(&self, state: &mut SeatState) -> Result<(), NodeError> {
@@ -372,16 +380,16 @@ impl OwnSeat {
     fn facts(&self, state: &SeatState) -> Option<VotingFacts> {
         let notes = files::read_notes(&self.0.folder).ok()?;
         if let Some(known) = state.journal.filter(|known| known.notes.binding == notes.binding) {
-            return Some(self.facts_of(state, JournalMetadata::new(known.owner, notes)));
+            return Some(self.facts_of(state, JournalMetadata::new(known.header, notes)));
         }
-        if state.unusable == Some(notes.binding) {
+        if state.unusable_binding == Some(notes.binding) {
             return None;
         }
         // A command has made a new journal since the epoch began.
-        let owner = JournalHeader { incarnation: notes.binding?.seat.incarnation, epoch: None };
+        let header = JournalHeader { incarnation: notes.binding?.seat.incarnation, epoch: None };
         Some(VotingFacts {
-            baseline: StartupBaseline::of(owner),
-            ..self.facts_of(state, JournalMetadata::new(owner, notes))
+            baseline: StartupBaseline::of(header),
+            ..self.facts_of(state, JournalMetadata::new(header, notes))
         })
     }
 

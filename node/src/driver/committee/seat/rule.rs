@@ -5,9 +5,9 @@
 //! created for that seat before its first vote. It stops signing if a peer presents one of its signatures
 //! that the data directory cannot account for. Having the key is never enough to create a journal.
 //!
-//! Signatures are compared with the [`StartupBaseline`], which is fixed when the process first reads the journal.
-//! Blocks and epochs fetched afterwards do not change the baseline, so a late response proves as much as an
-//! early one.
+//! Signatures are compared with the [`StartupBaseline`], which is fixed when the process first reads the
+//! journal. Blocks and epochs fetched afterwards do not change the baseline, so a late response proves as
+//! much as an early one.
 //!
 //! Anyone can replay a signature, so the rule considers only signatures that an intact data directory always
 //! accounts for:
@@ -82,42 +82,42 @@ pub(super) struct StartupBaseline {
 impl StartupBaseline {
     /// Returns the starting point for detecting a restored backup, with the epoch from the vote journal's
     /// header and an unknown block height.
-    pub(super) fn of(owner: JournalHeader) -> Self {
-        Self { epoch: owner.epoch, height: None }
+    pub(super) fn of(header: JournalHeader) -> Self {
+        Self { epoch: header.epoch, height: None }
     }
 }
 
 /// The metadata of a vote journal, without its voting records.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct JournalMetadata {
-    pub(super) owner: JournalHeader,
+    pub(super) header: JournalHeader,
     pub(super) notes: JournalNotes,
 }
 
 impl JournalMetadata {
-    pub(super) fn new(owner: JournalHeader, notes: JournalNotes) -> Self {
+    pub(super) fn new(header: JournalHeader, notes: JournalNotes) -> Self {
         // An older release's `rejoin` resets the journal but leaves the previous journal's metadata files
         // behind.
-        let are_stale = owner.epoch.is_none()
-            && notes.binding.is_some_and(|made| made.seat.incarnation < owner.incarnation);
-        Self { owner, notes: if are_stale { JournalNotes::default() } else { notes } }
+        let are_stale = header.epoch.is_none()
+            && notes.binding.is_some_and(|binding| binding.seat.incarnation < header.incarnation);
+        Self { header, notes: if are_stale { JournalNotes::default() } else { notes } }
     }
 
     /// Returns true if the journal is unused and was created by an older release's `rejoin`. Its key and
     /// first epoch are then unknown.
     pub(super) fn is_of_unknown_rejoin(&self) -> bool {
-        self.notes.binding.is_none() && self.owner.epoch.is_none() && self.owner.incarnation > 0
+        self.notes.binding.is_none() && self.header.epoch.is_none() && self.header.incarnation > 0
     }
 
     /// Returns true if the journal holds votes that were cast in a network with another genesis.
     pub(super) fn is_of_other_network(&self, genesis: B256) -> bool {
         let names_other_genesis = self.notes.genesis.is_some_and(|named| named != genesis);
-        names_other_genesis && self.owner.epoch.is_some() && !is_mutant("gen-3-any-genesis")
+        names_other_genesis && self.header.epoch.is_some() && !is_mutant("gen-3-any-genesis")
     }
 
     /// Returns the earliest epoch in which the vote journal may be used.
     pub(super) fn earliest_usable_epoch(&self) -> Epoch {
-        self.first_epoch().max(self.owner.epoch.unwrap_or(Epoch(0)))
+        self.first_epoch().max(self.header.epoch.unwrap_or(Epoch(0)))
     }
 
     /// Returns the first epoch for which the vote journal was created.
@@ -173,7 +173,7 @@ impl VotingFacts {
     pub(super) fn journal_key(&self) -> Option<Address> {
         let binding = if is_mutant("gen-3-any-key") { None } else { self.journal.notes.binding };
         match binding {
-            Some(made) => Some(made.seat.key),
+            Some(binding) => Some(binding.seat.key),
             // Prefer the next key: it may be the member's key by now, and the current key may have used this
             // incarnation long ago.
             None if self.journal.is_of_unknown_rejoin() => self.next_key.or(self.current_key),
@@ -183,7 +183,7 @@ impl VotingFacts {
 
     fn incarnation_of(&self, key: Address, epoch: Epoch) -> Option<u32> {
         if self.journal_key() == Some(key) {
-            return Some(self.journal.owner.incarnation);
+            return Some(self.journal.header.incarnation);
         }
         self.may_inherit_journal(key, epoch).then_some(0)
     }
@@ -192,31 +192,39 @@ impl VotingFacts {
     /// must be older than any vote that the key could have cast in `epoch`; otherwise it might lack such a
     /// vote.
     fn may_inherit_journal(&self, key: Address, epoch: Epoch) -> bool {
-        let JournalMetadata { owner, notes } = self.journal;
-        let is_older = match owner.epoch {
+        let JournalMetadata { header, notes } = self.journal;
+        let is_older = match header.epoch {
             Some(named) => named < epoch,
-            None => notes.binding.is_none() && owner.incarnation == 0,
+            None => notes.binding.is_none() && header.incarnation == 0,
         };
         notes.next_key == Some(key) || (self.next_key == Some(key) && is_older)
     }
 
     /// Returns true if this validator is known to have signed a block that its data directory has no record
-    /// of, which proves that the directory is an outdated backup. `seated` is an epoch in which the vote
-    /// journal's owner is known to be a committee member.
-    pub(super) fn is_outdated(&self, seated: Option<Epoch>) -> bool {
+    /// of, which proves that the directory is an outdated backup. `voting_epoch` is an epoch in which the
+    /// vote journal's owner is known to be a committee member.
+    pub(super) fn is_outdated(&self, voting_epoch: Option<Epoch>) -> bool {
         self.seen_signatures.iter().any(|(key, (epoch, height))| {
-            self.incarnation_of(*key, *epoch).is_some() && self.is_beyond_baseline(*epoch, *height, seated)
+            self.incarnation_of(*key, *epoch).is_some()
+                && self.is_beyond_baseline(*epoch, *height, voting_epoch)
         })
     }
 
     /// Returns true if the block at `epoch` and `height` is newer than anything that this validator can have
     /// signed, according to its data directory. Its signature on such a block proves that the directory is
     /// outdated.
-    pub(super) fn is_beyond_baseline(&self, epoch: Epoch, height: Height, seated: Option<Epoch>) -> bool {
+    pub(super) fn is_beyond_baseline(
+        &self,
+        epoch: Epoch,
+        height: Height,
+        voting_epoch: Option<Epoch>,
+    ) -> bool {
         match self.baseline.epoch {
             Some(named) if epoch == named => self.baseline.height.is_some_and(|held| height > held),
             Some(named) => epoch > named,
-            None if self.journal.is_of_unknown_rejoin() => seated.is_some_and(|seated| epoch >= seated),
+            None if self.journal.is_of_unknown_rejoin() => {
+                voting_epoch.is_some_and(|voting_epoch| epoch >= voting_epoch)
+            }
             None => epoch >= self.journal.first_epoch(),
         }
     }

@@ -57,7 +57,7 @@ enum JournalEntry {
 #[derive(Debug)]
 pub(in crate::driver) struct VoteJournal {
     log: DiskRecords<NodeDisk, JournalEntry>,
-    owner: JournalHeader,
+    header: JournalHeader,
     /// Records how long the journal's syncs take.
     pub(in crate::driver) syncs: SyncTimes,
 }
@@ -65,7 +65,7 @@ pub(in crate::driver) struct VoteJournal {
 /// A vote journal as read from disk, before it is resumed or reset for a new epoch.
 pub(super) struct StoredJournal {
     log: DiskRecords<NodeDisk, JournalEntry>,
-    /// The journal's records that have not been superseded, starting with the latest `JournalHeader` header.
+    /// The journal's records that have not been superseded, starting with the latest `JournalHeader`.
     records: Vec<JournalEntry>,
 }
 
@@ -89,34 +89,34 @@ impl StoredJournal {
         }
     }
 
-    pub(super) fn owner(&self) -> Option<JournalHeader> {
+    pub(super) fn header(&self) -> Option<JournalHeader> {
         match self.records.first() {
-            Some(JournalEntry::Owner(owner)) => Some(*owner),
+            Some(JournalEntry::Owner(header)) => Some(*header),
             _ => None,
         }
     }
 
     /// Resumes the journal's current epoch, and returns the voting records of that epoch.
-    pub(in crate::driver) fn resume(self, owner: JournalHeader) -> (VoteJournal, Vec<Record>) {
+    pub(in crate::driver) fn resume(self, header: JournalHeader) -> (VoteJournal, Vec<Record>) {
         let said = |kept| match kept {
             JournalEntry::Said(record) => Some(record),
             JournalEntry::Owner(_) | JournalEntry::Copy(_) | JournalEntry::Copied(..) => None,
         };
-        let journal = VoteJournal { log: self.log, owner, syncs: SyncTimes::default() };
+        let journal = VoteJournal { log: self.log, header, syncs: SyncTimes::default() };
         (journal, self.records.into_iter().filter_map(said).collect())
     }
 
-    /// Resets the journal by writing a new `JournalHeader` header, which discards all earlier records.
-    pub(in crate::driver) fn reset(mut self, owner: JournalHeader) -> Result<VoteJournal, NodeError> {
+    /// Resets the journal by writing a new `JournalHeader`, which discards all earlier records.
+    pub(in crate::driver) fn reset(mut self, header: JournalHeader) -> Result<VoteJournal, NodeError> {
         before_write()?;
         let number = self.log.durable_through().next();
-        let frame = Frame { number, records: vec![JournalEntry::Owner(owner)], restates: true };
+        let frame = Frame { number, records: vec![JournalEntry::Owner(header)], restates: true };
         self.log.write(&frame).map_err(NodeError::Memory)?;
-        Ok(VoteJournal { log: self.log, owner, syncs: SyncTimes::default() })
+        Ok(VoteJournal { log: self.log, header, syncs: SyncTimes::default() })
     }
 }
 
-/// Replays the journal's records, and returns the latest `JournalHeader` header followed by the live voting records.
+/// Replays the journal's records, and returns the latest `JournalHeader` followed by the live voting records.
 fn live_entries(records: Vec<JournalEntry>) -> Vec<JournalEntry> {
     let mut live = Vec::new();
     let mut copies = Vec::new();
@@ -125,8 +125,8 @@ fn live_entries(records: Vec<JournalEntry>) -> Vec<JournalEntry> {
             JournalEntry::Owner(_) => live = vec![kept],
             JournalEntry::Said(_) => live.push(kept),
             JournalEntry::Copy(record) => copies.push(JournalEntry::Said(record)),
-            JournalEntry::Copied(owner, count) => {
-                live = vec![JournalEntry::Owner(owner)];
+            JournalEntry::Copied(header, count) => {
+                live = vec![JournalEntry::Owner(header)];
                 live.extend(copies.drain(copies.len().saturating_sub(count as usize)..));
             }
         }
@@ -136,15 +136,15 @@ fn live_entries(records: Vec<JournalEntry>) -> Vec<JournalEntry> {
 
 impl VoteJournal {
     fn records_of(&self, frame: &Frame<Record>) -> Vec<JournalEntry> {
-        let owner = frame.restates.then_some(JournalEntry::Owner(self.owner));
+        let header = frame.restates.then_some(JournalEntry::Owner(self.header));
         let records =
-            Vec::from_iter(owner.into_iter().chain(frame.records.iter().cloned().map(JournalEntry::Said)));
+            Vec::from_iter(header.into_iter().chain(frame.records.iter().cloned().map(JournalEntry::Said)));
         // A header supersedes all earlier records at once. If the restated votes needed a second frame, a
         // crash before that frame would lose them.
         if !frame.restates || self.log.is_atomic(&records) {
             return records;
         }
-        let end = JournalEntry::Copied(self.owner, frame.records.len() as u64);
+        let end = JournalEntry::Copied(self.header, frame.records.len() as u64);
         frame.records.iter().cloned().map(JournalEntry::Copy).chain([end]).collect()
     }
 
@@ -240,7 +240,7 @@ mod tests {
         let end = journal.durable_through();
         drop(journal);
         let stored = open();
-        assert_eq!(stored.owner(), Some(OWNER));
+        assert_eq!(stored.header(), Some(OWNER));
         let (journal, records) = stored.resume(OWNER);
         assert!(records == frame.records);
         assert_eq!(journal.durable_through(), end.next(), "it took two frames, and a start writes none");

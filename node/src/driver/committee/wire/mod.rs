@@ -94,7 +94,7 @@ pub(super) enum DirectMessage {
 }
 
 /// The state of the `wire` thread, which decodes, verifies and dispatches messages from peers.
-pub(in crate::driver) struct CommitteeReceiver<T, K> {
+pub(in crate::driver) struct CommitteeReader<T, K> {
     pub(in crate::driver) events: NetworkEvents,
     /// The network handle, used to send replies, validate gossip and penalise peers.
     pub(in crate::driver) network: Network,
@@ -122,15 +122,16 @@ pub(in crate::driver) struct CommitteeReceiver<T, K> {
     pub(in crate::driver) queries: Sender<(PeerName, SyncRequest, Reply)>,
 }
 
-impl<T: TransactionHandler, K: EpochHistory> CommitteeReceiver<T, K> {
+impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
     /// Starts the `wire` thread, which runs until the network shuts down.
     ///
     /// # Errors
     /// Fails if the thread cannot be spawned.
     pub(in crate::driver) fn spawn(mut self) -> std::io::Result<JoinHandle<()>> {
-        let now = self.shared_epoch.clone();
+        let shared_epoch = self.shared_epoch.clone();
         let heights = self.heights.clone();
-        self.events.take_directly(move |from, data| try_fast_path(&now, &heights, from, data).is_some());
+        self.events
+            .take_directly(move |from, data| try_fast_path(&shared_epoch, &heights, from, data).is_some());
         std::thread::Builder::new().name("wire".to_owned()).spawn(move || {
             while let Some(event) = self.events.blocking_recv() {
                 self.handle_event(event);
@@ -157,20 +158,20 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReceiver<T, K> {
             NetworkEvent::Gossip { id, topic: Topic::Blocks, .. } => self.network.report(id, Verdict::Reject),
             NetworkEvent::Gossip { id, topic: Topic::Transactions, from, data } => {
                 if self.has_reached_all_peers(from, data.len()) {
-                    self.transactions.gossiped_to_all(id, from, data);
+                    self.transactions.on_gossip_to_all(id, from, data);
                 } else {
-                    self.transactions.gossiped(id, from, data);
+                    self.transactions.on_gossip(id, from, data);
                 }
             }
             NetworkEvent::Request { from, subject: Subject::Members, data, reply } => {
-                self.answer(
+                self.respond(
                     from,
                     reply,
                     self.contacts.answer(&data, self.network.is_near(from)).map(Bytes::from),
                 );
             }
             NetworkEvent::Request { from, subject: Subject::Readiness, data, reply } => {
-                self.answer(
+                self.respond(
                     from,
                     reply,
                     readiness::answer(&data, &self.shared_epoch, &self.epochs, &self.evidence_folder),
@@ -181,10 +182,10 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReceiver<T, K> {
                 let name = self.network.name();
                 let answer =
                     candidates::answer(&data, &self.seat, genesis, name, &self.epochs, &self.capabilities);
-                self.answer(from, reply, answer);
+                self.respond(from, reply, answer);
             }
             NetworkEvent::Request { from, subject: Subject::Pool, data, reply } => {
-                self.answer(from, reply, self.transactions.asked(&data));
+                self.respond(from, reply, self.transactions.on_mempool_request(&data));
             }
             NetworkEvent::Request {
                 subject: Subject::Probe | Subject::Peers | Subject::Genesis | Subject::Clock,
@@ -205,7 +206,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReceiver<T, K> {
                             reply.refuse();
                         }
                     }
-                    None => self.answer(from, reply, None),
+                    None => self.respond(from, reply, None),
                 }
             }
         }
@@ -213,7 +214,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReceiver<T, K> {
 
     /// Sends a response. `None` means that the request was malformed, so it is rejected and the peer is
     /// penalised.
-    fn answer(&self, from: PeerName, reply: Reply, answer: Option<Bytes>) {
+    fn respond(&self, from: PeerName, reply: Reply, answer: Option<Bytes>) {
         let Some(answer) = answer else {
             reply.refuse();
             return self.network.demote(from, Demerit::Invalid);
@@ -266,7 +267,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReceiver<T, K> {
         let current = self.shared_epoch.current();
         match codec::decode::<DirectMessage, WIRE_LIMIT>(data) {
             Ok(DirectMessage::Introduction(introduction)) => {
-                self.on_introduction(from, &introduction, &current)
+                self.on_introduction(from, &introduction, &current);
             }
             // Slots and ballots restart in each epoch, so an unsigned vote of another epoch would be counted
             // for an unrelated proposal.
@@ -286,11 +287,11 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReceiver<T, K> {
             }
             Ok(DirectMessage::Where { epoch, height }) => self.on_position(from, epoch, height, &current),
             Ok(DirectMessage::Waiting(_)) if self.network.is_sync_only(from) => {}
-            Ok(DirectMessage::Waiting(batch)) => self.transactions.pushed(from, batch),
+            Ok(DirectMessage::Waiting(batch)) => self.transactions.on_direct_batch(from, batch),
             Ok(DirectMessage::Claims(claims)) => current.members.record_claims(from, claims),
             Ok(DirectMessage::Urge(transaction)) => {
                 if let Some(member) = current.members.may_urge(from, Instant::now()) {
-                    self.transactions.urged(from, member.0, &transaction);
+                    self.transactions.on_urge(from, member.0, &transaction);
                 }
             }
             Err(error) => {
@@ -305,7 +306,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReceiver<T, K> {
     fn on_certificate(&self, from: PeerName, message: Message, current: &EpochState) {
         let Some(certificate) = message.as_certified() else { return };
         let height = certificate.statement.height;
-        if self.heights.height(from).is_none_or(|told| told < height) {
+        if self.heights.height(from).is_none_or(|announced| announced < height) {
             self.heights.record_height(from, height);
         }
         // Ignore stored certificates of later epochs: a node that has lost its blocks passes through all
@@ -389,12 +390,13 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReceiver<T, K> {
     fn take_catch_up_permit(&mut self, peer: PeerName, epoch: Epoch) -> bool {
         let now = Instant::now();
         let last = self.catch_up_sent_at.get(&peer);
-        let is_soon =
-            last.is_some_and(|(shown, at)| *shown >= epoch && now.duration_since(*at) < CATCH_UP_INTERVAL);
-        if !is_soon {
+        let is_too_soon = last.is_some_and(|(sent_epoch, at)| {
+            *sent_epoch >= epoch && now.duration_since(*at) < CATCH_UP_INTERVAL
+        });
+        if !is_too_soon {
             self.catch_up_sent_at.insert(peer, (epoch, now));
         }
-        !is_soon
+        !is_too_soon
     }
 }
 
@@ -442,13 +444,13 @@ fn check_and_forward(current: &EpochState, from: Peer, message: Message) -> Resu
 
 /// Encodes the consensus protocol's outgoing messages and sends them to peers.
 #[derive(Clone)]
-pub(in crate::driver) struct CommitteeSender {
+pub(in crate::driver) struct CommitteeWriter {
     pub(in crate::driver) network: Network,
     /// The current epoch and its members' peer IDs.
     pub(in crate::driver) shared_epoch: SharedEpoch,
 }
 
-impl CommitteeSender {
+impl CommitteeWriter {
     /// Sends a consensus message to one member. The message is dropped if the member is not connected or its
     /// queue is full.
     pub(in crate::driver) fn send(&self, to: Peer, message: Message) {
@@ -466,11 +468,11 @@ impl CommitteeSender {
     }
 
     fn send_to_peers(&self, peers: &[PeerName], epoch: Epoch, message: Message) {
-        let is_new = message.is_complaint();
+        let needs_new_release = message.is_complaint();
         let class = class(&message);
         let bytes = Bytes::from(codec::encode(&DirectMessage::Ordering { epoch, message }));
         for peer in peers {
-            match is_new {
+            match needs_new_release {
                 true => self.network.send_new(*peer, bytes.clone()),
                 false => self.network.send(*peer, class, bytes.clone()),
             };

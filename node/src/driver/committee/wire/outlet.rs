@@ -8,7 +8,7 @@ use synod_consensus_core::Effect;
 use synod_consensus_core::agreement::{Agreement, proves};
 use synod_consensus_core::committee::{Certificate, Event, Evidence, Job};
 
-use super::CommitteeSender;
+use super::CommitteeWriter;
 use super::dissent_log::DissentLog;
 use crate::driver::chain::SharedChain;
 use crate::driver::committee::execution::CommitteeTask;
@@ -23,7 +23,7 @@ use crate::driver::storage::disk::NodeDisk;
 
 pub(in crate::driver) struct CommitteeOutlet {
     /// Sends consensus messages to the other members.
-    pub(in crate::driver) writer: CommitteeSender,
+    pub(in crate::driver) writer: CommitteeWriter,
     /// Sends commands to the ledger's thread.
     pub(in crate::driver) commands: Sender<LedgerCommand<CommitteeTask>>,
     /// Passes certificates to the `fetch` thread, which downloads the blocks up to them.

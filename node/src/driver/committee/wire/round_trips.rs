@@ -2,9 +2,9 @@
 //! timeout is calculated (GEN-14).
 //!
 //! Round-trip times come from the short requests that nodes exchange anyway. Members report to each other
-//! what cannot be measured remotely ([`MemberClaims`]). A Byzantine member's reports have little effect, because
-//! only the fastest quorum counts. From the same list of connected members, a non-voting node chooses the member
-//! that proposes for it.
+//! what cannot be measured remotely ([`MemberClaims`]). A Byzantine member's reports have little effect,
+//! because only the fastest quorum counts. From the same list of connected members, a non-voting node chooses
+//! the member that proposes for it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use synod_consensus_core::Input;
 use synod_consensus_core::committee::{Measurements, Outcome, Reach};
 use synod_types::genesis::Ordering;
 
-use super::CommitteeSender;
+use super::CommitteeWriter;
 use crate::driver::committee::epoch::EpochState;
 use crate::driver::committee::members::MemberClaims;
 use crate::driver::committee::seat::vote_journal::SyncTimes;
@@ -28,7 +28,7 @@ const TICKS_BETWEEN_CLAIMS: u64 = 4;
 
 /// The task that periodically reports network and disk latencies to the consensus protocol.
 pub(in crate::driver) struct RoundTripProbe {
-    pub(in crate::driver) writer: CommitteeSender,
+    pub(in crate::driver) writer: CommitteeWriter,
     pub(in crate::driver) syncs: SyncTimes,
     /// This member's minimum leader timeout, in milliseconds.
     pub(in crate::driver) timeout_ms: u64,
