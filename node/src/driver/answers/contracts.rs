@@ -131,7 +131,10 @@ impl NodeBackend {
     fn affordable_gas(&self, trial: &Trial) -> u64 {
         let call = &trial.call;
         let most = self.block_gas();
-        let Some(from) = call.from.filter(|_| call.max_fee > 0) else { return most };
+        if call.max_fee == 0 {
+            return most;
+        }
+        let Some(from) = call.from else { return most };
         let other = trial.overrides.as_ref().and_then(|overrides| overrides.accounts.get(&from)?.balance);
         let earlier =
             trial.at.and_then(|at| self.chain.reader().view_at(self.resolve_block(at).ok()?.0).ok());
