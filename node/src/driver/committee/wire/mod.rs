@@ -151,6 +151,9 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
                 let current = self.shared_epoch.current();
                 if let Some(member) = current.members.disconnected(peer) {
                     current.send_to_consensus(Input::Disconnected(member.peer()));
+                } else {
+                    // Anyone can create peer ids, so their heights would otherwise accumulate without a bound.
+                    self.heights.disconnected(peer);
                 }
             }
             NetworkEvent::Message { from, data } if self.heights.intercept_reply(from, &data) => {}
