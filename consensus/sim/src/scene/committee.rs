@@ -165,8 +165,14 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
         self.names.prefer(payload.digest(), letter.into());
         let name = self.names.payload(payload.digest());
         let touches = account.map(|account| format!(", which touches account {account}")).unwrap_or_default();
+        let has_liar = self.host.nodes.iter().any(|node| node.liar.is_some() || node.is_traitor);
         for at in to {
             let node = &mut self.host.nodes[at];
+            // A liar may have invented this value before any client submitted it.
+            if has_liar && node.has_decided(&payload) {
+                log.note(Kind::Act, at, format!("gets {name} from a client, but has already decided it"));
+                continue;
+            }
             if node.has(&payload) {
                 return Err(format!("member {at} has {name} already"));
             }
@@ -282,8 +288,11 @@ impl<P: Simulated> Node<P> {
     }
 
     fn has(&self, payload: &Payload) -> bool {
-        self.pool.iter().any(|pending| pending.payload == *payload)
-            || self.chain.iter().any(|block| block.digest == Some(payload.digest()))
+        self.pool.iter().any(|pending| pending.payload == *payload) || self.has_decided(payload)
+    }
+
+    fn has_decided(&self, payload: &Payload) -> bool {
+        self.chain.iter().any(|block| block.digest == Some(payload.digest()))
     }
 
     /// Returns the oldest pending value that is not being proposed, and marks it as proposed.

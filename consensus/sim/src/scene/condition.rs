@@ -83,8 +83,14 @@ impl MemberClaim {
         Ok(match words {
             ["decided", values @ ..] => Self::Decided(values.join(" ")),
             ["first", "decided", value] => Self::FirstDecided((*value).to_owned()),
+            ["sent", "never", filter @ ..] | ["sent", filter @ .., "never"] => {
+                Self::NeverSent(MessageFilter::parse(filter, false, count)?)
+            }
             ["sent", filter @ ..] => Self::HasSent(MessageFilter::parse(filter, false, count)?),
-            ["never", "sent", filter @ ..] => Self::NeverSent(MessageFilter::parse(filter, false, count)?),
+            ["never", rest @ ..] => {
+                let sent = rest.iter().position(|word| *word == "sent").ok_or(USAGE)?;
+                Self::NeverSent(MessageFilter::parse(&rest[sent + 1..], false, count)?)
+            }
             ["wrote", record @ ..] => Self::Wrote(filter::pattern(record)?),
             ["reversed", payment, "after", number, "confirmation" | "confirmations"] => Self::Reversed {
                 payment: script::letter(&[payment])?.into(),
@@ -124,8 +130,9 @@ impl MemberClaim {
             Self::Wrote(_) => Some("wrote no such record".to_owned()),
             Self::Reversed { payment, confirmations } => {
                 // A block's label ends with the letter of its payment, as in "1a with A".
+                let suffix = format!(" {payment}");
                 let depth =
-                    |chain: &[String]| chain.iter().skip_while(|block| !block.ends_with(*payment)).count();
+                    |chain: &[String]| chain.iter().skip_while(|block| !block.ends_with(&suffix)).count();
                 let deepest = history.map(depth).max().unwrap_or(0);
                 if depth(decided) > 0 {
                     Some(format!("still has {payment} on its chain"))

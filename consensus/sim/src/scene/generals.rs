@@ -181,9 +181,6 @@ impl Generals {
         }
         let mut links = self.next_traitor_links();
         links.retain(|(sender, to)| *sender == from && receivers.contains(&to.0.into()));
-        if links.is_empty() {
-            return Err("a lie needs a loyal lieutenant as its receiver".to_owned());
-        }
         for (_, to) in links {
             self.lies.insert((self.round + 1, from, to), order);
         }

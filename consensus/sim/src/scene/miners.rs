@@ -29,8 +29,8 @@ pub(super) struct Miners {
     nodes: Vec<Node>,
     /// All mined blocks, with their names, in the order of their mining.
     blocks: Vec<(String, Block)>,
-    /// The payments that clients have submitted, by their letters.
-    payments: BTreeMap<u8, Transaction>,
+    /// For each letter, the accounts from which clients have submitted a payment with that letter.
+    accounts: BTreeMap<u8, Vec<String>>,
 }
 
 struct Node {
@@ -42,7 +42,7 @@ struct Node {
 
 /// Builds a signed payment that the script calls `letter`. Every payment uses nonce 0, so two payments from
 /// the same account are a double spend, and no chain can contain both.
-fn payment(letter: u8, account: &[u8]) -> Transaction {
+fn payment(letter: u8, name: &str, account: &[u8]) -> Transaction {
     let key = SecretKey::from_seed(&synod_types::hash::sha256(&[account]).0);
     let payment = NativeTransaction {
         chain_id: 1,
@@ -53,7 +53,7 @@ fn payment(letter: u8, account: &[u8]) -> Transaction {
         gas_limit: Gas(21_000),
         to: Some(Address::repeat_byte(letter)),
         value: U256::from(1),
-        data: Bytes::from(vec![letter]),
+        data: Bytes::copy_from_slice(name.as_bytes()),
         access_list: Vec::new(),
         valid_until: None,
     };
@@ -63,7 +63,11 @@ fn payment(letter: u8, account: &[u8]) -> Transaction {
 /// Returns a block's display label: its name, such as `2a` for the first block mined at height 2, followed by
 /// the letters that name its payments, as in `2a with A`.
 fn label((name, block): &(String, Block)) -> String {
-    let letters: String = block.transactions.iter().map(|it| char::from(it.body().data[0])).collect();
+    let letters: String = block
+        .transactions
+        .iter()
+        .map(|it| String::from_utf8_lossy(&it.body().data[..]).into_owned())
+        .collect();
     if letters.is_empty() { name.clone() } else { format!("{name} with {letters}") }
 }
 
@@ -93,11 +97,26 @@ impl Miners {
         let mut names = Names::default();
         names.call(genesis().hash().0, "genesis".to_owned());
         Network::open(
-            Self { nodes: (0..count).map(node).collect(), blocks: Vec::new(), payments: BTreeMap::new() },
+            Self { nodes: (0..count).map(node).collect(), blocks: Vec::new(), accounts: BTreeMap::new() },
             names,
             count,
             log,
         )
+    }
+
+    /// Returns the name and the payment that a `submit` line stands for. If a script reuses a letter for another
+    /// account, that payment is called AA instead of A, so that two payments never share a name.
+    fn named_payment(&mut self, letter: u8, account: Option<&str>) -> (String, Transaction) {
+        let plain_name = char::from(letter).to_string();
+        let accounts = self.accounts.entry(letter).or_default();
+        let account = account.unwrap_or(accounts.first().unwrap_or(&plain_name)).to_owned();
+        let index = accounts.iter().position(|known| *known == account).unwrap_or(accounts.len());
+        if index == accounts.len() {
+            accounts.push(account);
+        }
+        let name = plain_name.repeat(index + 1);
+        let payment = payment(letter, &name, accounts[index].as_bytes());
+        (name, payment)
     }
 
     fn block(&self, hash: BlockHash) -> Option<&(String, Block)> {
@@ -207,16 +226,12 @@ impl Network<Miners> {
         log: &mut Log,
     ) -> Result<(), String> {
         self.check_running(to)?;
-        let new = payment(letter, account.map_or(&[letter][..], str::as_bytes));
-        let payment = self.host.payments.entry(letter).or_insert(new.clone()).clone();
-        if account.is_some() && payment != new {
-            return Err(format!("{} was submitted before, and touches another account", char::from(letter)));
-        }
+        let (name, payment) = self.host.named_payment(letter, account);
         let spends =
             account.map(|account| format!(", which spends the coin of {account}")).unwrap_or_default();
         for &at in to {
             self.host.nodes[at].pool.insert(letter, payment.clone());
-            log.note(Kind::Act, at, format!("gets payment {}{spends}", char::from(letter)));
+            log.note(Kind::Act, at, format!("gets payment {name}{spends}"));
         }
         Ok(())
     }
@@ -288,7 +303,7 @@ impl Host for Miners {
                 moves.push(Move::Mine { miners: vec![at], parent: Some(name.to_owned()) });
             }
         }
-        let used_letters: Vec<u8> = self.payments.keys().copied().collect();
+        let used_letters: Vec<u8> = self.accounts.keys().copied().collect();
         moves.extend(offers::submissions(&used_letters, at, &|letter| node.pool.contains_key(&letter)));
         moves
     }

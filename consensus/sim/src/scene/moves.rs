@@ -1,7 +1,8 @@
 //! Defines the moves of a scene: everything that a script or a student can do to the members.
 //!
 //! Scripts are parsed into [`Move`]s, and the possible moves are printed from them, so an offered line always
-//! parses. Parsing uses every word of a line or rejects the line.
+//! parses. Some lines may contain remarks, as in `round 2` or `heal the network`. Released versions accept those
+//! lines, so they must stay valid.
 
 use std::fmt;
 
@@ -70,7 +71,7 @@ pub(super) enum Lie {
     Value(u8),
 }
 
-/// All links between two disjoint groups of members.
+/// All links between two groups of members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Links {
     pub(super) side: Vec<usize>,
@@ -97,17 +98,18 @@ impl Move {
             "restart" => Self::Restart(members()?),
             "wipe" => Self::Wipe(members()?),
             "cut" => Self::Cut(Links::parse(line, count)?),
-            "heal" if words.is_empty() || words == ["all"] => Self::Heal(None),
-            "heal" => Self::Heal(Some(Links::parse(line, count)?)),
+            "heal" => parse_heal(line, count)?,
             "submit" => parse_submit(&words, count)?,
             "mine" => parse_mine(&words, count)?,
             "traitor" => Self::Traitor(members()?),
             "send" => Self::Send(filter()?),
             "lie" => parse_lie(&words, count)?,
             "step" => Self::Step(script::member(&words, count)?),
-            "round" if words.is_empty() => Self::Round,
-            "round" => return Err("`round` stands alone: it plays the next round".to_owned()),
-            "leader" => Self::Leader(script::member(&words, count)?),
+            "round" => Self::Round,
+            "leader" => {
+                let (leader, _remarks) = script::parts(&words, ["from", "to"]);
+                Self::Leader(script::member(&leader, count)?)
+            }
             verb => return Err(format!("\"{verb}\" is no step of this protocol")),
         })
     }
@@ -147,14 +149,34 @@ impl Move {
 
 fn parse_submit(words: &[&str], count: usize) -> Result<Move, String> {
     let (name, [to, account]) = script::parts(words, ["to", "touching"]);
-    if account.as_ref().is_some_and(Vec::is_empty) {
-        return Err("the account is missing: write `submit A to 0 touching x`".to_owned());
-    }
     Ok(Move::Submit {
         letter: script::letter(&name)?,
         to: script::members(&to.unwrap_or_default(), count)?,
         account: account.map(|account| account.join(" ")),
     })
+}
+
+/// Parses a `heal` line. Only a line that names no member restores all links.
+fn parse_heal(line: &Line, count: usize) -> Result<Move, String> {
+    let words = line.words();
+    if words.contains(&"from")
+        && let Ok(links) = Links::parse(line, count)
+    {
+        return Ok(Move::Heal(Some(links)));
+    }
+    let numbers: Vec<&str> = words
+        .iter()
+        .flat_map(|word| word.split(|letter: char| !letter.is_ascii_digit()))
+        .filter(|number| !number.is_empty())
+        .collect();
+    if numbers.is_empty() {
+        return Ok(Move::Heal(None));
+    }
+    let side = script::members(&numbers, count)?;
+    // `heal 0-1` and `heal 0 to 1` name the link between the members. A plain list names all of their links.
+    let names_link_ends = side.len() > 1 && numbers != words;
+    let others = if names_link_ends { side.clone() } else { (0..count).collect() };
+    Ok(Move::Heal(Some(Links { side, others })))
 }
 
 fn parse_mine(words: &[&str], count: usize) -> Result<Move, String> {
@@ -168,7 +190,7 @@ fn parse_mine(words: &[&str], count: usize) -> Result<Move, String> {
 }
 
 fn parse_lie(words: &[&str], count: usize) -> Result<Move, String> {
-    let (mut liars, [to]) = script::parts(words, ["to"]);
+    let (mut liars, [remark, to]) = script::parts(words, ["from", "to"]);
     let lie = match liars.pop().unwrap_or_default() {
         "equivocate" => Lie::Equivocate,
         "silence" => Lie::Silence,
@@ -181,6 +203,9 @@ fn parse_lie(words: &[&str], count: usize) -> Result<Move, String> {
                 .map_err(|_| "write `lie MEMBER LIE to MEMBER`, with a lie that this protocol has")?,
         ),
     };
+    if remark.is_some() && !matches!(lie, Lie::Value(_)) {
+        return Err("write `lie MEMBER LIE to MEMBER`, without `from`".to_owned());
+    }
     let to = script::members(&to.unwrap_or(vec!["all"]), count)?;
     Ok(Move::Lie { liars: script::members(&liars, count)?, lie, to })
 }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use super::filter::MessageFilter;
+use super::filter::{MessageFilter, message_type};
 use super::moves::{Lie, Move};
 use super::stage::Stage;
 use super::story::{Kind, Log, State};
@@ -17,6 +17,7 @@ use crate::synchronous::network::{Network, Sent};
 use crate::words::list;
 
 const LIAR: usize = 2;
+const MESSAGE_TYPES: [&str; 6] = ["input", "status", "propose", "vote", "notify", "decided"];
 const ITERATION: [Phase; 4] = [Phase::Status, Phase::Propose, Phase::Vote, Phase::Notify];
 
 #[derive(Default)]
@@ -133,6 +134,10 @@ impl Rounds {
             return Err("only one message can be late in a round: write `delay from 0 to 1`".to_owned());
         };
         self.add_fault(RoundFault::Late { from, to })?;
+        // The link identifies the message, so other words are a remark, as in `delay the vote from 0 to 1`.
+        if !MESSAGE_TYPES.contains(&message_type(&filter.pattern)) {
+            return Ok(());
+        }
         let mut messages = self.way().into_iter().flat_map(|(_, sent)| sent);
         if !messages.any(|sent| sent.is_late && filter.matches(from, to, &text(&sent.message))) {
             return Err("no such message is sent in the next round".to_owned());

@@ -108,20 +108,52 @@ fn a_step_that_cannot_happen_is_refused_with_those_that_can() {
 }
 
 #[test]
-fn a_line_is_rejected_if_a_part_of_it_would_be_ignored() {
+fn a_line_is_rejected_if_it_names_another_message_or_link() {
     let synchronous = "protocol synchronous\nsubmit A to all";
     for (start, valid, invalid) in [
         ("protocol pbft\nsubmit A to 0", "drop PRE-PREPARE slot 1", "drop PRE-PREPARE view 1"),
         ("protocol paxos\ncut 0 from 1", "heal 1 from 0", "heal 0 from 2"),
-        ("protocol generals", "round", "round 2"),
-        ("protocol generals\ntraitor 3\nround", "lie 3 retreat to 1", "lie 3 retreat to 0"),
         (synchronous, "delay INPUT from 0 to 1", "delay VOTE from 0 to 1"),
-        (synchronous, "lie 2 A to 1", "lie 2 A from 0 to 1"),
-        ("protocol pow\nsubmit A to 0 touching x", "submit A to 1", "submit A to 1 touching y"),
     ] {
         assert_eq!(failures(&format!("{start}\n{valid}"), false), [""; 0]);
         assert!(play("", &format!("{start}\n{invalid}"), false).1.is_some(), "{invalid}");
     }
+}
+
+#[test]
+fn a_remark_does_not_change_what_a_line_does() {
+    let synchronous = "protocol synchronous\nsubmit A to all";
+    for (start, plain, with_remark) in [
+        ("protocol generals", "round", "round 2"),
+        ("protocol generals\ntraitor 3\nround", "\nround", "lie 3 retreat to 0\nround"),
+        (synchronous, "delay from 0 to 1\nround", "delay the input from 0 to 1\nround one"),
+        (synchronous, "lie 2 A to 1\nround", "lie 2 A from 2 to 1\nround"),
+        (synchronous, "round\nleader 1\nround", "round\nleader 1 from now on\nround"),
+        ("protocol paxos\ncut 0", "heal", "heal the network"),
+        ("protocol paxos\ncut 0", "heal 0 from 1", "heal 0-1"),
+        ("protocol paxos\ncut 0", "heal 0 from 1", "heal the link from 0 to 1"),
+        ("protocol paxos\ncut 0", "heal 0 from 1 2", "heal 0 1 2"),
+        ("protocol paxos\ncut 0 from 1", "heal 0 from 1", "heal 0 and 1"),
+        ("protocol paxos", "expect 0 never sent ACCEPT", "expect 0 never ever sent ACCEPT"),
+        ("protocol paxos", "expect 0 never sent ACCEPT", "expect 0 sent ACCEPT never"),
+    ] {
+        let (expected, _) = play("", &format!("{start}\n{plain}"), false);
+        assert_eq!(play("", &format!("{start}\n{with_remark}"), false), (expected, None), "{with_remark}");
+    }
+}
+
+#[test]
+fn a_client_can_submit_a_value_that_a_liar_has_already_had_decided() {
+    let script =
+        "protocol pbft\nlie 0 equivocate to 1 2 3\nsubmit A to 0\nrun\nexpect 1 decided B\nsubmit B to all";
+    assert_eq!(failures(script, false), [""; 0]);
+}
+
+#[test]
+fn payments_from_two_accounts_can_share_a_letter_but_not_a_name() {
+    let script = "protocol pow\nsubmit A to 0 touching x\nsubmit A to 1 touching y\nmine 0 1\n\
+                  expect 0 decided 1a with A\nexpect 1 decided 1b with AA";
+    assert_eq!(failures(script, false), [""; 0]);
 }
 
 #[test]
