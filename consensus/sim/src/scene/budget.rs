@@ -12,6 +12,9 @@ use crate::words::list;
 const LIMITED_VERBS: [&str; 11] =
     ["drop", "duplicate", "tamper", "delay", "crash", "wipe", "cut", "traitor", "lie", "submit", "mine"];
 
+/// The moves that are free unless the budget names them. A limit of 0 makes a fault of the setup permanent.
+const RECOVERY_VERBS: [&str; 2] = ["restart", "heal"];
+
 /// How often a solution may use one kind of move.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Allowance {
@@ -31,13 +34,14 @@ pub(super) struct FaultBudget {
 impl FaultBudget {
     /// Adds the allowances of a line such as `budget crash 1, drop 2`.
     pub(super) fn extend(&mut self, words: &[&str]) -> Result<(), String> {
-        let usage = || format!("write `budget crash 1, drop 2`; a budget can allow {}", list(LIMITED_VERBS));
+        let verbs = || LIMITED_VERBS.into_iter().chain(RECOVERY_VERBS);
+        let usage = || format!("write `budget crash 1, drop 2`; a budget can name {}", list(verbs()));
         if words.is_empty() {
             return Err(usage());
         }
         for pair in words.chunks(2) {
             let [verb, limit] = pair else { return Err(usage()) };
-            let verb = LIMITED_VERBS.into_iter().find(|known| known == verb).ok_or_else(usage)?;
+            let verb = verbs().find(|known| known == verb).ok_or_else(usage)?;
             if self.allowances.iter().any(|allowance| allowance.verb == verb) {
                 return Err(format!("the budget names `{verb}` twice"));
             }
@@ -92,12 +96,14 @@ fn cost(action: &Move, stage: &dyn Stage) -> usize {
             filter.select(&stage.waiting()).len().max(1)
         }
         Move::Crash(members)
+        | Move::Restart(members)
         | Move::Wipe(members)
         | Move::Traitor(members)
         | Move::Submit { to: members, .. }
         | Move::Mine { miners: members, .. } => members.len(),
         Move::Lie { liars, to, .. } => liars.len() * to.len(),
         Move::Cut(links) => links.side.len() * links.others.len(),
+        Move::Heal(_) => 1,
         _ => 0,
     }
 }

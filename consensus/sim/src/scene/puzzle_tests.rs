@@ -107,3 +107,24 @@ fn a_faulty_puzzle_is_rejected_at_its_line() {
         assert_eq!(Puzzle::parse("", text).unwrap_err().line, line, "{text}");
     }
 }
+
+#[test]
+fn the_colon_of_a_goal_needs_neither_a_space_nor_a_text() {
+    for (ending, text) in [(":Decide", "Decide"), (":", "any decided A"), (" : Aim: A", "Aim: A")] {
+        let file = format!("protocol pbft\nsubmit A to 0\ngoal any decided A{ending}");
+        let verdict = Puzzle::parse("", &file).unwrap().position("run").verdict;
+        assert!(verdict.solved, "{ending}");
+        assert_eq!(verdict.goals[0].text, text);
+    }
+}
+
+#[test]
+fn a_budget_can_make_the_faults_of_the_setup_permanent() {
+    let setup = "protocol paxos\ncrash 0\ncut 1\ngoal disagreement";
+    let recoverable = Puzzle::parse("", setup).unwrap();
+    let permanent = Puzzle::parse("", &format!("{setup}\nbudget restart 0, heal 0")).unwrap();
+    for recovery in ["restart 0", "heal", "heal 1 from 2"] {
+        assert_eq!(recoverable.position(recovery).refusal, None);
+        assert!(permanent.position(recovery).refusal.is_some(), "{recovery}");
+    }
+}

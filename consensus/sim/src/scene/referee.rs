@@ -22,7 +22,7 @@ impl Referee {
             return Err(format!("a puzzle has at most {GOALS} goals"));
         }
         let source = line.text.split('#').next().unwrap_or_default();
-        let (condition, text) = source.split_once(": ").unwrap_or((source, source));
+        let (condition, text) = split_goal(source);
         let condition = Condition::parse(&script::words(&condition.to_lowercase()), member_count)?;
         self.goals.push((condition, GoalStatus { text: text.trim().to_owned(), met: false }));
         Ok(())
@@ -41,4 +41,19 @@ impl Referee {
     pub(super) fn is_won(&self) -> bool {
         self.goals.iter().all(|(_, status)| status.met)
     }
+}
+
+/// Splits a goal into its condition and the text for the student, which defaults to the condition.
+fn split_goal(source: &str) -> (&str, &str) {
+    let is_digit = |letter: char| letter.is_ascii_digit();
+    for (index, _) in source.match_indices(':') {
+        let condition = &source[..index];
+        let text = &source[index + 1..];
+        // A colon between digits is part of a value, such as a zxid.
+        if condition.ends_with(is_digit) && text.starts_with(is_digit) {
+            continue;
+        }
+        return (condition, if text.trim().is_empty() { condition } else { text });
+    }
+    (source, source)
 }
