@@ -75,6 +75,13 @@ fn an_exported_puzzle_checks_its_own_solution_and_companion() {
     assert_eq!(check(&text), 0);
     assert_eq!(check(&text.replace("budget wipe 1", "")), 1);
     assert_eq!(check(&text.replace("restart 1", "wipe 1")), 2);
+    assert_eq!(check(&text.replace("\nsolution\n", "\nsolution\nexpect 0 decided Z\n")), 2);
+}
+
+#[test]
+fn a_puzzle_and_its_solution_cannot_share_standard_input() {
+    let ran = Home::new().run(&["sim", "play", "-", "--check", "-"]);
+    assert!(ran.code == 2 && ran.stderr.contains("cannot both"), "{ran:?}");
 }
 
 #[test]
@@ -130,6 +137,8 @@ fn watch_companion(browser: &mut Browser) {
     browser.click("#briefing a", "See what stops this attack");
     browser.click("#briefing a", "where the attack fails");
     browser.until_text("The attack fails here.");
+    browser.click("#briefing a", "Back to the puzzle");
+    browser.until_text("Solved!");
     browser.click("#home", "All puzzles");
 }
 
@@ -193,6 +202,28 @@ fn a_browser_plays_by_keyboard_continues_a_scene_and_keeps_text_as_text() {
     assert_eq!(browser.look("document.querySelectorAll('#hints li').length"), 1);
     browser.press("u", 85, "u");
     browser.until("location.hash === '#puzzle=torn-write'");
+
+    // Undo skips comments, and adds no history entry when there is nothing to undo.
+    browser.look("void (location.hash = '#puzzle=torn-write&script=step+1%0A%23+comment')");
+    browser.until_text("Process 1 runs READ");
+    click(&mut browser, "#undo", "Undo");
+    assert_eq!(browser.look("location.hash"), "#puzzle=torn-write");
+    let history_length = browser.look("history.length");
+    browser.press("u", 85, "u");
+    assert_eq!(browser.look("history.length"), history_length);
+
+    // When a process ends, the focus passes to another move, and not to Undo.
+    browser.until("document.querySelector('main').ariaBusy === 'false'");
+    browser.press("ArrowDown", 40, "");
+    for _ in 0..4 {
+        browser.press("Enter", 13, "\r");
+        browser.until("document.querySelector('main').ariaBusy === 'false'");
+    }
+    assert_eq!(browser.look("document.activeElement.dataset.line"), "step 1");
+
+    // A faulty link does not leave the previous puzzle on the page.
+    browser.look("void (location.hash = '#script=protocol+unknown')");
+    browser.until("document.querySelector('main').hidden");
 
     // This step is in the middle of a `run` line.
     browser.look("void (location.hash = '#scene=zab-recovery&step=3')");

@@ -47,6 +47,13 @@ pub(super) struct Play {
 impl Play {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let Some(name) = &self.puzzle else { return self.serve(Catalogue::built_in()?, "", context) };
+        if name == "-" && self.check == Some(Some(PathBuf::from("-"))) {
+            return Err(Failure::usage(
+                "scene",
+                "the puzzle and the solution cannot both come from standard input",
+            )
+            .hint("save one of them in a file"));
+        }
         let script = find_script(name)?;
         if self.script {
             context.output.result(&Script { name, script });

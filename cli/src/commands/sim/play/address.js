@@ -1,6 +1,6 @@
 // Keeps the page's whole state in the URL fragment, so that a game can be reloaded, bookmarked and shared:
 //
-//   #puzzle=NAME&script=MOVES   #script=SCRIPT   #scene=NAME&step=3   #companion=NAME&step=3
+//   #puzzle=NAME&script=MOVES   #script=SCRIPT   #scene=NAME&step=3   #companion=NAME&script=MOVES&step=3
 
 /** @import { Frame } from "../show/frames.js" */
 /** @typedef {Partial<Record<"puzzle" | "scene" | "companion" | "script" | "step", string>>} PageAddress */
@@ -18,6 +18,12 @@ export const fragmentOf = (address) => `#${new URLSearchParams(Object.entries(ad
 export const linesOf = (script) => (script.trim() ? script.trimEnd().split(/\r\n|\r|\n/) : []);
 
 /**
+ * True if a line does nothing to the members.
+ * @param {string} line
+ */
+export const isCommentary = (line) => /^\s*($|#|(title|say|defence|shows|expect)\b)/i.test(line);
+
+/**
  * Returns the lines that lead to a frame, without commentary, expectations and earlier acts.
  * @param {string[]} lines
  * @param {Frame} frame
@@ -30,5 +36,5 @@ export function linesUpTo(lines, { act, step }, setupSteps) {
   const kept = lines.slice(setupSteps > 0 ? 0 : act.steps[0].line - 1, step.line);
   // Only `run` takes several steps, and each of them is a plain `deliver`.
   if (stepsTaken < stepsOfLine.length) kept.splice(-1, 1, ...Array(stepsTaken).fill("deliver"));
-  return kept.filter((line) => !/^\s*($|#|(title|say|defence|shows|expect)\b)/i.test(line));
+  return kept.filter((line) => !isCommentary(line));
 }

@@ -9,18 +9,19 @@ import { fragmentOf } from "./address.js";
 /**
  * @param {Puzzle} puzzle
  * @param {Verdict} verdict
+ * @param {string} [script] the student's moves, which the companion scene keeps for the way back
  */
-export function puzzleBriefing(puzzle, { solved, goals, budget }) {
+export function puzzleBriefing(puzzle, { solved, goals, budget }, script) {
   const checklist = goals.map(({ text, met }) =>
     make("p", met ? "goal met" : "goal", met ? `✓ Goal met: ${text}` : `○ Goal: ${text}`),
   );
   if (solved) {
     const onward = puzzle.companion
-      ? link("primary", fragmentOf({ companion: puzzle.name }), "See what stops this attack")
+      ? link("primary", fragmentOf({ companion: puzzle.name, script }), "See what stops this attack")
       : link("primary", "#", "Choose another puzzle");
     return [make("p", "", make("b", "verdict", "Solved! "), puzzle.lesson), ...checklist, onward];
   }
-  const allowances = budget.map(({ verb, limit, used }) => `${verb}, ${limit - used} of ${limit} left`);
+  const allowances = budget.map(({ verb, limit, used }) => `${limit - used} of ${limit} "${verb}" moves left`);
   const budgetLine = budget.length > 0 && make("p", "quiet", `Budget: ${allowances.join("; ")}`);
   return [make("p", "", puzzle.task), ...checklist, budgetLine];
 }
@@ -36,14 +37,15 @@ export function freePlayBriefing({ disagreement }) {
 /**
  * @param {string} name the name of the puzzle that the scene belongs to
  * @param {Frame[]} frames
+ * @param {string} [script] the student's moves in that puzzle
  */
-export function companionBriefing(name, frames) {
+export function companionBriefing(name, frames, script) {
   const step = frames.find((frame) => frame.step.is_defence)?.address;
   return make(
     "div",
     "links",
     "In this scene, the protocol's assumption holds.",
-    step && link("primary", fragmentOf({ companion: name, step }), `Go to step ${step}, where the attack fails`),
-    link("", fragmentOf({ puzzle: name }), "Back to the puzzle"),
+    step && link("primary", fragmentOf({ companion: name, script, step }), `Go to step ${step}, where the attack fails`),
+    link("", fragmentOf({ puzzle: name, script }), "Back to the puzzle"),
   );
 }

@@ -11,6 +11,14 @@ import { marked, summarise, valueIn } from "../show/values.js";
 const FOLDED_VERBS = ["repeat", "wipe", "cut", "traitor", "lie"];
 /** The traitors' messages that are folded away, so that their proposals and votes stand out. */
 const FOLDED_MESSAGES = /^(VIEW-CHANGE|NEW-VIEW|NEW-BALLOT|PROMISE|COMPLAINT)|(signed|echoed) by/;
+/** @type {Record<string, string | undefined>} The tooltips of the moves whose labels do not explain them. */
+const EXPLANATIONS = {
+  delay: 'Makes "Deliver everything" skip this message. You can still click the message later.',
+  repeat: "The member sends its unanswered messages again.",
+  run: "Delivers all messages that are not delayed, and the responses to them.",
+  timeout: "Time passes for this member until it sends something new.",
+  wipe: "The member restarts with an empty disk. Heartbeats may then tell it the current leader.",
+};
 
 /**
  * Replaces the buttons. The keyboard focus stays on the same move if that is still possible, and otherwise near it.
@@ -19,6 +27,7 @@ const FOLDED_MESSAGES = /^(VIEW-CHANGE|NEW-VIEW|NEW-BALLOT|PROMISE|COMPLAINT)|(s
 export function showMoves(position) {
   const container = byId("moves");
   const focused = moveButtons().find((button) => button === document.activeElement);
+  const isKeyboardFocus = focused?.matches(":focus-visible");
   const focusedInbox = focused?.closest(".inbox")?.id;
   const unfolded = Array.from(container.querySelectorAll("details[open]"), ({ id }) => id);
   const networkMoves = position.moves.filter(({ member }) => member === null);
@@ -32,8 +41,11 @@ export function showMoves(position) {
   if (!focused) return;
   const buttons = moveButtons();
   const sameMove = buttons.find((button) => button.dataset.line === focused.dataset.line);
-  const sameInbox = buttons.find((button) => button.closest(".inbox")?.id === focusedInbox);
-  (sameMove ?? sameInbox ?? byId("undo")).focus({ preventScroll: true });
+  const sameInbox = buttons.filter((button) => button.closest(".inbox")?.id === focusedInbox);
+  // A repeated Enter should deliver the next message, and should never undo the move that it has just played.
+  const nextMessage = [...sameInbox, ...buttons].find((button) => button.matches(".deliver"));
+  const next = sameMove ?? nextMessage ?? sameInbox.at(0) ?? buttons.at(0) ?? container;
+  next.focus({ preventScroll: !isKeyboardFocus });
 }
 
 /**
@@ -54,11 +66,12 @@ export function moveButtons() {
 }
 
 /** @param {GamePosition} position */
-function instruction({ moves, waiting, next_round }) {
+function instruction({ moves, waiting, next_round, verdict }) {
+  if (verdict.solved) return 'Solved. To hand in your moves, copy them from "Script" below.';
   if (moves.length === 0) return "No move is left. You can undo, or start again.";
   if (next_round) return next_round;
   if (moves.some(({ verb }) => verb === "send")) return "Click a message to send it to that member.";
-  return waiting.length > 0 ? "Click a message to deliver it." : "Click a move below.";
+  return waiting.length > 0 ? "Click a message to deliver it, or leave it waiting." : "Click a move below.";
 }
 
 /**
@@ -67,7 +80,11 @@ function instruction({ moves, waiting, next_round }) {
  */
 function moveButton(move, text = move.label) {
   const button = make("button", move.verb, text);
-  button.title = button.dataset.line = move.line;
+  button.dataset.line = move.line;
+  // In a lock-step protocol, `delay` has no waiting message, and its label explains the move.
+  const isLateMessage = move.verb === "delay" && move.sender === null;
+  const explanation = isLateMessage ? undefined : EXPLANATIONS[move.verb];
+  button.title = explanation ? `${explanation}\nScript: ${move.line}` : move.line;
   return button;
 }
 

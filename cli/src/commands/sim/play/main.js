@@ -3,7 +3,7 @@
 
 import { byId, fill, make } from "../show/dom.js";
 import { Player, isShortcut } from "../show/player.js";
-import { currentAddress, fragmentOf, linesOf, linesUpTo } from "./address.js";
+import { currentAddress, fragmentOf, isCommentary, linesOf, linesUpTo } from "./address.js";
 import { fetchCatalogue, fetchPosition } from "./api.js";
 import { companionBriefing, freePlayBriefing, puzzleBriefing } from "./briefing.js";
 import { contents } from "./contents.js";
@@ -45,7 +45,8 @@ async function load() {
     if (position?.story.acts.length) {
       const lines = linesOf(script ?? "").slice(0, refusal ? refusal.line - 1 : Infinity);
       showScript({ address, puzzle, lines, position });
-    } else if (!position || !current) {
+    } else if (!position || !current || current.puzzle || !player.isGame) {
+      // Only free play stays open after a rejected `protocol` line, so that the line can be corrected.
       await showContents();
     }
   } catch (error) {
@@ -106,13 +107,14 @@ function showScript(opened) {
   document.body.classList.toggle("game", player.isGame);
   byId("panel").hidden = !player.isGame;
   if (player.isGame) {
-    fill(byId("briefing"), puzzle ? puzzleBriefing(puzzle, position.verdict) : freePlayBriefing(position.verdict));
+    const { verdict } = position;
+    fill(byId("briefing"), puzzle ? puzzleBriefing(puzzle, verdict, address.script) : freePlayBriefing(verdict));
     const isAtStart = lines.length <= openingLength(opened) && !position.refusal;
     byId("undo").ariaDisabled = byId("reset").ariaDisabled = String(isAtStart);
     showHints();
     player.show(Infinity);
   } else {
-    fill(byId("briefing"), address.companion && companionBriefing(address.companion, player.frames));
+    fill(byId("briefing"), address.companion && companionBriefing(address.companion, player.frames, address.script));
     player.showAddress(address.step ?? "");
   }
   if (isOtherPuzzle || isNewWin) byId("board").scrollTop = 0;
@@ -147,14 +149,16 @@ function openingLength({ puzzle, position }) {
  */
 function changeScript(change) {
   if (!current || byId("board").ariaBusy === "true") return;
-  history.pushState(null, "", fragmentOf({ puzzle: current.puzzle?.name, script: change(current).join("\n") }));
+  const fragment = fragmentOf({ puzzle: current.puzzle?.name, script: change(current).join("\n") });
+  if (fragment !== location.hash) history.pushState(null, "", fragment);
   load();
 }
 
 function undo() {
   changeScript((opened) => {
+    const lastMove = opened.lines.map(isCommentary).lastIndexOf(false);
     // A rejected line is already missing from `lines`.
-    const kept = opened.position.refusal ? opened.lines.length : opened.lines.length - 1;
+    const kept = opened.position.refusal ? opened.lines.length : lastMove;
     return opened.lines.slice(0, Math.max(kept, openingLength(opened)));
   });
 }

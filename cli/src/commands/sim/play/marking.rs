@@ -25,7 +25,8 @@ pub(super) fn mark(puzzle: &Puzzle, solution: Option<&Path>, context: &Context) 
         verdict: &verdict,
         refusal: &refusal,
     })?;
-    let source = solution.unwrap_or(Path::new(&puzzle.name)).display();
+    let path = solution.unwrap_or(Path::new(&puzzle.name));
+    let source = if path == Path::new("-") { "standard input".into() } else { path.to_string_lossy() };
     match refusal {
         Some(refusal) => Err(with_possible_moves(
             Failure::failed(codes::ILLEGAL_MOVE, format!("{source}, {refusal}")),
@@ -57,7 +58,11 @@ fn play_own_sections(puzzle: &Puzzle) -> Outcome<GamePosition> {
             );
         }
     }
-    Ok(puzzle.solution_position())
+    let position = puzzle.solution_position();
+    if let Some(unmet) = position.story.unmet.first() {
+        return Err(Failure::usage("scene", format!("{name}, {unmet}")).hint("correct the puzzle's solution"));
+    }
+    Ok(position)
 }
 
 #[derive(Serialize)]
