@@ -49,7 +49,7 @@ impl Play {
         let Some(name) = &self.puzzle else { return self.serve(Catalogue::built_in()?, "", context) };
         if name == "-" && self.check == Some(Some(PathBuf::from("-"))) {
             return Err(Failure::usage(
-                "scene",
+                codes::SCENE,
                 "the puzzle and the solution cannot both come from standard input",
             )
             .hint("save one of them in a file"));

@@ -60,7 +60,9 @@ fn play_own_sections(puzzle: &Puzzle) -> Outcome<GamePosition> {
     }
     let position = puzzle.solution_position();
     if let Some(unmet) = position.story.unmet.first() {
-        return Err(Failure::usage("scene", format!("{name}, {unmet}")).hint("correct the puzzle's solution"));
+        return Err(
+            Failure::usage(codes::SCENE, format!("{name}, {unmet}")).hint("correct the puzzle's solution")
+        );
     }
     Ok(position)
 }
