@@ -152,8 +152,10 @@ fn a_payment_never_goes_to_another_homes_network() {
 fn a_copied_home_runs_its_own_nodes() {
     let (first, _) = Net::up(&["--ordering", "pow", "--nodes", "2", "--mine", "0"]);
     let copy = Net::new();
-    let copied = Command::new("cp").arg("-r").arg(first.0.path().join("testnet")).arg(copy.0.path()).status();
-    assert!(copied.unwrap().success());
+    let mut command = Command::new("cp");
+    command.arg("-r").arg(first.0.path().join("testnet")).arg(copy.0.path());
+    // A running node may rename a temporary file that `cp` has already listed.
+    first.until("a complete copy", || command.status().unwrap().success());
     // The original is running, and the copy's files contain its process ids.
     assert_eq!(copy.json(&["testnet", "status"])["nodes"][0]["state"], "stopped");
     assert_eq!(copy.json(&["testnet", "down"])["nodes"], json!([]));

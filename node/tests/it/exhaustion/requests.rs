@@ -124,7 +124,7 @@ impl FullChain {
             ("transaction", _) => json!(signed(8, 0, UNLOCKED, 600_000, self.part(130_000))),
             ("kinds", _) => return vec![json!("all"), json!("tokens"), json!("transactions")],
             ("percentiles", _) => (0..100).collect(),
-            ("slot", _) => json!(B256::ZERO),
+            ("slot" | "selector", _) => json!(B256::ZERO),
             ("full" | "epochs", _) => json!(true),
             ("indexes", _) => (0..self.part(190_000)).collect(),
             ("count", _) => json!("0x80"),
