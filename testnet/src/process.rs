@@ -283,7 +283,7 @@ fn is_up(endpoint: &Endpoint) -> bool {
             let concerns = &status.concerns;
             status.syncing.is_none()
                 && concerns.iter().any(|concern| concern.stops)
-                && concerns.iter().all(|concern| concern.code != "disk_full")
+                && concerns.iter().all(|concern| concern.code != synod_api::codes::DISK_FULL)
         })
 }
 

@@ -75,6 +75,9 @@ impl VerifiedPayment {
     }
 
     /// Returns the wei that the transaction sent directly to `account`. No proof covers payments by contracts.
+    ///
+    /// This is the transaction's value. If `account` has code, that code may have refunded or forwarded it. A
+    /// payment from `account` to itself also counts, so check [`Self::sender`].
     pub fn received(&self, account: Address) -> U256 {
         self.payment.received(account, None)
     }

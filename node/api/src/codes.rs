@@ -19,17 +19,18 @@ codes! {
         USAGE = "usage", "the command line is not valid";
         CONFIRMATION_NEEDED = "confirmation_needed", "the command needs a confirmation, but has no terminal";
         DECLINED = "declined", "the user did not confirm";
-        INTERRUPTED = "interrupted", "the user pressed Ctrl-C";
-        FILE = "file", "a file cannot be read or written";
+        INTERRUPTED = "interrupted", "the command was interrupted; a payment that it has sent may still be made";
+        FILE = "file", "a file or the terminal cannot be read or written, or a file is not suitable";
         EXISTS = "exists", "a file exists already, and is not replaced";
         MALFORMED = "malformed", "a file, a transaction or a request cannot be parsed";
         DAMAGED = "damaged", "a data directory or a file of the test network is damaged";
         TOO_LARGE = "too_large", "an input exceeds its size limit";
         NO_HOME = "no_home", "the home directory cannot be determined";
         OUTPUT = "output", "the output cannot be written";
-        SYSTEM = "system", "the operating system denied a resource, such as a thread";
+        SYSTEM = "system", "a call to the operating system, or a thread, failed";
         NO_RANDOMNESS = "no_randomness", "the operating system supplied no random bytes for a wallet's key";
-        RANDOMNESS = "randomness", "the operating system supplied no random bytes for a node or a network";
+        RANDOMNESS = "randomness",
+            "the operating system supplied no random bytes for a node, a network or an access token";
         PANIC = "panic", "the command stopped because of a bug";
     }
     "Connections and proofs" {
@@ -45,7 +46,7 @@ codes! {
             "an invitation's peer, a probed node or a node of the test network does not respond";
         NOT_A_NODE = "not_a_node", "the server's response is not that of a Synod node";
         REQUEST_TOO_LARGE = "request_too_large", "the node or a proxy rejected the request's size";
-        BUSY = "busy", "the node or the test network is busy";
+        BUSY = "busy", "the node or the test network is busy, or the chain changed during the request";
         NOT_READY = "not_ready", "a node, or the committee, is not ready for the request";
         LIMIT_EXCEEDED = "limit_exceeded", "the request exceeds a limit of the node or the client";
         NOT_FOUND = "not_found", "the node does not know the transaction or block";
@@ -108,7 +109,8 @@ codes! {
         PAYMENT_IN_PROGRESS = "payment_in_progress", "another command is making the same payment";
         EQUAL_PAYMENT = "equal_payment", "the payment may repeat an earlier one, so nothing was sent";
         REFERENCE_TAKEN = "reference_taken", "the reference belongs to a different payment";
-        OUTCOME_UNKNOWN = "outcome_unknown", "the payment may have been made, but no node reports its outcome";
+        OUTCOME_UNKNOWN = "outcome_unknown",
+            "the payment may have been made, or may still be made, but its outcome is not known";
         OUTCOME_UNCLEAR = "outcome_unclear", "the transaction succeeded, but nothing shows that the tokens arrived";
         OUTCOME_AMBIGUOUS = "outcome_ambiguous",
             "an equal transaction was executed, and the user must decide whether it made this payment";
@@ -116,7 +118,8 @@ codes! {
         REPLACED = "replaced", "another transaction with the same sender and nonce replaced the transaction";
         ALREADY_INCLUDED = "already_included", "the transaction cannot be replaced, because a block has used its nonce";
         NONCE_SHARED = "nonce_shared", "another pending payment has the same nonce";
-        UNKNOWN_TRANSACTION = "unknown_transaction", "the wallet has no such transaction";
+        UNKNOWN_TRANSACTION = "unknown_transaction",
+            "the transaction is not known, or belongs to no unresolved payment of the wallet";
         CANCELLED = "cancelled", "the payment was cancelled while the command was waiting";
         NOT_CANCELLED = "not_cancelled", "the payment may be made despite the cancellation";
         TOO_LATE = "too_late", "the payment was made before it could be cancelled";
@@ -126,6 +129,15 @@ codes! {
         NOT_A_TOKEN = "not_a_token", "the contract is not an ERC-20 token";
         DECIMALS_CHANGED = "decimals_changed",
             "the node reports other decimals for a token than the wallet has recorded";
+    }
+    "Why a payment is pending" {
+        NONCE_MISSING = "nonce_missing", "an earlier nonce of the account has no transaction";
+        NONCE_HELD = "nonce_held", "a transaction from another machine is pending with the nonce";
+        DISPLACED = "displaced", "another transaction used the nonce in a block that is not settled yet";
+        FEE_TOO_LOW = "fee_too_low", "the payment offers less than the base fee";
+        EARLIER_FEE_TOO_LOW = "earlier_fee_too_low", "an earlier payment offers less than the base fee";
+        PASSED_OVER = "passed_over", "miners produced blocks without the payment";
+        NO_BLOCK = "no_block", "no block was produced in time";
     }
     "Wallet recovery" {
         JOURNAL_DAMAGED = "journal_damaged", "the payment journal is damaged";
@@ -138,7 +150,7 @@ codes! {
         ALREADY_LINKED = "already_linked", "the payments of the earlier network are already linked";
     }
     "Payment lists" {
-        BAD_TABLE = "bad_table", "the file is not a list of payments";
+        BAD_TABLE = "bad_table", "the file is not a list of payments, has ambiguous columns, or names too many tokens";
         BAD_ROW = "bad_row", "a row is not a valid payment";
         TOTAL_ROW = "total_row", "a row holds totals instead of a payment";
         NFT_ROW = "nft_row", "a row transfers an NFT";
@@ -157,7 +169,7 @@ codes! {
         WHICH_CONTRACT = "which_contract", "the artifact holds several contracts";
         NO_BYTECODE = "no_bytecode", "an interface or an abstract contract cannot be deployed";
         UNLINKED = "unlinked", "the contract needs the addresses of libraries";
-        BAD_LIBRARY = "bad_library", "a library's address is not valid";
+        BAD_LIBRARY = "bad_library", "a library's address is not valid, or the library has two addresses";
         NO_LIBRARY = "no_library", "the contract uses no library with the name";
         WHICH_LIBRARY = "which_library", "the contract uses several libraries with the name";
         UNKNOWN_CONTRACT = "unknown_contract", "the wallet has no contract with the name";
@@ -185,7 +197,8 @@ codes! {
         FUNDED_TWICE = "funded_twice", "an account has several initial balances";
         NO_PAYER = "no_payer", "no funded account could send a transaction";
         BAD_BITS = "bad_bits", "the mining target is not valid";
-        BAD_COMMITTEE = "bad_committee", "the members do not form a valid committee";
+        BAD_COMMITTEE = "bad_committee",
+            "the members do not form a valid committee, or their number does not suit the ordering";
         NO_COMMITTEE = "no_committee", "the request needs a committee, but the network is mined";
         NO_MINING = "no_mining", "the request needs proof of work, but the network has a committee";
         NEEDS_OSAKA = "needs_osaka", "an option is not available with the Cancun fork";
@@ -206,7 +219,7 @@ codes! {
         CANNOT_LISTEN = "cannot_listen", "a listen address is in use or not available";
         NODE_RUNNING = "node_running", "a running node has locked the data directory";
         LOCKED = "locked", "the node must be stopped for this command";
-        NO_FOLDER = "no_folder", "the node's data directory was not found";
+        NO_FOLDER = "no_folder", "the node was not found, or the directory is not a node's data directory";
         NO_NODE_FOLDER = "no_node_folder", "the directory is not a node's data directory";
         OTHER_OWNER = "other_owner", "the data directory belongs to another user";
         NODE_KEY = "node_key", "a key of the node cannot be loaded";
@@ -227,7 +240,7 @@ codes! {
         NO_STATE = "no_state", "the final state cannot be read from the data directory";
         CHAINS_DIFFER = "chains_differ", "nodes have different blocks at the same height";
         STATE_DIFFERS = "state_differs", "nodes have equal blocks, but different accounts";
-        FORKED = "forked", "the chain has forked from blocks that the committee certified";
+        FORKED = "forked", "two blocks are certified at one height, or the node's chain contradicts a certificate";
         CONTRADICTION = "contradiction", "the audit found contradictory signatures";
         UNKNOWN_COMMITTEE = "unknown_committee", "the audit cannot establish the committee of a certificate";
         MINER = "miner", "the mining threads cannot run";
@@ -235,7 +248,8 @@ codes! {
         WRONG_SOLUTION = "wrong_solution", "the node rejected a proof of work";
     }
     "Committee changes" {
-        BAD_CHANGE = "bad_change", "the committee change is not valid";
+        BAD_CHANGE = "bad_change",
+            "the committee change is not valid, belongs to another epoch, or needs a newer release";
         BAD_RULES = "bad_rules", "the new chain rules are not valid";
         REPEATED_RULE = "repeated_rule", "a rule is given twice";
         NO_CHANGE = "no_change", "nothing would change";
@@ -300,7 +314,7 @@ codes! {
     }
     "Test networks" {
         TESTNET = "testnet", "the test network cannot be created or changed as requested";
-        NO_TESTNET = "no_testnet", "the node does not belong to the local test network";
+        NO_TESTNET = "no_testnet", "there is no local test network, or the node does not belong to it";
         HOME = "home", "the directory is not the home directory's test network";
         NODE_COUNT = "node_count", "the number of nodes is not supported";
         NO_SUCH_NODE = "no_such_node", "the test network has no such node";
@@ -308,13 +322,12 @@ codes! {
         OTHER_OPTIONS = "other_options", "the existing network has other options";
         OTHER_ORDERING = "other_ordering", "the existing network has another ordering";
         ENDPOINTS_DAMAGED = "endpoints_damaged", "the file with the nodes' addresses is damaged";
-        NO_PORT = "no_port", "no free port was found";
+        NO_PORT = "no_port", "no free port was found, or the playground cannot listen on its port";
         NODE_DIED = "node_died", "a node exited during its start";
         NOT_RUNNING = "not_running", "the nodes that the command needs are not running";
         NOT_STOPPED = "not_stopped", "a node could not be stopped";
         PAUSED = "paused", "a node's process is paused";
         TOO_SLOW = "too_slow", "the nodes did not reach the expected state in time";
-        NO_BLOCK = "no_block", "no block was produced in time";
         TOO_FAR = "too_far", "the time cannot be moved that far";
         TOO_DEEP = "too_deep", "the reorganisation is deeper than the chain, or than the remembered events";
         STILL_MINING = "still_mining", "a miner would race the competing branch";
@@ -349,7 +362,7 @@ codes! {
         NO_MUTANTS = "no_mutants", "the binary was built without mutants";
         UNKNOWN_MUTANT = "unknown_mutant", "there is no mutant with the name";
         REPORT = "report", "the file is not a matching report";
-        SCENE = "scene", "a scene, a script or a puzzle is not valid";
+        SCENE = "scene", "a scene, a script or a puzzle is unknown or not valid, or does not fit the options";
         ILLEGAL_MOVE = "illegal_move", "a solution has a move that its puzzle does not allow";
         NOT_SOLVED = "not_solved", "a solution does not reach its puzzle's goal";
         BENCH = "bench", "the benchmark cannot run, or failed";

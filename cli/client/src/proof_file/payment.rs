@@ -120,7 +120,7 @@ impl ProvenPayment {
         })
     }
 
-    /// Returns the net amount of `token` (or of SYN, for `None`) that `account` received.
+    /// Returns the net amount of `token` that `account` received or, for `None`, the SYN sent to it.
     pub(crate) fn received(&self, account: Address, token: Option<Address>) -> U256 {
         let Some(token) = token else {
             return if self.transaction.to == Some(account) { self.transaction.value } else { U256::ZERO };

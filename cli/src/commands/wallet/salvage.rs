@@ -1,10 +1,10 @@
 //! `synod wallet salvage` repairs a damaged or outdated payment journal from the chain.
 
 use std::fmt;
-use synod_api::codes;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::codes;
 
 use super::hints::explain;
 use crate::context::Context;

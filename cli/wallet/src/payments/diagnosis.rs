@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use synod_api::codes;
 use synod_api::types::{AccountView, PoolEntry, StatusView};
 use synod_client::node::Node;
 use synod_types::amount::{format_gwei, format_syn};
@@ -49,16 +50,16 @@ impl Diagnosis {
     ) -> Self {
         let Ok(status) = node.status_within(STATUS_TIMEOUT) else {
             let reason = format!("the node at {} does not answer", node.url());
-            return Self::new("node_unreachable", reason, Remedy::StartNode);
+            return Self::new(codes::NODE_UNREACHABLE, reason, Remedy::StartNode);
         };
         if !has_committee(&status) && status.isolation().is_some() {
             let reason = "the node has no peer, so the rest of the network has not confirmed the payment";
-            return Self::new("isolated", reason, Remedy::CheckNetwork);
+            return Self::new(codes::ISOLATED, reason, Remedy::CheckNetwork);
         }
         if !status.testnet && status.may_be_on_own_branch() {
             let reason =
                 "the node has not caught up with any peer, so the network has not confirmed the payment";
-            return Self::new("isolated", reason, Remedy::CheckNetwork);
+            return Self::new(codes::ISOLATED, reason, Remedy::CheckNetwork);
         }
         let queue = || {
             let sender = transaction.sender;
@@ -88,7 +89,7 @@ impl Diagnosis {
     /// unfinished sync.
     fn of_network(status: &StatusView) -> Option<Self> {
         if let Some(concern) = status.concerns.iter().find(|concern| concern.stops) {
-            let start = if concern.code == "no_quorum" { "the committee has no quorum; " } else { "" };
+            let start = if concern.code == codes::NO_QUORUM { "the committee has no quorum; " } else { "" };
             let remedy = if has_committee(status) { Remedy::CheckNetwork } else { Remedy::Mine };
             return Some(Self::new(
                 &concern.code,
@@ -99,7 +100,7 @@ impl Diagnosis {
         let sync = status.syncing.as_ref()?;
         let reason =
             format!("the node is catching up, at block {} of {}", sync.current_height, sync.target_height);
-        Some(Self::new("syncing", reason, Remedy::Wait))
+        Some(Self::new(codes::SYNCING, reason, Remedy::Wait))
     }
 
     /// Returns a generic diagnosis, for use when no specific problem was found with the payment or the node.
@@ -109,13 +110,13 @@ impl Diagnosis {
                 "the committee has not decided on it; the node reports that it waits for {}",
                 status.waits_for
             );
-            Self::new("undecided", reason, Remedy::CheckNetwork)
+            Self::new(codes::UNDECIDED, reason, Remedy::CheckNetwork)
         } else if is_passed_over {
-            Self::new("passed_over", "blocks were mined without it", Remedy::Bump)
+            Self::new(codes::PASSED_OVER, "blocks were mined without it", Remedy::Bump)
         } else if status.has_external_miner() {
-            Self::new("no_block", "the node's miner has found no block", Remedy::CheckNetwork)
+            Self::new(codes::NO_BLOCK, "the node's miner has found no block", Remedy::CheckNetwork)
         } else {
-            Self::new("no_block", "no block was mined", Remedy::Mine)
+            Self::new(codes::NO_BLOCK, "no block was mined", Remedy::Mine)
         }
     }
 }
@@ -130,7 +131,7 @@ impl Queue {
         if missing < own.nonce {
             let step = Remedy::FillGap { sender, nonce: missing, max_fee: self.base_fee.saturating_mul(2) };
             let reason = format!("nonce {missing} of the same account is missing, and must come first");
-            return Some(Diagnosis::new("nonce_missing", reason, step));
+            return Some(Diagnosis::new(codes::NONCE_MISSING, reason, step));
         }
         let too_low = |fee: u128| {
             format!(
@@ -144,11 +145,11 @@ impl Queue {
             let reason =
                 format!("the payment with nonce {} comes first, and {}", first.nonce, too_low(first.max_fee));
             let step = Remedy::BumpEarlier(first.id);
-            return Some(Diagnosis::new("earlier_fee_too_low", reason, step));
+            return Some(Diagnosis::new(codes::EARLIER_FEE_TOO_LOW, reason, step));
         }
         if own.max_fee < self.base_fee {
             let reason = format!("it {}", too_low(own.max_fee));
-            return Some(Diagnosis { code: "fee_too_low".to_owned(), reason, remedy: Remedy::Bump });
+            return Some(Diagnosis { code: codes::FEE_TOO_LOW.to_owned(), reason, remedy: Remedy::Bump });
         }
         let cost = |entry: &PoolEntry| {
             entry.value.saturating_add(U256::from(entry.max_fee).saturating_mul(U256::from(entry.gas_limit)))
@@ -162,7 +163,7 @@ impl Queue {
             let has = format_syn(self.account.balance);
             let reason = format!("the account has {has} SYN, too little for it and its earlier payments");
             Diagnosis::new(
-                "insufficient_funds",
+                codes::INSUFFICIENT_FUNDS,
                 reason,
                 Remedy::Fund { sender, amount: needed - self.account.balance },
             )

@@ -98,8 +98,8 @@ impl MemberPeers {
             return Err(IntroductionError::Forged);
         };
         let mut table = self.table();
-        // Two nodes with one key have separate vote journals, so together they could cast conflicting votes
-        // as one member.
+        // Two nodes with one key have separate vote journals, so this node could get conflicting votes from
+        // one member if it accepted both connections.
         if table.peers.contains_key(&member) {
             return Err(IntroductionError::Twin);
         }

@@ -4,10 +4,10 @@
 //! towards their latency.
 
 use std::time::{Duration, Instant};
-use synod_api::codes;
-use synod_api::types::ErrorCode;
 
 use serde::Deserialize;
+use synod_api::codes;
+use synod_api::types::ErrorCode;
 
 use super::connection::Connection;
 use super::network::go_on;

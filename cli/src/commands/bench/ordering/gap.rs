@@ -6,9 +6,9 @@
 //! benchmark counts duplicates but cannot prevent them.
 
 use std::time::{Duration, Instant};
-use synod_api::codes;
 
 use serde::Serialize;
+use synod_api::codes;
 
 use super::{Lane, Line, Window, count, one_after_another};
 use crate::commands::bench::load::connection::Connection;

@@ -319,7 +319,7 @@ impl Payer<'_> {
                      or a peer's confirmation",
                     other.id, other.height
                 );
-                return Diagnosis::new("displaced", reason, Remedy::CheckNetwork);
+                return Diagnosis::new(codes::DISPLACED, reason, Remedy::CheckNetwork);
             }
             let remedy = genesis.map_or(Remedy::Wait, |genesis| {
                 let blocks = genesis.pow.settled_depth.saturating_sub(self.depth(other)).max(1);
@@ -330,14 +330,14 @@ impl Payer<'_> {
                     is_named: self.engine.request(0).is_some_and(|request| request.payment.origin.is_some()),
                 }
             });
-            return Diagnosis::new("displaced", reason, remedy);
+            return Diagnosis::new(codes::DISPLACED, reason, remedy);
         }
         if let Some(rival) = self.engine.foreign_transaction(journal, key.nonce).filter(|_| !is_included) {
             let reason = format!(
                 "the transaction {}, which was signed elsewhere, is pending with its nonce",
                 rival.id
             );
-            return Diagnosis::new("nonce_held", reason, Remedy::AwaitRival(rival.id));
+            return Diagnosis::new(codes::NONCE_HELD, reason, Remedy::AwaitRival(rival.id));
         }
         let attempt = slot.offer().unwrap_or(journal.latest_attempt(key));
         let transaction =
@@ -353,7 +353,9 @@ impl Payer<'_> {
         );
         let refusal = self.latest.refusals.iter().flatten().next().map(refused);
         // A network that has stopped, or a fee that is too low, is the better explanation.
-        if matches!(found.code.as_str(), codes::UNDECIDED | "no_block" | "passed_over") && !is_included {
+        if matches!(found.code.as_str(), codes::UNDECIDED | codes::NO_BLOCK | codes::PASSED_OVER)
+            && !is_included
+        {
             if let Some(problem) = &self.latest.problem {
                 found = Diagnosis::new(problem.code(), problem.to_string(), Remedy::AsHinted);
             } else if let Some(refusal) = refusal {
