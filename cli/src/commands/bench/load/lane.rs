@@ -116,7 +116,12 @@ fn refused(answer: &[u8], batch: &[usize]) -> Outcome<Vec<usize>> {
     // A node rejects a whole batch with a single object instead of an array.
     if !answer.starts_with(b"[") {
         let text = String::from_utf8_lossy(answer).into_owned();
-        return if is_passing(&text) { Ok(batch.to_vec()) } else { Err(broken(text)) };
+        let error = serde_json::from_slice::<Answer<'_>>(answer).ok().and_then(|response| response.error);
+        return if error.is_some_and(|error| is_passing(error.get())) {
+            Ok(batch.to_vec())
+        } else {
+            Err(broken(text))
+        };
     }
     let answers: Vec<Answer<'_>> =
         serde_json::from_slice(answer).map_err(|error| broken(error.to_string()))?;
