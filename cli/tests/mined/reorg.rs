@@ -62,6 +62,20 @@ fn dropped_transactions_stay_pending_and_their_events_are_reported_as_removed() 
 }
 
 #[test]
+fn a_node_that_missed_the_reorganisation_does_not_lose_the_dropped_transaction() {
+    let (net, _) = Net::up(&["--ordering", "pow", "--nodes", "2", "--mine", "0", "--no-sync"]);
+    let rpc = |method, parameter: &Value| ask(&net.rpc(0), method, json!([parameter])).unwrap();
+    let id = rpc("eth_sendTransaction", &json!({ "from": WELL_KNOWN[0], "data": EMITTER }));
+    net.json(&["testnet", "mine"]);
+    net.json(&["testnet", "stop", "0"]);
+    net.json(&["testnet", "reorg"]);
+    net.json(&["testnet", "start", "0"]);
+
+    net.json(&["testnet", "mine"]);
+    assert_eq!(rpc("eth_getTransactionReceipt", &id)["blockNumber"], "0x3");
+}
+
+#[test]
 fn a_network_that_cannot_reorganise_on_demand_is_refused() {
     for (ordering, code) in [("paxos", "no_mining"), ("pow", "still_mining")] {
         let (net, _) = Net::up(&["--ordering", ordering, "--nodes", "1", "--no-sync"]);

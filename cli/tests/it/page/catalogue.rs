@@ -4,6 +4,7 @@
 use alloy_json_abi::JsonAbi;
 use alloy_primitives::keccak256;
 use serde_json::{Value, json};
+use synod_testnet::accounts::WELL_KNOWN;
 use synod_vm::bench::assembler::assemble;
 
 use super::fixture::{Fixture, store_selector};
@@ -61,6 +62,34 @@ fn an_imported_contract_is_recognised_directly_and_behind_proxies() {
 
     assert_eq!(fixture.net.error(&["contract", "call", "Vault", "open"])["code"], "unknown_contract");
     assert!(!fixture.rpc("synod_contract", json!([vault])).to_string().contains(".sol"));
+}
+
+#[test]
+fn a_proxys_events_are_decoded_with_the_implementation_that_emitted_them() {
+    let fixture = Fixture::new();
+    let [first, second] = [(1, "price"), (2, "count")].map(|(version, field)| {
+        let source = format!("{version} 0 MSTORE  {} 32 0 LOG1", keccak256("Opened(uint256)"));
+        let artifact = json!({
+            "abi": JsonAbi::parse(["function open()", &format!("event Opened(uint256 {field})")]).unwrap(),
+            "deployedBytecode": { "object": assemble(&source) },
+        });
+        let file = fixture.net.0.path().join(format!("V{version}.json"));
+        std::fs::write(&file, artifact.to_string()).unwrap();
+        fixture.net.json(&["contract", "import", file.to_str().unwrap()]);
+        fixture.deploy(&source)
+    });
+    let admin = WELL_KNOWN[0].to_string();
+    let [proxy, _] = fixture.deploy_example("Proxy", &[&first, &admin]);
+    let open = ["contract", "send", &proxy, "open", "--from", "dev0"];
+    fixture.net.json(&open);
+    // A call from the admin upgrades the proxy.
+    fixture.send(json!({ "to": proxy, "data": format!("0x{:0>64}", &second[2..]) }));
+    fixture.net.json(&open);
+
+    let printed = fixture.stdout(&["contract", "events", &proxy]);
+    for event in ["Opened(price: 1)", "Opened(count: 2)"] {
+        assert!(printed.contains(event), "{event}: {printed}");
+    }
 }
 
 #[test]
