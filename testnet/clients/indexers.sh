@@ -19,7 +19,8 @@ python/bin/pip install --quiet --disable-pip-version-check --no-warn-conflicts p
 # Start the binary itself and not npm's wrapper, so that the process id is anvil's.
 anvil="$(echo node_modules/@foundry-rs/anvil-*/bin/anvil)"
 chmod +x "$anvil"
-"$anvil" --silent --port "${ANVIL_PORT:=8600}" &
+ANVIL_PORT="${ANVIL_PORT:-8600}"
+"$anvil" --silent --port "$ANVIL_PORT" &
 anvil_pid=$!
 trap 'kill "$anvil_pid" || true; end' EXIT
 ANVIL="http://127.0.0.1:$ANVIL_PORT" node compare.mjs
