@@ -267,7 +267,10 @@ pub(super) fn demand_funds(
             failure.hint(format!("another {} SYN are mining rewards, which {maturity}", format_syn(immature)))
         }
         (None, true) => {
-            failure.hint(format!("fund the account from dev0: synod wallet send --from dev0 --to {name} 100"))
+            let source = if name == "dev0" { "dev1" } else { "dev0" };
+            failure.hint(format!(
+                "fund the account from {source}: synod wallet send --from {source} --to {name} 100"
+            ))
         }
         (None, false) => failure,
     })
