@@ -3,39 +3,6 @@
 # describes the test, and --help lists its options. SYNOD names the binary; without it, the script builds one.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
-sources="$root/testnet/operators/outages"
-skip() {
-  echo "skipped: the outage soak needs $1"
-  exit 77
-}
-for tool in python3 cc ip ss tc nft nsenter; do
-  command -v "$tool" >/dev/null || skip "the program $tool"
-done
-python3 -c 'import cryptography' 2>/dev/null || skip "the Python package cryptography"
-
-# Check the arguments before the long build.
-SYNOD='' python3 -B "$sources/main.py" --only-check-arguments "$@"
-case " $* " in *" -h "* | *" --help "*) exit 0 ;; esac
-unshare --net --pid --fork --mount-proc true || skip "root, to create namespaces"
-
-if [ -z "${SYNOD:-}" ]; then
-  # shellcheck source=testnet/build.sh
-  . "$root/testnet/build.sh"
-elif ! synod="$(command -v "$SYNOD")"; then
-  echo "SYNOD=$SYNOD is not a program: correct the variable, or unset it to build the binary" >&2
-  exit 2
-fi
-SYNOD="$(realpath "$synod")"
-export SYNOD
-
-folder="$(mktemp -d)"
-cd "$folder"
-cc -shared -fPIC -Wall -Wextra -o clock.so "$sources/clock.c" -ldl
-
-# The namespaces have no link to this machine's network. However the test ends, its processes end with them.
-if unshare --net --pid --fork --kill-child --mount-proc python3 -B -u "$sources/main.py" "$@"; then
-  rm -rf "$folder"
-else
-  echo "the nodes' logs and data are in $folder" >&2
-  exit 1
-fi
+main="$root/testnet/operators/outages/main.py"
+# shellcheck source=testnet/operators/outages/launch.sh
+. "$root/testnet/operators/outages/launch.sh"

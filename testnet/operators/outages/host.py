@@ -1,4 +1,4 @@
-"""A host is a network namespace on the test's bridge, with its own address, firewall and bandwidth."""
+"""A host is a network namespace on the test's bridge, with its own address, firewall, bandwidth and delay."""
 
 import ctypes
 import itertools
@@ -20,7 +20,7 @@ def create_bridge() -> None:
 
 
 class Host:
-    def __init__(self) -> None:
+    def __init__(self, delay_ms: int = 0) -> None:
         number = next(HOST_NUMBERS)
         self.address = f"10.1.{number // 200}.{number % 200 + 1}"
         self.spare_address = f"10.2.{number // 200}.{number % 200 + 1}"
@@ -29,7 +29,13 @@ class Host:
         assert self.holder.stdout and self.holder.stdout.readline()
         self.prefix = ["nsenter", "--target", str(self.holder.pid), "--net"]
         self.thread_inside = ThreadPoolExecutor(1, initializer=self._enter)
-        run(f"ip link add {self.port} type veth peer name eth0 netns {self.holder.pid}")
+        self.delay_line: subprocess.Popen[bytes] | None = None
+        if delay_ms:
+            self.delay_line = subprocess.Popen(["./delay", self.port, "eth0", str(delay_ms)], stdout=subprocess.PIPE)
+            assert self.delay_line.stdout and self.delay_line.stdout.readline()
+            run(f"ip link set eth0 netns {self.holder.pid}")
+        else:
+            run(f"ip link add {self.port} type veth peer name eth0 netns {self.holder.pid}")
         run(f"ip link set {self.port} master switch up")
         self.run("ip link set lo up")
         self.run("ip link set eth0 up")
@@ -73,8 +79,10 @@ class Host:
 
     def close(self) -> None:
         self.thread_inside.shutdown()
-        self.holder.kill()
-        self.holder.communicate()
+        for process in (self.delay_line, self.holder):
+            if process:
+                process.kill()
+                process.communicate()
 
     def _enter(self) -> None:
         with open(f"/proc/{self.holder.pid}/ns/net") as namespace:

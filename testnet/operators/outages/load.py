@@ -42,12 +42,14 @@ def repeating(action: Callable[[], None], pause_seconds: float) -> Iterator[None
 class Client:
     """Pays through one node. A transaction that the node has acknowledged is never submitted again."""
 
-    def __init__(self, node: Node) -> None:
+    def __init__(self, node: Node, data: bytes = BALLAST) -> None:
         self.node = node
+        self.data = data
         self.key = Ed25519PrivateKey.generate()
         self.public_key = self.key.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw)
         self.address = "0x" + sha256(b"synod/address/v1\0" + self.public_key).digest()[12:].hex()
         self.acknowledged_count = 0
+        self.last_transaction = ""
         self.chain_id = 0
         self.genesis_hash = b""
 
@@ -56,7 +58,9 @@ class Client:
             status = self.node.status()
             self.chain_id = status["chain_id"]
             self.genesis_hash = bytes.fromhex(status["genesis_hash"][2:])
-        self.node.call("synod_submit", self._sign(nonce=self.acknowledged_count))
+        transaction = self._sign(nonce=self.acknowledged_count)
+        self.node.call("synod_submit", transaction)
+        self.last_transaction = transaction
         self.acknowledged_count += 1
 
     def executed_count(self, node: Node, block: str) -> int:
@@ -73,7 +77,7 @@ class Client:
             "gas_limit": (150_000).to_bytes(8, "big"),
             "to": b"\1" + RECIPIENT,
             "value": (1).to_bytes(32, "big"),
-            "data": len(BALLAST).to_bytes(8, "big") + BALLAST,
+            "data": len(self.data).to_bytes(8, "big") + self.data,
             "access_list": bytes(8),
             "valid_until": b"\0",
         }

@@ -12,6 +12,7 @@ from statistics import median
 
 from faults import FAULTS, Plan
 from host import create_bridge
+from links import check_gossip, check_penalties
 from network import Network
 from node import SYNOD, NoResult
 from oracle import Oracle, Recovery, Violation
@@ -90,7 +91,10 @@ def inject_faults(network: Network, ordering: str, options: argparse.Namespace) 
         oracle.check_time(recovery)
         if not network.is_mined:
             oracle.check_quorum_without(random.choice(network.others(victim)))
+        check_penalties(network.nodes, had_timeouts=True)
         yield recovery
+    network.load.close()
+    check_gossip(network.clients)
 
 
 def summarise(seconds: list[float]) -> str:

@@ -4,6 +4,7 @@ import json
 import os
 import re
 import signal
+import socket
 import struct
 import subprocess
 from collections.abc import Iterator
@@ -18,6 +19,7 @@ SYNOD = os.environ["SYNOD"]
 PEER_PORT = 30300
 RPC_PORT = 8545
 WEB_PORT = 9100
+RESPONSE_SECONDS = 5
 
 
 class NoResult(Exception):
@@ -25,10 +27,10 @@ class NoResult(Exception):
 
 
 class Node:
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, delay_ms: int = 0) -> None:
         self.name = directory.name
         self.directory = directory
-        self.host = Host()
+        self.host = Host(delay_ms)
         self.clock_file = directory.parent.parent / f"{self.name}.clock"
         self.clock_file.write_bytes(bytes(8))
         self.process: subprocess.Popen[bytes] | None = None
@@ -66,7 +68,7 @@ class Node:
 
     def call(self, method: str, *parameters: object) -> Any:
         request = json.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": parameters})
-        response = json.loads(self._request(RPC_PORT, "/", request))
+        response = json.loads(self.request(RPC_PORT, "/", request))
         if "error" in response:
             raise NoResult(f"{self.name}: {method}: {response['error']}")
         return response["result"]
@@ -76,15 +78,23 @@ class Node:
 
     def gossip_peers(self) -> int:
         """Returns the smallest number of subscribed peers among the gossip topics."""
-        counts = re.findall(r"topic_peers_counts\{.*\} (-?\d+)", self._request(WEB_PORT, "/metrics"))
-        return min(map(int, counts), default=0)
+        return min(self.metric("gossipsub_topic_peers_counts").values(), default=0)
 
-    def _request(self, port: int, path: str, body: str | None = None) -> str:
+    def metric(self, name: str) -> dict[str, int]:
+        """Returns the samples of a metric by their labels."""
+        samples = re.findall(rf"^{name}\{{(.*)\}} (-?\d+)$", self.request(WEB_PORT, "/metrics"), re.MULTILINE)
+        return {labels: int(value) for labels, value in samples}
+
+    def connect(self, port: int) -> socket.socket:
+        connection = self.host.open_socket()
+        connection.settimeout(RESPONSE_SECONDS)
+        connection.connect(("127.0.0.1", port))
+        return connection
+
+    def request(self, port: int, path: str, body: str | None = None) -> str:
         try:
             with closing(HTTPConnection("127.0.0.1", port)) as connection:
-                connection.sock = self.host.open_socket()
-                connection.sock.settimeout(5)
-                connection.sock.connect(("127.0.0.1", port))
+                connection.sock = self.connect(port)
                 connection.request("POST" if body else "GET", path, body, {"content-type": "application/json"})
                 return connection.getresponse().read().decode()
         except (OSError, HTTPException) as error:

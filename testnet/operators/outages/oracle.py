@@ -114,9 +114,9 @@ def attempt(find_problem: Callable[[], str | None]) -> str | None:
         return str(error)
 
 
-def await_no_problem(find_problem: Callable[[], str | None], context: str = "") -> None:
-    deadline = time.monotonic() + RECOVERY_SECONDS
+def await_no_problem(find_problem: Callable[[], str | None], context: str = "", seconds: int = RECOVERY_SECONDS) -> None:
+    deadline = time.monotonic() + seconds
     while problem := attempt(find_problem):
         if time.monotonic() > deadline:
-            raise Violation(f"no recovery within {RECOVERY_SECONDS} s: {context}{problem}")
+            raise Violation(f"no recovery within {seconds} s: {context}{problem}")
         time.sleep(0.3)

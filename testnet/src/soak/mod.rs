@@ -3,12 +3,13 @@
 //! The steps depend on the consensus protocol. On [`mined`] chains, blocks settle by depth. A [`committee`]
 //! finalises blocks with certificates, and has a primary. In both cases, every killed node must restart,
 //! every node must keep every acknowledged transfer (A5, in a run without partitions), and all nodes must
-//! have the same block and state root (A12).
+//! have the same block and state root (A12). No node may harm its [`links`] to the others.
 //!
 //! Progress is saved in the network's directory after every round, so that an interrupted test can resume.
 
 mod committee;
 mod linear;
+mod links;
 mod mined;
 mod pulse;
 
@@ -20,6 +21,7 @@ use synod_api::types::BlockReference;
 use synod_types::Height;
 
 pub use self::committee::{CommitteeReport, leads};
+use self::links::LinkCheck;
 use crate::client::Client;
 use crate::error::TestnetError;
 use crate::folder::file_error;
@@ -90,6 +92,7 @@ pub async fn soak(
     let rule = if has_committee { Acknowledged::Settled } else { Acknowledged::Deep };
     let mut soak = Soak {
         testnet,
+        link_check: LinkCheck::begin(&nodes).await?,
         nodes,
         load: Load::new(&clients[0], options.payers, rule).await?,
         clients,
@@ -114,6 +117,7 @@ struct Soak<'a, F> {
     nodes: Vec<crate::folder::Endpoint>,
     clients: Vec<Client>,
     load: Load,
+    link_check: Option<LinkCheck>,
     /// The numbers of submitted and acknowledged transfers from before this test was interrupted and resumed.
     earlier: (u64, u64),
     rng: Rng,
@@ -165,6 +169,9 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
 
     async fn judge_newest(&mut self, count: usize, report: &mut SoakReport) -> Result<(), TestnetError> {
         self.load.observe(&self.clients[0]).await;
+        if let Some(check) = &self.link_check {
+            report.violations.extend(check.violations(&self.nodes).await?);
+        }
         for client in &self.clients {
             if !self.has_what_is_acknowledged(client, report).await? {
                 continue;
