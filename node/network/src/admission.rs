@@ -339,6 +339,7 @@ impl Driver {
         self.charge_eager_gossip();
         self.close_unleased();
         self.replace_connections_without_gossip(now);
+        self.replace_connections_with_failed_gossip(now);
         self.enforce_policy(now);
         let mut out = Vec::new();
         let mut silent = Vec::new();
@@ -350,8 +351,7 @@ impl Driver {
             gossip.set_application_score(&id, peer.standing);
             let score = gossip.peer_score(&id).unwrap_or(peer.standing);
             peer.link.set_scores(peer.standing, score);
-            // Gossipsub penalises a peer whose advertised messages arrive late, which happens on any slow link. A
-            // ban would also cut off a member's votes, so gossipsub only ignores such a member's gossip.
+            // A ban would also cut off a member's votes, so gossipsub only ignores the gossip of a member with a low score.
             if score <= OUT && peer.connection.is_some() && !peer.link.is_trusted() {
                 out.push((*name, score));
             }
@@ -396,6 +396,22 @@ impl Driver {
         }
         for (peer, connection) in overdue {
             self.log_end(peer, "the peer did not subscribe to this chain's gossip");
+            self.swarm.close_connection(connection);
+        }
+    }
+
+    pub(super) fn on_gossip_failure(&mut self, peer_id: &PeerId) {
+        let Some(name) = PeerName::of(peer_id) else { return };
+        if let Some(connection) = self.peers.find(&name).and_then(|peer| peer.connection) {
+            self.reconnections.note_failure(name, connection.id);
+        }
+    }
+
+    fn replace_connections_with_failed_gossip(&mut self, now: Instant) {
+        let is_active = |name: &PeerName, id| self.peers.find(name).is_some_and(|peer| peer.is_active(id));
+        for (peer, connection) in self.reconnections.take_due(now, is_active) {
+            self.log_end(peer, "its gossip stream had failed");
+            self.metrics.gossip_stream_failed();
             self.swarm.close_connection(connection);
         }
     }

@@ -31,7 +31,13 @@ impl Bucket {
 
     /// Takes one token if available, and returns whether it did.
     pub fn take(&mut self, now: Instant) -> bool {
-        let has = self.has(now);
+        self.take_above(0, now)
+    }
+
+    /// Takes one token if `reserve` tokens remain afterwards, and returns whether it did.
+    pub(crate) fn take_above(&mut self, reserve: u32, now: Instant) -> bool {
+        self.fill(now);
+        let has = self.parts >= (i128::from(reserve) + 1) * PARTS;
         self.charge(has.into());
         has
     }

@@ -17,6 +17,12 @@ pub const REQUEST_LIMIT: usize = 64 * KIB;
 /// The maximum size of a response, in bytes.
 pub const RESPONSE_LIMIT: usize = 8 * MIB;
 
+/// The number of one peer's requests that a node serves at once. Senders rely on this and the next two limits
+/// (`pacing`), so they cannot be lowered.
+pub(super) const REQUEST_SLOTS: usize = 4;
+pub(super) const REQUEST_BURST: u32 = 2_048;
+pub(super) const REQUESTS_PER_SECOND: u32 = 1_024;
+
 pub(super) const KIB: usize = 1024;
 pub(super) const MIB: usize = 1024 * 1024;
 
@@ -81,7 +87,7 @@ pub struct NetworkLimits {
     /// The maximum number of outgoing bytes queued for all untrusted peers together. Votes, and up to 256 KiB
     /// per untrusted peer, are queued even beyond this limit.
     pub outbox_bytes_of_strangers: usize,
-    /// The maximum number of requests served concurrently, per peer and in total.
+    /// The maximum number of requests served concurrently, per peer and for all untrusted peers together.
     pub serving: (usize, usize),
     /// The number of requests, including those sent as direct messages, that a peer may send in a burst.
     /// Every 32 KiB of response data counts as one more request.
@@ -109,9 +115,9 @@ impl Default for NetworkLimits {
             outbox_messages: 4096,
             outbox_bytes: 16 * MIB,
             outbox_bytes_of_strangers: 32 * MIB,
-            serving: (4, 32),
-            request_burst: 2_048,
-            requests_per_second: 1_024,
+            serving: (REQUEST_SLOTS, 32),
+            request_burst: REQUEST_BURST,
+            requests_per_second: REQUESTS_PER_SECOND,
             request_timeout: Duration::from_secs(10),
             memory_share: 0.85,
         }

@@ -7,6 +7,7 @@
 use super::config::{LearntPeer, NetworkLimits, Timeouts};
 use super::error::dial_problem;
 use super::event::{Budget, EventSender};
+use super::gossip_streams::Reconnections;
 use super::kind::{Demerit, GossipId, Subject, Topic, Verdict};
 use super::link::{Link, Links};
 use super::lookup::Lookup;
@@ -15,7 +16,7 @@ use super::name::PeerName;
 use super::peers::Peers;
 use super::policy::AdmissionPolicy;
 use super::repeats::RecentMessages;
-use super::request::{self, Services, Serving};
+use super::request::{self, NoSlot, Services, Serving, Slots};
 use super::scope::Scope;
 use super::session_end::End;
 use super::streams::{Opening, StreamEvent};
@@ -99,7 +100,11 @@ pub(super) struct Driver {
     /// Dials whose host names are being looked up.
     pub(super) looking_up: JoinSet<(PeerName, Vec<SocketAddr>)>,
     pub(super) lookup: Lookup,
+    /// The request slots that untrusted peers share.
     pub(super) places: Arc<Semaphore>,
+    /// Receives the peers whose gossip streams have failed.
+    pub(super) gossip_failures: mpsc::Receiver<PeerId>,
+    pub(super) reconnections: Reconnections,
     /// The byte budgets for unprocessed direct messages, from trusted peers and from untrusted peers
     /// respectively.
     pub(super) budgets: (Budget, Budget),
@@ -126,6 +131,7 @@ impl Driver {
                 },
                 Ok(()) = self.policy.changed() => self.on_policy(),
                 Some(peer) = self.admitted.1.recv() => self.swarm.behaviour_mut().gossip.release(peer.peer_id()),
+                Some(peer) = self.gossip_failures.recv() => self.on_gossip_failure(&peer),
                 Some(ended) = self.sessions.join_next() => {
                     if let Ok(ended) = ended {
                         self.on_session_end(ended);
@@ -338,29 +344,33 @@ impl Driver {
         let Some(link) = self.links.find(&name).filter(|link| link.is_up() && !link.is_sync_only()) else {
             return;
         };
+        let slots = match Slots::take(&link, &self.places) {
+            Ok(slots) => slots,
+            Err(reason) => return self.turn_away(&link, stream, reason),
+        };
         let time_limit = self.limits.request_timeout;
-        let places = link.may_ask().then(|| {
-            let own = Arc::clone(&link.serving).try_acquire_owned().ok()?;
-            Some((own, Arc::clone(&self.places).try_acquire_owned().ok()?))
+        let to_node = self.to_node.clone();
+        let metrics = self.metrics.clone();
+        let services = Arc::clone(&self.services);
+        let is_downloading = subject == Subject::Probe && self.links.has_long_download();
+        let serving =
+            Serving { subject, link, to_node, services, metrics, time_limit, is_downloading, slots };
+        self.serving.spawn(async move {
+            let served = serving.run(stream).await;
+            (name, served.is_err_and(|error| error.is_misbehaviour()))
         });
-        if let Some(places) = places.flatten() {
-            let to_node = self.to_node.clone();
-            let metrics = self.metrics.clone();
-            let services = Arc::clone(&self.services);
-            let is_downloading = subject == Subject::Probe && self.links.has_long_download();
-            let serving =
-                Serving { subject, link, to_node, services, metrics, time_limit, is_downloading, places };
-            self.serving.spawn(async move {
-                let served = serving.run(stream).await;
-                (name, served.is_err_and(|error| error.is_misbehaviour()))
-            });
-            return;
-        }
+    }
+
+    fn turn_away(&mut self, link: &Link, stream: Stream, reason: NoSlot) {
         self.metrics.request_dropped("limited");
         if self.turned_away.len() < TURNED_AWAY {
+            let time_limit = self.limits.request_timeout;
             self.turned_away.spawn(async move { drop(request::turn_away(stream, time_limit).await) });
         }
-        self.charge(name, Demerit::Eager.points(), Demerit::Eager.label());
+        // Honest members of release 0.6.0 exceed their slots, and a ban would cut off their votes.
+        if reason == NoSlot::OwnLimit && !link.is_trusted() {
+            self.charge(link.name, Demerit::Eager.points(), Demerit::Eager.label());
+        }
     }
 
     fn on_time(&mut self, now: Instant) {

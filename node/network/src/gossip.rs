@@ -12,6 +12,8 @@
 //! - Invalid messages cost 20 times the square of their number.
 //! - Full send queues (libp2p's "slow peer") cost nothing, because on a busy machine they say more about this
 //!   node than about the peer.
+//! - A peer that keeps advertising messages without delivering them has its advertisements ignored, but is never
+//!   banned for that. Honest peers fail to deliver too, when a queue overflows or a link is slow.
 
 use super::config::{KIB, Timeouts, VERDICT_TIME};
 use super::kind::{OUT, Topic};
@@ -33,6 +35,15 @@ const ENVELOPE: usize = KIB;
 /// The maximum number of gossip messages queued for one peer. Messages expire within seconds, so only a peer
 /// that stops reading reaches the limit.
 const QUEUE: usize = 256;
+/// The maximum number of message ids that the node advertises or requests at once. Release 0.6.0 accepts 16 KiB of
+/// control messages in a frame, and stops reading gossip after a larger one.
+pub(super) const IDS_SENT: usize = 450;
+/// The maximum number of message ids that release 0.6.0 sends at once.
+const IDS_ACCEPTED: usize = 5_000;
+/// The size of an encoded message id.
+const ID_BYTES: usize = 34;
+/// The time within which a peer must deliver an advertised message that the node has requested.
+const DELIVERY_TIME: Duration = Duration::from_secs(3);
 
 /// Creates the gossipsub behaviour and subscribes it to every topic.
 pub(super) fn gossip(genesis: &B256, testnet: bool, registry: &mut Registry) -> Result<Gossip, String> {
@@ -88,7 +99,9 @@ fn configuration(genesis: &B256, testnet: bool) -> Result<Config, String> {
         // A frame may hold several messages, and libp2p also counts the bytes after a message in the buffer.
         .max_transmit_size(largest + 64 * KIB)
         .max_publish_messages(64)
-        .max_control_message_size(16 * KIB)
+        .max_control_messages_sent(IDS_SENT)
+        .max_control_message_size(IDS_ACCEPTED * ID_BYTES + ENVELOPE)
+        .iwant_followup_time(DELIVERY_TIME)
         .connection_handler_queue_len(QUEUE);
     for topic in Topic::ALL {
         config.max_transmit_size_for_topic(topic.limit() + ENVELOPE, topic.topic(genesis).hash());
@@ -107,7 +120,14 @@ fn thresholds() -> PeerScoreThresholds {
     }
 }
 
+/// Returns the largest number of requested messages that one peer can owe the node.
+fn most_undelivered(clocks: Timeouts) -> f64 {
+    let heartbeats = DELIVERY_TIME.div_duration_f64(clocks.heartbeat).ceil() + 2.0;
+    IDS_SENT as f64 * heartbeats
+}
+
 fn scores(genesis: &B256, clocks: Timeouts) -> PeerScoreParams {
+    let undelivered = most_undelivered(clocks);
     let topic = TopicScoreParams {
         topic_weight: 1.0,
         time_in_mesh_weight: 0.01,
@@ -136,10 +156,10 @@ fn scores(genesis: &B256, clocks: Timeouts) -> PeerScoreParams {
         ip_colocation_factor_weight: 0.0,
         ip_colocation_factor_threshold: 1.0,
         ip_colocation_factor_whitelist: Default::default(),
-        // A slow machine occasionally fails to deliver a message that it advertised. Twenty such failures
-        // within seconds are an attack.
-        behaviour_penalty_weight: -1.0,
-        behaviour_penalty_threshold: 10.0,
+        // Every undelivered message counts, and the count is squared. Below the gossip threshold, the node requests
+        // nothing more from the peer. The messages that the peer then still owes cannot reach the next threshold.
+        behaviour_penalty_weight: -(3.0 / undelivered).powi(2),
+        behaviour_penalty_threshold: undelivered / 2.0,
         behaviour_penalty_decay: 0.9,
         decay_interval: Duration::from_secs(1),
         decay_to_zero: 0.01,
@@ -161,6 +181,22 @@ mod tests {
     fn p2p_2_and_3_both_configurations_are_ones_that_libp2p_accepts() {
         for testnet in [true, false] {
             gossip(&B256::repeat_byte(1), testnet, &mut Registry::default()).unwrap();
+        }
+    }
+
+    #[test]
+    fn p2p_3_undelivered_messages_end_a_peers_advertisements_but_not_its_gossip() {
+        for clocks in [true, false].map(Timeouts::of) {
+            let scores = scores(&B256::ZERO, clocks);
+            let score_at = |count: f64| {
+                let excess = (count - scores.behaviour_penalty_threshold).max(0.0);
+                excess * excess * scores.behaviour_penalty_weight
+            };
+            let per_second = IDS_SENT as f64 / clocks.heartbeat.as_secs_f64();
+            let sustained = per_second / (1.0 - scores.behaviour_penalty_decay);
+            let is_ignored = |count: &f64| EARNED_CAP + score_at(*count) < thresholds().gossip_threshold;
+            let ignored_from = (0..sustained as u32).map(f64::from).find(is_ignored).unwrap();
+            assert!(score_at(ignored_from + most_undelivered(clocks)) > thresholds().publish_threshold);
         }
     }
 

@@ -1,33 +1,29 @@
 //! The `Network` handle, through which the node uses the network. It is cheap to clone, and only requests and
 //! `shutdown` wait.
 
-use super::config::{LearntPeer, MESSAGE_LIMIT, REQUEST_LIMIT};
+use super::config::{LearntPeer, MESSAGE_LIMIT};
 use super::driver::{Command, OtherPeer};
-use super::error::{GossipError, RequestError};
-use super::health::SHORT;
+use super::error::GossipError;
 use super::key_proof::KeyProof;
-use super::kind::{Class, Demerit, GossipId, Subject, Topic, Verdict};
+use super::kind::{Class, Demerit, GossipId, Topic, Verdict};
 use super::link::{LinkInfo, Links, PeerInfo};
 use super::lookup::Lookup;
-use super::metrics::{Carrier, Metrics};
+use super::metrics::Metrics;
 use super::name::{PeerAddress, PeerName};
 use super::policy::{AdmissionPolicy, Allowlist};
-use super::request::{self, Services};
+use super::request::Services;
 use super::scope::Scope;
 use super::speeds::Speeds;
-use super::streams::Opening;
-use super::transfer::{Progress, is_download, stall_limit, unless_contended};
 use alloy_primitives::{B256, Bytes};
 use std::net::SocketAddr;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use synod_types::{Epoch, SecretKey};
 use tokio::sync::mpsc::error::TrySendError;
-use tokio::sync::{Semaphore, broadcast, mpsc, oneshot, watch};
-use tokio::time::timeout;
+use tokio::sync::{Semaphore, broadcast, mpsc, watch};
 
-/// The maximum number of concurrent outgoing requests. The limit is low because each response may be 8 MiB.
+/// The maximum number of concurrent downloads. The limit is low because each response may be 8 MiB.
 pub(super) const ASKING: usize = 8;
 
 /// A cloneable handle to the peer-to-peer network. The network shuts down when the last clone is dropped.
@@ -141,108 +137,6 @@ impl Network {
         is_new && self.send(peer, Class::Block, data)
     }
 
-    /// Sends a sync request to a connected peer, and waits for the response.
-    ///
-    /// # Errors
-    /// Fails with a [`RequestError`]. After any error, the request can be retried at another peer.
-    pub async fn request(&self, peer: PeerName, query: Bytes) -> Result<Bytes, RequestError> {
-        self.request_about(peer, Subject::Sync, query).await
-    }
-
-    /// Sends a request of the kind `subject` to a connected peer, and waits for the response.
-    ///
-    /// # Errors
-    /// Fails with a [`RequestError`], which is `Unsupported` if the peer's release does not know this kind of
-    /// request.
-    pub async fn request_about(
-        &self,
-        peer: PeerName,
-        subject: Subject,
-        query: Bytes,
-    ) -> Result<Bytes, RequestError> {
-        self.request_with_progress(peer, subject, query, &Progress::default()).await
-    }
-
-    pub(super) async fn request_with_progress(
-        &self,
-        peer: PeerName,
-        subject: Subject,
-        query: Bytes,
-        progress: &Progress,
-    ) -> Result<Bytes, RequestError> {
-        let bytes = query.len();
-        let limit = REQUEST_LIMIT;
-        if bytes > limit {
-            return Err(RequestError::TooLarge { bytes, limit });
-        }
-        // Start the timeout only after acquiring a slot, because the peer is not to blame for this node's
-        // other requests. Requests about members and clocks are small, and must not wait behind block downloads.
-        let places = if subject == Subject::Pool { &self.0.asking_for_transactions } else { &self.0.asking };
-        let _place = match subject {
-            Subject::Members | Subject::Readiness | Subject::Membership | Subject::Seats | Subject::Clock => {
-                None
-            }
-            _ => Some(places.acquire().await.map_err(|_| RequestError::Stopped)?),
-        };
-        let asking = Box::pin(self.ask_with_progress(peer, subject, &query, progress));
-        let answer = if is_download(subject) {
-            unless_contended(places, self.0.time_limit, asking).await
-        } else {
-            timeout(self.0.time_limit, asking).await.ok()
-        };
-        let answer = answer.unwrap_or(Err(RequestError::TimedOut));
-        match &answer {
-            Ok(answer) => self.0.metrics.received(Carrier::Response, answer.len()),
-            // On a slow link, a clock request waits behind the blocks that this node has asked for.
-            Err(RequestError::TimedOut) if subject != Subject::Clock => self.demote(peer, Demerit::Slow),
-            Err(_) => {}
-        }
-        answer
-    }
-
-    pub(super) async fn ask(
-        &self,
-        peer: PeerName,
-        subject: Subject,
-        query: &[u8],
-    ) -> Result<Bytes, RequestError> {
-        self.ask_with_progress(peer, subject, query, &Progress::default()).await
-    }
-
-    pub(super) async fn ask_with_progress(
-        &self,
-        peer: PeerName,
-        subject: Subject,
-        query: &[u8],
-        progress: &Progress,
-    ) -> Result<Bytes, RequestError> {
-        let time_limit = stall_limit(subject, self.0.time_limit);
-        let (waiter, stream) = oneshot::channel();
-        self.0
-            .commands
-            .send(Command::Open(peer, Opening { subject, waiter }))
-            .await
-            .map_err(|_| RequestError::Stopped)?;
-        let opened = timeout(time_limit, stream).await.map_err(|_| RequestError::TimedOut)?;
-        let stream = opened.map_err(|_| RequestError::NotConnected)?.ok_or(RequestError::Unsupported)?;
-        self.0.metrics.sent(Carrier::Request, query.len());
-        let begun = Instant::now();
-        let asking = Box::pin(request::ask(stream, query, time_limit, progress));
-        let answer = match self.0.links.find(&peer).filter(|_| is_download(subject)) {
-            Some(link) => link.long_downloads.track(asking).await?,
-            None => asking.await?,
-        };
-        let is_short = query.len() + answer.len() <= SHORT;
-        if let Some(link) = self.0.links.find(&peer) {
-            let now = Instant::now();
-            link.answered(now);
-            if is_short {
-                link.health.answered(now - begun, now);
-            }
-        }
-        Ok(answer)
-    }
-
     /// Counts a request that arrived as a direct message against the peer's rate limit. Reading from the peer
     /// pauses while it exceeds the limit (rule P2P-5).
     pub fn charge_question(&self, peer: PeerName) {
@@ -255,6 +149,15 @@ impl Network {
     pub fn charge_answer(&self, peer: PeerName, bytes: usize) {
         if let Some(link) = self.0.links.find(&peer) {
             link.charge_bytes(bytes);
+        }
+    }
+
+    /// Counts `bytes` that the peer charges to this node's rate limit for direct messages, so that this node's
+    /// requests wait instead of exceeding that limit.
+    #[doc(hidden)]
+    pub fn charge_self(&self, peer: PeerName, bytes: usize) {
+        if let Some(link) = self.0.links.find(&peer) {
+            link.pacer.charge_bytes(bytes);
         }
     }
 

@@ -31,6 +31,9 @@
 //! banned if it violates the framing, collects too many penalties ([`Network::demote`]), or has too low a
 //! gossip score.
 //!
+//! **Honest load.** A sender stays within the limits that its receivers enforce (`pacing`, `gossip`), so that no load
+//! makes honest nodes penalise each other. A gossip stream that fails anyway is replaced (`gossip_streams`).
+//!
 //! **Admission.** In a closed network, only members and allowlisted nodes get past the hello (`handshake`).
 //! In an open network, nodes discover each other (`discovery`, `scope`), and a new node with an `invitation`
 //! can download the `genesis`.
@@ -61,6 +64,7 @@ pub mod fuzzing;
 mod gate;
 mod genesis;
 mod gossip;
+mod gossip_streams;
 mod handle;
 mod handshake;
 mod health;
@@ -76,12 +80,14 @@ mod metrics;
 mod multiplexer;
 mod name;
 mod outbox;
+mod pacing;
 mod peers;
 mod policy;
 pub mod ports;
 mod probe;
 mod repeats;
 mod request;
+mod requester;
 mod sample;
 mod scope;
 mod session;

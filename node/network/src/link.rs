@@ -8,7 +8,9 @@ use super::health::{Health, LinkHealth};
 use super::kind::Topic;
 use super::name::PeerName;
 use super::outbox::{Outbox, SharedQuota};
+use super::pacing::Pacer;
 use super::policy::{AdmissionPolicy, Outcome, SYNC_ONLY_TIMEOUT};
+use super::requester::UnsentQueries;
 use super::transfer::LongDownloads;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -16,7 +18,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use synod_types::PublicKey;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Notify, Semaphore, watch};
 
 /// The number of response bytes that count as one request in a peer's rate limit.
 pub(super) const BYTES_PER_TOKEN: usize = 32 * KIB;
@@ -73,6 +75,9 @@ pub(super) struct Link {
     pub(super) waiting: Waiting,
     /// Limits the number of the peer's requests that are served concurrently.
     pub(super) serving: Arc<Semaphore>,
+    /// Limits this node's requests to the peer.
+    pub(super) pacer: Pacer,
+    pub(super) unsent_queries: UnsentQueries,
     pub(super) health: Health,
     pub(super) long_downloads: LongDownloads,
     /// A human-readable reason why the last dial did not lead to a session.
@@ -80,6 +85,7 @@ pub(super) struct Link {
     receiving_bytes: AtomicUsize,
     bucket: Mutex<Bucket>,
     live: Mutex<Option<Live>>,
+    went_down: Notify,
     scores: Mutex<Scores>,
     /// The topics that the peer is subscribed to, one bit each.
     topics: watch::Sender<u8>,
@@ -119,12 +125,15 @@ impl Link {
             outbox: Outbox::new(limits.outbox_messages, limits.outbox_bytes, quota),
             waiting: Waiting::default(),
             serving: Arc::new(Semaphore::new(limits.serving.0)),
+            pacer: Pacer::new(Instant::now()),
+            unsent_queries: UnsentQueries::default(),
             health: Health::default(),
             long_downloads: LongDownloads::default(),
             dial_problem: watch::Sender::new("no answer".to_owned()),
             receiving_bytes: AtomicUsize::new(0),
             bucket: Mutex::new(Bucket::new(limits.request_burst, limits.requests_per_second, Instant::now())),
             live: Mutex::default(),
+            went_down: Notify::new(),
             scores: Mutex::default(),
             topics: watch::Sender::new(0),
         }
@@ -182,6 +191,23 @@ impl Link {
     pub(super) fn down(&self) {
         *lock(&self.live) = None;
         self.set_receiving(0);
+        self.went_down.notify_waiters();
+    }
+
+    /// Runs `request`. Abandons it and returns `None` if the link goes down.
+    ///
+    /// A connection that this node closes does not wake its streams. Their requests would keep their slots until
+    /// they time out, which would delay the requests on the next connection.
+    pub(super) async fn while_up<T>(&self, request: impl Future<Output = T>) -> Option<T> {
+        let went_down = self.went_down.notified();
+        if !self.is_up() {
+            return None;
+        }
+        tokio::select! {
+            biased;
+            done = request => Some(done),
+            () = went_down => None,
+        }
     }
 
     /// Updates [`PeerInfo::receiving_bytes`].

@@ -136,6 +136,11 @@ impl Metrics {
         }
     }
 
+    /// Counts a connection that was closed because its gossip stream had failed.
+    pub(super) fn gossip_stream_failed(&self) {
+        self.dropped.get_or_create(&Dropped { class: "gossip", reason: "stream_failed" }).inc();
+    }
+
     pub(super) fn request_dropped(&self, reason: &'static str) {
         self.dropped.get_or_create(&Dropped { class: "request", reason }).inc();
     }

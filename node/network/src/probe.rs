@@ -5,8 +5,10 @@
 //! of the number of peers. A node with a long download neither sends nor accepts probes, because those of four
 //! peers would take up almost half of a link of 128 kbit/s.
 
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
+use alloy_primitives::Bytes;
 use tokio::time::{sleep, timeout};
 
 use super::handle::Network;
@@ -58,9 +60,8 @@ impl Network {
         Some((LONG.len() as f64 / least.as_secs_f64()) as u64)
     }
 
-    async fn time_of(&self, peer: PeerName, query: &[u8]) -> Option<Duration> {
-        let begun = Instant::now();
-        timeout(self.0.time_limit, self.ask(peer, Subject::Probe, query)).await.ok()?.ok()?;
-        Some(begun.elapsed())
+    async fn time_of(&self, peer: PeerName, query: &'static [u8]) -> Option<Duration> {
+        let response = self.ask(peer, Subject::Probe, Bytes::from_static(query), Arc::default());
+        Some(timeout(self.0.time_limit, response).await.ok()?.ok()?.round_trip)
     }
 }

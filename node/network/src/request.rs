@@ -1,12 +1,12 @@
-//! The request-response protocol. Each request uses its own stream, with one frame in each direction.
+//! Serves peers' requests. Each request uses its own stream, with one frame in each direction.
+//! [`requester`](super::requester) is the sending side.
 //!
-//! The server bounds its work before it starts. A request needs a token from the peer's rate limiter, a free
-//! slot among that peer's concurrent requests, and a free slot among all concurrent requests. Otherwise it
-//! immediately gets a "busy" response. A request may be up to 64 KiB (P2P-5). The response's size is charged
+//! The server bounds its work before it starts. A request needs a token from the peer's rate limiter and one of that
+//! peer's slots. Untrusted peers also share a pool of slots, which cannot crowd out a member's requests. Any other
+//! request immediately gets a "busy" response. A request may be up to 64 KiB (P2P-5). The response's size is charged
 //! to the rate limiter afterwards, so a peer gets large responses less often.
 
 use super::config::{KIB, REQUEST_LIMIT, RESPONSE_LIMIT};
-use super::error::RequestError;
 use super::event::{EventSender, NetworkEvent, Reply};
 use super::frame::{self, FrameError, Status};
 use super::kind::Subject;
@@ -14,52 +14,18 @@ use super::link::{BYTES_PER_TOKEN, Link, lock};
 use super::metrics::{Carrier, Metrics};
 use super::name::PeerName;
 use super::sample;
-use super::transfer::{Progress, stall_limit, unless_contended};
+use super::transfer::{stall_limit, unless_contended};
 use alloy_primitives::Bytes;
 use libp2p::futures::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::timeout;
 
 /// The size of the pieces in which a response is written. The receiver sees only whole pieces, so on a slow link
 /// they must be small for it to measure the sender's speed.
 const RESPONSE_PIECE: usize = 8 * KIB;
-
-/// Sends a request over a new stream and reads the response. The timeout measures lack of progress.
-pub(super) async fn ask(
-    mut stream: impl AsyncRead + AsyncWrite + Unpin,
-    query: &[u8],
-    time_limit: Duration,
-    progress: &Progress,
-) -> Result<Bytes, RequestError> {
-    let mut buffer = Vec::with_capacity(4 + query.len());
-    frame::append(&mut buffer, query);
-    frame::write(&mut stream, &buffer, time_limit).await?;
-    let length = frame::read_length(&mut stream, 1 + RESPONSE_LIMIT, time_limit).await?;
-    let answer =
-        Bytes::from(frame::read_body(&mut progress.count(stream, length), length, time_limit).await?);
-    let status = answer.first().copied();
-    if status == Some(Status::Here as u8) {
-        Ok(answer.slice(1..))
-    } else if status == Some(Status::Busy as u8) {
-        Err(RequestError::Busy)
-    } else if status == Some(Status::Refused as u8) {
-        Err(RequestError::Refused)
-    } else {
-        Err(RequestError::Broken(format!("unknown status {status:?}")))
-    }
-}
-
-impl From<FrameError> for RequestError {
-    fn from(error: FrameError) -> Self {
-        match error {
-            FrameError::Stalled(_) => Self::TimedOut,
-            other => Self::Broken(other.to_string()),
-        }
-    }
-}
 
 /// A request that is handled inside this crate instead of by the node.
 pub(super) struct Query {
@@ -92,15 +58,46 @@ pub(super) struct Serving {
     pub(super) time_limit: Duration,
     /// True if this node had a long download running when the request arrived.
     pub(super) is_downloading: bool,
-    /// The request's permits from the per-peer and the global concurrency limit.
-    pub(super) places: (OwnedSemaphorePermit, OwnedSemaphorePermit),
+    pub(super) slots: Slots,
+}
+
+/// The slots that a request holds while it is served.
+pub(super) struct Slots {
+    _own: OwnedSemaphorePermit,
+    /// The slot in the pool that untrusted peers share.
+    shared: Option<OwnedSemaphorePermit>,
+}
+
+/// The reason why a request gets no [`Slots`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum NoSlot {
+    /// The peer has exceeded its own rate or slots.
+    OwnLimit,
+    /// Other peers hold the shared slots.
+    PoolFull,
+}
+
+impl Slots {
+    pub(super) fn take(link: &Link, pool: &Arc<Semaphore>) -> Result<Self, NoSlot> {
+        if !link.may_ask() {
+            return Err(NoSlot::OwnLimit);
+        }
+        let own = Arc::clone(&link.serving).try_acquire_owned().map_err(|_| NoSlot::OwnLimit)?;
+        if link.is_trusted() {
+            return Ok(Self { _own: own, shared: None });
+        }
+        let shared = Arc::clone(pool).try_acquire_owned().map_err(|_| NoSlot::PoolFull)?;
+        Ok(Self { _own: own, shared: Some(shared) })
+    }
 }
 
 impl Serving {
     /// Reads a peer's request, obtains the node's response, and writes it. A slow peer cannot tie up the
-    /// node's limited capacity for concurrent requests.
+    /// shared slots.
     pub(super) async fn run(self, stream: impl AsyncRead + AsyncWrite + Unpin) -> Result<(), FrameError> {
-        let served = unless_contended(self.places.1.semaphore(), self.time_limit, self.serve(stream)).await;
+        let serving = async { self.link.while_up(self.serve(stream)).await.unwrap_or(Ok(())) };
+        let Some(shared) = &self.slots.shared else { return serving.await };
+        let served = unless_contended(shared.semaphore(), self.time_limit, serving).await;
         served.unwrap_or(Err(FrameError::Stalled(self.time_limit)))
     }
 
@@ -116,7 +113,7 @@ impl Serving {
         self.metrics.sent(Carrier::Response, body.len());
         let cost = body.len() / BYTES_PER_TOKEN;
         self.link.charge(u32::try_from(cost).unwrap_or(u32::MAX));
-        reply(&mut stream, &body, stall_limit(self.subject, self.time_limit)).await
+        reply(&mut stream, body, stall_limit(self.subject, self.time_limit)).await
     }
 
     /// Passes a request to its handler and returns the response. Returns `None` if the handler rejects the
@@ -155,16 +152,17 @@ pub(super) async fn turn_away(
     mut stream: impl AsyncWrite + Unpin,
     time_limit: Duration,
 ) -> Result<(), FrameError> {
-    reply(&mut stream, &frame::answer(Status::Busy, &Bytes::new()), time_limit).await
+    reply(&mut stream, frame::answer(Status::Busy, &Bytes::new()), time_limit).await
 }
 
 async fn reply(
     stream: &mut (impl AsyncWrite + Unpin),
-    body: &[u8],
+    body: Vec<u8>,
     time_limit: Duration,
 ) -> Result<(), FrameError> {
     let mut buffer = Vec::with_capacity(4 + body.len());
-    frame::append(&mut buffer, body);
+    frame::append(&mut buffer, &body);
+    drop(body);
     for piece in buffer.chunks(RESPONSE_PIECE) {
         frame::write(stream, piece, time_limit).await?;
     }

@@ -4,6 +4,7 @@ use super::config::{MESSAGE_LIMIT, NetworkConfig, Timeouts};
 use super::driver::Driver;
 use super::error::NetworkError;
 use super::event::{Budget, EventSender, NetworkEvents};
+use super::gossip_streams::Reconnections;
 use super::handle::{ASKING, Network, Shared};
 use super::link::Links;
 use super::lookup::Lookup;
@@ -33,6 +34,8 @@ const ADMITTED: usize = 64;
 /// The capacity of the queue of peers that responded at another peer's address. A lost report is repeated at the
 /// next dial.
 const OTHER_PEERS: usize = 64;
+/// The capacity of the queue of peers whose gossip streams have failed. It has room for every connection.
+const GOSSIP_FAILURES: usize = 256;
 
 /// Starts the network: listens on every configured address, spawns the task that owns the swarm, and begins
 /// to dial.
@@ -68,7 +71,9 @@ pub(super) async fn start_with(
 ) -> Result<(Network, NetworkEvents), NetworkError> {
     check(&config)?;
     let metrics = Metrics::register(registry);
-    let mut swarm = swarm::build(&config, clocks, registry).map_err(NetworkError::Configuration)?;
+    let (report_failure, gossip_failures) = mpsc::channel(GOSSIP_FAILURES);
+    let mut swarm =
+        swarm::build(&config, clocks, report_failure, registry).map_err(NetworkError::Configuration)?;
     swarm.behaviour_mut().gossip.is_closed = config.door.guests.is_some();
     let (listening, early) = listen(&mut swarm, &config.listen).await?;
     let local = config.key.name();
@@ -109,6 +114,8 @@ pub(super) async fn start_with(
         looking_up: JoinSet::new(),
         lookup: lookup.clone(),
         places: Arc::new(Semaphore::new(limits.serving.1)),
+        gossip_failures,
+        reconnections: Reconnections::default(),
         budgets: (budget(), budget()),
         logged: RecentMessages::default(),
         next_round: Instant::now(),

@@ -10,17 +10,20 @@ use super::backpressure::limit_unsent_data;
 use super::config::{NetworkConfig, TCP_CONNECT, Timeouts};
 use super::gate::Gate;
 use super::gossip;
+use super::gossip_streams::WatchedMuxer;
 use super::multiplexer::Multiplexer;
 use super::socket::WatchedSocket;
 use super::streams::{Names, Streams};
 use super::throttle::Throttle;
 use libp2p::connection_limits::{self, ConnectionLimits};
+use libp2p::core::muxing::StreamMuxerBox;
 use libp2p::core::transport::timeout::TransportTimeout;
 use libp2p::core::upgrade::Version;
 use libp2p::swarm::{Config, NetworkBehaviour};
-use libp2p::{Swarm, Transport, noise, tcp};
+use libp2p::{PeerId, Swarm, Transport, noise, tcp};
 use prometheus_client::registry::Registry;
 use std::collections::HashSet;
+use tokio::sync::mpsc;
 
 /// How many streams of one connection may still be negotiating their protocol.
 const NEGOTIATING: usize = 16;
@@ -39,6 +42,7 @@ pub(super) struct Stack {
 pub(super) fn build(
     config: &NetworkConfig,
     clocks: Timeouts,
+    gossip_failures: mpsc::Sender<PeerId>,
     registry: &mut Registry,
 ) -> Result<Swarm<Stack>, String> {
     let stack = stack(config, registry)?;
@@ -49,6 +53,8 @@ pub(super) fn build(
         .authenticate(encryption)
         .multiplex(Multiplexer::new())
         .timeout(clocks.connect)
+        .map(move |(peer, muxer), _| (peer, WatchedMuxer::new(muxer, peer, gossip_failures)))
+        .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(muxer)))
         .boxed();
     let settings = Config::with_tokio_executor().with_max_negotiating_inbound_streams(NEGOTIATING);
     Ok(Swarm::new(transport, stack, config.key.name().peer_id(), settings))
@@ -69,7 +75,11 @@ fn stack(config: &NetworkConfig, registry: &mut Registry) -> Result<Stack, Strin
     Ok(Stack {
         limits: counts,
         gate: Gate::new(trusted.clone(), limits),
-        gossip: Throttle::new(gossip::gossip(&config.genesis, config.testnet, registry)?, trusted),
+        gossip: Throttle::new(
+            gossip::gossip(&config.genesis, config.testnet, registry)?,
+            &config.genesis,
+            trusted,
+        ),
         streams: Streams::new(Names::of(&config.genesis)),
     })
 }

@@ -9,7 +9,8 @@
 //! - [`Throttle`] limits the gossip rate of each peer, and the message rate of all untrusted peers together.
 //!   The excess is dropped on arrival. Control traffic (subscriptions and mesh control) counts only against
 //!   its sender, so peers that exhaust the shared limit cannot lock out another peer. A peer is penalised
-//!   only if it is untrusted and far exceeds any honest load.
+//!   only if it is untrusted and far exceeds any honest load. Transactions leave a reserve in every limit, so they cannot
+//!   crowd out blocks or control traffic. Mempool sync fetches the transactions that were dropped.
 //!
 //! In a closed network, a peer's subscriptions are held back until the peer is admitted, so gossipsub sends
 //! it nothing before then. All other gossip from that peer is dropped until admission.
@@ -29,6 +30,7 @@ use libp2p::swarm::{
     THandlerOutEvent, ToSwarm, behaviour::ConnectionEstablished,
 };
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::hash::{Hash, Hasher};
 use std::io;
 use std::task::{Context, Poll};
 use std::time::Instant;
@@ -38,6 +40,8 @@ pub(super) type Gossip = Behaviour<TopicFilter, MaxCountSubscriptionFilter<White
 
 /// The number of gossip bytes that count as one additional message in the rate limit.
 const BYTES_PER_TOKEN: usize = 64 * 1024;
+/// The number of bytes of control messages that count as one additional event in the rate limit.
+const CONTROL_BYTES_PER_TOKEN: u64 = 16 * 1024;
 
 /// The maximum number of subscriptions buffered for a peer that is not admitted yet. An honest peer sends one
 /// per topic.
@@ -67,6 +71,11 @@ const HONEST: Share = Share { burst: 16_384, per_second: 4_096 };
 impl Share {
     fn bucket(self, now: Instant) -> Bucket {
         Bucket::new(self.burst, self.per_second, now)
+    }
+
+    /// Returns the number of tokens that gossip with this cost must leave in the bucket.
+    fn reserve(self, cost: Cost) -> u32 {
+        if cost.has_transactions { self.burst / 4 } else { 0 }
     }
 }
 
@@ -110,6 +119,21 @@ type Heard = THandlerOutEvent<Gossip>;
 struct Cost {
     own: u32,
     messages: u32,
+    has_transactions: bool,
+}
+
+/// Counts the bytes of a value. Gossipsub's control messages reveal their size in no other way.
+#[derive(Default)]
+struct ByteCounter(u64);
+
+impl Hasher for ByteCounter {
+    fn write(&mut self, bytes: &[u8]) {
+        self.0 += bytes.len() as u64;
+    }
+
+    fn finish(&self) -> u64 {
+        self.0
+    }
 }
 
 /// The gossip rate limiters of one peer: one for accepted traffic, and one for the dropped traffic that is
@@ -128,6 +152,7 @@ impl Allowance {
 /// A wrapper around the gossipsub behaviour that rate-limits incoming gossip.
 pub(super) struct Throttle {
     pub(super) gossip: Gossip,
+    transactions_topic: TopicHash,
     trusted: HashSet<PeerId>,
     /// The rate limiters of each connected peer that has sent gossip.
     shares: HashMap<PeerId, Allowance>,
@@ -142,11 +167,18 @@ pub(super) struct Throttle {
 }
 
 impl Throttle {
-    pub(super) fn new(gossip: Gossip, trusted: HashSet<PeerId>) -> Self {
-        let strangers = STRANGERS.bucket(Instant::now());
-        let shares = HashMap::new();
-        let eager = BTreeMap::new();
-        Self { gossip, trusted, shares, strangers, eager, dropped: 0, is_closed: false, held: HashMap::new() }
+    pub(super) fn new(gossip: Gossip, genesis: &B256, trusted: HashSet<PeerId>) -> Self {
+        Self {
+            gossip,
+            transactions_topic: Topic::Transactions.topic(genesis).hash(),
+            trusted,
+            shares: HashMap::new(),
+            strangers: STRANGERS.bucket(Instant::now()),
+            eager: BTreeMap::new(),
+            dropped: 0,
+            is_closed: false,
+            held: HashMap::new(),
+        }
     }
 
     /// Enables gossip with an admitted peer by passing its buffered subscriptions to gossipsub.
@@ -199,11 +231,11 @@ impl Throttle {
         let trusted = self.trusted.contains(&peer);
         let share = if trusted { HONEST } else { STRANGER };
         let allowance = self.shares.entry(peer).or_insert_with(|| Allowance::new(share, now));
-        let mut passes = allowance.share.take(now);
+        let mut passes = allowance.share.take_above(share.reserve(cost), now);
         if passes {
             allowance.share.charge(cost.own - 1);
             if !trusted && cost.messages > 0 {
-                passes = self.strangers.take(now);
+                passes = self.strangers.take_above(STRANGERS.reserve(cost), now);
                 if passes {
                     self.strangers.charge(cost.messages - 1);
                 }
@@ -221,7 +253,7 @@ impl Throttle {
 /// The sending peer's bucket is charged one token for the event, plus one per message in it. The bucket that
 /// all untrusted peers share is charged only one per message. Every [`BYTES_PER_TOKEN`] bytes count as one
 /// more message.
-fn cost(event: &Heard) -> Option<Cost> {
+fn cost(event: &Heard, transactions_topic: &TopicHash) -> Option<Cost> {
     let Heard::Message { rpc, invalid_messages } = event else { return None };
     let invalid = invalid_messages.iter().map(|(message, _)| message);
     let (count, bytes) = rpc
@@ -230,7 +262,11 @@ fn cost(event: &Heard) -> Option<Cost> {
         .chain(invalid)
         .fold((0, 0), |(count, bytes), message| (count + 1, bytes + message.data.len()));
     let messages = u32::try_from(count + bytes / BYTES_PER_TOKEN).unwrap_or(u32::MAX);
-    Some(Cost { own: messages.saturating_add(1), messages })
+    let mut control_bytes = ByteCounter::default();
+    rpc.control_msgs.hash(&mut control_bytes);
+    let events = u32::try_from(1 + control_bytes.finish() / CONTROL_BYTES_PER_TOKEN).unwrap_or(u32::MAX);
+    let has_transactions = rpc.messages.iter().any(|message| message.topic == *transactions_topic);
+    Some(Cost { own: messages.saturating_add(events), messages, has_transactions })
 }
 
 impl NetworkBehaviour for Throttle {
@@ -312,7 +348,7 @@ impl NetworkBehaviour for Throttle {
             }
             return;
         }
-        if cost(&event).is_none_or(|cost| self.admit(peer, cost, Instant::now())) {
+        if cost(&event, &self.transactions_topic).is_none_or(|cost| self.admit(peer, cost, Instant::now())) {
             self.gossip.on_connection_handler_event(peer, connection, event);
         }
     }
@@ -358,11 +394,12 @@ mod tests {
 
     fn throttle(trusted: &[PeerId]) -> Throttle {
         let gossip = gossip(&GENESIS, true, &mut Registry::default()).unwrap();
-        Throttle::new(gossip, trusted.iter().copied().collect())
+        Throttle::new(gossip, &GENESIS, trusted.iter().copied().collect())
     }
 
-    const MESSAGE: Cost = Cost { own: 1, messages: 1 };
-    const UPKEEP: Cost = Cost { own: 1, messages: 0 };
+    const MESSAGE: Cost = Cost { own: 1, messages: 1, has_transactions: false };
+    const BATCH: Cost = Cost { own: 2, messages: 1, has_transactions: true };
+    const UPKEEP: Cost = Cost { messages: 0, ..MESSAGE };
 
     #[test]
     fn p2p_3_a_strangers_gossip_is_bounded_and_blamed_is_only_a_flood() {
@@ -379,7 +416,10 @@ mod tests {
         }
         assert_eq!(throttle.take_excess().0.get(&peer), Some(&9));
         let later = now + Duration::from_secs(1);
-        assert!(throttle.admit(peer, Cost { own: 64, messages: 63 }, later), "its share grows back");
+        assert!(
+            throttle.admit(peer, Cost { own: 64, messages: 63, ..MESSAGE }, later),
+            "its share grows back"
+        );
         assert!(throttle.take_excess().0.is_empty());
     }
 
@@ -392,7 +432,7 @@ mod tests {
         let mut now = Instant::now();
         for _ in 0..120 * 200 {
             now += Duration::from_millis(5);
-            assert!(throttle.admit(peer, Cost { own: 2, messages: 1 }, now));
+            assert!(throttle.admit(peer, BATCH, now));
             assert!(throttle.admit(peer, UPKEEP, now));
         }
         assert_eq!(throttle.take_excess().1, 0);
@@ -410,12 +450,33 @@ mod tests {
         assert!(throttle.admit(PeerId::random(), UPKEEP, now), "another stranger's subscription is accepted");
     }
 
+    /// Six peers of a mesh each relay 600 batches per second, which exceeds their own limits and the shared one.
+    #[test]
+    fn p2p_3_relayed_transactions_crowd_out_neither_blocks_nor_control_traffic() {
+        let mut throttle = throttle(&[]);
+        let peers: Vec<PeerId> = (0..6).map(|_| PeerId::random()).collect();
+        let mut now = Instant::now();
+        for _ in 0..60 {
+            for _ in 0..600 {
+                now += Duration::from_secs(1) / 600;
+                for peer in &peers {
+                    throttle.admit(*peer, BATCH, now);
+                }
+            }
+            for peer in &peers {
+                assert!(throttle.admit(*peer, MESSAGE, now) && throttle.admit(*peer, UPKEEP, now));
+            }
+        }
+        let (penalised, dropped) = throttle.take_excess();
+        assert!(penalised.is_empty() && dropped > 0);
+    }
+
     #[test]
     fn a_flood_of_strangers_takes_nothing_from_a_configured_peer() {
         let friend = PeerId::random();
         let mut throttle = throttle(&[friend]);
         let now = Instant::now();
-        while throttle.admit(PeerId::random(), Cost { own: 101, messages: 100 }, now) {}
+        while throttle.admit(PeerId::random(), Cost { own: 101, messages: 100, ..MESSAGE }, now) {}
         let passed = (0..HONEST.burst + 9).filter(|_| throttle.admit(friend, MESSAGE, now)).count();
         assert_eq!(passed, HONEST.burst as usize);
         assert!(!throttle.take_excess().0.contains_key(&friend));

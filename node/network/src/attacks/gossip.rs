@@ -51,7 +51,7 @@ pub(super) fn prune(topic: &str, backoff: u64) -> Vec<u8> {
     field(3, &field(4, &[field(1, topic.as_bytes()), number_field(3, backoff)].concat()))
 }
 
-pub(super) fn ihave(topic: &str, ids: &[[u8; 32]]) -> Vec<u8> {
+pub(crate) fn ihave(topic: &str, ids: &[[u8; 32]]) -> Vec<u8> {
     let ids = ids.iter().flat_map(|id| field(2, id));
     field(3, &field(1, &field(1, topic.as_bytes()).into_iter().chain(ids).collect::<Vec<_>>()))
 }
@@ -171,6 +171,32 @@ async fn p2p_1_floods_of_ihave_and_iwant_are_bounded() {
     let Raw { mut attacker, .. } = raw;
     attacker.during(victim.still_works()).await;
     grew_at_most(before, 64 * MIB);
+}
+
+#[tokio::test]
+async fn p2p_2_gossip_continues_after_the_largest_advertisement_of_release_0_6_0() {
+    let mut victim = Victim::new().await;
+    let mut raw = Raw::joined(&mut victim).await;
+    let transactions = topic(Topic::Transactions);
+    let ids = vec![[7; 32]; 5_000];
+    for frame in [ihave(&transactions, &ids), iwant(&ids), publish(&transactions, b"later")] {
+        assert!(raw.rpc(&frame).await);
+    }
+    match raw.attacker.during(victim.event()).await {
+        NetworkEvent::Gossip { data, .. } => assert_eq!(&data[..], b"later"),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[tokio::test]
+async fn p2p_13_a_connection_whose_gossip_stream_has_failed_is_closed_without_a_ban() {
+    let mut victim = Victim::new().await;
+    let mut raw = Raw::joined(&mut victim).await;
+    raw.rpc(&ihave(&topic(Topic::Transactions), &vec![[7; 32]; 6_000])).await;
+    raw.attacker.is_dropped().await;
+    assert_eq!(victim.figure("dropped_total{class=\"gossip\",reason=\"stream_failed\"}"), 1);
+    assert!(raw.attacker.comes_back(victim.address()).await);
+    victim.still_works().await;
 }
 
 #[tokio::test]

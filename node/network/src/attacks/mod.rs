@@ -9,7 +9,7 @@
 mod apart;
 mod direct;
 mod flood;
-mod gossip;
+pub(crate) mod gossip;
 mod layers;
 mod names;
 mod requests;

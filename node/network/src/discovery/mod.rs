@@ -290,8 +290,10 @@ async fn probe(network: &Network, address: Address) -> bool {
 
 async fn request_addresses(network: &Network, peer: Address) -> Result<Addresses, RequestError> {
     let time_limit = network.0.time_limit;
-    let answer = timeout(time_limit, network.ask(peer.name, Subject::Peers, &[])).await;
-    let answer = codec::decode::<Answer, ANSWER_LIMIT>(&answer.unwrap_or(Err(RequestError::TimedOut))?);
+    let answer =
+        timeout(time_limit, network.ask(peer.name, Subject::Peers, Default::default(), Default::default()))
+            .await;
+    let answer = codec::decode::<Answer, ANSWER_LIMIT>(&answer.unwrap_or(Err(RequestError::TimedOut))?.data);
     let Answer { own, mut others } = answer.map_err(|error| RequestError::Broken(error.to_string()))?;
     others.truncate(BUCKET);
     Ok(Addresses { others, ..resolve(&own, peer.socket, &network.0.lookup, time_limit).await })

@@ -36,7 +36,13 @@ pub struct Download {
 /// The requests in flight.
 struct Requests {
     network: Network,
-    by_peer: BTreeMap<PeerName, (AbortHandle, Arc<Progress>)>,
+    by_peer: BTreeMap<PeerName, Request>,
+}
+
+struct Request {
+    task: AbortHandle,
+    length: usize,
+    progress: Arc<Progress>,
 }
 
 enum Finished {
@@ -90,8 +96,13 @@ impl Download {
                 }
                 Finished::Request(peer, response) => {
                     // The request may have finished just before it was cancelled.
-                    let Some((_, progress)) = self.requests.by_peer.remove(&peer) else { continue };
-                    self.race.ended(peer, progress.received(), now, &mut lock(&self.network.0.speeds));
+                    let Some(request) = self.requests.by_peer.remove(&peer) else { continue };
+                    self.race.ended(
+                        peer,
+                        request.progress.received(),
+                        now,
+                        &mut lock(&self.network.0.speeds),
+                    );
                     return Some((peer, response));
                 }
             }
@@ -107,19 +118,17 @@ impl Download {
             Action::Request(peer) => {
                 let subject = self.subject;
                 let query = (self.query)(peer);
+                let length = query.len();
                 let progress = Arc::<Progress>::default();
                 let reported = Arc::clone(&progress);
                 let task = self.tasks.spawn(async move {
-                    Finished::Request(
-                        peer,
-                        network.request_with_progress(peer, subject, query, &reported).await,
-                    )
+                    Finished::Request(peer, network.download_from(peer, subject, query, reported).await)
                 });
-                self.requests.by_peer.insert(peer, (task, progress));
+                self.requests.by_peer.insert(peer, Request { task, length, progress });
             }
             Action::Cancel(peer) => {
-                if let Some((task, _)) = self.requests.by_peer.remove(&peer) {
-                    task.abort();
+                if let Some(request) = self.requests.by_peer.remove(&peer) {
+                    request.task.abort();
                 }
             }
             Action::Sample(peer, bytes) => {
@@ -136,16 +145,18 @@ impl Observer for Requests {
     }
 
     fn transferred(&self, peer: PeerName) -> Transferred {
-        let Some((_, progress)) = self.by_peer.get(&peer) else { return Transferred::default() };
-        Transferred { received: progress.received(), length: progress.length() }
+        let Some(Request { length, progress, .. }) = self.by_peer.get(&peer) else {
+            return Transferred::default();
+        };
+        Transferred { received: progress.received(), length: progress.length(), request_length: *length }
     }
 }
 
 async fn take_sample(network: &Network, peer: PeerName, bytes: usize) -> Sample {
-    let progress = Progress::default();
-    let query = sample::request(bytes);
-    match timeout(SAMPLE_TIME, network.ask_with_progress(peer, Subject::Probe, &query, &progress)).await {
-        Ok(Ok(padding)) if !padding.is_empty() => Sample::InTime,
+    let progress = Arc::<Progress>::default();
+    let query = sample::request(bytes).into();
+    match timeout(SAMPLE_TIME, network.ask(peer, Subject::Probe, query, Arc::clone(&progress))).await {
+        Ok(Ok(padding)) if !padding.data.is_empty() => Sample::InTime,
         // A peer that this node may only sync from cannot be probed either.
         Ok(Ok(_) | Err(RequestError::Unsupported | RequestError::NotConnected)) => Sample::Unsupported,
         Ok(Err(_)) | Err(_) => Sample::Late(progress.received()),

@@ -10,6 +10,9 @@
 //!    cancelled. A race is expensive, because the loser may already have sent 256 KiB.
 //!
 //! A challenger goes straight to the race if its release sends no samples, or if the leader is almost silent.
+//!
+//! A peer that sends ever more slowly always seems about to finish. A request therefore escapes a challenge, or wins a
+//! race, on its apparent time left only until that time has clearly passed. Afterwards only its rate counts.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -17,10 +20,14 @@ use std::time::{Duration, Instant};
 use crate::PeerName;
 use crate::speeds::Speeds;
 
-/// How long a new leader runs before it can be challenged.
+/// How long a new leader may be silent, and how long its response is then measured, before it can be challenged.
 const HEAD_START: Duration = Duration::from_secs(2);
+/// A long request may take this multiple of its time on the slowest link to arrive, because TCP loses packets there.
+const UPLOAD_MARGIN: u32 = 2;
 /// A leader that is about to finish within this time is not challenged.
 const ALMOST_DONE: Duration = Duration::from_secs(6);
+/// A request may take this many times its apparent time left, before that estimate is no longer trusted.
+const ESTIMATE_MARGIN: f64 = 1.5;
 /// The time in which a sample must arrive.
 pub(super) const SAMPLE_TIME: Duration = Duration::from_secs(2);
 /// A sample has the size of what the leader sends in this time.
@@ -48,6 +55,7 @@ pub(super) struct Transferred {
     pub(super) received: usize,
     /// The response's length, which is 0 until the peer has announced it.
     pub(super) length: usize,
+    pub(super) request_length: usize,
 }
 
 /// The facts about the network that the [`Race`] needs.
@@ -90,9 +98,13 @@ pub(super) struct Race {
 struct Runner {
     peer: PeerName,
     begun: Instant,
+    /// The last tick before the response began, if it has begun.
+    response_begun: Option<Instant>,
     /// The number of bytes received at each tick of the last [`WINDOW`].
     history: VecDeque<(Instant, usize)>,
     transferred: Transferred,
+    /// The first decision that relied on this request's apparent time left: its moment, and that time in seconds.
+    estimate: Option<(Instant, f64)>,
 }
 
 impl Race {
@@ -124,7 +136,7 @@ impl Race {
         if self.leader.is_none() {
             let peer = self.waiting.pop_front()?;
             self.leader = Some(Runner::new(peer, now));
-            self.next_challenge = now + HEAD_START;
+            self.next_challenge = now;
             return Some(Action::Request(peer));
         }
         if self.challenger.is_some() {
@@ -176,12 +188,19 @@ impl Race {
     }
 
     fn challenge(&mut self, now: Instant, network: &impl Observer, speeds: &Speeds) -> Option<Action> {
-        let leader = self.leader.as_ref()?;
+        let leader = self.leader.as_mut()?;
         if now < self.next_challenge || self.sampled_against.is_some() {
             return None;
         }
-        let rate = leader.rate_since(leader.begun);
-        if leader.seconds_left(rate) <= ALMOST_DONE.as_secs_f64() {
+        // The time in which the request was still on its way says nothing about the leader's speed.
+        let upload_time = UPLOAD_MARGIN * link_time(leader.transferred.request_length, SLOW_LINK);
+        let measured_since = leader.response_begun.unwrap_or(leader.begun + upload_time);
+        if now < measured_since + HEAD_START {
+            return None;
+        }
+        let rate = leader.rate_since(measured_since);
+        if leader.is_trusted(now) && leader.seconds_left(rate) <= ALMOST_DONE.as_secs_f64() {
+            leader.rely_on_estimate(rate, now);
             return None;
         }
         // The loser of an earlier race may still be sending, which makes a new leader look slow for a while.
@@ -215,9 +234,15 @@ impl Race {
         if now < begun + if are_both_measured { RACE_TIME } else { LONGEST_RACE } {
             return None;
         }
-        if challenger.seconds_left(challenger_rate) < leader.seconds_left(leader_rate) {
+        let has_challenger_won = if leader.is_trusted(now) {
+            challenger.seconds_left(challenger_rate) < leader.seconds_left(leader_rate)
+        } else {
+            challenger_rate > leader_rate
+        };
+        if has_challenger_won {
             std::mem::swap(leader, challenger);
         }
+        leader.rely_on_estimate(leader.rate_since(begun), now);
         let loser = self.challenger.take()?;
         record_race(leader, &loser, now, speeds);
         self.waiting.push_back(loser.peer);
@@ -227,10 +252,20 @@ impl Race {
 
 impl Runner {
     fn new(peer: PeerName, now: Instant) -> Self {
-        Self { peer, begun: now, history: VecDeque::from([(now, 0)]), transferred: Transferred::default() }
+        Self {
+            peer,
+            begun: now,
+            response_begun: None,
+            history: VecDeque::from([(now, 0)]),
+            transferred: Transferred::default(),
+            estimate: None,
+        }
     }
 
     fn observe(&mut self, transferred: Transferred, now: Instant) {
+        if self.response_begun.is_none() && transferred.length > 0 {
+            self.response_begun = self.history.back().map(|(time, _)| *time);
+        }
         self.transferred = transferred;
         self.history.push_back((now, transferred.received));
         while self.history.get(1).is_some_and(|(time, _)| *time + WINDOW <= now) {
@@ -249,8 +284,20 @@ impl Runner {
         }
     }
 
+    /// Returns false once the request has clearly outlasted the time left on which a decision has relied.
+    fn is_trusted(&self, now: Instant) -> bool {
+        self.estimate.is_none_or(|(time, seconds)| (now - time).as_secs_f64() <= seconds * ESTIMATE_MARGIN)
+    }
+
+    fn rely_on_estimate(&mut self, rate: f64, now: Instant) {
+        let seconds = self.seconds_left(rate);
+        if self.estimate.is_none() && seconds.is_finite() {
+            self.estimate = Some((now, seconds));
+        }
+    }
+
     fn seconds_left(&self, rate: f64) -> f64 {
-        let Transferred { received, length } = self.transferred;
+        let Transferred { received, length, .. } = self.transferred;
         if rate > 0.0 && length > 0 { length.saturating_sub(received) as f64 / rate } else { f64::INFINITY }
     }
 }

@@ -16,6 +16,10 @@ const CHUNK: usize = 1 << 20;
 struct Server {
     rate: usize,
     is_old: bool,
+    /// If set, the server slows down so that its response always seems to need this many more seconds.
+    taper_seconds: Option<usize>,
+    /// The bytes of the request that have not arrived yet.
+    awaited: usize,
     response: Option<Transferred>,
     /// The sample in flight, with its deadline.
     sample: Option<(Transferred, Instant)>,
@@ -26,6 +30,7 @@ struct Server {
 struct World {
     servers: Vec<Server>,
     own_rate: usize,
+    request_length: usize,
     speeds: Speeds,
     now: Instant,
 }
@@ -36,7 +41,9 @@ impl Observer for World {
     }
 
     fn transferred(&self, peer: PeerName) -> Transferred {
-        self.servers[index_of(peer)].response.unwrap_or_default()
+        let server = &self.servers[index_of(peer)];
+        let response = if server.awaited == 0 { server.response } else { None };
+        Transferred { request_length: self.request_length, ..response.unwrap_or_default() }
     }
 }
 
@@ -46,7 +53,8 @@ impl Server {
     }
 
     fn is_sending(&self) -> bool {
-        self.rate > 0 && (self.cancelled > 0 || self.response.is_some() || self.sample.is_some())
+        let is_responding = self.response.is_some() && self.awaited == 0;
+        self.rate > 0 && (self.cancelled > 0 || is_responding || self.sample.is_some())
     }
 
     fn send(&mut self, bytes: usize) {
@@ -61,7 +69,7 @@ impl Server {
 impl World {
     fn new(own_rate: usize, rates: &[usize], is_old: bool) -> Self {
         let servers = rates.iter().map(|&rate| Server { rate, is_old, ..Server::default() }).collect();
-        Self { servers, own_rate, speeds: Speeds::default(), now: Instant::now() }
+        Self { servers, own_rate, request_length: 0, speeds: Speeds::default(), now: Instant::now() }
     }
 
     /// Returns the time that `count` consecutive downloads of `length` bytes take.
@@ -107,7 +115,9 @@ impl World {
     fn carry_out(&mut self, action: Option<Action>, length: usize) {
         match action {
             Some(Action::Request(peer)) => {
-                self.servers[index_of(peer)].response = Some(Transferred { received: 0, length });
+                let server = &mut self.servers[index_of(peer)];
+                server.awaited = self.request_length;
+                server.response = Some(Transferred { length, ..Transferred::default() });
             }
             Some(Action::Cancel(peer)) => {
                 let server = &mut self.servers[index_of(peer)];
@@ -117,7 +127,8 @@ impl World {
             Some(Action::Sample(peer, bytes)) => {
                 let server = &mut self.servers[index_of(peer)];
                 let length = if server.is_old { 0 } else { bytes };
-                server.sample = Some((Transferred { received: 0, length }, self.now + SAMPLE_TIME));
+                server.sample =
+                    Some((Transferred { length, ..Transferred::default() }, self.now + SAMPLE_TIME));
             }
             None => {}
         }
@@ -125,6 +136,13 @@ impl World {
 
     fn transmit(&mut self) {
         self.now += TICK;
+        for server in &mut self.servers {
+            server.awaited =
+                server.awaited.saturating_sub((self.own_rate as f64 * TICK.as_secs_f64()) as usize);
+            if let Some((seconds, response)) = server.taper_seconds.zip(server.response) {
+                server.rate = (response.length - response.received) / seconds;
+            }
+        }
         let mut sending: Vec<_> = self.servers.iter_mut().filter(|server| server.is_sending()).collect();
         sending.sort_by_key(|server| server.rate);
         let mut capacity = self.own_rate;
@@ -195,4 +213,37 @@ fn p2p_9_a_trickling_peer_does_not_hold_up_a_peer_that_is_slow_too() {
         let time = World::new(SLOW, &[500, 2_000, FAST], is_old).time_of(2, CHUNK);
         assert!(time.as_secs() < (2 * 2 * CHUNK / SLOW) as u64, "{time:?}");
     }
+}
+
+#[test]
+fn p2p_9_a_peer_that_always_seems_almost_done_is_trusted_only_once() {
+    for is_old in [false, true] {
+        for (fast_rate, allowed_seconds) in [(FAST, 12), (CHUNK / 4, 64)] {
+            for taper_seconds in [2, 4, 6, 12] {
+                let mut world = World::new(FAST, &[0, fast_rate], is_old);
+                world.servers[0].taper_seconds = Some(taper_seconds);
+                let time = world.time_of(1, 4 * CHUNK);
+                assert!(
+                    time.as_secs() <= allowed_seconds,
+                    "{time:?} beside {fast_rate} B/s, {taper_seconds} s left"
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn p2p_9_a_steady_peer_that_is_almost_done_is_not_challenged() {
+    let mut world = World::new(FAST, &[CHUNK, FAST], true);
+    assert_eq!(world.time_of(1, 7 * CHUNK), Duration::from_secs(7));
+}
+
+/// A request for 1,024 pending transactions takes longer to send than a leader's head start.
+#[test]
+fn p2p_9_a_long_request_on_a_slow_link_starts_no_race() {
+    let mut world = World::new(SLOW, &[FAST; 2], false);
+    world.request_length = 40_000;
+    let time = world.time_of(4, CHUNK / 4);
+    let share = CHUNK as f64 / SLOW as f64 / time.as_secs_f64();
+    assert!(share > 0.8, "{share:.2} of the link");
 }

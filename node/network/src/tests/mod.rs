@@ -6,6 +6,7 @@
 
 mod closed;
 mod discovery;
+mod honest_load;
 mod outages;
 
 use crate::config::Timeouts;

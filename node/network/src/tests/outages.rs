@@ -149,6 +149,8 @@ async fn a_download_passes_over_a_slow_peer_and_keeps_it_in_reserve() {
     assert_eq!((peer, response.unwrap().len()), (names[1], 7 * MIB));
 
     slow.network.shutdown().await;
-    assert!(matches!(download.next().await, Some((peer, Err(_))) if peer == names[0]));
+    let (peer, response) = download.next().await.unwrap();
+    assert_eq!(peer, names[0]);
+    assert_ne!(response.unwrap_err(), RequestError::TimedOut, "a request ends with its connection");
     assert!(download.next().await.is_none());
 }

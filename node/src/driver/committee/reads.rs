@@ -3,7 +3,9 @@
 //! ([`synod_consensus_core::committee::reads`]).
 //!
 //! Only one round of requests is in flight at a time. Reads that arrive during a round cannot use it, and
-//! share the next round. Each member therefore gets one request per round, however many readers there are.
+//! share the next round. A round ends with its quorum, when distant members may not have responded yet. The network
+//! sends such a member the next request as soon as the open one has ended, and never passes the open one's response to
+//! a later round ([`Network::query`]). Each member therefore has one request at a time, however many readers there are.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -19,7 +21,7 @@ use tokio::time::{Instant, timeout_at};
 use super::catch_up::queries::SyncRequest;
 use super::epoch::{EpochHistory, EpochState, SharedEpoch, StoredEpochs};
 use crate::driver::chain::SharedChain;
-use crate::network::{Demerit, Network};
+use crate::network::{Demerit, Network, Subject};
 use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The maximum number of queued linearisable reads.
@@ -27,8 +29,7 @@ const WAITING: usize = 4_096;
 /// The timeout of a linearisable read. Within this time, a quorum of validators must report their chain
 /// heights, and this node must catch up with them.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// The delay before a linearisable read asks the validators for their heights again, if fewer than a quorum
-/// responded.
+/// The delay before a linearisable read asks a validator for its height again, if it gave no usable response.
 const PAUSE: Duration = Duration::from_millis(50);
 
 type ReadIndexResult = Result<Height, Refusal>;
@@ -175,14 +176,22 @@ impl LinearisableReads {
         until: Instant,
     ) -> Option<Height> {
         let mut tips = self.0.chain.tips();
-        let mut answers = JoinSet::new();
+        let mut requests = JoinSet::new();
+        let request_after = |pause, member| {
+            let network = self.0.network.clone();
+            let current = Arc::clone(current);
+            async move {
+                if let Some(pause) = pause {
+                    tokio::time::sleep(pause).await;
+                }
+                (member, request_status(&network, &current, member).await)
+            }
+        };
         for member in current.committee().indexes() {
             if current.config.me() == Some(member) {
                 round.count(member, own_status(&self.0.shared_epoch, &self.0.epochs));
             } else {
-                let network = self.0.network.clone();
-                let current = Arc::clone(current);
-                answers.spawn(async move { request_status(&network, &current, member).await });
+                requests.spawn(request_after(None, member));
             }
         }
         loop {
@@ -190,14 +199,21 @@ impl LinearisableReads {
             if round.height().is_some_and(|height| settled >= height) {
                 return Some(settled);
             }
-            let has_all = answers.is_empty();
-            if has_all && round.height().is_none() {
+            let is_outdated = !Arc::ptr_eq(current, &self.0.shared_epoch.current());
+            if round.height().is_none() && (requests.is_empty() || is_outdated) {
                 return None;
             }
             tokio::select! {
-                answer = answers.join_next(), if !has_all => if let Some(Ok(Some((member, stand)))) = answer {
-                    round.count(member, stand);
-                },
+                Some(Ok((member, stand))) = requests.join_next() => {
+                    let counted_before = round.answers();
+                    if let Some(stand) = stand {
+                        round.count(member, stand);
+                    }
+                    // The retry cannot wait for the next round, because a silent member keeps this round open.
+                    if round.answers() == counted_before {
+                        requests.spawn(request_after(Some(PAUSE), member));
+                    }
+                }
                 moved = timeout_at(until, tips.changed()) => if !matches!(moved, Ok(Ok(()))) {
                     return None;
                 },
@@ -227,11 +243,12 @@ pub(super) async fn request_status(
     network: &Network,
     current: &EpochState,
     member: MemberIndex,
-) -> Option<(MemberIndex, Stand)> {
+) -> Option<Stand> {
     let peer = current.members.peer(member)?;
-    let answer = network.request(peer, Bytes::from(codec::encode(&SyncRequest::Stand))).await.ok()?;
+    let answer =
+        network.query(peer, Subject::Sync, Bytes::from(codec::encode(&SyncRequest::Stand))).await.ok()?;
     match codec::decode::<Stand, 64>(&answer) {
-        Ok(stand) => Some((member, stand)),
+        Ok(stand) => Some(stand),
         Err(_) => {
             network.demote(peer, Demerit::Invalid);
             None

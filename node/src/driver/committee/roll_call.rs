@@ -100,7 +100,7 @@ async fn query_all(network: &Network, current: &Arc<EpochState>) -> Presences {
 async fn query(network: &Network, current: &EpochState, member: MemberIndex) -> Option<Presence> {
     let peer = current.members.peer(member)?;
     let (stand, seats) = tokio::join!(request_status(network, current, member), ask_seats(network, peer));
-    let (_, stand) = stand?;
+    let stand = stand?;
     if !stand.votes || stand.epoch != current.epoch() {
         return Some(Presence::NotVoting);
     }

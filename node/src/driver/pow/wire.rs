@@ -26,10 +26,12 @@ use crate::network::{
 /// A gossiped block is not relayed if its target is more than this many times easier than the tip's, because
 /// such blocks are cheap to produce.
 const EASIER_LIMIT: u64 = 64;
+/// The number of bytes charged to a peer's rate limit for each request for its tip or for headers.
+const QUERY_BYTES: usize = 32 * 1024;
 /// The number of bytes charged to a peer's rate limit for each request for a block body, in addition to the
 /// response's size. It is a quarter of the charge for other requests, because a syncing node sends one
 /// request per block.
-const BODY_QUERY_BYTES: usize = 8 * 1024;
+const BODY_QUERY_BYTES: usize = QUERY_BYTES / 4;
 
 /// The tip's compact difficulty target, shared with the code that validates gossip.
 #[derive(Debug, Clone, Default)]
@@ -130,11 +132,8 @@ impl<D: TransactionHandler> PowReader<D> {
         match Message::from_bytes(data) {
             Ok(message) => {
                 // Rate-limit short requests that cause large responses (P2P-5).
-                match message {
-                    Message::AskTip | Message::AskHeaders { .. } => self.network.charge_question(from),
-                    Message::AskBody { .. } => self.network.charge_answer(from, BODY_QUERY_BYTES),
-                    _ => {}
-                }
+                self.network.charge_answer(from, request_cost(&message));
+                self.network.charge_self(from, response_cost(&message, data));
                 if let Message::Tip { height, .. } = &message {
                     self.peers.record_height(from, *height);
                 }
@@ -189,9 +188,8 @@ impl PowWriter {
     pub(super) fn send(&self, to: Peer, message: &Message) {
         if let Some(name) = self.peers.name(to) {
             let bytes = Bytes::from(message.to_bytes());
-            if matches!(message, Message::Body(_) | Message::Headers { .. }) {
-                self.network.charge_answer(name, bytes.len());
-            }
+            self.network.charge_self(name, request_cost(message));
+            self.network.charge_answer(name, response_cost(message, &bytes));
             self.network.send(name, class(message), bytes);
         }
     }
@@ -217,6 +215,20 @@ impl PowWriter {
             penalise(&self.network, name, fault);
         }
     }
+}
+
+/// Returns the bytes that a message counts for in the rate limit of its sender.
+fn request_cost(message: &Message) -> usize {
+    match message {
+        Message::AskTip | Message::AskHeaders { .. } => QUERY_BYTES,
+        Message::AskBody { .. } => BODY_QUERY_BYTES,
+        _ => 0,
+    }
+}
+
+/// Returns the bytes that a message counts for in the rate limit of its receiver, who has requested it.
+fn response_cost(message: &Message, encoded: &[u8]) -> usize {
+    if matches!(message, Message::Body(_) | Message::Headers { .. }) { encoded.len() } else { 0 }
 }
 
 fn class(message: &Message) -> Class {
