@@ -1,4 +1,4 @@
-# docs/testing.md describes these jobs. Their logic is in scripts, which also run on a developer's machine.
+# docs/internals/testing.md describes these jobs. Their logic is in scripts, which also run on a developer's machine.
 name: CI
 
 on:

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the fuzz targets, runs them with libFuzzer, and prints their counters. docs/testing.md describes the targets.
+# Builds the fuzz targets, runs them with libFuzzer, and prints their counters. docs/internals/testing.md describes the targets.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
 package=$root/testnet/fuzz/libfuzzer

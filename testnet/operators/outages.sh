@@ -1,5 +1,5 @@
 #!/bin/sh
-# Breaks the links, hosts and clocks of real nodes under load, each node in its own network namespace. docs/testing.md
+# Breaks the links, hosts and clocks of real nodes under load, each node in its own network namespace. docs/internals/testing.md
 # describes the test, and --help lists its options. SYNOD names the binary; without it, the script builds one.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Cuts the power of real nodes and of the wallet, each on its own ext4 image. docs/testing.md describes the test, and --help
+# Cuts the power of real nodes and of the wallet, each on its own ext4 image. docs/internals/testing.md describes the test, and --help
 # lists its options. Needs Linux, root, Python 3.11, a C compiler, mkfs.ext4 and ip.
 # SYNOD names the binary, and SYNOD_0_4 the binary of release 0.4.0. The script builds those that are not named.
 set -eu

@@ -4,7 +4,7 @@
 //! A seed selects a subset of the faults and their rates, and determines everything else that is random. In
 //! the first phase of a run, any of those faults may occur. Then the faults end, and the network must make
 //! progress (A6). An observer checks the invariants at every step. A failing run reports the command that
-//! reproduces it, and can be shrunk. `docs/rules.md` lists the invariants and the faults.
+//! reproduces it, and can be shrunk. `docs/internals/rules.md` lists the invariants and the faults.
 //!
 //! - [`scheduler`], [`network`], [`journal`], [`ledger`]: simulated time, network and disk.
 //! - [`swarm`]: the faults of a run.

@@ -14,7 +14,7 @@ use super::network::go_on;
 use crate::failure::{Failure, Outcome};
 use crate::output::shown;
 
-/// The maximum number of calls in one JSON-RPC batch (see rule RPC-1 in `docs/rules.md`).
+/// The maximum number of calls in one JSON-RPC batch (see rule RPC-1 in `docs/internals/rules.md`).
 const BATCH: usize = 100;
 /// The delay before retrying a submission that the node rejected temporarily, for example because its mempool
 /// was full.

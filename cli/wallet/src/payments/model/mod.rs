@@ -5,7 +5,7 @@
 //! - [`world`] defines the events and faults, and [`invariants`] what must hold.
 //! - [`search`] explores small scenarios exhaustively, and large ones with random walks.
 //!
-//! `docs/testing.md` states the bounds, and what the model leaves out.
+//! `docs/internals/testing.md` states the bounds, and what the model leaves out.
 
 mod commands;
 mod invariants;
