@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # Packs the command with its completions, manual pages, systemd unit and licences, and writes the archive's checksum.
+# The build uses the Cargo profile `dist`, which optimises every crate and adds link-time optimisation, so it takes much
+# longer than a release build. The binary needs the build machine's C library or a newer one, which is why the hosted
+# workflow packs on Debian 11 (glibc 2.31).
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
 usage() {

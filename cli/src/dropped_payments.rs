@@ -1,4 +1,6 @@
 //! Finds the payments from and to this wallet's accounts in the blocks that a reorganisation dropped.
+//!
+//! The search does not find incoming token transfers.
 
 use std::collections::BTreeSet;
 use std::fmt;

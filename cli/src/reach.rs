@@ -1,6 +1,10 @@
 //! Describes a node's connectivity for `chain status`, `doctor` and `join`: whether other nodes can reach it,
 //! whether it depends on a single peer, and whether its peers send it blocks. Only the last check applies to
 //! a test network, which runs on one machine.
+//!
+//! In the JSON status, `reach.nat.state` is `behind_router` (a private address, and port mapping is off),
+//! `pending`, `mapped`, `failed` or `no_public_address`. `reach.lost_port` is the public port that earlier
+//! invitations name, while the router grants a different one.
 
 use synod_api::types::{NatView, ReachView, ReachedFrom, StatusView};
 use synod_node::port_mapping::PUBLISHED_PORT_FILE;

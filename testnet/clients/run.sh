@@ -4,6 +4,8 @@
 # Needs Node.js with npm, and Python 3 with venv.
 # `--ordering pow` takes miners instead of a committee; network.sh has more.
 # SCHEMAS=FOLDER, a clone of github.com/ethereum/execution-apis, also checks the answers against its schemas.
+# The schemas do not cover native transactions, the pending block or pending transactions. For pending data, Synod returns
+# `null` in the same fields as geth.
 set -eu
 if [ -n "${SCHEMAS:-}" ]; then SCHEMAS="$(cd "$SCHEMAS" && pwd)"; fi
 root="$(cd "$(dirname "$0")/../.." && pwd)"

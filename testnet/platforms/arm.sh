@@ -1,5 +1,12 @@
 #!/usr/bin/env bash
-# Builds synod for ARM Linux, and runs it under qemu beside a native build. docs/platforms.md lists the checks and the tools.
+# Builds synod for ARM Linux, and runs it under qemu beside a native build. The script checks that
+# - a native node accepts the blocks of the ARM miner,
+# - two ARM members and two native members form one committee, and compute the same blocks, and
+# - both engines of the EVM pass the official state tests.
+# Emulation says nothing about speed, and does not reproduce ARM's weaker memory ordering.
+#
+# On Debian, install qemu-user, gcc-aarch64-linux-gnu and libc6-dev-arm64-cross, and run
+# `rustup target add aarch64-unknown-linux-gnu`. A toolchain without that target can use its component rust-src instead.
 # SYNOD names the native binary. The script builds it if the variable is unset.
 set -euo pipefail
 root="$(cd "$(dirname "$0")/../.." && pwd)"

@@ -1,4 +1,7 @@
 //! The operations on a whole test network: creating, starting, stopping, inspecting and deleting it.
+//!
+//! If a node cannot be stopped, for example because another user started it, stopping and deleting fail
+//! without changing anything.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -1,5 +1,8 @@
 //! Moves the time of a whole test network forward. The time offset is part of the chain's state, so it is
 //! included in snapshots and deleted with the network.
+//!
+//! The offset persists across `down` and `join`. The explorer, `synod doctor` and the wallet all use the
+//! network's time, which `synod_status` reports as `test_time.ahead_ms`.
 
 use std::time::Duration;
 

@@ -1,4 +1,8 @@
 //! The `--checked` and `--unchecked` flags, and the text that tells the user whether a result was verified.
+//!
+//! Unlike wallet commands, `chain tx` and `chain block` do not pin a network on first use. If they skip
+//! verification, their JSON has `"checked": false`, and `settled` only repeats the node's claim. A proven
+//! result gets a note if the ordering of any epoch assumes honest members, as Paxos does.
 
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use synod_client::Check;

@@ -1,5 +1,7 @@
 //! Records the RPC URL of the local node that `synod init` or `synod join` has set up for a network, so that the
 //! wallet finds the node on any port. A record never changes which network the wallet uses.
+//!
+//! The record follows the node if it is started on another port or in a moved directory.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,12 @@
 //! `synod invite`: prints an invitation code with which other nodes can join this node's network.
+//!
+//! Without `--address`, the code has the router's port mapping and `p2p.announce`. If there is a mapping, or
+//! `p2p.announce` is empty, the code also has the addresses of interfaces that are up and that the node
+//! listens on. Real interfaces are preferred to bridges.
+//!
+//! Remaining space goes to connected members, and to two random peers that the node has reached. Peers are
+//! omitted if they are less widely reachable than this node, or if `p2p.learn` is false. A peer that
+//! announces a host name is listed by that name.
 
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};

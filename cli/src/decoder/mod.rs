@@ -2,6 +2,9 @@
 //!
 //! The user's own ABIs are tried first, then the node's ABI for the contract's code, and last any declaration with the
 //! right selector. Whatever a node's ABI decodes is labelled as the node's.
+//!
+//! The labels are `[node's catalogue: NAME]` and `[node's ABI]`, and `abi_from_node` in JSON. Decoding by
+//! selector alone covers the errors of failed constructors, for example.
 
 mod call;
 mod event;

@@ -2,6 +2,9 @@
 //!
 //! A password cannot be passed as an argument, because other users of the machine can see arguments, and
 //! shells save them in their history.
+//!
+//! Only the first line of a password file is used. Its encoding, byte order mark and line ending do not
+//! matter, but spaces are part of the password.
 
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};

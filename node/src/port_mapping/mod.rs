@@ -5,6 +5,11 @@
 //!
 //! `route` finds the default gateway, and `lease` manages one mapping over NAT-PMP, UPnP or PCP.
 //! `published` remembers the public port that invitations name.
+//!
+//! Every 30 seconds, the node renews the mapping and reads the public address again. It announces a new
+//! address to its peers, and removes the mapping when it stops. After a crash, the mapping expires within ten
+//! minutes, unless the router supports only permanent mappings. With the setting off, carrier-grade NAT is
+//! recognised only if the machine's own address is in 100.64.0.0/10.
 
 mod error;
 mod lease;

@@ -2,6 +2,11 @@
 //!
 //! Invitations name that port, so the node requests it again after every restart and renewal. The file is read at
 //! each renewal, so an operator can delete it to accept the current port instead.
+//!
+//! The first request is for the peer port. The saved port can be taken later, for example by the node's own
+//! old mapping after the machine has got a new local address. The node then uses a different port, new
+//! invitations name both, and the node moves back at a renewal once the saved port is free. If the router
+//! ignores requested ports, the node stops trying after the first attempt.
 
 use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};

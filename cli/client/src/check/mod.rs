@@ -9,6 +9,9 @@
 //! - [`proofs`] contains the checks that need no node.
 //! - `fetch` fetches proofs, including from nodes that run earlier releases.
 //! - `reads` compares accounts, transactions, blocks and committees with their proofs.
+//!
+//! No certificate covers a pending transaction, or block 0 while the chain has no other blocks. A node that
+//! does not supply its genesis is skipped without blame, and no network is pinned without its genesis.
 
 mod committees;
 mod fetch;

@@ -1,5 +1,7 @@
 //! Spreads calls over several nodes, so that a node that lags, rejects requests or does not respond cannot
 //! determine a result.
+//!
+//! Under proof of work, the wallet follows the node with the highest block.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::sync_channel;

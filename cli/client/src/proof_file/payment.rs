@@ -1,5 +1,9 @@
 //! Determines what a proven transaction paid, from its value and its ERC-20 `Transfer` events, and compares
 //! the result with the payment that the caller expects.
+//!
+//! If the caller expects only an account, and neither a token nor an amount, the called contract also
+//! matches. A token that returned `false` without a `Transfer` event counts as a failed payment. Without
+//! either sign, the proof does not show whether tokens arrived.
 
 use serde::Serialize;
 use synod_api::codes;

@@ -1,4 +1,8 @@
 //! `synod contract import` adds the contracts of a Foundry or Hardhat build to a catalogue of ABIs.
+//!
+//! Earlier builds stay in the catalogue unless `--replace` is given, because they may still be deployed.
+//! Interfaces have no code and are skipped, as are libraries without external functions and Foundry's tests
+//! and scripts. `contract deploy` and `contract add` also put their artifacts into the catalogue.
 
 use std::fmt;
 use std::path::PathBuf;

@@ -1,5 +1,8 @@
 //! Sends the transactions of `contract send` and `contract deploy`. Each transaction is simulated, sent like
 //! any other payment, and reported with its events or its failure reason.
+//!
+//! The simulation runs on the current state with the sender's own pending transactions applied, and uses the
+//! next block's number and the current time.
 
 use alloy_json_abi::JsonAbi;
 use clap::Args;

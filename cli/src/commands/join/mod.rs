@@ -1,6 +1,13 @@
 //! `synod join` creates a node's data directory from an invitation, and runs the node.
 //!
 //! [`report`] prints the network summary and the node's progress.
+//!
+//! If a default port is taken, the new node uses the next free port. The peers of a newer invitation are
+//! added to `p2p.peers`, and the earlier addresses stay. If another node of the network responds at the
+//! inviter's address, the genesis is fetched from that node.
+//!
+//! A public host name that the invitation lists for a peer other than the inviter goes into the address book
+//! instead of `p2p.peers`, and is followed only to public addresses.
 
 mod report;
 

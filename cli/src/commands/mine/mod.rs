@@ -4,6 +4,10 @@
 //! - [`main_loop`] is the main loop, which feeds the mining threads, submits their solutions and prints progress.
 //! - [`report`] defines the output.
 //! - [`earnings`] sums the account's rewards.
+//!
+//! A solution counts as accepted once its block is on the node's chain. Once mining has begun, the miner
+//! waits out every restart or error of a node. It exits only if its only node rejects the access token or has
+//! an invalid certificate, or if a template or a solution is invalid.
 
 pub(super) mod earnings;
 mod follow;

@@ -1,4 +1,7 @@
 //! Describes the test network in the format that MetaMask and other browser wallets expect.
+//!
+//! MetaMask allows each RPC URL for only one network, but every reset creates a new chain. The suggested URL
+//! therefore ends with the chain id. The node ignores the path.
 
 use std::fmt;
 

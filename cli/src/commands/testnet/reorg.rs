@@ -2,6 +2,8 @@
 //!
 //! Each block of the new branch has the time of the block that it replaces. The difficulty depends only on heights
 //! and times, so both branches have equal work, and one further block always decides for the new branch.
+//!
+//! The rewards of the new branch go to `dev9`, as do those of `synod testnet mine`.
 
 use std::fmt;
 use std::time::{Duration, Instant};

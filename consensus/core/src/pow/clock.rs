@@ -3,6 +3,9 @@
 //! Nodes whose clocks differ by more than the future limit defer each other's blocks (POW-3), and this comparison
 //! tells their operators why. Every node has one vote, including this one, so a single wrong or dishonest peer
 //! cannot put the blame on a correct clock. The result is only a warning, and no consensus rule depends on it.
+//!
+//! Clocks are read every 10 s. The future limit is `pow.future_limit_seconds` in the genesis: 15 s, or 5 s on
+//! a test network.
 
 use synod_types::{UnixMillis, mutant};
 

@@ -1,5 +1,21 @@
 //! Defines the proof-of-work rules that all nodes of a network share ([`Rules`]), and the limits that each
 //! node chooses ([`Limits`]).
+//!
+//! # Pauses (POW-15)
+//!
+//! With `pow.forgive_pauses`, the difficulty rule counts at most one half-life between two blocks, or 20
+//! intervals if that is longer. With the default rules and unchanged hash power, which normally finds 120
+//! blocks an hour, any long pause halves the difficulty, and the first hour has 190 blocks. Without the rule,
+//! a pause of 9 hours lowers the difficulty to 1/500 (1,080 blocks in the first hour), and a week or a year
+//! to the minimum of 1/1,024 (19,827 and 21,557 blocks). The `pow_15` tests calculate these figures.
+//!
+//! The rule has two limits:
+//!
+//! - A miner who backdates blocks can spread the pause over many short gaps, and so still collect its
+//!   rewards. That gains no more than on a network without the rule. Nodes cannot reject a block for being
+//!   old, because a new node receives only old blocks.
+//! - After a very large miner has left, the difficulty halves at most once with each block, so it recovers
+//!   more slowly.
 
 use synod_types::Header;
 use synod_types::genesis::ProofOfWork;

@@ -3,6 +3,9 @@
 //! Having a peer proves nothing, because the peer may be on another branch. The node therefore tracks the highest
 //! of its blocks that a peer is known to have, and compares its work with what the peers report. Both results are
 //! only warnings. They never stop mining, because a dishonest peer can cause them.
+//!
+//! If no peer has a settled block, the wallet warns and keeps the payment's nonce, as for a block that is
+//! settled only by time. A node with `p2p.solo` needs no peer to confirm its blocks.
 
 use alloy_primitives::U256;
 use synod_types::{BlockHash, mutant};

@@ -13,6 +13,10 @@
 //!
 //! The result is only a report, and never affects the choice of branch (POW-14). The reported heights fall only
 //! in a reorganisation.
+//!
+//! With the default rules, the work of 50 blocks takes about 42 hours after the hash power has fallen a
+//! hundredfold. While blocks are settled only by time, the status has a `settled_by_work_height` below its
+//! settled height.
 
 use std::collections::VecDeque;
 

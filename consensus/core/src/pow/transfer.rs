@@ -7,6 +7,9 @@
 //! - A late peer is *silent* if nothing of that response has arrived, and its known rate does not explain that.
 //! - A peer has *stalled* when nothing has arrived for much longer. Only that is reported as a fault, and
 //!   not while the request may still be waiting behind this node's own responses to that peer.
+//!
+//! Each peer is asked for as many blocks as it sends in 2 s, and has stalled after 30 s without progress. A
+//! node thus synchronises over a link of 128 kbit/s, even if blocks are full.
 
 use std::collections::BTreeSet;
 

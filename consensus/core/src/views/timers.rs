@@ -2,6 +2,10 @@
 //!
 //! Timeouts never affect safety. The back-off doubles with each failed view, goes back to its base when a
 //! block is committed in the current view, and is capped.
+//!
+//! Members also complain if their executed blocks get no certificate for at least 1.6 s (PBFT-24). A power
+//! failure erases the votes that members have collected. A member that missed a block may then be unable to
+//! learn that it was decided, and so to sign its certificate, until a new primary proposes the block again.
 
 use synod_types::{UnixMillis, mutant};
 

@@ -1,4 +1,9 @@
 //! Finds the code that runs at an address, through proxies, and looks it up in a catalogue.
+//!
+//! An EIP-1967 proxy or its beacon is shown as `proxy of`, an EIP-1167 clone as `clone of`, and an EIP-7702
+//! account as `delegates to`. If several contracts have the code, the match is `ambiguous`, and calls need
+//! `--abi` if their ABIs differ. If a node has pruned a transaction's state, its contracts are recognised by
+//! their current code.
 
 use alloy_primitives::{Address, B256, Bytes, b256, hex, keccak256};
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,7 @@
 //! The authorisations of an EIP-7702 transaction, with their recovered signers.
+//!
+//! A transaction can succeed although an authorisation was skipped, for example because of a wrong nonce. An
+//! authorisation counts as not in effect if its signer did not have that delegate after the block.
 
 use serde::{Deserialize, Serialize};
 use synod_types::{Address, Height, Transaction, U256};

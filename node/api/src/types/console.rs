@@ -2,6 +2,8 @@
 //!
 //! Both libraries make a static call of `log(...)` to an address without code, so the messages are already in a
 //! transaction's trace.
+//!
+//! A message may use `%s` and `%d`, and Foundry's `%x`, `%e` and `%18e`.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

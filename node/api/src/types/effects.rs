@@ -1,6 +1,9 @@
 //! Derives from a trace what a transaction did besides its receipt. The node and the CLI both use these rules.
 //!
 //! No block commits to a trace, so no proof covers the results. Each of them says so in its JSON.
+//!
+//! The entries of `inner_payments` and `console_logs` therefore have `"verified": false`. Only the inner
+//! payments that took effect are listed.
 
 use serde::{Deserialize, Serialize};
 use synod_types::{Address, U256};

@@ -2,6 +2,9 @@
 //!
 //! A block counts as this node's if it pays an account that mines through this node. The accounts and the records are kept in
 //! a file, because a laptop is often restarted between mining a branch and losing it. Losing the file loses only reports.
+//!
+//! The last 64 such accounts count, and the reported loss includes block rewards but not tips. The status
+//! lists up to 16 reorganisations for one day, under `reorganisations`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -1,5 +1,8 @@
 //! Handles wall-clock jumps during mining. If the clock is set back behind the chain, no new block is valid
 //! until the clock has caught up.
+//!
+//! Meanwhile, miners get no work, and the miner, `chain status` and `doctor` show when mining will resume. On
+//! a test network, `synod testnet time` ends the wait.
 
 use std::time::Duration;
 

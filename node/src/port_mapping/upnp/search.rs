@@ -2,6 +2,8 @@
 //!
 //! Any device on the network can respond to a search. A response therefore counts only if it comes from the
 //! gateway's address, and only URLs at that address are followed.
+//!
+//! If the gateway does not respond to a direct search, the search is repeated by multicast.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;

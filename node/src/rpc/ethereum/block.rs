@@ -1,4 +1,7 @@
 //! The JSON representation of a block in the Ethereum RPC.
+//!
+//! The roots are not derived with Ethereum's trie. As a special case, an empty block shows Ethereum's
+//! empty-trie hash as its `transactionsRoot` and `receiptsRoot`.
 
 use alloy_primitives::{Address, B64, B256, Bloom, Bytes, U64, U128, U256, b256};
 use serde::Serialize;

@@ -1,4 +1,8 @@
 //! The Ethereum methods that return blocks, transactions and receipts.
+//!
+//! Tools request a receipt immediately after sending, and then wait seconds before polling again. Under a
+//! committee, `eth_getTransactionReceipt` therefore waits up to 0.1 s if the transaction has just arrived and
+//! is executable.
 
 use std::ops::ControlFlow;
 use std::time::Duration;

@@ -2,6 +2,9 @@
 //!
 //! Like a subscription, a filter remembers the block up to which its client has seen the chain. A filter
 //! expires after 5 minutes without a poll.
+//!
+//! Dropped events are reported as removed even if they precede the filter's creation. If a block was added
+//! and dropped between two polls, its events appear and are removed again.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -1,5 +1,16 @@
 //! Parses block references in the Ethereum RPC: a tag, a number, a hash, or an object that contains a number
 //! or a hash.
+//!
+//! # The tag `pending`
+//!
+//! Balances, code, storage, calls and simulations use the state after the next block, as this node would
+//! build it. That block has no hash, so its receipts and events show a block hash of zero. Its `stateRoot` is
+//! copied from the latest block.
+//!
+//! A sender may have more pending transactions than fit into that block. The sender's pending nonce still
+//! counts all of them, and a simulated call from that sender sees the effects of all of them. Without a block
+//! parameter, `eth_estimateGas` and `eth_createAccessList` run on the latest state plus the sender's own
+//! pending transactions.
 
 use alloy_primitives::{B256, U64};
 use serde::de::Error;

@@ -3,6 +3,10 @@
 //!
 //! The keys are public, and only test networks fund these accounts. Any other node has no [`TestAccounts`],
 //! and therefore holds no account keys.
+//!
+//! `eth_sendTransaction` fills in a missing nonce, gas price and gas limit, and concurrent requests get
+//! consecutive nonces. Under a committee, the method returns when the transaction is in a block, or after 4
+//! seconds. Under proof of work, it returns immediately.
 
 use std::time::Duration;
 

@@ -1,5 +1,7 @@
 //! Handles requests for the methods of anvil and Hardhat Network. Synod is a real network and cannot set
 //! balances or rewind time, so most of these requests get an error that suggests an alternative.
+//!
+//! The node always identifies itself as `synod`.
 
 use alloy_primitives::B256;
 use serde::Serialize;

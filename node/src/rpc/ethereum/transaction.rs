@@ -5,6 +5,9 @@
 //! configured to present it as type 2, whose fields have the same meaning, with an extra `native` field as a
 //! marker. `v`, `r` and `s` stay 0, which both libraries treat as unsigned, so no tool recovers a wrong
 //! sender.
+//!
+//! Regardless of that setting, `eth_getRawTransactionBy*` returns the byte 0x53 followed by the native
+//! encoding.
 
 use alloy_primitives::{Address, B256, Bytes, U64, U128, U256};
 use serde::Serialize;

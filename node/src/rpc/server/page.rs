@@ -2,6 +2,9 @@
 //!
 //! The web port may be exposed to more users than the RPC port, so the explorer can call only the methods
 //! that it needs. The RPC's limits apply.
+//!
+//! One remote visitor can use at most half of the explorer's connections. A tab beyond the limit shows a
+//! notice, and connects when another tab is closed.
 
 use std::net::IpAddr;
 use std::sync::{Arc, Weak};

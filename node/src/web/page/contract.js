@@ -1,4 +1,6 @@
 // The parts of the account view for an address with code: its origin, functions, events, ABI and bytecode.
+//
+// The creator is unknown if the node has pruned the state from the time of the creation.
 
 import { identify } from "./catalogue.js";
 import { folded, make, rawBytes, refill } from "./dom.js";

@@ -1,5 +1,10 @@
 // Explains why a transaction or a call failed. The node selects the call in which the failure began (`cause` in
 // `synod_trace`), with the same function as `synod chain tx`.
+//
+// If a contract reverts with its own error after its last call failed, both errors are shown, although they
+// may be unrelated. If an inner call ran out of gas because its caller passed on only part of the gas, the
+// text says so, because a higher gas limit may not help. A custom error that no known ABI declares is shown
+// as its selector and data.
 
 import { prepareDecoding } from "./catalogue.js";
 import { make } from "./dom.js";

@@ -2,6 +2,8 @@
 //
 // SYN balances are calculated backwards from the current balance, and must reach zero. Token balances are queried
 // before and after each block with a transfer. Any difference that the transfers do not explain gets its own row.
+//
+// The file lacks payment notes, because only the wallet stores them.
 
 import { givenNames, localNames } from "./contacts.js";
 import { download } from "./dom.js";

@@ -1,4 +1,6 @@
 //! Accepts the playground's connections on loopback, and limits their number and duration.
+//!
+//! Requests from other web pages, and for foreign host names, are rejected.
 
 use std::convert::Infallible;
 use std::io;

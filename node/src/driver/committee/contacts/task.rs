@@ -1,5 +1,8 @@
 //! Polls the connected peers in turn for members' contact records that this node lacks, and connects to the
 //! members.
+//!
+//! A follower connects to three members, and replaces one that fails. While all its peers are public, it
+//! dials no member's private address.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};

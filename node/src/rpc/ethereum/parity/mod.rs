@@ -2,6 +2,22 @@
 //!
 //! The node stores no traces, so each request executes its transactions again under a tracer. A result is either
 //! complete or an error, because an indexer would mistake a shortened list for the whole.
+//!
+//! As in anvil, `trace_replayBlockTransactions` omits a contract's calls to precompiles unless they carry a
+//! value. The other methods include those calls, so a call's `traceAddress` can differ between methods. On a
+//! node that started from a snapshot, `trace_filter` without `fromBlock` covers only the blocks that the node
+//! has.
+//!
+//! # Differences from anvil 1.7
+//!
+//! - For an unknown transaction or block, the methods return `null`, whereas anvil returns an empty list.
+//! - `trace_replayBlockTransactions` rejects the opcode-level trace type, `vmTrace`.
+//! - If an existing contract self-destructs and names itself as the beneficiary, the trace's `address` is
+//!   that contract. anvil can report the caller instead.
+//! - If a contract is created at a funded address and self-destructs in its constructor, `stateDiff` shows
+//!   the lost balance. anvil omits that change.
+//! - If a contract tries to transfer value inside a static call, the trace's error is
+//!   `StateChangeDuringStaticCall`, whereas anvil reports `CallNotAllowedInsideStatic`.
 
 mod filter;
 mod flat_trace;
