@@ -1,4 +1,4 @@
-//! Pastes the shell blocks of the README and the quick start, in order, as a new user would.
+//! Pastes the shell blocks of the README, and then those of a guide that it links to, as a new user would.
 //!
 //! The commands run in a stand-in for a clone, whose scripts skip the build and choose free ports.
 
@@ -8,8 +8,10 @@ use crate::support::net::Net;
 use crate::support::ports;
 use crate::support::shell::{Shell, printed_command};
 
+const README: &str = include_str!("../../../README.md");
+
 #[test]
-fn a_newcomer_gets_through_the_readme() {
+fn a_newcomer_gets_through_the_readme_and_mines_with_a_friend() {
     let clone = stand_in_clone();
     let own_home = Net::new();
     let friends_home = Net::new();
@@ -17,7 +19,8 @@ fn a_newcomer_gets_through_the_readme() {
     let mut hash = String::new();
     let mut invitation = String::new();
     let mut balances = Vec::new();
-    for (introduction, commands) in shell_blocks(include_str!("../../../README.md")) {
+    let pages = [README, include_str!("../../../docs/join.md")];
+    for (introduction, commands) in pages.into_iter().flat_map(shell_blocks) {
         if introduction.contains("second terminal") {
             terminals.push(Shell::open(clone.path(), own_home.0.path()));
         } else if introduction.contains("another machine") {
@@ -48,16 +51,21 @@ fn a_newcomer_gets_through_the_readme() {
 }
 
 #[test]
-fn a_newcomer_gets_through_the_quick_start() {
+fn a_newcomer_gets_through_the_quick_start_after_the_readme() {
     let clone = stand_in_clone();
     let home = Net::new();
     let mut terminal = Shell::open(clone.path(), home.0.path());
+    paste_page(&mut terminal, README);
     terminal.run("./testnet/up.sh");
-    terminal.run("export PATH=\"$PWD/target/release:$PATH\"");
-    let blocks = shell_blocks(include_str!("../../../docs/quickstart.md"));
-    let commands = blocks.into_iter().flat_map(|(_, commands)| commands.lines());
-    let output: String = commands.map(|command| terminal.run(command)).collect();
+    let output = paste_page(&mut terminal, include_str!("../../../docs/quickstart.md"));
+    assert!(output.contains("12.5 SYN to bob, in block 1, final"), "{output}");
     assert!(output.contains("12000000000000000000 (12e18)"), "{output}");
+}
+
+/// Runs the commands of a page's `sh` blocks, and returns their output.
+fn paste_page(terminal: &mut Shell, page: &str) -> String {
+    let commands = shell_blocks(page).into_iter().flat_map(|(_, commands)| commands.lines());
+    commands.map(|command| terminal.run(command)).collect()
 }
 
 /// Starts the node, and checks what it tells its user until it has mined for a while.

@@ -100,9 +100,7 @@ fn a_miner_waits_for_a_clock_that_was_set_back_and_says_so() {
 #[test]
 fn the_manuals_reorganisation_and_deadline_work() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
-    let reorganisations =
-        include_str!("../../../docs/reorganisations.md").replace("testnet up", "testnet reset");
-    let page = include_str!("../../../docs/ethereum.md").to_owned() + &reorganisations;
+    let page = include_str!("../../../docs/testnet.md");
     let blocks = page.split("```sh\n").skip(1).map(|rest| rest.split("```").next().unwrap());
     let mut tips = None;
     for line in blocks.flat_map(str::lines) {

@@ -53,7 +53,8 @@ keys! {
         "--rpc-host", "SYNOD_RPC_HOSTS";
     rpc.tokens_file: "the file that lists the callers with an [access token](access.md); if unset, no token is \
          required", "", "";
-    rpc.catalogue: "the file with a team's [catalogue of ABIs](catalogue.md), which the explorer and the CLI then use", "", "";
+    rpc.catalogue: "the file with a team's [catalogue of ABIs](contracts.md#share-a-catalogue-with-a-team), \
+         which the explorer and the CLI then use", "", "";
     rpc.trusted_proxies: "the IP addresses or subnets of [reverse proxies](access.md#a-proxy-on-another-machine) that \
          name their callers in `X-Forwarded-For`", "", "";
     rpc.max_connections: "the maximum number of connections that are served at once, from 8 to 2,048; a quarter may be \

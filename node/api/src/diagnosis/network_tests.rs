@@ -294,7 +294,7 @@ fn mistakes_of_operators_are_named() {
 fn the_manual_names_each_fault() {
     let without_figures =
         |text: &str| text.chars().filter(|letter| !letter.is_ascii_digit()).collect::<String>();
-    let manual = include_str!("../../../../docs/faults.md");
+    let manual = include_str!("../../../../docs/testnet.md");
     let mut named = std::collections::BTreeSet::new();
     for (command, _, _, sentence, _) in TABLE {
         let (kind, _) = command.split_once(' ').expect("a fault has a place");
