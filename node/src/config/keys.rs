@@ -41,7 +41,7 @@ macro_rules! keys {
 keys! {
     name: "the node's display name", "--name", "";
     folder: "the data directory, which holds the genesis, the keys and the chain", "", "";
-    threads: "the number of cores for which the [thread pools](#threads) are sized; if unset, all available cores",
+    threads: "the number of cores for which the [thread pools](sizing.md#threads) are sized; if unset, all available cores",
         "--threads", "SYNOD_THREADS";
     keys.node: "a [read-only file](#keys) to use instead of `node.key`", "", "";
     keys.validator: "a read-only file to use instead of `validator.key`", "", "";
@@ -107,7 +107,7 @@ keys! {
     getwork.reward_to: "the account that receives the rewards of `getwork.user`; defaults to `mining.reward_to`", "", "";
     committee.timeout:
         "the minimum time that a member waits for the leader, from `100ms` to `10s`; the timeout \
-         [grows on slow links and disks](timeouts.md)", "", "";
+         [grows on slow links and disks](sizing.md#leader-timeout)", "", "";
     committee.heartbeat:
         "the idle time after which this member, as leader, proposes an empty block; `0s` disables \
          empty blocks, and `synod init` writes `30s`", "", "";
