@@ -1,5 +1,8 @@
 //! Provides account histories. An entry (a *movement*) is a transaction, another change of the account's
 //! balance, or a token transfer.
+//!
+//! A history includes the transfers inside a transaction, with their senders and recipients. Its incoming
+//! amounts, minus the outgoing amounts and the fees, equal the account's balance.
 
 use alloy_primitives::b256;
 use synod_types::committee::COMMITTEE_ADDRESS;

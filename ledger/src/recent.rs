@@ -1,5 +1,8 @@
 //! Keeps the most recent blocks in memory with their state changes. Blocks in this *window* can be rewound
 //! without replaying the log.
+//!
+//! `BLOCKHASH` reads from memory and not from the state, so the hashes of the 256 blocks before the window
+//! are kept too.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

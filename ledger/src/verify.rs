@@ -4,6 +4,9 @@
 //! transactions of a block are already verified. The cache is keyed by the hash of *all* transaction bytes,
 //! because the id does not cover the signature. A block that contains a known transaction with an invalid
 //! signature must be rejected, just as it is by a node that never saw the valid transaction.
+//!
+//! Verification ignores which transaction types the current rules allow. The type is checked separately, so
+//! cached results stay valid when the rules change.
 
 use std::collections::{HashMap, VecDeque};
 

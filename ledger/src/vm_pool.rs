@@ -3,6 +3,11 @@
 //!
 //! A VM carries over only empty buffers, and code that is keyed by its hash. Nothing therefore has to be
 //! invalidated after a code override, a new block, a fork or a reorganisation.
+//!
+//! A read-only request caches 32 MiB of code, in addition to that of its running frames, and fails with
+//! `limit_exceeded` after 4,096 reloads of dropped code. Every request starts with all its reloads. For a
+//! trace, the block's earlier transactions count too, and a `pending` block that exceeds the limit is treated
+//! as empty. An idle VM keeps at most 8 MiB, half of which is analysed code.
 
 use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

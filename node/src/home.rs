@@ -22,7 +22,7 @@
 //! logs/          log files of test networks
 //! ```
 //!
-//! `blocks.aside` and `index.aside` hold damaged data that was replaced. `docs/data.md` explains the purpose
+//! `blocks.aside` and `index.aside` hold damaged data that was replaced. `docs/files.md` explains the purpose
 //! of each file, and what to do if it is lost.
 
 use std::fs::{File, OpenOptions, TryLockError};

@@ -1,4 +1,14 @@
 //! Runs one node as a process for `synod node`, including logging, signal handling and restarts.
+//!
+//! Besides the node's own threads, the process has these:
+//!
+//! - `start` runs the startup sequence, and `signals` handles signals during and after it.
+//! - `log` writes the log messages.
+//! - `folder` ends a test network's node when its data directory is deleted or moved.
+//! - `parent` stops a benchmark's node when the benchmark exits.
+//!
+//! A requested shutdown exits with code 0. It has a hard deadline, because acknowledged data is already
+//! durable.
 
 use std::path::Path;
 use std::time::Duration;

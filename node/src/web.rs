@@ -14,6 +14,10 @@
 //! The node starts this server first, so that monitoring can follow a long startup. The server is meant for
 //! small responses and few clients: connections are limited, request headers have a timeout, and request
 //! bodies are not read.
+//!
+//! `/ready` fails without a quorum, because no payment could become final. The first member of a stopped
+//! committee therefore cannot become ready alone, and a script that starts members in turn waits for
+//! `/ready/started`.
 
 pub(crate) mod openmetrics;
 mod page;

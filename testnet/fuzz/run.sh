@@ -1,5 +1,13 @@
 #!/usr/bin/env bash
-# Builds the fuzz targets, runs them with libFuzzer, and prints their counters. docs/internals/testing.md describes the targets.
+# Builds the fuzz targets, runs them with libFuzzer, and prints their counters. src/lib.rs describes the targets.
+#
+# Needs a C++ compiler and cargo-fuzz (cargo install cargo-fuzz --locked), but no nightly Rust. By default, every target runs
+# for five minutes. To run two targets at the same time: testnet/fuzz/run.sh --seconds 60 --jobs 2 proofs invitations
+#
+# The counters are the executions, covered edges (cov), features (ft), corpus size and peak resident memory. The build, and
+# each target's corpus and log, stay in target/fuzz or in SYNOD_FUZZ_DIRECTORY, and the next run continues from that corpus.
+# A failure prints the command that repeats its input. Add that input to the parser's ordinary tests before you fix the
+# parser.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
 package=$root/testnet/fuzz/libfuzzer

@@ -1,6 +1,9 @@
 #!/bin/sh
-# Runs the block that needs the most memory on a node whose memory is capped as docs/chain-rules.md advises.
+# Runs the block that needs the most memory on a node whose memory is capped as docs/sizing.md advises.
 # BLOCK_GAS and CODE_BYTES choose other rules than the defaults. Needs Linux, Python 3, and 10 GB of free disk space.
+#
+# The script executes that block, replays it, and executes another. The advised formula counts the code twice, because the
+# allocator may keep the memory of a replay at startup while another thread executes new blocks.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 unset RPC SYNOD_RPC SYNOD_RPC_TOKEN_FILE

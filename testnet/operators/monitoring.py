@@ -97,7 +97,7 @@ def scraped() -> float:
 def check_queries() -> None:
     """A query with a misspelt name is valid, and finds nothing. So each metric and each panel must have data."""
     rules = [rule for group in ask("rules")["groups"] for rule in group["rules"]]
-    manual = (DOCS / "monitoring.md").read_text()
+    manual = (DOCS / "metrics.md").read_text()
     assert {rule["name"] for rule in rules} == set(re.findall(r"`(Synod\w+)`", manual)), "the manual's table"
     for rule in rules:
         values(rule["query"])

@@ -1,6 +1,10 @@
 #!/bin/sh
-# Tries docs/monitoring.md: a real Prometheus beside a test network that demands tokens. Takes about five minutes, because the
-# alerts wait as long as they do for an operator. Needs Prometheus and Python 3.
+# Tries docs/monitoring.md and docs/metrics.md: a real Prometheus beside a test network that demands tokens. Takes about five
+# minutes, because the alerts wait as long as they do for an operator. Needs Prometheus and Python 3.
+#
+# The test evaluates every query of the rules and the dashboard. It then kills a member, breaks the quorum, fills a disk and
+# makes a member Byzantine, and checks the alerts after each step. The four alerts that wait for five minutes or longer, and
+# SynodHashSplit, are tested with promtool on synthetic series instead.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 command -v prometheus >/dev/null || { echo "this needs Prometheus: apt-get install prometheus" >&2; exit 2; }

@@ -1,5 +1,8 @@
 //! Plans a local network: its genesis, and each node's keys, ports and configuration. Nothing is written or started
 //! here.
+//!
+//! The same `--seed` reproduces a network's keys, salt and chain id. The genesis hash still differs, because
+//! the genesis contains its creation time.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

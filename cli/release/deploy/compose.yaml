@@ -17,7 +17,7 @@ x-member: &member
   tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  # The worst block under the default rules needs 3.1 GiB; see "Memory" in docs/chain-rules.md.
+  # The worst block under the default rules needs 3.1 GiB; see "Memory" in docs/sizing.md.
   mem_limit: 4g
   restart: unless-stopped
   logging:

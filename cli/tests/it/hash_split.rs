@@ -1,5 +1,8 @@
 //! Tests a committee whose halves compute different block hashes: the alarm, and the procedure "Members compute
 //! different hashes" in `docs/recovery.md`.
+//!
+//! The rebuilt members fetch the final blocks from their peers, and execute the uncertified blocks again from
+//! the votes that they kept. No member therefore has to rejoin, and no payment is lost.
 
 use std::path::PathBuf;
 use std::process::Command;

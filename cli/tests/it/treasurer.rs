@@ -3,6 +3,9 @@
 //!
 //! No recipient may get more than the runs specify, no shortfall may go unreported, and the account
 //! statements must agree with the ledger.
+//!
+//! The failures are edited lists, killed processes, timeouts and non-standard tokens. With `--ignored`, the
+//! test simulates two years, and `SYNOD_SEED` chooses the seed.
 
 #![allow(clippy::print_stderr, reason = "a failure shows its seed and its commands")]
 

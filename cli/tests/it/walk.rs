@@ -4,6 +4,8 @@
 //!
 //! The test identifies its processes by their working directory, independently of how the commands track
 //! them.
+//!
+//! `SYNOD_WALKS` sets the number of seeds, which is one by default.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{TcpListener, TcpStream};

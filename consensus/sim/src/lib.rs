@@ -25,6 +25,9 @@
 //!
 //! The simulator itself uses no threads and no clock. The caller may run several seed ranges in parallel, and
 //! resume a range from its report.
+//!
+//! A run is flagged as too short to be meaningful unless it has enough blocks and a reorganisation or, under
+//! a committee, a leader change.
 
 pub mod choices;
 pub mod committee;

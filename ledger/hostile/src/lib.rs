@@ -5,6 +5,9 @@
 //! canonical, so an accepted input must re-encode to the same bytes (CRY-4). A text may have several
 //! spellings, so only the re-encoded text must round-trip unchanged. No input may cause a panic, or use
 //! excessive time or memory.
+//!
+//! A test that measures memory must not count that of other tests. It therefore starts its own binary as a
+//! child process, which measures itself.
 
 #![allow(clippy::print_stdout, reason = "tests read the figures")]
 

@@ -7,6 +7,13 @@
 //!
 //! A pruned segment can be recycled under a new name and salt, which only requires rewriting its headers. Its
 //! old frames become invalid, because each frame must contain its segment's salt.
+//!
+//! The vote journal recycles up to four segments. It grows quickly because it holds the proposed
+//! transactions, and zeroing new files would double the writes of a busy member.
+//!
+//! The block log's completed segments are evicted from the page cache. In a virtual machine, a fresh page
+//! costs several times as much as writing to it. The drawback is that the first read of an older block goes
+//! to the disk.
 
 use std::sync::Arc;
 

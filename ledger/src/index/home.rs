@@ -2,6 +2,9 @@
 //!
 //! In a directory, `accounts/` holds the sled database and `past/` holds the sorted tables. Any other files
 //! there were left by an earlier release.
+//!
+//! sled can release disk space only at the end of its file. At startup, a bloated database is therefore
+//! copied into a new one.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -15,6 +15,9 @@
 //! | | `y` height | the system record after the block |
 //!
 //! A *place* is a position in an account's history. Its bits are inverted, so the newest entry sorts first.
+//!
+//! A stored receipt is decoded with its stored length as the limit. A constant that fits the largest gas
+//! limit would let one damaged length allocate over 100 GB.
 
 use std::collections::BTreeSet;
 

@@ -9,6 +9,9 @@
 //!
 //! **Hints are bounded** in size, in the queue, and in the memory that they may fill. While the whole state
 //! is in memory, no worker runs, and a hint costs one atomic read.
+//!
+//! Hints name the senders, recipients and access lists of payloads, imported or fetched blocks, and mining
+//! templates. A slot that a contract reads without an access list is still loaded on its own.
 
 mod queue;
 #[cfg(test)]

@@ -1,5 +1,9 @@
 //! Maps state entries to leaves of the state tree. A leaf consists of a domain-separated hash of the key and
 //! a hash of the value.
+//!
+//! Storage slots are leaves of the same tree as accounts, so one path proves a slot, and one kind of batch
+//! updates both. The tree therefore cannot enumerate a contract's storage. Only deleting a contract would
+//! need that, and under EIP-6780 a deleted contract has no slot in the tree yet.
 
 use synod_types::codec;
 use synod_types::hash::{sha256, sha256_each};

@@ -1,4 +1,8 @@
 //! Defines receipts, which record the results of executed transactions.
+//!
+//! A receipt records that the EVM halted, but not why. `synod_trace` finds the cause by executing the
+//! transaction again, unless the block's state is pruned. A contract creation's return data is omitted,
+//! because it is the deployed code.
 
 use alloy_primitives::{Address, B256, Bloom, BloomInput, Bytes};
 use serde::{Deserialize, Serialize};

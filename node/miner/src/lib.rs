@@ -10,6 +10,9 @@
 //!
 //! Only the kernels and the call that lowers a thread's priority need `unsafe`. Each such file allows it
 //! explicitly and explains why it is sound.
+//!
+//! The kernel is chosen from the CPU's instruction set and not by timing, so other load does not affect the
+//! choice.
 
 #[cfg(target_arch = "x86_64")]
 mod avx2;

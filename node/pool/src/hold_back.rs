@@ -12,6 +12,16 @@
 //!
 //! Each hold ends when the payloads that are in flight now have been executed. By then the transaction can be proposed,
 //! or it has left every member's mempool. So a hold does not make an honest leader look like a censor; see `turns`.
+//!
+//! Only the node that proposed the failed transaction throttles its sender. These are the most unpaid
+//! transactions that one node can send through consensus:
+//!
+//! - None, if a single leader proposes all blocks and the base fee is steady.
+//! - One transaction of a delegated account (EIP-7702), if a paying transaction calls that account and so
+//!   spends its balance or nonce.
+//! - All payloads in flight, if the base fee rises or another member's block is executed before them. Each
+//!   funded account can cause that once, and once more for each transaction that it pays for. Otherwise, each
+//!   such event wastes one transaction per account.
 
 use std::collections::{BTreeMap, VecDeque};
 

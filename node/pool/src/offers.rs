@@ -3,6 +3,9 @@
 //!
 //! Their transactions stay in the mempool until a block includes them, and must not be selected for another
 //! payload in the meantime.
+//!
+//! A new epoch clears all payloads in flight at once. The protocol's report of an abandoned proposal could be
+//! lost, and its transactions would then block their senders for ever.
 
 use std::collections::{BTreeMap, BTreeSet};
 

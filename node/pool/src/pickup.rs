@@ -13,6 +13,9 @@
 //! The delay restarts when another member proposes the transaction. Under load, a payload may take longer
 //! than the delay to reach a block, and proposing its transactions again would add to the load. All delays
 //! grow with the latency between the members ([`Pickup::wait_ms`]).
+//!
+//! A non-voting node delegates to its connected member with the lowest index. If it has none, or that member
+//! hangs, the transaction waits at least 100 ms for a pickup.
 
 use synod_consensus_core::committee::Pickup;
 use synod_types::{TransactionId, UnixMillis};

@@ -10,6 +10,9 @@
 //!
 //! A payment cannot overtake payloads that are already in flight, so heavy transactions may fill only a few
 //! of those.
+//!
+//! A leader can have 16 payloads in flight, of which heavy transactions fill about two. Where every member
+//! proposes, they fill one payload for each member. Between distant members, this lowers their throughput.
 
 use std::cell::LazyCell;
 use std::cmp::Reverse;

@@ -2,6 +2,18 @@
 //!
 //! The default is determined at each start and is never written to `node.toml`, because the file may move to
 //! another machine, and earlier releases reject the key.
+//!
+//! | pool | size |
+//! |---|---|
+//! | network connections | `threads` |
+//! | signature verification, also during an import | `threads` |
+//! | prefetching of a large state; hashing of a large block's changes | up to `threads` each |
+//! | RPC look-ups; long RPC reads | `threads` each, from 4 to 16 |
+//! | RPC contract calls; recovery of Ethereum senders | half of `threads` each, from 2 to 8 |
+//! | parsing of large RPC requests | a quarter of `threads`, from 1 to 4 |
+//!
+//! A local test network divides the cores among its nodes whenever it starts one, rounding up.
+//! `SYNOD_THREADS`, or `threads` in a node's file, overrides that share.
 
 use std::num::NonZero;
 

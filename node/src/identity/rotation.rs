@@ -3,6 +3,10 @@
 //! A rotation renames the key files only if they are ordinary files in the data directory. Otherwise all
 //! files stay in place, and `validator.json` records their roles. That record grants no vote, which needs the
 //! key's vote journal. If the record is lost, the node finds its key in the committee and writes a new one.
+//!
+//! Ordinary files are renamed because backups and earlier releases expect the key in use in `validator.key`.
+//! If `validator.next.key` is still taken at the next rotation, the new key becomes `validator.next.2.key`,
+//! and so on.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

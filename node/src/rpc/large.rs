@@ -1,5 +1,7 @@
 //! Handles large RPC messages on dedicated threads, so that parsing them never delays the consensus traffic
 //! on the node's main runtime.
+//!
+//! A message counts as large from 32 KiB.
 
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -3,6 +3,9 @@
 //! The checks run in this order: the `Host` (DNS rebinding), the `Origin` (CORS), the access token, the rate
 //! limit, the HTTP method, the body's size, upload time and content type, and the JSON nesting depth. A
 //! WebSocket upgrade needs only the first four checks.
+//!
+//! The body of a rejected request is read and discarded, up to 32 MiB, for 5 s, and on 8 connections at a
+//! time. Closing a socket with unread data resets the connection, and the client would never see the error.
 
 use std::net::IpAddr;
 use std::sync::Arc;

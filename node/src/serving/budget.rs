@@ -3,6 +3,12 @@
 //! A caller may take more only while it holds less than the amount that is still free. The first caller
 //! therefore gets at most half, the second caller half of the rest, and some capacity remains for a caller
 //! that holds nothing.
+//!
+//! Six resources are shared in this way: WebSockets, explorer tabs, miners' long polls (`synod_template` with
+//! `wait_for_change_of`), and the memory for request bodies, for transactions that await sender recovery, and
+//! for unread responses. Without tokens, loopback callers may use all of each, except for the last. A caller
+//! that has used up its memory can still send requests of 16 KiB and receive responses of 64 KiB, as long as
+//! it keeps reading.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

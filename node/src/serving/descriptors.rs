@@ -1,6 +1,9 @@
 //! Budgets the process's file descriptors. Without a free descriptor, the node cannot open the next segment
 //! of its block log and must stop. The node therefore raises its limit at startup, and the HTTP listeners use
 //! only the descriptors that storage and peers leave.
+//!
+//! If the limit stays too low, the node first shortens the queues, and then lowers the connection limits and
+//! logs a warning.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 

@@ -2,6 +2,10 @@
 //!
 //! Each proxy appends the address of its own client to `X-Forwarded-For`. The caller can forge everything
 //! before that, so the header is read from the end, and only as far as trusted proxies wrote it.
+//!
+//! If a request has no such header, or the header names a loopback address, the proxy counts as the caller.
+//! With tokens, the caller is always the token's holder. A trusted proxy may have `rpc.max_connections` new
+//! connections read at once, instead of one caller's share.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;

@@ -8,6 +8,10 @@
 //! cannot lock out miners. A connection that has presented an access token counts against its caller instead
 //! of its address. If that caller is at its limit, the connection is *parked*: it gives up its slot and counts
 //! against the queue, so that it does not block other callers behind the same proxy.
+//!
+//! One caller's parked connections may fill a quarter of the queue. Further requests, and those that wait
+//! another 10 s, get HTTP 429. While connections wait, responses carry `Connection: close`. Loopback clients
+//! without tokens are exempt from the limit for one caller.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};

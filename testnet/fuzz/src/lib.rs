@@ -6,6 +6,29 @@
 //!
 //! This crate does not depend on libFuzzer, so the ordinary tests compile every target and run its seeds.
 //! `libfuzzer/` links the targets to libFuzzer, and `run.sh` runs them.
+//!
+//! An input fails in any of these cases:
+//!
+//! - The parser panics, or an integer overflows.
+//! - The parser runs for more than 20 seconds, or the heap grows by more than 64 MiB.
+//! - A canonical format is accepted but re-encodes to other bytes, or a text changes when it is read and
+//!   written again.
+//! - A proof or a signature verifies for a statement that the seeds do not contain, or with less than a
+//!   quorum.
+//!
+//! The seeds are encoded when a target starts, so the repository stores no corpus. `cargo test -p synod-fuzz`
+//! also runs random mutations, and plants faults in the checks of quorums, account proofs and RLP, which the
+//! targets must detect. To fuzz another parser, add a decoder to the function `decoders` of a module in
+//! `src/targets`. Each module's header says what it parses.
+//!
+//! # Limits
+//!
+//! The targets test single messages of at most 16 KiB, and run no state machines, RPC handlers or contracts.
+//! Of the Ethereum methods, they cover calls, transactions, log filters and typed data, but not the
+//! parameters of `eth_simulateV1`, `eth_subscribe`, the tracers or `trace_filter`. They omit the framing that
+//! libraries parse: libp2p's transport and gossip, and the server's HTTP and WebSocket frames. libFuzzer
+//! spends most of a target's time on its large decoders, so it can miss a fault in a small decoder that adds
+//! no coverage.
 
 #![cfg(feature = "targets")]
 

@@ -13,6 +13,10 @@
 //! - [`books`]: a naive reference ledger that checks the real one.
 //! - [`clients`]: clients that sign and submit transfers.
 //! - [`amendments`]: an operator who changes the chain rules during the run.
+//!
+//! With the simulator's own model of the ledger, a run takes milliseconds, so millions of seeds can be
+//! tested. These slower runs never change the committee's members, and leave out sled and the repair of a log
+//! from peers. `ledger/src/drills.rs` detects the four mutants that they therefore miss.
 
 mod amendments;
 mod books;

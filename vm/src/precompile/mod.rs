@@ -3,6 +3,10 @@
 //!
 //! Each precompile is a function of its input and gas, and charges gas before it computes. If it rejects its
 //! input, all forwarded gas is consumed. The curves and hashes come from established crates.
+//!
+//! KZG, BLS12-381 and P-256 all use arkworks, which the pairing precompile needs anyway. `kzg-rs` would add a
+//! fork of another pairing library. blst and AWS-LC are faster, but add a large C build, and blst's curve
+//! functions need `unsafe`.
 
 mod blake2;
 mod bls12_381;

@@ -1,5 +1,8 @@
 //! Tests that translated code gives the same results as the interpreter, and the same gas and halt in every
 //! frame. `SYNOD_FUZZ_PROGRAMS` sets the number of random programs.
+//!
+//! Programs are also called from another contract, with amounts of gas that just reach or just miss each
+//! instruction. Two mutants in the translated engine show that these comparisons can fail.
 
 use crate::fuzz::Random;
 use crate::fuzz::scene::Scene;

@@ -51,7 +51,7 @@ impl fmt::Display for FeeRules {
         write!(
             formatter,
             "  with that block gas, a hostile block can take over a minute: see \
-             \"Worst-case block time and memory\" in docs/chain-rules.md"
+             \"Worst-case block time\" in docs/sizing.md"
         )
     }
 }

@@ -3,6 +3,9 @@
 //! One process writes the data directory. A second process puts the ledger under load and exits as if it had
 //! been killed. A real node then starts on that directory. Separate processes let each phase's memory use be
 //! measured separately.
+//!
+//! Before the blocks that read storage slots, the index files are evicted from the page cache. Each read then
+//! waits for the disk, and hashes the whole group of entries that is stored with the value.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};

@@ -4,6 +4,10 @@
 //! responses. The accounts are first funded from the dev accounts over RPC. All transfers are signed before a
 //! load step begins, so signing is not measured. Separate accounts send occasional *lone* payments, which
 //! show how the load affects an ordinary user.
+//!
+//! The signature verification limit is the median of five measurements before the load and five after it.
+//! Besides verifying a transfer, a member hashes its bytes several times: for its id, the payload's digest,
+//! the vote journal and the block log.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,5 +1,9 @@
 //! Implements `synod validator sign` and `submit`. Both work on a change file, which the members of a
 //! production network pass around to collect approvals.
+//!
+//! A change file is `pending`, `made` or `void`. With `--json`, that status is in `state`, or in
+//! `details.state` of an error. `--out` keeps the signatures in a pending file for the same change, and
+//! replaces a made or void file. A different pending change, or a file of another kind, needs `--overwrite`.
 
 use std::fmt;
 use std::path::{Path, PathBuf};

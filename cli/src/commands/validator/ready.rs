@@ -4,6 +4,10 @@
 //! a quorum. The members are therefore queried first. Each must support the new ordering and rules, and
 //! enough of them must currently be voting. When switching from a Byzantine-tolerant protocol to a
 //! crash-tolerant one, members that are proven to be Byzantine must leave.
+//!
+//! A new or rejoining member counts as available if its node is connected to the queried node, has proven
+//! that it holds the key, has a vote journal for that key and incarnation, and is within 64 blocks of the
+//! tip. Creating or signing a change file only warns about a missing quorum, and `submit` enforces the check.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};

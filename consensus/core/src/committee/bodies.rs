@@ -3,6 +3,10 @@
 //!
 //! A member that has voted for a payload keeps it until the slot is executed and certified, even if a
 //! different payload is decided. It may hold the last copy, which another member could need.
+//!
+//! A member that lacks a proposed payload first waits for as long as the proposer's copy should take. Members
+//! that are all directly connected do not relay each other's large payloads. If they also have no peers
+//! outside the committee, they relay none.
 
 use std::collections::{BTreeMap, BTreeSet};
 

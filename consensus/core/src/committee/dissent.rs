@@ -5,6 +5,9 @@
 //! than n − quorum members attest another hash, so that this member's block cannot be certified.
 //!
 //! This module only reports. It keeps no state, and never affects a vote.
+//!
+//! Absent members do not count, and a certificate for the block clears the alarm. With a lower threshold, or
+//! if the alarm stopped the voting, the tolerated Byzantine members could take nodes out of service.
 
 use synod_types::{Slot, mutant};
 

@@ -3,6 +3,8 @@
 //! Votes and heartbeats queue behind payloads. A proposer therefore keeps only as many bytes in flight as
 //! were recently decided within a target time, which is shorter than the timeout. One payload may use a
 //! quarter of this budget, or all of it if the protocol allows only one payload at a time.
+//!
+//! The target time is three quarters of the measured timeout. A payload of up to 132 KiB is always allowed.
 
 use std::collections::BTreeMap;
 

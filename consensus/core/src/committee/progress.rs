@@ -10,6 +10,16 @@
 //! Elapsed time alone cannot distinguish a hung disk from an expensive block, but an expensive block is slow
 //! on all members. A ledger therefore counts as stuck only if a quorum certified its pending blocks long ago.
 //! This also shows that the committee can continue without this member.
+//!
+//! | the leader | PBFT, BPCon | Multi-Paxos, Fast Paxos, Zab |
+//! |---|---|---|
+//! | does not respond | replaced after one timeout | replaced after one or two timeouts |
+//! | responds, but decides nothing | replaced after one timeout | replaced after eight timeouts |
+//! | has a hung disk | replaced after one timeout | steps down after two timeouts, until the disk recovers |
+//!
+//! A leader is blamed for a missing heartbeat block once it has been silent, or has lacked the latest block,
+//! for 2.5 s. EPaxos has no leader: other members propose a failed member's transactions, and produce its
+//! heartbeat block no sooner than about 3 s after the previous block.
 
 use std::collections::BTreeMap;
 

@@ -13,6 +13,12 @@
 //!
 //! The minimum interval between proposals and the empty blocks on an idle chain are the proposer's policy.
 //! Other members do not enforce them.
+//!
+//! A payload is large from 16 KiB, about 70 transfers. Every block costs the same votes and syncs, and
+//! signatures are cheaper in large batches, but a longer linger would add latency at a moderate load. The
+//! linger ends early once another large payload is pending. Protocols in which every member proposes do not
+//! linger. Fast Paxos also does not pipeline while several members propose, because their payloads would
+//! compete for the same slots.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,6 +4,13 @@
 //! timeout, which the leader cannot influence. If recent decisions took longer than half of the measured
 //! timeout, the timeout grows with them, up to twice the measured value. The timeout rises immediately, and
 //! decays over a minute.
+//!
+//! ```text
+//! measured = max(configured, 4 × round trip + 8 × sync + configured / 2)
+//! ```
+//!
+//! The result is capped at 6.4 s or twice the configured timeout, whichever is greater. In addition, the
+//! timeout doubles with each leader that fails, until a block is decided.
 
 use synod_types::mutant;
 

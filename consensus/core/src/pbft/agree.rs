@@ -2,6 +2,10 @@
 //!
 //! A member votes only in the current view, and never during a view change (PBFT-6). A decision needs only a
 //! quorum of commits for one proposal, and is valid in every view (PBFT-14).
+//!
+//! Every member broadcasts its votes. Collecting them at one member, as BPCon does, would save messages but
+//! add an exchange, which is slow between distant members. Votes that arrive after a quorum are still
+//! verified, because a late vote may prove that its sender has misbehaved.
 
 use std::collections::BTreeSet;
 

@@ -8,6 +8,13 @@
 //!
 //! The anchor is the genesis block, treated as if it had a parent one block interval earlier. The first block
 //! therefore has the genesis block's target.
+//!
+//! On a real network the half-life is an hour (120 blocks of 30 s), so a miner that leaves for a few minutes
+//! has little effect. The minimum difficulty is 1/1,024 of the initial one there, and 1/32 on a test network.
+//!
+//! A pause is forgiven by subtracting time from the input (POW-15), because a window of recent blocks would
+//! bring back the attacks on its boundaries. Forgiven time only raises the difficulty, so false timestamps
+//! gain nothing. The rule needs `monotonic_time`, or a miner could have the same hours forgiven repeatedly.
 
 use alloy_primitives::{U256, aliases::U512};
 use synod_types::mutant;

@@ -5,6 +5,9 @@
 //! A payment completes when it is certified at that member. The members use the limits and timeouts of real
 //! nodes. In protocols where every member proposes, other members pick up a payment after the same delay as
 //! real nodes.
+//!
+//! The simulated members use the same timeouts as real nodes, and also propose another member's payments if
+//! those stay pending for too long.
 
 use std::collections::VecDeque;
 

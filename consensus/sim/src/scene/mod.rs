@@ -16,6 +16,11 @@
 //! - `run`: builds the same kind of record from a simulation run.
 //!
 //! `docs/scripts.md` describes the script language, and `docs/puzzles.md` the puzzle files.
+//!
+//! Scenes have their own network, because the simulator derives every delay from a seed and cannot follow a
+//! script. Diagrams are drawn from the recorded events, so they show what the code did. The playground
+//! replays each game on a local server: WebAssembly would need clang and a second build, and replaying makes
+//! undo and shared links exact.
 
 mod budget;
 mod committee;

@@ -3,6 +3,9 @@
 //! A puzzle's file has up to three sections: the puzzle itself, then a `solution` line and the author's moves, then
 //! a `companion` line and a scene in which the protocol stops the same attack. A student's solution is a separate
 //! text that can contain only moves, so it cannot change the setup, the goals or the budget.
+//!
+//! A puzzle weakens the environment and never the code. It adds a traitor, delays a message, wipes a disk or
+//! shrinks the quorums, so the shipped binary needs no mutant.
 
 use super::interpreter::{Interpreter, replay};
 use super::position::GamePosition;

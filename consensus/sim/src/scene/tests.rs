@@ -1,5 +1,10 @@
 //! Tests that each scene meets its own expectations, and fails when a mutant (deliberate bug) of its protocol
 //! is enabled.
+//!
+//! The tests of this module's parent also check that every puzzle's solution wins, that each companion scene
+//! stops its attack, that every offered move can be played, and that seeded random games within a protocol's
+//! assumptions never disagree. `.ci/long` plays 384 more games, and solves a Paxos, a PBFT and a mining
+//! puzzle in Chromium by clicks alone (`cli/tests/it/play.rs`).
 
 use synod_consensus_core::Random;
 use synod_types::mutant;

@@ -3,6 +3,8 @@
 //! Code of up to [`VALUE_LIMIT`] bytes is a single value. Longer code, which the chain rule `code_bytes` allows, is split
 //! into parts whose keys end with the part's number. The last part is always shorter than the limit, even if that leaves
 //! it empty, so a lost part cannot be mistaken for the end of the code.
+//!
+//! Code is never removed, because it is small, and may be needed again when blocks are rolled back.
 
 use synod_types::{B256, Bytes};
 

@@ -1,5 +1,9 @@
 //! Compares the stored tree and a partly loaded trie with a complete in-memory trie, using adversarially
 //! chosen keys.
+//!
+//! `sto_7_cleaning` runs at a range of cache sizes. In random order, it writes new versions, keeps old ones
+//! open for reading, abandons updates midway, and restarts the store. Every read must match a plain map, and
+//! the store's size must stay bounded. `SYNOD_STORE_SEEDS` sets the number of seeds.
 
 #![allow(clippy::unwrap_used)]
 

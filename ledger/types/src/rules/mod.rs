@@ -9,6 +9,8 @@
 //! appended to that name: `pbft; closed=true; fork=osaka`. Every release since 728a9f0 stops before a block
 //! in which a quorum chose an ordering that it cannot parse, so it also stops before an unknown rule. With
 //! any other encoding, an older release would see a failed transaction and continue under the old rules.
+//!
+//! The text has a maximum length, which limits one change of the account allowlist to about 100 accounts.
 
 mod amendment;
 mod consortium;

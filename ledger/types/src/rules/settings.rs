@@ -2,6 +2,9 @@
 //!
 //! These ranges decide whether a committee change is valid, so they are part of consensus. They are narrower
 //! than the ranges for a genesis, and guarantee that the largest committee change still fits into a block.
+//!
+//! Ethereum's Osaka fork caps each transaction at 2^24 gas. Here the cap is a rule that is off by default,
+//! because it would reject large transactions that are valid under Cancun.
 
 use std::fmt;
 use std::ops::RangeInclusive;

@@ -3,6 +3,10 @@
 //! The equation is that of ZIP-215, `[8]([s]B − [k]A − R) = 0`. With precomputed multiples of B and A, each
 //! product is a sum of 43 points and needs no doubling. All inputs are public, so the code need not be
 //! constant-time. `curve25519-dalek` provides the curve arithmetic.
+//!
+//! Votes arrive one at a time and always use the same few keys, so a table of 220 kB for each member pays
+//! off. Other single signatures are verified with `ed25519-zebra`. Tests check that it agrees with this
+//! verifier and with the batch verifier on crafted signatures.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{LazyLock, OnceLock};

@@ -1,4 +1,8 @@
 //! Parses the URL of a node, including short forms such as a bare port number.
+//!
+//! The `url` crate follows the rules for browsers, which turn typing mistakes into other hosts: `http://8545`
+//! becomes 0.0.33.97, and `010.0.0.1` becomes 8.0.0.1. Rejecting such forms needs the original text, and
+//! makes up most of this parser.
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream, ToSocketAddrs};

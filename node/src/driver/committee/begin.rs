@@ -4,6 +4,9 @@
 //! before the next epoch starts. It tells a restarting node that the next epoch has begun, and lets lagging
 //! nodes catch up. A node that restarts without the certificate is still at the end of the old epoch, so it
 //! resends its attestation and waits.
+//!
+//! A new epoch starts a new instance of the protocol on the existing consensus thread, so RPC connections and
+//! subscriptions are not interrupted.
 
 use std::path::PathBuf;
 use std::sync::Arc;

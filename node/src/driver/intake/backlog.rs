@@ -10,6 +10,10 @@
 //!
 //! If blocks include nothing for [`STALL`], the cause is not load: members are missing, or the leader is
 //! censoring. Only the mempool's own limits apply then.
+//!
+//! Only this node's clients are delayed. Transactions from peers are limited by the gossip rate and the
+//! mempool's capacity instead. Transactions with a high gas limit wait in a queue of their own, so that they
+//! do not delay ordinary payments.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};

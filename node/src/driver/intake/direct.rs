@@ -8,6 +8,10 @@
 //! proposed in the meantime, or if the proposer changes or falls silent. It stays in this node's `pool.log`
 //! until a block includes it. If most of a batch times out, the links or the leader are slow, and all
 //! transactions are gossiped for a while.
+//!
+//! Non-voting nodes always gossip, as do all nodes under proof of work, Fast Paxos and EPaxos. Gossiping
+//! every transaction and proposing only the ids would save less work, and members would need a way to fetch
+//! the transactions that they lack.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};

@@ -5,6 +5,11 @@
 //! those blocks as pruned. The logs are then trimmed in whole segments. They keep the 256 headers that
 //! contracts in the first retained block could read, and all blocks since the *base snapshot*, which is the
 //! newest snapshot at or below the floor. The whole index can be rebuilt from that snapshot.
+//!
+//! Above the floor, the newest two snapshots and up to eight older ones are kept. The last two or three
+//! segments of 16 MiB always stay, as do the last block and certificate of each epoch, with which new nodes
+//! verify the committee's changes. A syncing peer requests pruned blocks from other nodes. Keeping fewer than
+//! 1,000 blocks causes a warning at startup and in `synod node --check`.
 
 use synod_ledger::Floor;
 use synod_types::Height;

@@ -6,6 +6,10 @@
 //!
 //! The removed tail is kept as `blocks.aside` until a later startup finds that the log has regained its old
 //! height. Until then, or after a jump to a snapshot, the tail may hold blocks that no other node has.
+//!
+//! An unfinished segment has no table against which a repair could be verified, so it is cut instead. The log
+//! is also cut at an old segment if that segment and the manifest are both damaged. An existing
+//! `blocks.aside` is then renamed to `blocks.aside.1`, and so on.
 
 use synod_files::write::sync_folder;
 use synod_ledger::disk::RealFolders;

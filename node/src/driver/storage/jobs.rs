@@ -1,5 +1,8 @@
 //! Tracks failing background jobs. A failed job is retried with a growing delay, and is reported in the
 //! node's status and in `/metrics`.
+//!
+//! A failed compaction or repair is reported at once, and any other job after it has been failing for a
+//! minute.
 
 use std::collections::BTreeMap;
 use std::error::Error;

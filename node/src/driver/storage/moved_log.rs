@@ -1,5 +1,7 @@
 //! Moves the block log to `history/` when a node must jump to a snapshot because no peer has the blocks in
 //! between.
+//!
+//! The node never checks whether the moved blocks are ancestors of the snapshot's block.
 
 use std::fs;
 use std::path::Path;

@@ -6,6 +6,9 @@
 //!
 //! Failed attempts are not rate-limited. Tokens cannot be guessed, and behind a proxy such a limit would let
 //! one attacker lock out all callers.
+//!
+//! A token has 192 random bits. Behind a proxy on the same machine, every connection comes from loopback, so
+//! with tokens, loopback callers need one too and lose their higher limits.
 
 mod file;
 

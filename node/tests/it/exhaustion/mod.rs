@@ -2,6 +2,9 @@
 //! measures the node's allocations. `SYNOD_FULLNESS` sets the blocks' size as a percentage of the maximum: 10
 //! by default, and 100 in the long tier. `SYNOD_REQUEST_STRIDE` samples the requests: by default, the test sends
 //! the first request of each method and every eighth after it, and the long tier sends all.
+//!
+//! The allocations must stay within the documented limit, and an input that is ten times as large may use at
+//! most fifteen times as much memory.
 
 mod allocator;
 mod chain;

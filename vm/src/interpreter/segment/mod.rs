@@ -7,6 +7,10 @@
 //! Translation never affects results. If the stack check fails, the interpreter runs the instructions instead
 //! and finds the exact halt. Each operation first charges the gas of the preceding instructions, so it sees
 //! the same remaining gas as when interpreted.
+//!
+//! Code is translated after it has run 32 times, and is kept in a cache of about 4 MiB for each fork.
+//! Translation halves the time of compute-heavy code, without machine code or `unsafe`. Traces of
+//! instructions and RPC calls always interpret the original code.
 
 mod translate;
 

@@ -127,7 +127,7 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 2
-          # The worst block under the default rules needs 3.1 GiB; see "Memory" in docs/chain-rules.md. All members execute
+          # The worst block under the default rules needs 3.1 GiB; see "Memory" in docs/sizing.md. All members execute
           # that block at the same time, so the memory is reserved.
           resources:
             requests:

@@ -14,6 +14,9 @@
 //! - [`step`]: load at a fixed rate for a fixed time, and its results.
 //! - [`busy`]: the CPU time of the nodes' threads during a step.
 //! - [`window`]: load with a fixed number of transfers in flight.
+//!
+//! Soak tests have a separate load generator. A soak must survive killed nodes and record every
+//! acknowledgement, while a benchmark must keep its rate with little processor time.
 
 pub(super) mod busy;
 pub(super) mod connection;

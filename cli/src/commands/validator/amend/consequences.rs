@@ -3,6 +3,9 @@
 //! An amendment is rejected if the ledger would reject it, if a member's release does not support it, or if
 //! nobody could pay for another change afterwards. Warnings list the nodes and accounts that would lose
 //! access.
+//!
+//! Other warnings name a former member's node that stays on the allowlist, and a change after which no
+//! account could pay the fee for another change.
 
 use synod_api::codes;
 use synod_api::types::{FollowerView, MemberAnswer, ReadinessView, ReadyMemberView, RulesView};

@@ -8,6 +8,9 @@
 //! - [`friend`] runs one node, and [`blocks`] mines its blocks.
 //! - [`links`] carries messages.
 //! - [`observer`] checks the invariants.
+//!
+//! A run has three to five nodes for about two months, on links down to 128 kbit/s. Half of the networks
+//! forgive pauses. `SYNOD_FRIENDS_SEEDS` sets the number of runs, and a failure prints its replay command.
 
 mod blocks;
 mod friend;

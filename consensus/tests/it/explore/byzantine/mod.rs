@@ -49,6 +49,28 @@
 //! - Byzantine VIEW-CHANGEs with several entries, such as a BPCon promise with both a proof and an echo.
 //! - Honest votes that the Byzantine member relays, because the network can deliver them anyway.
 //! - A proposal whose payload differs from its digest, and a single signature reused for another statement.
+//!
+//! Liveness and timers are left to the simulator.
+//!
+//! # Invariants and bounds
+//!
+//! Honest members never decide different values. No evidence accuses an honest member, and each of its
+//! messages passes validation. A member votes only when it has the payload and has synced its journal.
+//!
+//! Each row is searched with the Byzantine member as the primary of each view, and as a member that leads no
+//! view. Members that continue after deciding also certify the block and vote in later views.
+//!
+//! | view changes | restarts of an honest member | members continue after deciding |
+//! |---|---|---|
+//! | 0 | 1 | yes |
+//! | 1 | 0 | yes |
+//! | 1 | 1 | no |
+//! | 2 | 0 | no |
+//!
+//! By default, the tests search one view change, to a Byzantine primary, in under a minute of processor time
+//! on a 2 GHz Xeon. With `--include-ignored --nocapture`, they search all bounds for over 40 minutes, and
+//! print the numbers of states. The search must detect 20 mutants under PBFT and 18 under BPCon, and must
+//! find a fork when two members are Byzantine.
 
 mod adversary;
 mod honest;

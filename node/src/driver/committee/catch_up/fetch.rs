@@ -12,6 +12,9 @@
 //! An empty node that is far behind first downloads a snapshot ([`super::snapshot_sync`]) and restarts from
 //! it. A node that already has blocks does so only if no peer has the missing blocks, and moves its own
 //! blocks to `history/`.
+//!
+//! A snapshot is the last resort because it leaves a gap in the history. If every member used one after an
+//! outage, eventually none might have all blocks. With `sync.full_history`, a node never uses one.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

@@ -10,6 +10,10 @@
 //!
 //! A peer is not penalised for reporting that it has no snapshot or has replaced it. Offers that would skip
 //! too few blocks are ignored, so no peer can roll the node back.
+//!
+//! A download only writes files. The node then restarts its components within the process, and startup
+//! continues from the complete snapshot. Installation thus has one code path, which also handles crashes, and
+//! no state in memory has to be undone.
 
 use std::collections::BTreeSet;
 

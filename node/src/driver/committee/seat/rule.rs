@@ -22,6 +22,30 @@
 //! Protocol votes never count, because the journal trims them and some are sent before a sync.
 //!
 //! Keys are identified by their addresses, which can be read from an encrypted key file without its password.
+//!
+//! # Limits
+//!
+//! The operator must always delete `votes/` after a restore, because the node cannot always detect one. If
+//! peers respond slowly at startup, the node may vote before their evidence arrives. In these cases, it never
+//! detects the restore:
+//!
+//! - The member voted after the backup, but none of those signatures became part of a certificate.
+//! - The node syncs from peers whose certificates lack its signature, and is restarted before it meets a peer
+//!   that has one. The forgotten signatures are then on stored blocks.
+//! - The node signs its forgotten blocks again before a peer shows it the original signatures, which are
+//!   identical.
+//! - The node is the leader, proposes new blocks at the forgotten heights before any peer connects, and is
+//!   then restarted. Its journal then has entries for those heights.
+//! - Only the journal was restored, the node still has its newer blocks, and no epoch has ended since the
+//!   backup.
+//! - The node has also lost blocks after the backup, or up to a minute before it by the blocks' timestamps. A
+//!   backup of a running node can contain such a partly written log. A signature from a later epoch is still
+//!   detected.
+//! - A virtual machine resumes from a snapshot of its memory, and signs the same blocks again. The node waits
+//!   for its peers' evidence only at startup.
+//!
+//! Counting protocol votes would not close these gaps safely: one Byzantine member could replay forgotten
+//! votes to their authors, and so stop every other member from voting.
 
 use std::collections::BTreeMap;
 

@@ -8,6 +8,9 @@
 //! The journal is trimmed in the same way, by rewriting the owner and the live records. If these need several
 //! frames, a crash may leave only the first few. The copies therefore supersede the earlier records only once
 //! a final marker is written.
+//!
+//! To keep startup short, the journal is trimmed after each 64 MiB or 65,536 records. A restart does not
+//! reset these counts.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};

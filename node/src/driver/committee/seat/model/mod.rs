@@ -11,7 +11,7 @@
 //! - No replay or crash stops a member with an intact journal from voting.
 //! - Following the advice of `synod doctor` restores the vote.
 //!
-//! The exceptions in `docs/recovery.md` are not modelled: every vote is attested, `votes/` is never restored
+//! The limits listed in `rule.rs` are not modelled: every vote is attested, `votes/` is never restored
 //! on its own, and a restored node keeps running until its peers have responded.
 #![allow(clippy::unwrap_used)]
 
