@@ -1,4 +1,5 @@
-//! Checks the manual: its links work, its tables match the code, and its commands and flags exist.
+//! Checks the manual: its links work, its tables match the code, its commands and flags exist, and the pages
+//! and headings that other files name exist.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -24,13 +25,40 @@ fn read(path: &str) -> String {
     std::fs::read_to_string(root().join(path)).unwrap()
 }
 
-/// The pages at the top level, and those of `docs/`.
+/// The files below a directory, without hidden directories and those that builds create.
+fn files_below(directory: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for entry in std::fs::read_dir(directory).unwrap() {
+        let entry = entry.unwrap();
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let is_generated = name.starts_with('.') || name == "target" || name == "node_modules";
+        if !entry.file_type().unwrap().is_dir() {
+            files.push(entry.path());
+        } else if !is_generated {
+            files.extend(files_below(&entry.path()));
+        }
+    }
+    files
+}
+
+fn is_markdown(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "md")
+}
+
+/// The pages at the top level, and those in any directory of `docs/`.
 fn pages() -> Vec<PathBuf> {
-    let folders = ["docs", "docs/protocols"].map(|folder| std::fs::read_dir(root().join(folder)).unwrap());
-    let docs = folders.into_iter().flatten().map(|entry| entry.unwrap().path());
-    let markdown = docs.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
+    let mut pages = files_below(&root().join("docs"));
+    pages.retain(|path| is_markdown(path));
     let top = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"];
-    markdown.chain(top.map(|name| root().join(name))).collect()
+    pages.extend(top.map(|name| root().join(name)));
+    pages
+}
+
+/// The headings of a page, without their `#` signs.
+fn headings(page: &Path) -> Vec<String> {
+    let text = std::fs::read_to_string(page).unwrap();
+    let lines = text.lines().filter(|line| line.starts_with('#'));
+    lines.map(|line| line.trim_start_matches('#').trim().to_owned()).collect()
 }
 
 /// A heading as GitHub names it in links.
@@ -53,10 +81,8 @@ fn links_between_pages_lead_somewhere() {
             let target = if file.is_empty() { page.clone() } else { page.parent().unwrap().join(file) };
             assert!(target.exists(), "{}: {link} leads nowhere", page.display());
             if !heading.is_empty() {
-                let there = std::fs::read_to_string(&target).unwrap();
-                let mut headings = there.lines().filter(|line| line.starts_with('#'));
                 assert!(
-                    headings.any(|line| anchor(line.trim_start_matches('#')) == heading),
+                    headings(&target).iter().any(|title| anchor(title) == heading),
                     "{}: {link} names no heading",
                     page.display()
                 );
@@ -66,6 +92,123 @@ fn links_between_pages_lead_somewhere() {
     assert!(links > 20);
 }
 
+#[test]
+fn the_table_of_contents_lists_every_page() {
+    let contents = read("docs/SUMMARY.md");
+    for page in pages() {
+        let Ok(name) = page.strip_prefix(root().join("docs")) else { continue };
+        let link = format!("]({})", name.display());
+        assert!(name == Path::new("SUMMARY.md") || contents.contains(&link), "docs/SUMMARY.md lacks {link}");
+    }
+}
+
+/// A place in the manual that a hint, a comment or a script names.
+#[derive(Debug, PartialEq)]
+struct Reference {
+    path: String,
+    heading: Option<String>,
+}
+
+impl Reference {
+    fn new(path: &str, heading: Option<&str>) -> Self {
+        Self { path: path.to_owned(), heading: heading.map(str::to_owned) }
+    }
+
+    fn exists(&self) -> bool {
+        let page = root().join(&self.path);
+        match &self.heading {
+            Some(heading) => page.is_file() && headings(&page).contains(heading),
+            None => page.exists(),
+        }
+    }
+}
+
+/// Finds each path that starts with `docs/`, and the heading in `"Heading" in docs/page.md`. A reference may
+/// continue over the lines of a comment or of a string.
+fn references(source: &str) -> Vec<Reference> {
+    let lines = source.lines().map(|line| line.trim_start().trim_start_matches(['/', '!', '#']));
+    let text = lines.collect::<Vec<_>>().join(" ").replace(['\\', '`'], "");
+    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let is_in_path = |character: char| character.is_ascii_alphanumeric() || "/._-".contains(character);
+
+    let mut found = Vec::new();
+    for (start, _) in text.match_indices("docs/") {
+        let (before, rest) = text.split_at(start);
+        // Such a path belongs to a URL, or to another directory whose name ends in "docs".
+        let path_before = before.rsplit(|character| !is_in_path(character)).next().unwrap();
+        if path_before.contains(char::is_alphanumeric) {
+            continue;
+        }
+        let path = rest.split(|character| !is_in_path(character)).next().unwrap();
+        found.push(Reference::new(path.trim_end_matches('.'), quoted_heading(before)));
+    }
+    found
+}
+
+/// The heading of a text that ends in `"Heading" in `, with single or double quotes.
+fn quoted_heading(text: &str) -> Option<&str> {
+    let quoted = text.strip_suffix(" in ")?;
+    let quote = quoted.chars().last().filter(|character| matches!(character, '"' | '\''))?;
+    let (_, heading) = quoted.strip_suffix(quote)?.rsplit_once(quote)?;
+    Some(heading)
+}
+
+#[test]
+fn references_are_found_across_the_lines_of_comments_and_strings() {
+    let source = r#"
+        //! The procedure "Two
+        //! words" in `docs/a.md`.
+        hint("follow \"One\" in \
+              docs/b-c.md");
+        # See 'Three' in docs/d/e.md, ../docs/f.yml and https://example.org/docs/g.md.
+    "#;
+    let expected = [
+        Reference::new("docs/a.md", Some("Two words")),
+        Reference::new("docs/b-c.md", Some("One")),
+        Reference::new("docs/d/e.md", Some("Three")),
+        Reference::new("docs/f.yml", None),
+    ];
+    assert_eq!(references(source), expected);
+}
+
+#[test]
+fn hints_comments_and_deployment_files_name_pages_and_headings_that_exist() {
+    let directories = [".ci", ".github", "cli", "consensus", "docs", "ledger", "node", "testnet", "vm"];
+    let mut files = vec![root().join("Cargo.toml")];
+    for directory in directories {
+        files.extend(files_below(&root().join(directory)));
+    }
+    // Pages use links instead, and this file has made-up examples.
+    files.retain(|file| !is_markdown(file) && !file.ends_with("it/docs.rs"));
+
+    let mut heading_count = 0;
+    let mut broken = Vec::new();
+    for file in files {
+        let Ok(source) = std::fs::read_to_string(&file) else { continue };
+        for reference in references(&source) {
+            heading_count += usize::from(reference.heading.is_some());
+            if !reference.exists() {
+                broken.push(format!("{}: {reference:?}", file.display()));
+            }
+        }
+    }
+    assert!(broken.is_empty(), "the manual lacks these places:\n{}", broken.join("\n"));
+    assert!(heading_count > 5);
+}
+
+/// Released binaries keep printing these names, whatever the current hints say.
+#[test]
+fn headings_that_released_binaries_print_still_exist() {
+    let printed = [
+        Reference::new("docs/recovery.md", Some("After a fork")),
+        Reference::new("docs/recovery.md", Some("Members compute different hashes")),
+        Reference::new("docs/chain-rules.md", Some("Worst-case block time and memory")),
+    ];
+    for reference in printed {
+        assert!(reference.exists(), "{reference:?}");
+    }
+}
+
 type Table = fn() -> String;
 
 /// The tables between `<!-- generated: NAME -->` and `<!-- end -->`: their page, their name, and their content.
@@ -73,7 +216,7 @@ const GENERATED: [(&str, &str, Table); 8] = [
     ("docs/errors.md", "codes", failure_codes),
     ("docs/configuration.md", "settings", settings),
     ("docs/rpc.md", "methods", methods),
-    ("docs/ethereum.md", "ethereum", ethereum_methods),
+    ("docs/rpc.md", "ethereum", ethereum_methods),
     ("docs/rpc.md", "errors", errors),
     ("docs/rpc.md", "limits", limits),
     ("docs/models.md", "models", models),
@@ -345,7 +488,7 @@ fn commands(page: &str) -> Vec<String> {
     let blocks = page.split("```sh").skip(1).map(|rest| rest.split("```").next().unwrap());
     let lines = blocks.flat_map(|block| {
         let joined = block.replace("\\\n", " ");
-        joined.lines().skip(1).map(str::to_owned).collect::<Vec<_>>()
+        joined.lines().skip(1).map(|line| line.trim_start().to_owned()).collect::<Vec<_>>()
     });
     lines.filter(|line| line.starts_with("synod ")).collect()
 }
