@@ -136,7 +136,7 @@ fn references(source: &str) -> Vec<Reference> {
         let (before, rest) = text.split_at(start);
         // Such a path belongs to a URL, or to another directory whose name ends in "docs".
         let path_before = before.rsplit(|character| !is_in_path(character)).next().unwrap();
-        if path_before.contains(char::is_alphanumeric) {
+        if path_before.starts_with("//") || path_before.ends_with(char::is_alphanumeric) {
             continue;
         }
         let path = rest.split(|character| !is_in_path(character)).next().unwrap();
