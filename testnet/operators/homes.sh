@@ -1,6 +1,8 @@
 #!/bin/sh
 # Tests port mapping with real routers: miniupnpd and nftables in network namespaces that have no route out. Takes about three
 # minutes. Needs root and Python 3. SYNOD names the binary; without it, the script builds one.
+#
+# Three homes run behind their own NATs. If miniupnpd or nftables is missing, the script unpacks Debian's packages.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 unshare --net true || { echo "this needs the right to create network namespaces: run it as root" >&2; exit 2; }

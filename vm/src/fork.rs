@@ -2,6 +2,9 @@
 //! [`Fork::named`] returns the fork's rules.
 //!
 //! The set of precompiles is part of the fork, so a network's choice of fork also fixes that set (EVM-14).
+//!
+//! One interpreter runs all forks. The ledger decides which fork is in force, so the VM never reads a
+//! network's genesis.
 
 use crate::gas;
 use crate::opcode::{self, Opcode};
