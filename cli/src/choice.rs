@@ -17,7 +17,12 @@ pub(crate) fn one_of<T: Copy, N: Into<PossibleValue>>(
     values: impl IntoIterator<Item = T>,
     name: impl Fn(T) -> N,
 ) -> Choice<T> {
-    Choice(values.into_iter().map(|value| (name(value).into(), value)).collect())
+    Choice(values.into_iter().map(|value| (with_alias(name(value).into()), value)).collect())
+}
+
+/// The manual calls the protocol `paxos` by its full name, so every list of protocols accepts that name too.
+fn with_alias(name: PossibleValue) -> PossibleValue {
+    if name.get_name() == Ordering::Paxos.name() { name.alias("multi-paxos") } else { name }
 }
 
 /// Returns a parser for a command-line value that must be one of the strings in `words`.
@@ -44,7 +49,8 @@ impl<T: Clone + Send + Sync + 'static> TypedValueParser for Choice<T> {
     type Value = T;
 
     fn parse_ref(&self, command: &Command, argument: Option<&Arg>, typed: &OsStr) -> Result<T, clap::Error> {
-        let found = self.0.iter().find(|(name, _)| typed.eq_ignore_ascii_case(name.get_name()));
+        let word = typed.to_string_lossy();
+        let found = self.0.iter().find(|(name, _)| name.matches(&word, true));
         found.map(|(_, value)| value.clone()).ok_or_else(|| {
             // Clap's own error lists the names, and suggests the nearest.
             let names = PossibleValuesParser::new(self.0.iter().map(|(name, _)| name.clone()));
@@ -72,9 +78,12 @@ mod tests {
     #[test]
     fn a_name_in_any_letter_case_is_its_own_value_and_a_slip_is_refused() {
         let read = |word| command_with(committees(), false).try_get_matches_from(["synod", word]);
-        for (word, meant) in
-            [("ZAB", Ordering::Zab), ("Fast-Paxos", Ordering::FastPaxos), ("EPaxos", Ordering::EPaxos)]
-        {
+        for (word, meant) in [
+            ("ZAB", Ordering::Zab),
+            ("Fast-Paxos", Ordering::FastPaxos),
+            ("EPaxos", Ordering::EPaxos),
+            ("Multi-Paxos", Ordering::Paxos),
+        ] {
             assert_eq!(read(word).unwrap().get_one::<Ordering>("word"), Some(&meant));
         }
         assert!(read("pow").is_err());

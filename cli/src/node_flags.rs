@@ -15,11 +15,12 @@ use synod_wallet::text::shell_word;
 /// The commands and command groups that query a node.
 const QUERYING: [&str; 5] = ["wallet", "chain", "contract", "doctor", "mine"];
 /// The commands of those groups that need no node, or take their nodes as arguments.
-const LOCAL: [&str; 18] = [
+const LOCAL: [&str; 19] = [
     "contract import",
     "wallet contact",
     "wallet export",
     "wallet import",
+    "wallet label",
     "wallet list",
     "wallet new",
     "wallet password",
@@ -35,6 +36,9 @@ const LOCAL: [&str; 18] = [
     "validator key",
     "validator state",
 ];
+/// The other commands that query the node of `--rpc`. Hints suggest them for the user's own node or test network.
+const ALSO_QUERYING: [&str; 6] =
+    ["invite", "bench transfers", "testnet faucet", "testnet mine", "testnet reorg", "testnet time"];
 
 /// The parts of a command line that its hints depend on.
 struct CommandLine {
@@ -47,6 +51,14 @@ struct CommandLine {
 
 /// This process's command line.
 static COMMAND_LINE: OnceLock<CommandLine> = OnceLock::new();
+
+/// Returns true if `--rpc` selects the node of the command at `path`, such as `wallet send`.
+pub(crate) fn queries_node(path: &str) -> bool {
+    let words: Vec<&str> = path.split(' ').take(2).collect();
+    let name = words.join(" ");
+    let is_in_querying_group = QUERYING.contains(&words[0]) || words[0] == "validator";
+    (is_in_querying_group && !LOCAL.contains(&name.as_str())) || ALSO_QUERYING.contains(&name.as_str())
+}
 
 /// Saves the flags that select a node.
 pub(crate) fn remember(matches: &ArgMatches) {

@@ -1,10 +1,12 @@
 //! The CLI's output. A command writes its result to stdout, and everything else to stderr.
 //!
 //! With `--json`, stdout carries a single object, or one object per line for streams, and stderr carries only
-//! an error object. Colours and spinners appear only on a terminal, and `NO_COLOR` turns colours off.
+//! an error object. Colours and spinners appear only on a terminal, and `NO_COLOR` turns colours off. Only on a
+//! terminal, a hash or a command that the margin would cut moves to the next line.
 
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
+use std::os::fd::AsFd;
 
 use serde::Serialize;
 use synod_api::codes;
@@ -15,6 +17,7 @@ pub(crate) use synod_wallet::text::{briefly, count, in_quotes, shell_word, shown
 use crate::failure::{Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::progress::Progress;
+use crate::wrap;
 
 /// The output settings of one CLI invocation: JSON or text, coloured or plain.
 #[derive(Debug, Clone, Copy)]
@@ -29,13 +32,11 @@ impl Output {
     /// Creates the output. Colours and spinners depend on whether stderr is a terminal, and on `NO_COLOR` and
     /// `TERM`.
     pub(crate) fn new(json: bool) -> Self {
-        let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-        let dumb = std::env::var_os("TERM").is_some_and(|value| value == "dumb");
         let terminal = io::stderr().is_terminal();
         Self {
             json,
-            color: terminal && !no_color && !dumb,
-            live: terminal && !json && !dumb,
+            color: terminal && allows_color(),
+            live: terminal && !json && !is_dumb_terminal(),
             is_muted: false,
         }
     }
@@ -76,7 +77,7 @@ impl Output {
     }
 
     fn render<T: Serialize + Display>(&self, result: &T) -> String {
-        if self.json { json_line(result) } else { shown_lines(&result.to_string()).into_owned() }
+        if self.json { json_line(result) } else { fitted(&shown_lines(&result.to_string()), io::stdout()) }
     }
 
     /// Prints one object of a JSON stream on its own line.
@@ -92,7 +93,7 @@ impl Output {
     /// Prints a note to stderr, unless `--json` was given.
     pub(crate) fn note(&self, note: impl Display) {
         if !self.json {
-            say(&shown_lines(&note.to_string()));
+            say(&fitted(&shown_lines(&note.to_string()), io::stderr()));
         }
     }
 
@@ -119,7 +120,9 @@ impl Output {
 
     /// Prints a line to stderr that begins with a coloured label, such as `error:`.
     fn marked(&self, mark: &str, style: &str, text: &str) {
-        say(&format!("{} {}", self.paint(mark, style), shown_lines(text)));
+        // The colour codes take no columns, so they are added last.
+        let line = fitted(&format!("{mark} {}", shown_lines(text)), io::stderr());
+        say(&line.replacen(mark, &self.paint(mark, style), 1));
     }
 
     /// Starts a spinner on stderr. The spinner is hidden if stderr is not a terminal.
@@ -160,6 +163,23 @@ pub(crate) use row;
 pub(crate) fn quoted(name: &str) -> String {
     let is_one_word = name.chars().all(|letter| letter.is_alphanumeric() || "-_.".contains(letter));
     if is_one_word { name.to_owned() } else { in_quotes(name) }
+}
+
+/// Returns true unless the environment turns colours off.
+pub(crate) fn allows_color() -> bool {
+    std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()) && !is_dumb_terminal()
+}
+
+fn is_dumb_terminal() -> bool {
+    std::env::var_os("TERM").is_some_and(|value| value == "dumb")
+}
+
+/// Keeps the hashes and commands in `text` whole, if `stream` is a terminal.
+fn fitted(text: &str, stream: impl AsFd) -> String {
+    match wrap::terminal_columns(stream) {
+        Some(columns) => wrap::keep_whole(text, columns),
+        None => text.to_owned(),
+    }
 }
 
 fn json_line(object: &impl Serialize) -> String {

@@ -20,11 +20,11 @@ pub(crate) const RULES: &str = "\
   fee_period_ms=2000                 the interval between base fee adjustments
   block_gas=100000000                the block gas limit
   block_bytes=4MiB                   the maximum size of a block
-  block_transactions=10000           the maximum number of transactions in a block
+  block_transactions=10000           the transaction limit of a block
   transaction_gas=16777216|none      the maximum gas limit of a transaction
-  fork=osaka                         the EVM fork (can only be upgraded)
+  fork=cancun|osaka                  the EVM fork (can only be upgraded)
   ethereum_transactions=true|false   whether Ethereum transactions are accepted
-  code_bytes=64KiB                   the maximum contract size, 24KiB to 64KiB (can only be raised)";
+  code_bytes=64KiB                   the contract size limit (can only rise)";
 
 /// Parses a chain rule given as `KEY=VALUE`. The value is validated independently of the other rules.
 pub(crate) fn parse_setting(text: &str) -> Result<Setting, String> {

@@ -4,13 +4,14 @@ use std::ffi::OsString;
 use std::io::IsTerminal;
 use std::process::ExitCode;
 
-use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::error::ErrorKind;
 use clap::{ArgMatches, Command, Parser};
 use synod_api::codes;
 use synod_api::token::redacted;
 
 use crate::amount;
 use crate::failure::{Exit, Failure};
+use crate::help::{self, tips};
 use crate::output::Output;
 use crate::wallet::terminal::DiscardInputGuard;
 
@@ -19,7 +20,7 @@ use crate::wallet::terminal::DiscardInputGuard;
 /// # Errors
 /// Returns the exit code if the process should exit without running a command.
 pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
-    let command = crate::help::arrange(T::command());
+    let command = T::command();
     let parsed = read(&command, std::env::args_os().collect()).and_then(|matches| {
         let output = Output::new(matches.get_flag("json"));
         amount::doubts(&command, &matches).iter().for_each(|doubt| output.warning(doubt));
@@ -35,13 +36,21 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
         // pasted recovery phrase.
         let _left = (has("import") && std::io::stdin().is_terminal()).then_some(DiscardInputGuard);
         match error.kind() {
-            ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
+            ErrorKind::DisplayHelp => {
+                print_help(command);
+                ExitCode::SUCCESS
+            }
+            ErrorKind::DisplayVersion => {
                 // A closed pipe is not an error here.
                 let _ = error.print();
                 ExitCode::SUCCESS
             }
             _ if wants_json => {
                 Output::new(true).failure(&mistake(&error));
+                Exit::Usage.into()
+            }
+            ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+                print_help(command);
                 Exit::Usage.into()
             }
             _ if redacted(&error.to_string()) != error.to_string() || has_escape => {
@@ -57,6 +66,14 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
     })
 }
 
+/// Prints the help text that the command line requests, by parsing the line again with the layout applied.
+fn print_help(command: Command) {
+    let arranged = help::arrange(command, help::width());
+    if let Err(text) = read(&arranged, std::env::args_os().collect()) {
+        help::print(&text);
+    }
+}
+
 /// Parses a command line, accepting an amount's unit as a separate argument, as in `1 SYN`.
 fn read(command: &Command, line: Vec<OsString>) -> Result<ArgMatches, clap::Error> {
     let words: Option<Vec<String>> = line.iter().map(|word| word.to_str().map(str::to_owned)).collect();
@@ -69,8 +86,10 @@ fn read(command: &Command, line: Vec<OsString>) -> Result<ArgMatches, clap::Erro
         matches => return matches,
     };
     match error.kind() {
-        ErrorKind::UnknownArgument => attempt(amount::join_any_units(&words)),
-        ErrorKind::InvalidSubcommand => Err(with_places(error, command, &words)),
+        ErrorKind::UnknownArgument => {
+            attempt(amount::join_any_units(&words)).map_err(|error| tips::for_flag(error, command, &words))
+        }
+        ErrorKind::InvalidSubcommand => Err(tips::for_command(error, command, &words)),
         ErrorKind::MissingRequiredArgument => {
             without_function(command).try_get_matches_from(words).or(Err(error))
         }
@@ -87,55 +106,6 @@ fn without_function(command: &Command) -> Command {
     command
         .clone()
         .mut_subcommand("contract", |contract| contract.mut_subcommand("call", |call| call.mut_args(relax)))
-}
-
-/// Common wrong guesses at subcommand names, as (command group, guessed names, intended subcommand).
-const SYNONYMS: [(&str, &[&str], &str); 4] = [
-    ("wallet", &["restore", "recover"], "import"),
-    ("chain", &["restore"], "import"),
-    ("chain", &["backup", "snapshot"], "export"),
-    ("contract", &["forget", "delete"], "remove"),
-];
-/// Subcommand names that can destroy data. If the user types one under the wrong parent command, the error
-/// does not suggest the other commands of that name.
-const DESTRUCTIVE: [&str; 3] = ["restore", "reset", "remove"];
-
-/// Adds "did you mean" suggestions to an "unknown subcommand" error if the subcommand exists under another
-/// parent command, such as `synod wallet send` for `synod send`.
-fn with_places(mut error: clap::Error, command: &Command, words: &[String]) -> clap::Error {
-    let group = words.iter().skip(1).map(String::as_str).find(|word| command.find_subcommand(word).is_some());
-    let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return error };
-    let mut places = places(command, word);
-    // In another group, the same name may mean something else and destroy a chain or a key.
-    let meant = SYNONYMS.iter().find(|(of, words, _)| group == Some(of) && words.contains(&word.as_str()));
-    if let Some((group, _, meant)) = meant {
-        places = vec![format!("synod {group} {meant}")];
-    } else if group.is_some() && DESTRUCTIVE.contains(&word.as_str()) {
-        places.clear();
-    } else if group.is_none() && word == "start" {
-        // `testnet start` and `testnet stop` are for one node of an existing network.
-        places = vec!["synod testnet up".to_owned()];
-    } else if group.is_none() && word == "stop" {
-        places = vec!["synod testnet down".to_owned()];
-    } else if word == "restore" {
-        places.insert(0, "synod wallet import".to_owned());
-    }
-    let places: Vec<String> = places.iter().map(|place| format!("`{place}`")).collect();
-    if !places.is_empty() {
-        let tip = format!("did you mean {}?", places.join(" or "));
-        error.remove(ContextKind::SuggestedSubcommand);
-        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
-    }
-    error
-}
-
-fn places(command: &Command, word: &str) -> Vec<String> {
-    let parts = command.get_subcommands().filter(|part| !part.is_hide_set());
-    let below = parts.flat_map(|part| match part.get_name() == word {
-        true => vec![word.to_owned()],
-        false => places(part, word),
-    });
-    below.map(|rest| format!("{} {rest}", command.get_name())).collect()
 }
 
 fn mistake(error: &clap::Error) -> Failure {
@@ -199,6 +169,23 @@ mod tests {
     }
 
     #[test]
+    fn a_guessed_flag_gets_the_tip_that_fits_the_command() {
+        for (line, meant) in [
+            ("synod testnet up --block-time 2", "--heartbeat"),
+            ("synod testnet reset --block-time=2", "--spacing"),
+            ("synod init folder --block-time 2", "--spacing"),
+            ("synod node --block-time 2", "docs/sizing.md"),
+            ("synod testnet up --port 9000", "--rpc-port"),
+            ("synod node --port 9000", "--rpc-listen"),
+            ("synod chain status --port 9000", "--rpc 8546"),
+        ] {
+            let error = read(line).unwrap_err();
+            assert!(mistake(&error).next_step().is_some_and(|tip| tip.contains(meant)), "{line}: {error}");
+            assert!(!error.to_string().contains("--block-bytes"), "{error}");
+        }
+    }
+
+    #[test]
     fn a_command_in_the_wrong_place_is_shown_its_own() {
         for (line, meant) in [
             ("synod balance alice", "`synod wallet balance`"),
@@ -207,6 +194,8 @@ mod tests {
             ("synod stop", "`synod testnet down`"),
             ("synod wallet deploy", "`synod contract deploy`"),
             ("synod wallet restore bob", "`synod wallet import`"),
+            ("synod wallet create bob", "`synod wallet new`"),
+            ("synod validator list", "`synod chain validators`"),
         ] {
             let failure = mistake(&read(line).unwrap_err());
             assert_eq!(failure.next_step(), Some(format!("did you mean {meant}?").as_str()));

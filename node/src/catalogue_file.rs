@@ -55,7 +55,7 @@ pub(crate) fn read(path: &Path) -> Result<Catalogue, String> {
     let parse =
         |text: String| Catalogue::from_json(&text).map_err(|error| format!("{}: {error}", path.display()));
     text.and_then(parse).map_err(|problem| {
-        format!("rpc.catalogue is not loaded: {problem}; `synod contract import FOLDER --output FILE` writes a catalogue")
+        format!("rpc.catalogue is not loaded: {problem}; `synod contract import FOLDER --out FILE` writes a catalogue")
     })
 }
 

@@ -346,7 +346,7 @@ impl Checked {
 impl fmt::Display for Checked {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(formatter, "✓ {} is valid", self.config)?;
-        writeln!(formatter, "  chain {}  genesis {}", self.chain_id, self.genesis_hash)?;
+        writeln!(formatter, "  chain {}\n  genesis {}", self.chain_id, self.genesis_hash)?;
         let mining = if self.mining { "mines" } else { "does not mine" };
         let peers = count(self.peers as u64, "peer");
         write!(formatter, "  {} answers at {}, {mining} and dials {peers}", shown(&self.name), self.rpc)

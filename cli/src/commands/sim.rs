@@ -39,7 +39,7 @@ const REPORT_LIMIT: usize = 256 << 20;
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 #[command(
-    after_help = "Examples:\n  synod sim --protocol pow --seed 7 --trace\n  synod sim --protocol pbft --nodes 4 --byzantine 1 --seed 7 --trace\n  synod sim --protocol paxos --nodes 3 --seeds 0..1000\n  synod sim --protocol paxos --seed 7 --only none --trace\n  synod sim --protocol zab --nodes 5 --seed 7 --html run.html\n  synod sim --protocol pow --seeds 0..1000000 --for 30m --jobs 2 --report report.json"
+    after_help = "Examples:\n  synod sim --ordering pow --seed 7 --trace\n  synod sim --ordering pbft --nodes 4 --byzantine 1 --seed 7 --trace\n  synod sim --ordering paxos --nodes 3 --seeds 0..1000\n  synod sim --ordering paxos --seed 7 --only none --trace\n  synod sim --ordering zab --nodes 5 --seed 7 --html run.html\n  synod sim --ordering pow --seeds 0..1000000 --for 30m --jobs 2 --report report.json"
 )]
 pub(crate) struct Sim {
     #[command(subcommand)]
@@ -184,11 +184,11 @@ impl Sim {
                 )),
                 (Subject::Pow, _) => Err(Failure::usage(
                     codes::PROTOCOL,
-                    "this needs a committee: give --protocol pbft, paxos, zab, fast-paxos, bpcon or epaxos",
+                    "this needs a committee: give --ordering pbft, paxos, zab, fast-paxos, bpcon or epaxos",
                 )),
                 (_, true) => Err(Failure::usage(
                     codes::PROTOCOL,
-                    "twins are Byzantine, but this protocol tolerates only crashes: give --protocol \
+                    "twins are Byzantine, but this protocol tolerates only crashes: give --ordering \
                      pbft or bpcon",
                 )),
                 (protocol, false) => {

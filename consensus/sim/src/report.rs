@@ -167,7 +167,7 @@ impl Options {
     pub fn command(&self) -> String {
         let subject = self.subject.name();
         let mut command =
-            format!("synod sim --protocol {subject} --seed {} --blocks {}", self.seed, self.blocks);
+            format!("synod sim --ordering {subject} --seed {} --blocks {}", self.seed, self.blocks);
         let names = |faults: &[Fault]| faults.iter().map(|fault| fault.name()).collect::<Vec<_>>().join(",");
         if let Some(nodes) = self.nodes {
             command += &format!(" --nodes {nodes}");

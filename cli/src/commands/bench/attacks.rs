@@ -35,7 +35,7 @@ const FIRST_CHANGE: Duration = Duration::from_secs(3);
 /// Measure payments under load with a Byzantine leader, for each kind of attack
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod bench attacks\n  synod bench attacks --protocol bpcon --only censor,slow --for 60"
+    after_help = "Examples:\n  synod bench attacks\n  synod bench attacks --ordering bpcon --only censor,slow --for 60"
 )]
 pub(crate) struct Attacks {
     /// Ordering (consensus protocol) to measure

@@ -36,7 +36,7 @@ const PAUSE: Duration = Duration::from_micros(200);
 /// Measure a single transfer's latency from RPC submission to finality
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod bench finality\n  synod bench finality --protocol paxos --transfers 1000 --json"
+    after_help = "Examples:\n  synod bench finality\n  synod bench finality --ordering paxos --transfers 1000 --json"
 )]
 pub(crate) struct Finality {
     /// Ordering (consensus protocol) to measure

@@ -35,7 +35,7 @@ const FEWEST_SAMPLES: u32 = 5;
 /// Measure the time to finality at several loads and distances, at a member and at a non-voting node
 #[derive(Debug, Args)]
 #[command(
-    after_help = "The benchmark starts its own networks.\n\nExamples:\n  synod bench latency\n  synod bench latency --protocol zab --rate 50,500 --round-trip 120\n  synod bench latency --rate 100 --round-trip 0 --block-interval 50ms"
+    after_help = "The benchmark starts its own networks.\n\nExamples:\n  synod bench latency\n  synod bench latency --ordering zab --rate 50,500 --round-trip 120\n  synod bench latency --rate 100 --round-trip 0 --block-interval 50ms"
 )]
 pub(crate) struct Latency {
     /// Ordering (consensus protocol) to measure

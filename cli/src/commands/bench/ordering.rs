@@ -50,7 +50,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Measure how fast a committee orders opaque payloads of 512 bytes
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod bench ordering --protocol pbft\n  synod bench ordering --protocol zab --nodes 3\n  synod bench ordering --all --svg orderings.svg\n  synod bench ordering --protocol pbft --rate 60000 --in-flight 1,64 --for 60 --no-sync --json"
+    after_help = "Examples:\n  synod bench ordering --ordering pbft\n  synod bench ordering --ordering zab --nodes 3\n  synod bench ordering --all --svg orderings.svg\n  synod bench ordering --ordering pbft --rate 60000 --in-flight 1,64 --for 60 --no-sync --json"
 )]
 pub(crate) struct OrderingBench {
     /// Ordering (consensus protocol) to measure

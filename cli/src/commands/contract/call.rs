@@ -25,7 +25,7 @@ use crate::failure::{Exit, Failure, Outcome};
 /// chain.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod contract call TOKEN balanceOf alice\n  synod contract call TOKEN transfer bob 12e18 --from alice      what would happen\n  synod contract call 0x5FbDB2315678afecb367f032d93F642f64180aa3 'decimals() returns (uint8)'\n  synod contract call EXCHANGE quote TOKEN 5e18 --json"
+    after_help = "Examples:\n  synod contract call TOKEN balanceOf alice\n  synod contract call TOKEN transfer bob 12e18 --from alice\n  synod contract call 0x5FbDB2315678afecb367f032d93F642f64180aa3 'decimals() returns (uint8)'\n  synod contract call EXCHANGE quote TOKEN 5e18 --json"
 )]
 pub(crate) struct CallCommand {
     #[command(flatten)]

@@ -31,7 +31,7 @@ const MAX_LISTED: usize = 12;
 /// this command again after each build.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod contract import\n  synod contract import ../shop/artifacts\n  synod contract import out --output team.json"
+    after_help = "Examples:\n  synod contract import\n  synod contract import ../shop/artifacts\n  synod contract import build --out team.json"
 )]
 pub(crate) struct Import {
     /// A project's folder, its build folder (out, artifacts), one artifact, or another catalogue
@@ -76,8 +76,7 @@ impl Import {
         let found = contracts.len();
         if let Some(output) = &self.output {
             // A mistyped name must not let --replace destroy an unrelated file.
-            catalogue_file::read(output)
-                .map_err(|failure| failure.hint("choose another file with --output"))?;
+            catalogue_file::read(output).map_err(|failure| failure.hint("choose another file with --out"))?;
         }
         let path = self.output.map_or_else(|| own_file(context), Ok)?;
         let existing = if self.replace { Existing::Replace } else { Existing::Keep };

@@ -32,7 +32,7 @@ const TOKEN_FUNCTIONS: [&str; 3] =
 /// a second one.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod contract send TOKEN transfer bob 12e18 --from alice\n  synod contract send WALLET propose bob 1.5syn 0x --from alice\n  synod contract send WALLET --value 5 --from alice      a plain payment to the contract\n  synod contract send TOKEN 'transfer(address,uint256)' bob 1 --from alice --wait final"
+    after_help = "Examples:\n  synod contract send TOKEN transfer bob 12e18 --from alice\n  synod contract send WALLET propose bob 1.5syn 0x --from alice\n  synod contract send WALLET --value 5 --from alice\n  synod contract send TOKEN 'transfer(address,uint256)' bob 1 --from alice --wait final"
 )]
 pub(crate) struct SendCommand {
     #[command(flatten)]

@@ -25,7 +25,7 @@ const MOST_MESSAGES: u64 = 10_000;
 /// The seed determines who the traitors are and what they send.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod sim generals --n 7 --traitors 2\n  synod sim generals --n 3 --traitors 1\n  synod sim generals --n 3 --traitors 1 --signed"
+    after_help = "Examples:\n  synod sim generals --nodes 7 --traitors 2\n  synod sim generals --nodes 3 --traitors 1\n  synod sim generals --nodes 3 --traitors 1 --signed"
 )]
 pub(super) struct Generals {
     /// Number of generals, including the commander

@@ -66,7 +66,7 @@ pub fn run_case_under<P: Simulated>(case: u64) -> Report {
     let mut world = World::<ModelChain<P>>::scripted(&options, member, script);
     world.run();
     let mut report = world.report(&options);
-    report.command = format!("synod sim --protocol {} --twins --case {case}", P::NAME);
+    report.command = format!("synod sim --ordering {} --twins --case {case}", P::NAME);
     report
 }
 
