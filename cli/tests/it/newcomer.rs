@@ -2,6 +2,8 @@
 //!
 //! The commands run in a stand-in for a clone, whose scripts skip the build and choose free ports.
 
+mod first_output;
+
 use std::path::Path;
 
 use crate::support::net::Net;

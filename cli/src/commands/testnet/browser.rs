@@ -1,4 +1,5 @@
-//! Describes the test network in the format that MetaMask and other browser wallets expect.
+//! Describes the test network in the format that MetaMask and other browser wallets expect, and lists
+//! the funded accounts that they can import.
 //!
 //! MetaMask allows each RPC URL for only one network, but every reset creates a new chain. The suggested URL
 //! therefore ends with the chain id. The node ignores the path.
@@ -6,7 +7,10 @@
 use std::fmt;
 
 use serde::Serialize;
+use synod_node::rpc::ethereum::WELL_KNOWN_KEYS;
 use synod_testnet::folder::Endpoints;
+use synod_types::address::format_address;
+use synod_types::test_accounts::WELL_KNOWN;
 
 /// The parameters of `wallet_addEthereumChain` (EIP-3085). The explorer passes the same values
 /// (`wallets.js`).
@@ -51,9 +55,40 @@ impl AddedChain {
 impl fmt::Display for AddedChain {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { number, rpc_urls: [rpc], block_explorer_urls: [page], .. } = self;
-        write!(
-            formatter,
-            "MetaMask: open {page} and click \"Add to MetaMask\", or type {rpc}, chain id {number}, symbol SYN"
-        )
+        writeln!(formatter, "MetaMask: open {page} and click \"Add to MetaMask\", or enter")?;
+        writeln!(formatter, "  RPC URL {rpc}")?;
+        write!(formatter, "  chain id {number}, symbol SYN")
+    }
+}
+
+/// The default accounts of Hardhat and anvil, with their private keys. Only a test network funds them, so only
+/// `synod testnet` may print them: on a real network, anybody could take what a user sends to one.
+#[derive(Debug, Serialize)]
+pub(super) struct FundedKeys(Vec<FundedKey>);
+
+#[derive(Debug, Serialize)]
+struct FundedKey {
+    address: String,
+    private_key: String,
+}
+
+impl FundedKeys {
+    pub(super) fn all() -> Self {
+        let keys = WELL_KNOWN.iter().zip(WELL_KNOWN_KEYS).map(|(address, key)| FundedKey {
+            address: format_address(address),
+            private_key: alloy_primitives::hex::encode_prefixed(key),
+        });
+        Self(keys.collect())
+    }
+}
+
+impl fmt::Display for FundedKeys {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(formatter, "Funded accounts for MetaMask and other Ethereum tools:")?;
+        for FundedKey { address, private_key } in &self.0 {
+            writeln!(formatter, "  address     {address}")?;
+            writeln!(formatter, "  private key {private_key}")?;
+        }
+        write!(formatter, "These keys are public. Never use them on a real network.")
     }
 }

@@ -233,9 +233,14 @@ impl Flags {
     /// Returns a hint with the `synod testnet reset` command that recreates the test network with these
     /// flags. `made` holds the existing network's options, so that unchanged options can be omitted.
     pub(super) fn anew(&self, made: &Options) -> String {
-        let flags = self.beyond(&Options { seed: None, ..made.clone() }).into_iter().map(|(flag, _)| flag);
+        let flags = self.changes(made).into_iter();
         let ports = self.ports().into_iter().flatten().map(|(flag, port)| format!("{flag} {port}"));
         anew(&flags.chain(ports).collect::<Vec<_>>().join(" "))
+    }
+
+    /// Returns the flags, with their values, by which a reset changes the options `made`. Port flags are ignored.
+    pub(super) fn changes(&self, made: &Options) -> Vec<String> {
+        self.beyond(&Options { seed: None, ..made.clone() }).into_iter().map(|(flag, _)| flag).collect()
     }
 
     /// Returns the command-line flags whose values differ from the existing network's options (`has`), each

@@ -1,6 +1,6 @@
 //! `synod testnet`: runs a local network of real nodes.
 //!
-//! - [`up`] starts and resets the network, using [`flags`].
+//! - [`up`] starts and resets the network, using [`flags`], and prints a [`summary`].
 //! - [`time`] moves the network's time forward.
 //! - [`nodes`] shows, stops and starts nodes.
 //! - [`logs`] prints the nodes' logs.
@@ -10,7 +10,7 @@
 //! - [`snapshot`] saves and restores the network.
 //! - [`blocks`] produces blocks and [`faucet`] sends test coins, both from an account that [`payer`] selects.
 //! - [`reorg`] replaces the last blocks of a mined chain.
-//! - [`browser`] describes the network to browser wallets.
+//! - [`browser`] describes the network and its funded accounts to browser wallets.
 //! - [`names`] publishes the wallet's account names to the explorer.
 
 mod attack;
@@ -28,6 +28,7 @@ mod payer;
 mod reorg;
 mod snapshot;
 mod soak;
+mod summary;
 mod time;
 mod up;
 

@@ -12,7 +12,7 @@ use synod_testnet::folder::{Endpoint, read_endpoints};
 use synod_testnet::network::{NodeStatus, Testnet};
 use synod_testnet::process::{self, ANSWER};
 
-use super::browser::AddedChain;
+use super::browser::{AddedChain, FundedKeys};
 use super::failure;
 use super::fault::name_ended;
 use super::leader::{LEADER, find_node};
@@ -27,10 +27,14 @@ use crate::output::{count, shown};
 /// generous, because it applies where the command cannot continue without the status.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Show the state of every node
+/// Show the state of every node, and the settings and keys for MetaMask
 #[derive(Debug, Args)]
-#[command(after_help = "Example:\n  synod testnet status")]
-pub(crate) struct Status {}
+#[command(after_help = "Examples:\n  synod testnet status\n  synod testnet status --keys")]
+pub(crate) struct Status {
+    /// Also print the private keys of the funded accounts that work in MetaMask and other Ethereum tools
+    #[arg(long)]
+    keys: bool,
+}
 
 /// Stop one node
 #[derive(Debug, Args)]
@@ -78,14 +82,22 @@ impl Status {
             let answers = ask_all(&endpoints.nodes, ANSWER, context);
             (states.join().expect("asking does not panic"), answers)
         });
-        let nodes = states
-            .map_err(failure)?
-            .into_iter()
-            .zip(answers?)
-            .map(|(node, answer)| Row::new(node, answer))
-            .collect();
+        let states = states.map_err(failure)?;
+        let answers = answers?;
+        // A committee can switch its ordering, so the genesis may be out of date.
+        let newest = answers.iter().flatten().max_by_key(|status| status.head.height);
+        let is_ordering_current = newest.is_some() || endpoints.has_miners();
+        let ordering = newest.map_or(&endpoints.ordering, |status| &status.ordering).clone();
+        let nodes = states.into_iter().zip(answers).map(|(node, answer)| Row::new(node, answer)).collect();
         let ethereum_chain = AddedChain::of(&endpoints);
-        context.output.result(&Rows { nodes, ethereum_chain });
+        let ethereum_accounts = self.keys.then(FundedKeys::all);
+        context.output.result(&Rows {
+            nodes,
+            ordering,
+            is_ordering_current,
+            ethereum_chain,
+            ethereum_accounts,
+        });
         Ok(())
     }
 }
@@ -158,7 +170,13 @@ impl Down {
 #[derive(Serialize)]
 struct Rows {
     nodes: Vec<Row>,
+    ordering: String,
+    /// False if no node responded, so that `ordering` is that of the genesis.
+    #[serde(skip)]
+    is_ordering_current: bool,
     ethereum_chain: Option<AddedChain>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ethereum_accounts: Option<FundedKeys>,
 }
 
 /// One row of `synod testnet status`: a node's process state and, if the node responds, its chain status.
@@ -262,7 +280,15 @@ impl fmt::Display for Rows {
                 writeln!(formatter, "        {}", shown(reason))?;
             }
         }
-        self.ethereum_chain.as_ref().map_or(Ok(()), |chain| write!(formatter, "{chain}"))
+        let source = if self.is_ordering_current { "" } else { ", according to the genesis" };
+        writeln!(formatter, "ordering (consensus protocol): {}{source}", self.ordering)?;
+        if let Some(chain) = &self.ethereum_chain {
+            writeln!(formatter, "{chain}")?;
+        }
+        match &self.ethereum_accounts {
+            Some(keys) => write!(formatter, "{keys}"),
+            None => write!(formatter, "  for a funded account's private key: synod testnet status --keys"),
+        }
     }
 }
 

@@ -1,42 +1,35 @@
 //! `synod testnet up` and `reset`. `up` starts the test network, and creates it first if needed. `reset`
 //! replaces it with a new network.
 
-use std::fmt;
 use std::net::Ipv4Addr;
-use std::path::Path;
 use std::time::Duration;
 
 use clap::Args;
-use serde::Serialize;
 use synod_api::codes;
 use synod_node::miner::{Kernel, measure};
 use synod_node::network::listen;
 use synod_testnet::folder::{Endpoints, Folder};
 use synod_testnet::listen::Listen;
 use synod_testnet::network::{Started, Testnet};
-use synod_testnet::plan::{MINERS, Options, Plan};
+use synod_testnet::plan::{Options, Plan};
 use synod_testnet::ports::{self, Moved};
 use synod_testnet::process::{LISTEN_VARIABLES, NODE_VARIABLES};
-use synod_types::address::format_address;
 use synod_types::genesis::DEFAULT_CODE_BYTES;
-use synod_types::test_accounts::WELL_KNOWN;
 
 use super::container::ContainerFlags;
 use super::failure;
 use super::flags::Flags;
 use super::nodes::{Done, client, statuses};
+use super::summary::{Ready, Renewed};
 use crate::client::local_node::switch_command;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::{count, shell_word};
 use crate::wallet::network::Pin;
 
 /// The duration of the hash rate measurement that determines a new network's initial difficulty.
 const CALIBRATION: Duration = Duration::from_millis(200);
 /// The hint shown when mining flags are given for a new network that would not use proof of work.
 const TO_MINE: &str = "add --ordering pow";
-/// The chain id that Hardhat and anvil use by default.
-const HARDHAT_CHAIN_ID: u64 = 31_337;
 
 /// Create and start the test network, or start its stopped nodes
 ///
@@ -101,7 +94,8 @@ impl Up {
         }
         drop(progress);
         tell_renumbered(context, before.as_ref(), &started);
-        report(&self.flags, started, context);
+        warn_of_differences(&self.flags, &started, context);
+        context.output.result(&Ready { started });
         Ok(())
     }
 
@@ -235,6 +229,7 @@ impl Reset {
         let options = self.flags.over(&old);
         self.flags.check(options.ordering, TO_MINE)?;
         Plan::new(&options).map_err(failure)?;
+        let before = testnet.endpoints().ok();
         testnet.remove().map_err(failure)?;
         if !options.ordering.has_committee() && !old.consortium.is_default() {
             context.output.warning("a mined network cannot keep --closed, --free and --mintable");
@@ -242,7 +237,8 @@ impl Reset {
         let progress = context.output.progress("starting a new chain");
         let started = testnet.up(&prepared(&self.flags, options)?).map_err(failure)?;
         drop(progress);
-        report(&self.flags, started, context);
+        warn_of_differences(&self.flags, &started, context);
+        context.output.result(&Renewed { started, before, changed_flags: self.flags.changes(&old) });
         Ok(())
     }
 }
@@ -270,8 +266,8 @@ fn missed(flags: &Flags, endpoints: &Endpoints) -> impl Iterator<Item = Missed> 
     })
 }
 
-/// Prints the started network, and warns wherever it differs from what the user requested.
-fn report(flags: &Flags, started: Started, context: &Context) {
+/// Warns wherever the started network differs from what the user requested.
+fn warn_of_differences(flags: &Flags, started: &Started, context: &Context) {
     let pinned = context.wallet().and_then(|wallet| Pin::new(&wallet).read()).unwrap_or_default();
     // The wallet follows a reset of the test network by itself, but never leaves a real network.
     if let Some(network) = pinned.filter(|network| !network.testnet)
@@ -294,8 +290,7 @@ fn report(flags: &Flags, started: Started, context: &Context) {
     for (_, flag, port, has) in missed(flags, &started.endpoints) {
         context.output.warning(format_args!("{flag} {port} is taken, so node0 has port {has}"));
     }
-    tell_moved(context, &started);
-    context.output.result(&Ready { started });
+    tell_moved(context, started);
 }
 
 /// Tells the user which nodes have new ports, because other programs use the old ones.
@@ -305,83 +300,11 @@ pub(super) fn tell_moved(context: &Context, started: &Started) {
     }
 }
 
-/// The output of `synod testnet up` once the network is ready.
-#[derive(Serialize)]
-struct Ready {
-    #[serde(flatten)]
-    started: Started,
-}
-
-impl fmt::Display for Ready {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Started { endpoints, started, created, ready_ms, .. } = &self.started;
-        let what = match (created, started.len()) {
-            (true, nodes) => {
-                format!("ready: a new network of {}, up in {ready_ms} ms", count(nodes as u64, "node"))
-            }
-            (false, 0) => "ready: all nodes were already running".to_owned(),
-            (false, nodes) => format!("ready: {} started in {ready_ms} ms", count(nodes as u64, "node")),
-        };
-        writeln!(formatter, "{what}")?;
-        writeln!(formatter, "  chain {}  genesis {}", endpoints.chain_id, endpoints.genesis_hash)?;
-        for node in &endpoints.nodes {
-            writeln!(formatter, "  {:<7} {:<24} explorer {}", node.name, node.rpc, node.web)?;
-        }
-        if endpoints.has_miners() {
-            miners(formatter, endpoints)?;
-        }
-        accounts(formatter, endpoints)?;
-        writeln!(formatter, "Try: synod wallet new alice && synod wallet send --from dev0 --to alice 12.5")?;
-        write!(formatter, "export PATH=\"{}:$PATH\"", binary_folder())
-    }
-}
-
 /// Reports the nodes whose RPC address has changed since `before` for a reason other than a port conflict.
 pub(super) fn tell_renumbered(context: &Context, before: Option<&Endpoints>, started: &Started) {
     for (old, new) in before.iter().flat_map(|before| &before.nodes).zip(&started.endpoints.nodes) {
         if old.rpc != new.rpc && started.moved.iter().all(|moved| moved.name != new.name) {
             context.output.note(format_args!("{} has moved from {} to {}", new.name, old.rpc, new.rpc));
         }
-    }
-}
-
-fn miners(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::Result {
-    let Some(url) = endpoints.nodes.iter().find_map(|node| node.getwork.as_ref()) else { return Ok(()) };
-    let (user, password) = MINERS;
-    writeln!(
-        formatter,
-        "Mine with `synod mine --to dev0`, or with another miner, where -u ADDRESS redirects the rewards:\n  \
-         minerd -a sha256d -o {url} -u {user} -p {password}"
-    )
-}
-
-fn accounts(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::Result {
-    writeln!(formatter, "Funded accounts with 1,000,000 SYN each; their keys are public:")?;
-    for account in &endpoints.accounts {
-        writeln!(formatter, "  {:<5} {}", account.name, account.address)?;
-    }
-    if endpoints.chain_id == HARDHAT_CHAIN_ID {
-        writeln!(formatter, "The default accounts of Hardhat and anvil are funded too:")?;
-        for (index, address) in WELL_KNOWN.iter().enumerate() {
-            writeln!(formatter, "  {index:<5} {}", format_address(address))?;
-        }
-    }
-    Ok(())
-}
-
-/// Returns this executable's directory for an `export PATH=...` line. A directory below the current one is
-/// written like `$PWD/target/release`.
-fn binary_folder() -> String {
-    let folder = std::env::current_exe().ok().and_then(|exe| exe.parent().map(Path::to_owned));
-    let folder = folder.unwrap_or_default();
-    let here = std::env::current_dir().unwrap_or_default();
-    // The result is printed inside double quotes, so close and reopen them around a single-quoted path.
-    let word = |path: &Path| match shell_word(path.display()) {
-        quoted if quoted.ends_with('\'') => format!("\"{quoted}\""),
-        plain => plain,
-    };
-    match folder.strip_prefix(&here) {
-        Ok(relative) if !relative.as_os_str().is_empty() => format!("$PWD/{}", word(relative)),
-        _ => word(&folder),
     }
 }

@@ -61,6 +61,7 @@ use super::types::{ErrorCode, Refusal};
 use events::RecentEvents;
 use filters::Filters;
 pub(super) use signing::TestAccounts;
+pub use signing::WELL_KNOWN_KEYS;
 pub(super) use simulators::no_method;
 
 /// The state behind Ethereum subscriptions and polling filters: a cache of recent event logs, and the

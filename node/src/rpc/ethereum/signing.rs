@@ -32,8 +32,9 @@ use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 pub(super) const WAIT: Duration = Duration::from_secs(4);
 
 /// The first ten keys derived from the recovery phrase "test test test test test test test test test test
-/// test junk".
-const KEYS: [[u8; 32]; 10] = [
+/// test junk", in the order of their addresses in [`synod_types::test_accounts::WELL_KNOWN`].
+#[doc(hidden)]
+pub const WELL_KNOWN_KEYS: [[u8; 32]; 10] = [
     hex!("ac0974bec39a17e36ba4a6b4d238ff944bacb478cbed5efcae784d7bf4f2ff80"),
     hex!("59c6995e998f97a5a0044966f0945389dc9e86dae88c7a8412f4603b6b78690d"),
     hex!("5de4111afa1a4b94908f83103eb1f1706367c2e68ca870fc3fb9a804cdab365a"),
@@ -61,7 +62,7 @@ struct TestAccount {
 impl TestAccounts {
     pub(in crate::rpc) fn new() -> Self {
         let key = |bytes| EthereumKey::from_bytes(&bytes).expect("the keys are valid");
-        Self(KEYS.map(|bytes| TestAccount { key: key(bytes), sending: Mutex::new(()) }))
+        Self(WELL_KNOWN_KEYS.map(|bytes| TestAccount { key: key(bytes), sending: Mutex::new(()) }))
     }
 }
 

@@ -1,0 +1,122 @@
+//! What `synod testnet up` and `reset` print once the network is ready. Every hash and command has a line of at
+//! most 80 columns.
+
+use std::fmt;
+use std::path::Path;
+
+use serde::Serialize;
+use synod_testnet::folder::{Endpoint, Endpoints};
+use synod_testnet::network::Started;
+use synod_testnet::plan::MINERS;
+
+use crate::output::{count, shell_word};
+
+/// The output of `synod testnet up`.
+#[derive(Serialize)]
+pub(super) struct Ready {
+    #[serde(flatten)]
+    pub(super) started: Started,
+}
+
+/// The output of `synod testnet reset`. The text has only what differs from the old network.
+#[derive(Serialize)]
+pub(super) struct Renewed {
+    #[serde(flatten)]
+    pub(super) started: Started,
+    /// The old network, unless its description was unreadable.
+    #[serde(skip)]
+    pub(super) before: Option<Endpoints>,
+    /// The flags whose values differ from the old network's options.
+    #[serde(skip)]
+    pub(super) changed_flags: Vec<String>,
+}
+
+impl fmt::Display for Ready {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Started { endpoints, started, created, ready_ms, .. } = &self.started;
+        let what = match (created, started.len()) {
+            (true, nodes) => {
+                format!("ready: a new network of {}, up in {ready_ms} ms", count(nodes as u64, "node"))
+            }
+            (false, 0) => "ready: all nodes were already running".to_owned(),
+            (false, nodes) => format!("ready: {} started in {ready_ms} ms", count(nodes as u64, "node")),
+        };
+        writeln!(formatter, "{what}")?;
+        chain(formatter, endpoints)?;
+        for node in &endpoints.nodes {
+            addresses(formatter, node)?;
+        }
+        if endpoints.has_miners() {
+            miners(formatter, endpoints)?;
+        }
+        accounts(formatter, endpoints)?;
+        writeln!(formatter, "Try: synod wallet send --from dev0 --to dev1 12.5")?;
+        write!(formatter, "export PATH=\"{}:$PATH\"", binary_folder())
+    }
+}
+
+impl fmt::Display for Renewed {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Started { endpoints, ready_ms, .. } = &self.started;
+        let nodes = count(endpoints.nodes.len() as u64, "node");
+        writeln!(formatter, "ready: a new chain on {nodes}, up in {ready_ms} ms")?;
+        chain(formatter, endpoints)?;
+        if !self.changed_flags.is_empty() {
+            writeln!(formatter, "  changed: {}", self.changed_flags.join(" "))?;
+        }
+        for node in &endpoints.nodes {
+            let mut old_nodes = self.before.iter().flat_map(|before| &before.nodes);
+            if !old_nodes.any(|old| old.name == node.name && old.rpc == node.rpc && old.web == node.web) {
+                addresses(formatter, node)?;
+            }
+        }
+        if endpoints.has_miners() && !self.before.as_ref().is_some_and(Endpoints::has_miners) {
+            miners(formatter, endpoints)?;
+        }
+        write!(formatter, "Balances and contracts are reset. The wallet keeps its keys.")
+    }
+}
+
+fn chain(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::Result {
+    writeln!(formatter, "  ordering (consensus protocol): {}", endpoints.ordering)?;
+    writeln!(formatter, "  chain {}", endpoints.chain_id)?;
+    writeln!(formatter, "  genesis {}", endpoints.genesis_hash)
+}
+
+fn addresses(formatter: &mut fmt::Formatter<'_>, node: &Endpoint) -> fmt::Result {
+    writeln!(formatter, "  {:<7} {:<24} explorer {}", node.name, node.rpc, node.web)
+}
+
+fn miners(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::Result {
+    let Some(url) = endpoints.nodes.iter().find_map(|node| node.getwork.as_ref()) else { return Ok(()) };
+    let (user, password) = MINERS;
+    writeln!(formatter, "Mine with `synod mine --to dev0`.")?;
+    writeln!(formatter, "Or use another miner, where -u ADDRESS redirects the rewards:")?;
+    writeln!(formatter, "  minerd -a sha256d -o {url} -u {user} -p {password}")
+}
+
+fn accounts(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::Result {
+    writeln!(formatter, "Funded accounts with 1,000,000 SYN each; their keys are public:")?;
+    for account in &endpoints.accounts {
+        writeln!(formatter, "  {:<5} {}", account.name, account.address)?;
+    }
+    writeln!(formatter, "These do not work in MetaMask. The default accounts of Hardhat and anvil do,")?;
+    writeln!(formatter, "and are funded too. For their private keys: synod testnet status --keys")
+}
+
+/// Returns this executable's directory for an `export PATH=...` line. A directory below the current one is
+/// written like `$PWD/target/release`.
+fn binary_folder() -> String {
+    let folder = std::env::current_exe().ok().and_then(|exe| exe.parent().map(Path::to_owned));
+    let folder = folder.unwrap_or_default();
+    let here = std::env::current_dir().unwrap_or_default();
+    // The result is printed inside double quotes, so close and reopen them around a single-quoted path.
+    let word = |path: &Path| match shell_word(path.display()) {
+        quoted if quoted.ends_with('\'') => format!("\"{quoted}\""),
+        plain => plain,
+    };
+    match folder.strip_prefix(&here) {
+        Ok(relative) if !relative.as_os_str().is_empty() => format!("$PWD/{}", word(relative)),
+        _ => word(&folder),
+    }
+}
