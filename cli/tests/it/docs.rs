@@ -1,6 +1,8 @@
 //! Checks the manual: its links work, its tables match the code, its commands and flags exist, and the pages
 //! and headings that other files name exist.
 
+mod operations;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -212,7 +214,7 @@ fn headings_that_released_binaries_print_still_exist() {
 type Table = fn() -> String;
 
 /// The tables between `<!-- generated: NAME -->` and `<!-- end -->`: their page, their name, and their content.
-const GENERATED: [(&str, &str, Table); 8] = [
+const GENERATED: [(&str, &str, Table); 11] = [
     ("docs/errors.md", "codes", failure_codes),
     ("docs/configuration.md", "settings", settings),
     ("docs/rpc.md", "methods", methods),
@@ -221,6 +223,9 @@ const GENERATED: [(&str, &str, Table); 8] = [
     ("docs/rpc.md", "limits", limits),
     ("docs/models.md", "models", models),
     ("docs/attacks.md", "attacks", attacks),
+    ("docs/metrics.md", "metrics", operations::metrics),
+    ("docs/metrics.md", "alerts", operations::alerts),
+    ("docs/chain-rules.md", "rules", operations::chain_rules),
 ];
 
 #[test]

@@ -75,13 +75,18 @@ impl Net {
         endpoints["nodes"][node]["rpc"].as_str().unwrap().to_owned()
     }
 
-    /// The value of a series in a node's `/metrics`.
-    pub fn metric(&self, node: usize, series: &str) -> Option<u64> {
+    /// A node's `/metrics`, if the node responds.
+    pub fn metrics(&self, node: usize) -> Option<String> {
         let text = std::fs::read_to_string(self.0.path().join("testnet/endpoints.json")).unwrap();
         let endpoints: Value = serde_json::from_str(&text).unwrap();
         let url =
             Url::parse(&format!("{}/metrics", endpoints["nodes"][node]["web"].as_str().unwrap())).unwrap();
-        let page = http::get(&url, request_timeout()).ok()?;
+        http::get(&url, request_timeout()).ok()
+    }
+
+    /// The value of a series in a node's `/metrics`.
+    pub fn metric(&self, node: usize, series: &str) -> Option<u64> {
+        let page = self.metrics(node)?;
         page.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok())
     }
 

@@ -35,7 +35,7 @@ impl Collector for Vitals {
             gauge(
                 &mut encoder,
                 "synod_disk_free_bytes",
-                "Free bytes on the disk that holds the data directory",
+                "Free bytes on the disk of the data directory, or 0 if it has no inodes left",
                 free,
             )?;
         }

@@ -29,10 +29,15 @@ impl Collector for HealthFigures {
         let encoder = &mut encoder;
         let oldest = node.intake.pool.lock().oldest_executable();
         let waited_ms = oldest.map_or(0, |since| node.clock.wall().0.saturating_sub(since.0));
-        let help = "How long the oldest executable transaction has been pending";
+        let help = "Age of the oldest pending transaction without a nonce gap or too low a fee";
         gauge(encoder, "synod_pool_oldest_seconds", help, waited_ms / 1_000)?;
         let jobs = node.chain.jobs.failing_seconds().map(|(job, seconds)| ([("task", job)], seconds));
-        gauges(encoder, "synod_job_failing_seconds", "How long a background job has been failing", jobs)?;
+        gauges(
+            encoder,
+            "synod_job_failing_seconds",
+            "How long a background job has been failing, or 0",
+            jobs,
+        )?;
 
         let Some(rpc_backend) = node.rpc_backend.committee() else { return Ok(()) };
         members(encoder, &rpc_backend.view(&node.peers, &node.chain.reader().head()))?;
@@ -60,7 +65,12 @@ fn members(encoder: &mut DescriptorEncoder<'_>, view: &CommitteeView) -> fmt::Re
     gauge(encoder, "synod_members_quorum", "Members needed for a quorum", view.quorum.into())?;
     gauge(encoder, "synod_members_connected", "Connected members, including this node", connected as u64)?;
     let Some(voters) = diagnosis::voters(view) else { return Ok(()) };
-    gauge(encoder, "synod_members_voting", "Members that are online and able to vote", voters.len() as u64)?;
+    gauge(
+        encoder,
+        "synod_members_voting",
+        "Members that can vote, and are connected to this node or reported as connected",
+        voters.len() as u64,
+    )?;
     let each = view.members.iter();
     let each = each.map(|one| ([("member", one.name.as_str())], voters.contains(&one.index).into()));
     gauges(encoder, "synod_member_voting", "1 if the member is online and able to vote", each)

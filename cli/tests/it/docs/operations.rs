@@ -1,0 +1,110 @@
+//! Generates the operator's tables: the metrics from a running node, the alerts from `alerts.yml`, and the chain
+//! rules from a new genesis and the CLI's help.
+
+use std::collections::BTreeSet;
+
+use synod_types::Genesis;
+use synod_types::genesis::{DEFAULT_CODE_BYTES, MAX_CODE_BYTES};
+use synod_types::rules::{RuleError, Setting, Settings};
+
+use super::{code, help, read, size, table};
+use crate::support::Home;
+use crate::support::net::Net;
+
+/// The metrics that a committee member always exports. Those of the network appear only after their first event.
+pub(super) fn metrics() -> String {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1"]);
+    net.until("the metrics of a member that votes", || net.metric(0, "synod_members_voting") == Some(1));
+    let page = net.metrics(0).unwrap();
+
+    let mut rows = Vec::new();
+    for family in page.split("# HELP ").skip(1) {
+        let (name, meaning) = family.lines().next().unwrap().split_once(' ').unwrap();
+        let Some(sample) = family.lines().skip(1).find(|line| !line.starts_with('#')) else { continue };
+        if name.starts_with("synod_") && !name.starts_with("synod_network_") {
+            // A counter's series has a suffix that the name of its family lacks.
+            let series = sample.split(['{', ' ']).next().unwrap();
+            let labels: Vec<String> = label_names(sample).into_iter().map(code).collect();
+            rows.push([code(series), labels.join(", "), meaning.to_owned()]);
+        }
+    }
+    rows.sort();
+    table(["metric", "labels", "meaning"], rows)
+}
+
+fn label_names(sample: &str) -> Vec<&str> {
+    let Some((_, labels)) = sample.split_once('{') else { return Vec::new() };
+    labels.split(',').filter_map(|label| Some(label.split_once('=')?.0)).collect()
+}
+
+pub(super) fn alerts() -> String {
+    let rules = read("docs/monitoring/alerts.yml");
+    let rows = rules.split("- alert: ").skip(1).map(|rule| {
+        let field = |key: &str| rule.lines().find_map(|line| line.trim_start().strip_prefix(key));
+        [
+            code(rule.lines().next().unwrap()),
+            code(field("expr: ").unwrap()),
+            field("for: ").unwrap_or("immediately").to_owned(),
+        ]
+    });
+    table(["alert", "condition", "fires after"], rows)
+}
+
+pub(super) fn chain_rules() -> String {
+    let home = Home::new();
+    home.run(&["init", "new", "--difficulty", "1000", "--json"]).json();
+    let text = std::fs::read_to_string(home.folder().join("new/genesis.json")).unwrap();
+    let defaults = Settings::of(&Genesis::from_json(&text).unwrap()).all();
+    let rules_help = help(&["validator", "set"]);
+    let init_help = help(&["init"]);
+    let init_words: BTreeSet<&str> = init_help.split_whitespace().collect();
+
+    let rows = defaults.into_iter().map(|default| {
+        let start = format!("  {}=", default.key());
+        let line = rules_help.lines().find_map(|line| line.strip_prefix(start.as_str())).unwrap();
+        let (choices, meaning) = line.split_once(' ').unwrap();
+        let flag = init_flag(default);
+        assert!(init_words.contains(flag.as_str()), "synod init has no {flag}");
+        [
+            code(default.key()),
+            meaning.trim().to_owned(),
+            values(default, choices),
+            value(default),
+            code(&flag),
+        ]
+    });
+    table(["rule", "meaning", "values", "default", "flag of `synod init`"], rows)
+}
+
+fn init_flag(rule: Setting) -> String {
+    match rule {
+        Setting::Senders(_) => "--allow-account".to_owned(),
+        Setting::Deployers(_) => "--allow-deployer".to_owned(),
+        Setting::EthereumTransactions(_) => "--no-ethereum-transactions".to_owned(),
+        _ => format!("--{}", rule.key().replace('_', "-")),
+    }
+}
+
+/// The range of a numeric rule, which its check reports when it rejects 0, or else the `choices` in the help.
+fn values(rule: Setting, choices: &str) -> String {
+    let with = |number: u64| Setting::parse(rule.key(), &number.to_string());
+    let (least, most) = match with(0).map(Setting::check) {
+        Some(Err(RuleError::OutOfBounds { least, most, .. })) => (least, most),
+        Some(Err(RuleError::CodeLimitOutOfBounds)) => {
+            (u64::from(DEFAULT_CODE_BYTES), u64::from(MAX_CODE_BYTES))
+        }
+        _ => return choices.split('|').map(code).collect::<Vec<_>>().join(", "),
+    };
+    format!("{} to {}", value(with(least).unwrap()), value(with(most).unwrap()))
+}
+
+/// A rule's value as `synod validator set` accepts it.
+fn value(rule: Setting) -> String {
+    const GWEI: u64 = 1_000_000_000;
+    code(&match rule {
+        Setting::BaseFeeFloor(wei) if wei.is_multiple_of(GWEI) => format!("{}gwei", wei / GWEI),
+        Setting::BaseFeeFloor(wei) => format!("{wei}wei"),
+        Setting::BlockBytes(bytes) | Setting::CodeBytes(bytes) => size(bytes).replace(' ', ""),
+        _ => rule.value(),
+    })
+}
