@@ -1,5 +1,8 @@
 //! Adjusts the simulator's options to what the chosen protocol supports, and explains each option that cannot
 //! be applied.
+//!
+//! A Byzantine fault in `--only` implies at least one Byzantine member. With `--json`, the explanations are
+//! in `warnings`.
 
 use std::ops::RangeInclusive;
 

@@ -5,6 +5,9 @@
 //! Byzantine members finalise one payment with the first group. They then roll their data back to a snapshot,
 //! and finalise a different payment with the second group. Each group is stopped during the other group's
 //! turn, which has the same effect as a slow network.
+//!
+//! The command uses the smallest number of Byzantine members that can cause a fork, such as one of three
+//! under Paxos. With `--json`, it prints the certificates of both blocks.
 
 use std::fmt;
 

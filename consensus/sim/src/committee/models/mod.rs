@@ -12,6 +12,11 @@
 //! ([`two_faced`]). Proof of work has different bounds and a different notion of decision ([`miners`]).
 //!
 //! To add a protocol, add a line to [`ENTRIES`].
+//!
+//! Liveness is not evaluated in an unsafe cell, which has no single chain. A transaction may stay pending for
+//! 12 seconds after the temporary faults have ended if the delay bound is known, and otherwise for one
+//! minute, because the members' timeouts must first grow. Proof of work gets 400 seconds, twice the expected
+//! time for 100 blocks.
 
 mod committees;
 pub mod flp;
