@@ -18,7 +18,7 @@ pub(crate) fn terminal_columns(stream: impl AsFd) -> Option<usize> {
 pub(crate) fn words<'a>(text: &'a str, quotes: &str) -> Vec<&'a str> {
     let mut words = Vec::new();
     let mut start = 0;
-    let mut open_quote = None;
+    let mut open_quote: Option<char> = None;
     for (at, letter) in text.char_indices() {
         match open_quote {
             Some(quote) if quote == letter => open_quote = None,
