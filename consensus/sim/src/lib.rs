@@ -4,7 +4,7 @@
 //! A seed selects a subset of the faults and their rates, and determines everything else that is random. In
 //! the first phase of a run, any of those faults may occur. Then the faults end, and the network must make
 //! progress (A6). An observer checks the invariants at every step. A failing run reports the command that
-//! reproduces it, and can be shrunk. `docs/rules.md` lists the invariants and the faults.
+//! reproduces it, and can be shrunk. `docs/internals/rules.md` lists the invariants and the faults.
 //!
 //! - [`scheduler`], [`network`], [`journal`], [`ledger`]: simulated time, network and disk.
 //! - [`swarm`]: the faults of a run.
@@ -25,6 +25,9 @@
 //!
 //! The simulator itself uses no threads and no clock. The caller may run several seed ranges in parallel, and
 //! resume a range from its report.
+//!
+//! A run is flagged as too short to be meaningful unless it has enough blocks and a reorganisation or, under
+//! a committee, a leader change.
 
 pub mod choices;
 pub mod committee;

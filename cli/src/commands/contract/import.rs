@@ -1,4 +1,8 @@
 //! `synod contract import` adds the contracts of a Foundry or Hardhat build to a catalogue of ABIs.
+//!
+//! Earlier builds stay in the catalogue unless `--replace` is given, because they may still be deployed.
+//! Interfaces have no code and are skipped, as are libraries without external functions and Foundry's tests
+//! and scripts. `contract deploy` and `contract add` also put their artifacts into the catalogue.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -27,7 +31,7 @@ const MAX_LISTED: usize = 12;
 /// this command again after each build.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod contract import\n  synod contract import ../shop/artifacts\n  synod contract import out --output team.json"
+    after_help = "Examples:\n  synod contract import\n  synod contract import ../shop/artifacts\n  synod contract import build --out team.json"
 )]
 pub(crate) struct Import {
     /// A project's folder, its build folder (out, artifacts), one artifact, or another catalogue
@@ -72,8 +76,7 @@ impl Import {
         let found = contracts.len();
         if let Some(output) = &self.output {
             // A mistyped name must not let --replace destroy an unrelated file.
-            catalogue_file::read(output)
-                .map_err(|failure| failure.hint("choose another file with --output"))?;
+            catalogue_file::read(output).map_err(|failure| failure.hint("choose another file with --out"))?;
         }
         let path = self.output.map_or_else(|| own_file(context), Ok)?;
         let existing = if self.replace { Existing::Replace } else { Existing::Keep };
