@@ -7,6 +7,6 @@ resources:
 images:
   - name: synod
     newName: registry.example/synod
-    newTag: 0.6.0
+    newTag: 0.7.0
 patches:
   - path: disruption-budget.yaml
