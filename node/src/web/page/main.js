@@ -50,6 +50,8 @@ async function go() {
   }
   const page = make("div", { class: `page ${name || "chain"}` });
   const loading = setTimeout(() => view.replaceChildren(make("p", { class: "loading" }, "Loading…")), 200);
+  // The timer of an abandoned view would otherwise replace the next view, which nothing renders again.
+  signal.addEventListener("abort", () => clearTimeout(loading));
   try {
     forgetLookups();
     forgetTokens();
