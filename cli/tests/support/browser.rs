@@ -137,23 +137,14 @@ impl Browser {
         self.until(&format!("document.querySelector('main').innerText.includes({})", json!(text)));
     }
 
-    /// Waits for the first element of `selector` with this text, and clicks it with the mouse.
+    /// Waits for the first element of `selector` with this text that a mouse could click, and clicks it.
+    ///
+    /// The page finds and clicks the element in one step. Mouse events would arrive later, at a position from
+    /// which new content may have moved the element.
     #[track_caller]
     pub fn click(&mut self, selector: &str, text: &str) {
-        let selector = json!(selector);
-        let text = json!(text);
-        let place = self.until(&format!(
-            "(() => {{ const all = [...document.querySelectorAll({selector})]; \
-             const one = all.find((one) => one.innerText.includes({text}) && one.getClientRects().length); \
-             one?.scrollIntoView({{ block: 'center', behavior: 'instant' }}); const at = one?.getClientRects()[0]; \
-             return at && [at.x + at.width / 2, at.y + at.height / 2]; }})()"
-        ));
-        for kind in ["mouseMoved", "mousePressed", "mouseReleased"] {
-            let button = if kind == "mouseMoved" { "none" } else { "left" };
-            let event =
-                json!({ "type": kind, "x": place[0], "y": place[1], "button": button, "clickCount": 1 });
-            self.call("Input.dispatchMouseEvent", event);
-        }
+        let script = include_str!("click.js").trim_end().trim_end_matches(';');
+        self.until(&format!("({script})({}, {})", json!(selector), json!(text)));
     }
 
     /// Types into the focused element.

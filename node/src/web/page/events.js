@@ -31,7 +31,8 @@ export function event(log) {
 /** The logs that match `filter`, newest first. `describe` renders one log, and `empty` is shown if there are none. */
 export function eventList({ filter, describe, empty }, signal) {
   const list = make("ol", { class: "events" });
-  const note = make("div", { class: "quiet" });
+  // The note keeps its line while the list loads, so that an empty list does not move the controls below it.
+  const note = make("div", { class: "quiet" }, "Loading…");
   const more = make("button", { type: "button", hidden: true, onclick: () => enqueue(older) }, "Show older");
   /** Logs that were fetched but are not shown yet, newest first. */
   let fetched = [];
