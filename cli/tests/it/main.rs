@@ -22,6 +22,7 @@ mod epochs;
 mod errors;
 mod fast_paxos;
 mod faults;
+mod fees;
 mod hash_split;
 mod hints;
 mod imports;
