@@ -3,7 +3,7 @@
 //! Each proxy appends the address of its own client to `X-Forwarded-For`. The caller can forge everything
 //! before that, so the header is read from the end, and only as far as trusted proxies wrote it.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use hyper::HeaderMap;
@@ -14,7 +14,9 @@ pub struct TrustedProxies(Arc<[Subnet]>);
 
 /// The error for an entry that is neither an IP address nor a subnet.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} must be an IP address or a subnet, such as 10.0.0.5 or 10.0.0.0/24")]
+#[error(
+    "{0:?} must be an IP address or a subnet, such as 10.0.0.5 or 10.0.0.0/24; write IPv4 without ::ffff:"
+)]
 pub struct InvalidProxy(String);
 
 #[derive(Debug, Clone, Copy)]
@@ -68,7 +70,14 @@ impl Subnet {
         };
         let address: IpAddr = address.parse().ok()?;
         let width: u32 = if address.is_ipv4() { 32 } else { 128 };
-        Some(Self { address: address.to_canonical(), host_bits: width.checked_sub(prefix.unwrap_or(width))? })
+        let host_bits = width.checked_sub(prefix.unwrap_or(width))?;
+        let address = address.to_canonical();
+        // The prefix of an IPv4-mapped address counts IPv6's bits. Without this check, `::ffff:10.0.0.0/24` would
+        // leave 104 host bits, and match every IPv4 address.
+        if address.is_ipv4() && host_bits > Ipv4Addr::BITS {
+            return None;
+        }
+        Some(Self { address, host_bits })
     }
 
     fn contains(self, address: IpAddr) -> bool {
@@ -85,6 +94,17 @@ impl Subnet {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_mapped_subnet_is_accepted_only_if_it_lies_within_ipv4() {
+        let parse = |entry: &str| TrustedProxies::parse(&[entry.to_owned()]);
+        for entry in ["::ffff:10.0.0.0/24", "::ffff:a00:0/32", "::ffff:10.0.0.0/95", "::ffff:10.0.0.0/0"] {
+            assert!(parse(entry).is_err(), "{entry}");
+        }
+        let proxies = parse("::ffff:10.0.0.0/120").unwrap();
+        assert!(proxies.contains([10, 0, 0, 5].into()));
+        assert!(!proxies.contains([10, 0, 1, 5].into()));
+    }
 
     #[test]
     fn only_the_entries_that_trusted_proxies_wrote_are_believed() {
