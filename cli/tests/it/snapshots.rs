@@ -26,6 +26,13 @@ pub(crate) fn set_small(net: &Net, node: usize) {
     std::fs::write(path, small).unwrap();
 }
 
+/// Any of these nodes may serve the snapshot, and a node that has only an older one serves that.
+fn until_all_have_snapshot_8(net: &Net, nodes: &[usize]) {
+    for node in nodes {
+        net.until(&format!("snapshot 8 at node{node}"), || status(net, *node)["snapshot_height"] == json!(8));
+    }
+}
+
 fn lose(net: &Net, node: usize, folders: &[&str]) {
     for lost in folders {
         std::fs::remove_dir_all(net.folder(node).join(lost)).unwrap();
@@ -54,7 +61,7 @@ fn a_member_without_its_blocks_joins_by_snapshot_and_says_what_it_does_not_have(
     while net.head(0).0 < 10 {
         net.pay(0);
     }
-    net.until("a snapshot", || status(&net, 0)["snapshot_height"] == json!(8));
+    until_all_have_snapshot_8(&net, &[0, 1, 2, 3]);
     assert_eq!(status(&net, 0)["base_height"], json!(0));
 
     lose(&net, 4, &["blocks", "index", "certificates"]);
@@ -122,7 +129,7 @@ fn members_that_only_crash_begin_at_a_snapshot_too() {
         while net.head(0).0 < 10 {
             net.pay(0);
         }
-        net.until("a snapshot", || status(&net, 0)["snapshot_height"] == json!(8));
+        until_all_have_snapshot_8(&net, &[0, 1]);
         // The member loses its blocks and certificates, and keeps its votes.
         net.json(&["testnet", "stop", "2"]);
         lose(&net, 2, &["blocks", "index", "certificates"]);
