@@ -78,9 +78,13 @@ impl PeerTable {
         self.table().numbers.get(&name).copied()
     }
 
-    /// Records the height that a peer reported.
+    /// Records the height that a connected peer reported. Anyone can create peer IDs, so the heights of other
+    /// peers would accumulate without a bound.
     pub(super) fn record_height(&self, name: PeerName, height: Height) {
-        self.table().heights.insert(name, height);
+        let mut table = self.table();
+        if table.numbers.contains_key(&name) {
+            table.heights.insert(name, height);
+        }
     }
 
     /// Returns the last chain height that a peer reported.
@@ -115,6 +119,19 @@ impl PeerTable {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_height_outlives_its_connection() {
+        let table = PeerTable::default();
+        let name = PeerName::from_bytes([1; 32]);
+        table.connected(name);
+        table.record_height(name, Height(7));
+        assert_eq!(table.height(name), Some(Height(7)));
+        table.disconnected(name);
+        // A network task may still be handling the connection's last message.
+        table.record_height(name, Height(8));
+        assert!(table.table().heights.is_empty());
+    }
 
     #[test]
     fn a_peer_that_comes_back_is_another_connection() {

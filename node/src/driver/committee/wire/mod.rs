@@ -143,17 +143,16 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
         match event {
             NetworkEvent::Connected { peer, address, outbound } => {
                 tracing::info!(%peer, %address, outbound, "peer connected");
+                self.heights.connected(peer);
                 self.introduce_to(peer);
             }
             NetworkEvent::Disconnected { peer } => {
                 tracing::info!(%peer, "peer disconnected");
                 self.catch_up_sent_at.remove(&peer);
+                self.heights.disconnected(peer);
                 let current = self.shared_epoch.current();
                 if let Some(member) = current.members.disconnected(peer) {
                     current.send_to_consensus(Input::Disconnected(member.peer()));
-                } else {
-                    // Anyone can create peer ids, so their heights would otherwise accumulate without a bound.
-                    self.heights.disconnected(peer);
                 }
             }
             NetworkEvent::Message { from, data } if self.heights.intercept_reply(from, &data) => {}
