@@ -10,7 +10,7 @@
 //! mapped.port    the public port that the router granted first
 //! pool.log       submitted transactions
 //! node.pid       the process id
-//! lock           locked while a node runs
+//! lock           locked while a node runs; holds the node's instance id
 //! votes/         a member's vote journal
 //! follower/      the journal of a node that does not vote
 //! lies/          the journal of a Byzantine member of a test network
@@ -26,8 +26,8 @@
 //! of each file, and what to do if it is lost.
 
 use std::fs::{File, OpenOptions, TryLockError};
-use std::io::{ErrorKind, Write};
-use std::os::unix::fs::MetadataExt;
+use std::io::{ErrorKind, Read, Write};
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -45,6 +45,8 @@ pub const LOCK_FILE: &str = "lock";
 /// How long a starting node keeps trying to lock its data directory while another process holds a shared
 /// lock. CLI commands briefly take such a lock to check whether a node is running.
 const LOOKING: Duration = Duration::from_secs(5);
+/// The number of random bytes in an instance id, which is written in hexadecimal.
+const INSTANCE_ID_BYTES: usize = 16;
 /// The maximum size of a genesis file. It is enough for three million accounts.
 pub const GENESIS_LIMIT: usize = 256 * 1024 * 1024;
 
@@ -84,7 +86,7 @@ pub enum HomeError {
 pub struct Home {
     folder: PathBuf,
     genesis: Genesis,
-    _lock: File,
+    lock: File,
 }
 
 impl Home {
@@ -103,7 +105,7 @@ impl Home {
         if genesis.testnet {
             crate::test_time::refresh(folder);
         }
-        let home = Self { folder: folder.to_owned(), genesis, _lock: lock };
+        let home = Self { folder: folder.to_owned(), genesis, lock };
         // While the lock is held, others trust the pid file. An earlier node's id may belong to any process by now.
         if !home.has_own_pid() {
             home.remove_pid();
@@ -137,6 +139,18 @@ impl Home {
         // A reader must never find the file empty.
         let written = replace_with(&path, Durability::Unsynced, |mut file| file.write_all(text.as_bytes()));
         written.map(drop).map_err(|source| HomeError::File { path, source })
+    }
+
+    /// Creates a random *instance id*, and stores it in the lock file. The node states the id in its responses to
+    /// probes, so that a caller can tell this directory's node from any other, even from one with the same keys.
+    ///
+    /// Returns `None` if the id cannot be stored, for example on a full disk.
+    pub(crate) fn begin_instance(&self) -> Option<String> {
+        let mut bytes = [0; INSTANCE_ID_BYTES];
+        getrandom::fill(&mut bytes).ok()?;
+        let id = alloy_primitives::hex::encode(bytes);
+        self.lock.write_all_at(id.as_bytes(), 0).ok()?;
+        Some(id)
     }
 
     /// Removes the pid file, for example on a clean shutdown.
@@ -178,6 +192,25 @@ fn is_ethereum(text: &str) -> bool {
 /// Returns true if a process holds the data directory's lock.
 pub fn is_locked(folder: &Path) -> bool {
     File::open(folder.join(LOCK_FILE)).is_ok_and(|file| is_held(&file))
+}
+
+/// Returns the instance id in the data directory's lock file, or `None` if no process holds the lock. If the holder
+/// has stored no id, the result is empty or the id of an earlier node.
+///
+/// # Errors
+/// Fails if the lock file exists, but cannot be read.
+#[doc(hidden)]
+pub fn running_instance(folder: &Path) -> std::io::Result<Option<String>> {
+    let lock = match File::open(folder.join(LOCK_FILE)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        opened => opened?,
+    };
+    if !is_held(&lock) {
+        return Ok(None);
+    }
+    let mut id = Vec::new();
+    lock.take(2 * INSTANCE_ID_BYTES as u64).read_to_end(&mut id)?;
+    Ok(Some(String::from_utf8_lossy(&id).into_owned()))
 }
 
 /// Returns true if another process holds the exclusive lock. Probes with a shared lock, so that the probe is

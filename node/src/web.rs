@@ -10,6 +10,7 @@
 //!
 //! A node with [access tokens](crate::rpc::tokens) requires a token for the explorer and for `/metrics`.
 //! Health probes need no token, but without one they omit the reason and the warnings.
+//! Their responses state the node's instance id in the header [`INSTANCE_HEADER`].
 //!
 //! The node starts this server first, so that monitoring can follow a long startup. The server is meant for
 //! small responses and few clients: connections are limited, request headers have a timeout, and request
@@ -61,6 +62,9 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(20);
 /// limit.
 const UNREAD: usize = 4 * 1024 * 1024;
 const UNREAD_OF_ALL: usize = 4 * UNREAD;
+
+/// The response header with the random id that the running node has stored in its data directory's lock file.
+pub const INSTANCE_HEADER: &str = "synod-instance";
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
@@ -147,6 +151,10 @@ pub struct WebServer {
     accepting: AbortHandle,
 }
 
+/// The node's instance id, if it could store one.
+#[derive(Clone)]
+struct Instance(Option<String>);
+
 /// The data sources of `/metrics` and `/ready`.
 #[derive(Clone)]
 struct Pages {
@@ -177,6 +185,7 @@ impl WebServer {
             Slots::new("web", connections, connections),
             page,
             None,
+            Instance(None),
             Registry::default(),
             watch::Sender::new(Pages { registry, readiness, probes: None }),
         )
@@ -187,6 +196,7 @@ impl WebServer {
         config: &Config,
         testnet: bool,
         shares: Shares,
+        instance_id: Option<String>,
         readiness: Readiness,
     ) -> Result<Self, WebError> {
         let tokens = config.rpc.tokens_file.clone().map(|path| Arc::new(Tokens::new(path)));
@@ -196,7 +206,8 @@ impl WebServer {
             .register_collector(Box::new(Vitals { folder: config.folder.clone(), pages: pages.subscribe() }));
         let limits = ConnectionLimits::new(shares.web, shares.web, shares.web_queue);
         let slots = Slots::with_limits("web", limits, config.rpc.proxies());
-        Self::open(config.web.listen, slots, Page::of(config, testnet), tokens, vitals, pages)
+        let page = Page::of(config, testnet);
+        Self::open(config.web.listen, slots, page, tokens, Instance(instance_id), vitals, pages)
     }
 
     fn open(
@@ -204,6 +215,7 @@ impl WebServer {
         slots: Arc<Slots>,
         page: Option<Page>,
         tokens: Option<Arc<Tokens>>,
+        instance: Instance,
         vitals: Registry,
         pages: watch::Sender<Pages>,
     ) -> Result<Self, WebError> {
@@ -218,6 +230,7 @@ impl WebServer {
             .route("/metrics", get(metrics).layer(Extension(Arc::new(vitals))))
             .route("/health", get(health))
             .route("/ready", get(ready))
+            .route_layer(Extension(instance))
             .with_state(pages.subscribe())
             .merge(match page.clone() {
                 Some(page) => page.routes(),
@@ -304,9 +317,10 @@ async fn health() -> &'static str {
 
 async fn ready(
     State(pages): State<watch::Receiver<Pages>>,
+    Extension(Instance(instance_id)): Extension<Instance>,
     probe: Option<Extension<Probe>>,
     pass: Option<Extension<Pass>>,
-) -> (StatusCode, String) {
+) -> Response {
     let Pages { readiness, probes, .. } = pages.borrow().clone();
     let view = match (probes, probe) {
         (Some(probes), Some(Extension(probe))) => probes(probe).await,
@@ -317,7 +331,7 @@ async fn ready(
         view => ReadyView { reason: view.reason.map(|_| "not ready".to_owned()), warnings: Vec::new() },
     };
     let status = if view.reason.is_none() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    (status, view.to_string())
+    (status, instance_id.map(|id| [(INSTANCE_HEADER, id)]), view.to_string()).into_response()
 }
 
 async fn accept(
@@ -478,17 +492,20 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn without_a_token_a_probe_learns_no_reason() {
+    async fn without_a_token_a_probe_learns_the_instance_but_no_reason() {
         let folder = tempfile::tempdir().unwrap();
         let mut config = Config::default();
         config.web.listen.set_port(0);
         config.rpc.tokens_file = Some(folder.path().join("tokens"));
         let view = ReadyView { reason: Some("oslo is down".to_owned()), warnings: vec!["oslo".to_owned()] };
         let shares = Shares { web: CONNECTIONS, ..config.connection_shares() };
-        let server = WebServer::of_node(&config, false, shares, Arc::new(move || view.clone())).unwrap();
+        let instance_id = Some("c0ffee".to_owned());
+        let server =
+            WebServer::of_node(&config, false, shares, instance_id, Arc::new(move || view.clone())).unwrap();
         for path in ["/ready"].into_iter().chain(Probe::ALL.map(Probe::path)) {
             let answer = fetch(server.address(), path).await;
             assert!(answer.starts_with("HTTP/1.1 503") && answer.ends_with("\r\nnot ready\n"), "{answer}");
+            assert!(answer.contains("\r\nsynod-instance: c0ffee\r\n"), "{answer}");
         }
     }
 

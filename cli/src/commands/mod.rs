@@ -14,6 +14,7 @@ mod members;
 pub(crate) mod mine;
 pub(crate) mod node;
 mod node_password;
+mod node_probe;
 mod node_token;
 pub(crate) mod settings;
 pub(crate) mod sim;

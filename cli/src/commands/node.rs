@@ -2,10 +2,9 @@
 
 use std::fmt;
 use std::io::ErrorKind;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{Args, Subcommand};
 use serde::Serialize;
 use synod_api::codes;
 use synod_node::attack::Attack;
@@ -17,11 +16,10 @@ use synod_node::identity::{IdentityError, KeyPaths};
 use synod_node::keyfile::KeyFileError;
 use synod_node::network::PeerName;
 use synod_node::run::{self, RunError};
-use synod_node::web::Probe;
-use synod_testnet::process::http_get;
 use synod_types::Genesis;
 
-use super::local_address::{local, local_url};
+use super::local_address::local_url;
+use super::node_probe::{ProbeKind, probe};
 use super::settings::SettingsOptions;
 use super::testnet::kinds;
 use crate::client::local_node::{self, LocalNode};
@@ -54,7 +52,7 @@ pub(crate) struct NodeCommand {
     /// Check whether the node would start, without starting it
     #[arg(long)]
     check: bool,
-    /// Check whether the running node is ready; exits with 0 if it is, 1 if it is not, and 4 if it does not
+    /// Check whether this data directory's node is ready; exits with 0 if it is, 1 if it is not, and 4 if it does not
     /// respond. Without KIND, checks that the node serves clients
     #[arg(long, value_name = "KIND", ignore_case = true, conflicts_with = "check")]
     probe: Option<Option<ProbeKind>>,
@@ -87,17 +85,6 @@ enum Other {
     Token(super::node_token::Token),
 }
 
-/// The values of `--probe`.
-#[derive(Debug, Clone, Copy, ValueEnum)]
-enum ProbeKind {
-    /// The node has finished starting; needs no quorum
-    Started,
-    /// The node serves clients and, if it is a committee member, votes
-    Voting,
-    /// The other members form a voting quorum without this node
-    ToStop,
-}
-
 /// The hint shown after a configuration error.
 const CHECK: &str =
     "after a change, check the file without starting the node: synod node --check --config FILE";
@@ -127,7 +114,12 @@ impl NodeCommand {
         }
         if let Some(kind) = self.probe {
             let config = Config::read(&self.config).map_err(|error| failure(&error.into()))?;
-            return probe(context, self.settings.web_listen.unwrap_or(config.web.listen), kind);
+            return probe(
+                context,
+                &config.folder,
+                self.settings.web_listen.unwrap_or(config.web.listen),
+                kind,
+            );
         }
         let check = self.check;
         let failure = |error: &RunError| {
@@ -212,37 +204,6 @@ pub(super) fn read(path: &Path) -> Outcome<(Config, Genesis)> {
 pub(super) fn peer_name(config: &Config, password: &Password) -> Outcome<PeerName> {
     let key = KeyPaths::of(config).open_node(false, &[0; 32], Some(password));
     Ok(PeerName::from_bytes(key.map_err(|error| failure(&NodeError::from(error).into()))?.public().0))
-}
-
-/// Queries a node's `/ready` endpoint or one of the probes below it, which require no token.
-fn probe(context: &Context, web: SocketAddr, kind: Option<ProbeKind>) -> Outcome<()> {
-    let (path, state) = match kind {
-        None => ("/ready", "ready"),
-        Some(ProbeKind::Started) => (Probe::Started.path(), "started"),
-        Some(ProbeKind::Voting) => (Probe::Voting.path(), "ready"),
-        Some(ProbeKind::ToStop) => (Probe::ToStop.path(), "ready to stop"),
-    };
-    let answer = http_get(local(web), path).map_err(|error| {
-        Failure::new(
-            Exit::Unreachable,
-            codes::UNREACHABLE,
-            format!("no node answers at {}: {error}", local_url(web)),
-        )
-    })?;
-    if kind.is_some() && answer.starts_with("HTTP/1.1 404") {
-        return Err(Failure::failed(
-            codes::OLD_RELEASE,
-            format!("the running node's release does not serve {path}"),
-        )
-        .hint("check with `synod doctor` that all members take part"));
-    }
-    if !answer.starts_with("HTTP/1.1 200") {
-        let reason = answer.split_once("\r\n\r\n").unwrap_or_default().1.trim();
-        return Err(Failure::failed(codes::NOT_READY, format!("the node is not {state}: {}", shown(reason))));
-    }
-    let passed = format!("✓ {state}");
-    context.output.text(if context.output.is_json() { r#"{"ready":true}"# } else { &passed });
-    Ok(())
 }
 
 /// Converts a node error into a CLI failure with a stable code. Configuration errors are usage errors,

@@ -1,6 +1,11 @@
 //! Tests `/ready/started`, `/ready/voting` and `/ready/to-stop` on real nodes, through `synod node --probe`.
 
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
+use std::path::Path;
+
 use crate::support::net::Net;
+use crate::support::{Ran, ran};
 
 fn three_members() -> Net {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3"]);
@@ -61,4 +66,69 @@ fn a_follower_and_a_proof_of_work_node_pass_every_probe() {
         committee.until_probe_passes(1, kind);
         mined.until_probe_passes(0, kind);
     }
+}
+
+/// Probes the web address `web` with the configuration file in `folder`.
+fn probe_at(net: &Net, folder: &Path, web: &str, kind: &[&str]) -> Ran {
+    let config = folder.join("node.toml");
+    let line = ["node", "--config", config.to_str().unwrap(), "--web-listen", web, "--probe"];
+    ran(net.synod(&[&line[..], kind].concat()))
+}
+
+fn web_address(net: &Net, node: usize) -> String {
+    let config = synod_node::config::Config::read(&net.folder(node).join("node.toml")).unwrap();
+    config.web.listen.to_string()
+}
+
+#[test]
+fn another_nodes_response_passes_no_probe() {
+    let net = three_members();
+    let other = web_address(&net, 0);
+    let assert_fails = |reason: &str| {
+        for kind in [&[][..], &["started"], &["voting"], &["to-stop"]] {
+            let probed = probe_at(&net, &net.folder(1), &other, kind);
+            assert!(probed.code == 4 && probed.stderr.contains(reason), "{probed:?}");
+        }
+    };
+    assert_fails("is not the node that runs in");
+    net.json(&["testnet", "stop", "1"]);
+    assert_fails("no node runs in");
+}
+
+#[test]
+fn a_copy_of_a_running_nodes_directory_fails_and_a_missing_directory_is_not_checked() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1"]);
+    let copy = net.0.path().join("copy");
+    std::fs::create_dir(&copy).unwrap();
+    for name in ["node.toml", "lock"] {
+        std::fs::copy(net.folder(0).join(name), copy.join(name)).unwrap();
+    }
+    let web = web_address(&net, 0);
+    assert_eq!(probe_at(&net, &copy, &web, &["started"]).code, 4);
+
+    std::fs::write(copy.join("node.toml"), "folder = \"on-another-machine\"\n").unwrap();
+    let probed = probe_at(&net, &copy, &web, &["started"]);
+    assert!(probed.code == 0 && probed.stderr.contains("cannot check which node responds"), "{probed:?}");
+}
+
+#[test]
+fn a_responder_without_an_identity_passes_only_while_the_directory_is_locked() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let web = listener.local_addr().unwrap().to_string();
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
+            stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 6\r\n\r\nready\n").unwrap();
+        }
+    });
+    let net = Net::new();
+    let folder = net.0.path();
+    std::fs::write(folder.join("node.toml"), "").unwrap();
+    assert_eq!(probe_at(&net, folder, &web, &[]).code, 4);
+    // After a downgrade, the lock file still holds the id of the last newer node.
+    std::fs::write(folder.join("lock"), "c0ffee").unwrap();
+    assert_eq!(probe_at(&net, folder, &web, &[]).code, 4);
+    let lock = std::fs::File::open(folder.join("lock")).unwrap();
+    lock.lock().unwrap();
+    assert_eq!(probe_at(&net, folder, &web, &[]).code, 0);
 }

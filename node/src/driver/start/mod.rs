@@ -198,7 +198,8 @@ impl<'a> Startup<'a> {
         let stop = StopHandle::new();
         let progress = StartupProgress::new();
         let shares = config.connection_shares();
-        let web = WebServer::of_node(config, genesis.testnet, shares, progress.readiness())?;
+        let web =
+            WebServer::of_node(config, genesis.testnet, shares, home.begin_instance(), progress.readiness())?;
         let key_paths = KeyPaths::of(config);
         let key = key_paths.open_node(genesis.testnet, &random()?, password)?;
         if let Err(error) = key_paths.record() {

@@ -142,7 +142,7 @@ async fn serve_while_disk_full(
         Arc::new(move || ReadyView::not_yet(said.borrow().clone()))
     };
     let shares = config.connection_shares();
-    let web = WebServer::of_node(config, genesis.testnet, shares, readiness)?;
+    let web = WebServer::of_node(config, genesis.testnet, shares, home.begin_instance(), readiness)?;
     let opening = StartupContext { config, home: &home, genesis, key: &key, web: &web, shares };
     let peer = PeerName::from_bytes(key.public().0);
     let backend = RepairBackend::new(config, genesis, peer, None, said)
