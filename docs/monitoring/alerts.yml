@@ -18,6 +18,14 @@ groups:
           summary: "{{ $labels.instance }} takes no payments"
           description: "`synod doctor` says why. A node that catches up becomes ready by itself."
 
+      - alert: SynodNodeStalled
+        expr: synod_stalled_seconds > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has made no progress for {{ $value | humanizeDuration }}"
+          description: "The disk probably hangs, and a restart does not help then. `synod doctor` names the thread that waits."
+
       - alert: SynodMemberMissing
         expr: synod_member_voting == 0
         for: 1m

@@ -168,8 +168,14 @@ impl<H: BlockHistory> Reader<H> {
 
     /// Returns the lowest height whose state is available.
     pub fn state_base(&self) -> Height {
+        self.state_base_with(self.log_base())
+    }
+
+    /// Like [`Self::state_base`], for a caller that knows the block log's base and must not wait for the log's lock.
+    #[doc(hidden)]
+    pub fn state_base_with(&self, log_base: Height) -> Height {
         let oldest = self.with_recent(Recent::oldest);
-        self.index.as_ref().map_or(oldest, |index| index.state_base().max(self.log_base()).min(oldest))
+        self.index.as_ref().map_or(oldest, |index| index.state_base().max(log_base).min(oldest))
     }
 
     /// Returns the height of the last block whose state has been written to the on-disk index. A restart
@@ -249,7 +255,13 @@ impl<H: BlockHistory> Reader<H> {
     /// Returns the height above which this node has all blocks and receipts. This is 0, the height of the
     /// snapshot that the node started from (GEN-13), or the last pruned height.
     pub fn base(&self) -> Height {
-        self.log_base().max(self.index.as_ref().map_or(Height(0), |index| index.base()))
+        self.base_with(self.log_base())
+    }
+
+    /// Like [`Self::base`], for a caller that knows the block log's base and must not wait for the log's lock.
+    #[doc(hidden)]
+    pub fn base_with(&self, log_base: Height) -> Height {
+        log_base.max(self.index.as_ref().map_or(Height(0), |index| index.base()))
     }
 
     pub(crate) fn log_base(&self) -> Height {

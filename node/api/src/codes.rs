@@ -294,6 +294,7 @@ codes! {
         CHAIN_TIME = "chain_time", "the chain's time is ahead of the clocks";
         DISK_LOW = "disk_low", "the disk is nearly full";
         DISK_FULL = "disk_full", "the disk is full";
+        STALLED = "stalled", "the disk does not respond, or a thread of the node makes no progress";
         JOB_FAILING = "job_failing", "a background storage job keeps failing";
         MEMBER_MISSING = "member_missing", "the committee continues without some members";
         MEMBER_WITHOUT_VOTE = "member_without_vote", "another member runs, but does not vote";

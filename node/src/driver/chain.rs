@@ -139,6 +139,16 @@ impl SharedChain {
         &self.blocks
     }
 
+    /// Returns the height above which this node has all blocks and receipts. Never waits for the disk.
+    pub(super) fn base(&self) -> Height {
+        self.reader.base_with(self.blocks.base_height().unwrap_or_default())
+    }
+
+    /// Returns the lowest height whose state is available. Never waits for the disk.
+    pub(super) fn state_base(&self) -> Height {
+        self.reader.state_base_with(self.blocks.base_height().unwrap_or_default())
+    }
+
     /// Updates the cumulative work after a block was appended.
     pub(super) fn on_appended(&self, header: &Header, clock: &Clock) {
         if let SettlementRule::Mined(mined) = &self.settling {

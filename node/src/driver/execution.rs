@@ -20,6 +20,7 @@ use super::chain::SharedChain;
 use super::check_ahead::PrecomputedVerdicts;
 use super::clock::Clock;
 use super::intake::Intake;
+use super::stall::{self, Activity};
 use super::stop::StopHandle;
 use super::storage::block_log::SharedBlocks;
 use super::storage::disk::NodeDisk;
@@ -161,8 +162,12 @@ where
 
     fn run(mut self) {
         while let Some(command) = self.next_command() {
-            let carried = self.carry_out(command).and_then(|()| self.drain());
-            if let Err(error) = carried.and_then(|()| self.context.commit()) {
+            let committed = stall::during(Activity::Execution, || {
+                self.carry_out(command)?;
+                self.drain()?;
+                self.context.commit()
+            });
+            if let Err(error) = committed {
                 self.stop.fail(error.to_string());
                 return;
             }
@@ -185,6 +190,7 @@ where
     }
 
     fn carry_out(&mut self, command: LedgerCommand<W::Task>) -> Result<(), ExecutionError> {
+        stall::note_progress();
         match command {
             LedgerCommand::Task(task) => self.worker.carry_out(task, &mut self.context),
             // Commit first, so that the proof never refers to a block that is not durable.
@@ -210,6 +216,7 @@ where
         self.uncommitted.written.add(executed);
         self.uncommitted.changed = true;
         self.chain.on_appended(&executed.header, &self.clock);
+        stall::note_progress();
     }
 
     /// Records the digest of the proposal from which the new tip block was built, so that the mempool stops

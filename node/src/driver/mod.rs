@@ -20,7 +20,7 @@
 //! | [`pow`], [`committee`] | the parts specific to proof of work and to committees |
 //! | [`intake`], [`execution`], [`shared`] | mempool admission; the thread that owns the ledger; shared handles |
 //! | [`storage`], [`chain`] | the logs on disk; read access to the chain |
-//! | [`error`], [`stop`], [`supervisor`], [`clock`], [`peers`], [`ordering`], [`views`] | startup errors; shutdown; the consensus thread; conversions to RPC types |
+//! | [`error`], [`stop`], [`supervisor`], [`stall`], [`clock`], [`peers`], [`ordering`], [`views`] | startup errors; shutdown; dead and stalled threads; the consensus thread; conversions to RPC types |
 
 mod abandoned;
 mod answers;
@@ -42,6 +42,7 @@ mod pow;
 mod recent;
 mod rival;
 mod shared;
+mod stall;
 mod start;
 mod stop;
 mod storage;

@@ -21,6 +21,7 @@ use tokio::sync::watch;
 
 use super::clock::Clock;
 use super::error::NodeError;
+use super::stall::{self, Activity};
 use super::stop::StopHandle;
 
 /// The capacity of the consensus thread's queue of network messages.
@@ -209,7 +210,7 @@ where
     ) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("ordering".to_owned()).spawn(move || {
             if may_begin() {
-                self.run();
+                stall::during(Activity::Step, || self.run());
             }
         })
     }
@@ -239,7 +240,7 @@ where
                 continue;
             }
             let status_at = self.publish_status(&mut paced);
-            let Some(input) = self.next_input(status_at) else { return };
+            let Some(input) = stall::during(Activity::Idle, || self.next_input(status_at)) else { return };
             self.step(input);
             // Process the inputs that are already queued too, so that they share one journal frame and one
             // sync.

@@ -3,6 +3,9 @@
 //! A panic in a thread or task would otherwise go unnoticed: a node without its consensus thread would report
 //! "ready" for ever but produce no blocks. Panics that are caught on purpose (in sled, or in a read for the
 //! RPC) do not end a thread, and are not affected.
+//!
+//! The supervisor also looks for [stalled](super::stall) threads. A stall only makes the node not ready, because
+//! the disk may recover, and a restart would hang on the same disk.
 
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -10,6 +13,7 @@ use std::time::Duration;
 use tokio::task::AbortHandle;
 
 use super::error::panic_message;
+use super::stall::StallDetector;
 use super::stop::StopHandle;
 
 /// The interval between liveness checks of the supervised threads.
@@ -20,6 +24,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 pub(super) struct Supervisor {
     threads: Vec<JoinHandle<()>>,
     components: Vec<SupervisedComponent>,
+    stalls: StallDetector,
 }
 
 /// A supervised task or thread pool that is owned elsewhere, with a function that checks whether it is
@@ -30,6 +35,11 @@ struct SupervisedComponent {
 }
 
 impl Supervisor {
+    /// Creates a supervisor that reports stalled threads through `stalls`.
+    pub(super) fn new(stalls: StallDetector) -> Self {
+        Self { stalls, ..Self::default() }
+    }
+
     /// Supervises threads that must run until the node stops.
     pub(super) fn add_threads(&mut self, threads: impl IntoIterator<Item = JoinHandle<()>>) {
         self.threads.extend(threads);
@@ -57,6 +67,8 @@ impl Supervisor {
     fn run(mut self, stop: &StopHandle) -> Vec<String> {
         let mut panicked = Vec::new();
         while stop.signal().recv_timeout(CHECK_INTERVAL).is_err_and(|error| error.is_timeout()) {
+            let threads: Vec<_> = self.threads.iter().map(JoinHandle::thread).collect();
+            self.stalls.sample(&threads, CHECK_INTERVAL);
             let Some(exit) = self.first_exited() else { continue };
             // It is normal for a thread to end because the node stops, or after it reported a failure itself.
             if exit.panicked || !stop.is_stopping() {

@@ -199,8 +199,8 @@ fn exposures(context: &Context) -> Outcome<Vec<String>> {
     Ok(keystore.names()?.iter().filter_map(|name| keystore.exposure(name)).collect())
 }
 
-/// Returns a problem with the queried node's machine, if any: a full disk or a wrong clock. A node with a
-/// wrong clock accepts blocks late, or produces blocks that its peers reject.
+/// Returns a problem with the queried node's machine, if any: a hung or full disk, or a wrong clock. A
+/// node with a wrong clock accepts blocks late, or produces blocks that its peers reject.
 fn illness(witnesses: &[Witness], status: &StatusView, now: u64) -> Option<Concern> {
     let mut answers = witnesses.iter().filter_map(|witness| match &witness.answer {
         Answer::Status(answer) => Some(&**answer),
@@ -210,7 +210,10 @@ fn illness(witnesses: &[Witness], status: &StatusView, now: u64) -> Option<Conce
     // Since release 0.6.0, the clocks of a node's peers cause only a warning.
     let reported =
         |code| latest.concerns.iter().find(|concern| concern.code == code && concern.stops).cloned();
-    reported(codes::DISK_FULL).or_else(|| reported(codes::CLOCK)).or_else(|| of_wall_clock(latest, now))
+    [codes::STALLED, codes::DISK_FULL, codes::CLOCK]
+        .into_iter()
+        .find_map(reported)
+        .or_else(|| of_wall_clock(latest, now))
 }
 
 fn behind_or_not_ready(status: &StatusView) -> Outcome<()> {

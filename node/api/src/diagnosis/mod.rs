@@ -171,6 +171,25 @@ pub fn of_full_disk(name: &str, reason: &str) -> Concern {
 const FREE_SPACE: &str = "free some space (or inodes: `df -i`), and the node continues by itself (on a test network: `synod testnet \
                           fault heal disk`)";
 
+/// Returns the health warning for the node `name`, whose `thread` has made no progress for `seconds`.
+/// `is_on_disk` is true if the thread is known to wait for the disk.
+pub fn of_stall(name: &str, thread: &str, is_on_disk: bool, seconds: u64) -> Concern {
+    let lasted = duration(seconds);
+    let sentence = match is_on_disk {
+        true => {
+            format!("the disk of {name} does not respond: the thread `{thread}` has waited {lasted} for it")
+        }
+        false => {
+            format!(
+                "the thread `{thread}` of {name} has made no progress for {lasted}, probably because the disk hangs"
+            )
+        }
+    };
+    let hint = "send clients to another node, and check the volume of the data directory with `dmesg` and `iostat -x`. \
+                The node continues by itself when the disk responds; restart the node only if the disk works";
+    Concern::new(codes::STALLED, true, sentence, hint)
+}
+
 /// Returns the health warning for a node that receives duplicated or reordered messages because a test
 /// network injects those faults.
 pub fn of_disorder(name: &str, messages: u64) -> Concern {

@@ -31,8 +31,14 @@ const CHAIN_AHEAD_SECONDS: u64 = 60;
 const PAIRS: usize = 3;
 /// The codes of the health warnings that affect only one node, such as a full disk. The network diagnosis
 /// copies these warnings unchanged from each node's status.
-const OF_A_MACHINE: [&str; 5] =
-    [codes::DISK_FULL, codes::DISK_LOW, codes::JOB_FAILING, codes::DISORDER, codes::ALONE_IN_VIEW];
+const OF_A_MACHINE: [&str; 6] = [
+    codes::STALLED,
+    codes::DISK_FULL,
+    codes::DISK_LOW,
+    codes::JOB_FAILING,
+    codes::DISORDER,
+    codes::ALONE_IN_VIEW,
+];
 
 /// A node that was queried for its status, and the result of the query.
 #[derive(Debug, Clone)]

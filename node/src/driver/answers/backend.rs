@@ -33,6 +33,7 @@ use crate::driver::committee::CommitteeBackend;
 use crate::driver::intake::{AcceptedSubmission, Intake, SubmitError};
 use crate::driver::peers::PeerTable;
 use crate::driver::pow::MiningBackend;
+use crate::driver::stall::StallDetector;
 use crate::driver::views;
 use crate::mempool::{Listed, Waiting};
 use crate::network::Network;
@@ -75,6 +76,7 @@ pub(in crate::driver) struct NodeBackend {
     pub(in crate::driver) peers: PeerTable,
     pub(in crate::driver) peer_history: PeerHistory,
     pub(in crate::driver) nat: NatStatus,
+    pub(in crate::driver) stalls: StallDetector,
     pub(in crate::driver) ordering: watch::Receiver<Status>,
     pub(in crate::driver) prove: RequestProof,
     pub(in crate::driver) rpc_backend: OrderingBackend,
@@ -146,7 +148,7 @@ impl Backend for NodeBackend {
     }
 
     fn heights(&self) -> (Height, Height) {
-        (lowest_above(self.chain.reader().base()), self.chain.reader().head().height())
+        (lowest_above(self.chain.base()), self.chain.reader().head().height())
     }
 
     fn lags_behind(&self) -> Option<Height> {
@@ -701,7 +703,7 @@ impl NodeBackend {
                 return Err(damage.map_or_else(|| self.missing_block_error(&reference), refusals::internal));
             }
         };
-        let is_kept = || height == Height(0) || height >= self.chain.reader().base();
+        let is_kept = || height == Height(0) || height >= self.chain.base();
         let header = self.chain.reader().header_at(height).map_err(refusals::internal)?;
         match header {
             Some(header) if is_kept() => Ok((height, header.hash())),
@@ -711,7 +713,7 @@ impl NodeBackend {
 
     /// Returns the height of the oldest stored block, or `None` if this node has the whole chain (GEN-13).
     pub(super) fn oldest_kept_height(&self) -> Option<Height> {
-        Some(lowest_above(self.chain.reader().base())).filter(|lowest| *lowest > Height(0))
+        Some(lowest_above(self.chain.base())).filter(|lowest| *lowest > Height(0))
     }
 
     /// Returns the RPC error for a block that is pruned or unknown.

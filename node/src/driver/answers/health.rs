@@ -1,5 +1,5 @@
-//! Collects the health metrics for `/metrics`: how long transactions wait, failing background jobs, and the
-//! state of the committee.
+//! Collects the health metrics for `/metrics`: how long transactions wait, failing background jobs, stalled
+//! threads, and the state of the committee.
 
 use std::fmt;
 use std::sync::Arc;
@@ -33,6 +33,9 @@ impl Collector for HealthFigures {
         gauge(encoder, "synod_pool_oldest_seconds", help, waited_ms / 1_000)?;
         let jobs = node.chain.jobs.failing_seconds().map(|(job, seconds)| ([("task", job)], seconds));
         gauges(encoder, "synod_job_failing_seconds", "How long a background job has been failing", jobs)?;
+        let stalled_seconds = node.stalls.current().map_or(0, |stall| stall.lasted.as_secs());
+        let help = "How long a stalled thread has made no progress, or 0";
+        gauge(encoder, "synod_stalled_seconds", help, stalled_seconds)?;
 
         let Some(rpc_backend) = node.rpc_backend.committee() else { return Ok(()) };
         members(encoder, &rpc_backend.view(&node.peers, &node.chain.reader().head()))?;

@@ -1,4 +1,6 @@
 //! Implements `synod_status`.
+//!
+//! The status must be able to report a hung disk, so nothing here takes a lock that is held during a disk operation.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -10,6 +12,7 @@ use super::backend::NodeBackend;
 use crate::diagnosis::{self, CommitteeFacts, PeerFacts};
 use crate::driver::committee::CommitteeBackend;
 use crate::driver::pow::{MiningBackend, chain_ahead};
+use crate::driver::stall::Stall;
 use crate::driver::views;
 use crate::faults;
 use crate::free_space::free_bytes;
@@ -63,7 +66,13 @@ impl NodeBackend {
         concerns.extend(self.mining_concerns(&facts));
         concerns.extend(self.own_concerns());
         let stops = concerns.iter().find(|concern| concern.stops).map(|concern| concern.sentence.clone());
-        let reason = syncing.as_ref().map(|sync| sync.waiting_for.clone()).or(stops);
+        let mut reason = syncing.as_ref().map(|sync| sync.waiting_for.clone()).or(stops);
+        // A stall comes first, because everything that the stalled thread has published is out of date.
+        if let Some(Stall { thread, is_on_disk, lasted }) = self.stalls.current() {
+            let stall = diagnosis::of_stall(&self.config.name, &thread, is_on_disk, lasted.as_secs());
+            reason = Some(stall.sentence.clone());
+            concerns.insert(0, stall);
+        }
         StatusView {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             commit: synod_types::version::commit().map(str::to_owned),
@@ -80,8 +89,8 @@ impl NodeBackend {
             safe_height: self.chain.safe_height(),
             settled_height: self.chain.settled_height(),
             settled_reversals: self.rpc_backend.mining().map_or(0, MiningBackend::reversals),
-            base_height: self.chain.reader().base(),
-            state_height: Some(self.chain.reader().state_base()),
+            base_height: self.chain.base(),
+            state_height: Some(self.chain.state_base()),
             snapshot_height: self.rpc_backend.committee().and_then(CommitteeBackend::snapshot_height),
             base_fee: head.commitment.base_fee,
             work: self.chain.work_at(head.height()).unwrap_or_default(),

@@ -10,7 +10,7 @@
 //! | `ordering` | always | steps the protocol, and writes its journal |
 //! | `execution` | always | executes, appends and syncs blocks |
 //! | `checkpoints` | always | writes the ledger's index |
-//! | `guard` | always | stops the node when a thread or task has died |
+//! | `guard` | always | stops the node when a thread or task has died; notices stalled threads |
 //! | `mine-N` | when mining | searches for a nonce |
 //! | `certificates` | committee | writes certificates |
 //! | `fetch`, `serving` | committee | fetch blocks and snapshots from peers, and serve them |
@@ -70,6 +70,7 @@ use super::intake::{self, Intake, IntakeWorkers};
 use super::ordering::{self, DemandBoard, OrderingInbox, OrderingInputs};
 use super::peers::PeerTable;
 use super::shared::NodeHandles;
+use super::stall::StallDetector;
 use super::stop::{StopHandle, spawn_until_stop};
 use super::storage::disk::rename_durably;
 use super::storage::stores::Stores;
@@ -286,6 +287,7 @@ impl<'a> Startup<'a> {
                 shared.peers.clone(),
             ),
             nat: shared.nat.clone(),
+            stalls: StallDetector::default(),
             ordering: running.status,
             prove: running.prove,
             rpc_backend: running.rpc_backend,
@@ -365,7 +367,7 @@ fn supervise_components(
     ordering: ConsensusWorkers,
     intake: IntakeWorkers,
 ) -> Supervisor {
-    let mut supervisor = Supervisor::default();
+    let mut supervisor = Supervisor::new(backend.stalls.clone());
     supervisor.add_threads(ordering.threads.into_iter().chain(intake.threads));
     ordering.tasks.into_iter().for_each(|(name, task)| supervisor.add_task(name, task));
     let signatures = Arc::clone(&backend.intake.signatures);

@@ -22,22 +22,27 @@ const UNDONE: usize = 1_024;
 /// A shared handle to the block log. The ledger writes through it, and readers use it to look up blocks,
 /// including reverted blocks.
 #[derive(Debug)]
-pub struct SharedBlocks<D: Disk>(Arc<Mutex<LoggedHistory<D>>>);
+pub struct SharedBlocks<D: Disk> {
+    log: Arc<Mutex<LoggedHistory<D>>>,
+    /// A copy of the log's base. The log stays locked during a write, which never ends on a hung disk, and the
+    /// node's status must still be able to report that.
+    base: Arc<Mutex<Option<Tip>>>,
+}
 
 impl<D: Disk> Clone for SharedBlocks<D> {
     fn clone(&self) -> Self {
-        Self(self.0.clone())
+        Self { log: Arc::clone(&self.log), base: Arc::clone(&self.base) }
     }
 }
 
 impl<D: Disk> SharedBlocks<D> {
     /// Wraps a block log so that it can be shared between threads.
     pub fn new(blocks: LoggedHistory<D>) -> Self {
-        Self(Arc::new(Mutex::new(blocks)))
+        Self { base: Arc::new(Mutex::new(blocks.base())), log: Arc::new(Mutex::new(blocks)) }
     }
 
     fn lock(&self) -> MutexGuard<'_, LoggedHistory<D>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.log.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Looks up a committed block by hash, whether or not it is on the best chain.
@@ -105,7 +110,10 @@ impl<D: Disk> SharedBlocks<D> {
 
     /// Removes the sealed segments below `height` from the log. See [`LoggedHistory::shrink`].
     pub fn shrink(&self, height: Height) -> Result<(), HistoryError> {
-        self.lock().shrink(height)
+        let mut log = self.lock();
+        let shrunk = log.shrink(height);
+        *self.base.lock().unwrap_or_else(PoisonError::into_inner) = log.base();
+        shrunk
     }
 }
 
@@ -141,7 +149,7 @@ impl<D: Disk> BlockHistory for SharedBlocks<D> {
     }
 
     fn base(&self) -> Option<Tip> {
-        self.lock().base()
+        *self.base.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn is_on_chain(&self, height: Height, hash: &BlockHash) -> bool {

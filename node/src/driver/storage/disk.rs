@@ -1,5 +1,5 @@
 //! Implements the node's `Disk`, which is a locked directory of files. A test network may disable syncs or
-//! simulate a full disk.
+//! simulate a full disk. Operations that wait for the disk are marked, so that a hung disk is noticed.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -11,6 +11,7 @@ use synod_files::write::sync_folder;
 use synod_ledger::disk::{Disk, DiskError, DiskFile, Operation, RealDisk, RealFile};
 
 use crate::driver::error::NodeError;
+use crate::driver::stall::on_disk;
 use crate::faults;
 
 /// Creates the directory if it is missing, and locks it.
@@ -34,7 +35,7 @@ pub(in crate::driver) fn syncs() -> u64 {
 
 fn counted<T>(sync: impl FnOnce() -> T) -> T {
     SYNCS.fetch_add(1, Ordering::Relaxed);
-    sync()
+    on_disk(sync)
 }
 
 /// A locked directory of files on the real disk. A test network may disable its syncs.
@@ -81,26 +82,26 @@ impl Disk for NodeDisk {
     type File = NodeFile;
 
     fn list(&self) -> Result<Vec<String>, DiskError> {
-        self.real.list()
+        on_disk(|| self.real.list())
     }
 
     fn open(&self, name: &str) -> Result<NodeFile, DiskError> {
-        let real = Disk::open(&*self.real, name)?;
+        let real = on_disk(|| Disk::open(&*self.real, name))?;
         Ok(NodeFile { real, name: name.to_owned(), sync: self.sync })
     }
 
     fn create(&self, name: &str) -> Result<NodeFile, DiskError> {
         refuse_growth(Operation::Create, name)?;
-        let real = self.real.create(name)?;
+        let real = on_disk(|| self.real.create(name))?;
         Ok(NodeFile { real, name: name.to_owned(), sync: self.sync })
     }
 
     fn rename(&self, from: &str, to: &str) -> Result<(), DiskError> {
-        self.real.rename(from, to)
+        on_disk(|| self.real.rename(from, to))
     }
 
     fn remove(&self, name: &str) -> Result<(), DiskError> {
-        self.real.remove(name)
+        on_disk(|| self.real.remove(name))
     }
 
     fn sync_folder(&self) -> Result<(), DiskError> {
@@ -114,21 +115,21 @@ impl DiskFile for NodeFile {
     }
 
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), DiskError> {
-        self.real.read_at(offset, buffer)
+        on_disk(|| self.real.read_at(offset, buffer))
     }
 
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
         self.check_room(offset.saturating_add(bytes.len() as u64))?;
-        self.real.write_at(offset, bytes)
+        on_disk(|| self.real.write_at(offset, bytes))
     }
 
     fn grow_by_zeros(&self, offset: u64, length: usize) -> Result<(), DiskError> {
         let end = offset.saturating_add(length as u64);
         self.check_room(end)?;
         if self.sync {
-            return self.real.grow_by_zeros(offset, length);
+            return on_disk(|| self.real.grow_by_zeros(offset, length));
         }
-        if self.real.length()? < end { self.real.end_at(end) } else { Ok(()) }
+        if self.real.length()? < end { on_disk(|| self.real.end_at(end)) } else { Ok(()) }
     }
 
     fn sync_data(&self) -> Result<(), DiskError> {
@@ -166,7 +167,7 @@ pub(in crate::driver) fn failed(path: &Path) -> impl Fn(std::io::Error) -> NodeE
 }
 
 pub(super) fn write_text(path: &Path, text: &str) -> Result<(), NodeError> {
-    synod_files::write::replace(path, text.as_bytes()).map_err(failed(path))
+    on_disk(|| synod_files::write::replace(path, text.as_bytes())).map_err(failed(path))
 }
 
 pub(in crate::driver) fn read_text(path: &Path) -> Result<Option<String>, NodeError> {

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use synod_types::{BlockHash, Height};
 
+use crate::driver::stall::on_disk;
 use crate::files;
 
 const FILE: &str = "settled.json";
@@ -49,7 +50,7 @@ impl WatchedFile {
             return;
         }
         let bytes = serde_json::to_vec(&blocks).expect("the blocks always serialize");
-        match synod_files::write::replace(&self.path, &bytes) {
+        match on_disk(|| synod_files::write::replace(&self.path, &bytes)) {
             Ok(()) => self.stored = Some(blocks),
             Err(error) => {
                 tracing::warn!(%error, "cannot write {FILE}, so a restart may lower the settled height");

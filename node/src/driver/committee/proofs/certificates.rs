@@ -26,6 +26,7 @@ use synod_types::{Height, codec};
 
 use super::sealed_certificates::{FRAME_LIMIT, decode, lowest, open_sealed};
 use crate::driver::error::{NodeError, random};
+use crate::driver::stall::{self, Activity};
 use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::{NodeDisk, open_disk};
 
@@ -340,7 +341,7 @@ fn run_writer<D: Disk>(
         }
         let gathered: Vec<Certificate> = first.into_iter().chain(waiting.try_iter()).collect();
         for group in gathered.chunks(GROUP) {
-            if let Err(error) = append(shared, writing, group) {
+            if let Err(error) = stall::during(Activity::Step, || append(shared, writing, group)) {
                 return stop.fail(format!("certificates/: {error}"));
             }
         }
