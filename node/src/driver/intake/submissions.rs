@@ -23,6 +23,7 @@ use super::backlog::{Backlog, SenderActivity};
 use super::direct::OutgoingTransaction;
 use super::pipeline::Pipeline;
 use super::shared_pool::{InsertResult, SubmitError};
+use crate::driver::stall::{self, Activity};
 use crate::driver::stop::StopHandle;
 use crate::mempool::journal::{JournalError, PoolLog};
 use crate::mempool::verify::Busy;
@@ -327,8 +328,12 @@ impl SubmissionThread {
         }
         let pool = &self.intake.pool;
         let live_bytes = pool.lock().local_bytes();
-        let live = || pool.lock().local().map(|one| one.transaction().clone()).collect();
-        self.log.record(transactions, live_bytes, live)
+        let live = || {
+            // The log calls this between the append and a compaction.
+            stall::note_progress();
+            pool.lock().local().map(|one| one.transaction().clone()).collect()
+        };
+        stall::during(Activity::Disk, || self.log.record(transactions, live_bytes, live))
     }
 }
 
