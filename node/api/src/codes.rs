@@ -297,6 +297,7 @@ codes! {
         STALLED = "stalled", "the disk does not respond, or a thread of the node makes no progress";
         JOB_FAILING = "job_failing", "a background storage job keeps failing";
         MEMBER_MISSING = "member_missing", "the committee continues without some members";
+        MEMBER_LAGGING = "member_lagging", "a member is connected, but stays behind the chain";
         MEMBER_WITHOUT_VOTE = "member_without_vote", "another member runs, but does not vote";
         NO_VOTE = "no_vote", "the member does not vote";
         NO_QUORUM = "no_quorum", "too few members take part";

@@ -20,9 +20,17 @@ pub(super) struct PeerTable(Arc<Mutex<PeerEntries>>);
 struct PeerEntries {
     numbers: BTreeMap<PeerName, Peer>,
     names: BTreeMap<Peer, PeerName>,
-    heights: BTreeMap<PeerName, Height>,
+    heights: BTreeMap<PeerName, PeerHeights>,
     last: u64,
     awaited: Option<Weak<ReplyInterceptor>>,
+}
+
+#[derive(Debug, Default)]
+struct PeerHeights {
+    /// The height of the peer's own chain, as the peer last reported it.
+    tip: Option<Height>,
+    /// The greatest height that the peer has shown since, also in a certificate of blocks that it may lack.
+    known: Height,
 }
 
 type ReplyInterceptor = dyn Fn(PeerName, &[u8]) -> bool + Send + Sync;
@@ -78,18 +86,32 @@ impl PeerTable {
         self.table().numbers.get(&name).copied()
     }
 
-    /// Records the height that a connected peer reported. Anyone can create peer IDs, so the heights of other
-    /// peers would accumulate without a bound.
+    /// Records the height that a peer reported for its own chain.
     pub(super) fn record_height(&self, name: PeerName, height: Height) {
+        self.update_heights(name, |heights| *heights = PeerHeights { tip: Some(height), known: height });
+    }
+
+    /// Records that a peer sent a certificate for this height.
+    pub(super) fn record_certified(&self, name: PeerName, height: Height) {
+        self.update_heights(name, |heights| heights.known = heights.known.max(height));
+    }
+
+    fn update_heights(&self, name: PeerName, update: impl FnOnce(&mut PeerHeights)) {
         let mut table = self.table();
+        // Anyone can create peer IDs, so heights without a connection would accumulate without a bound.
         if table.numbers.contains_key(&name) {
-            table.heights.insert(name, height);
+            update(table.heights.entry(name).or_default());
         }
     }
 
-    /// Returns the last chain height that a peer reported.
+    /// Returns the last chain height that a peer reported, or that of a later certificate from the peer.
     pub(super) fn height(&self, name: PeerName) -> Option<Height> {
-        self.table().heights.get(&name).copied()
+        self.table().heights.get(&name).map(|heights| heights.known)
+    }
+
+    /// Returns the height that a peer last reported for its own chain.
+    pub(super) fn tip_height(&self, name: PeerName) -> Option<Height> {
+        self.table().heights.get(&name)?.tip
     }
 
     /// Returns the peer ID for a connection number.
@@ -131,6 +153,18 @@ mod tests {
         // A network task may still be handling the connection's last message.
         table.record_height(name, Height(8));
         assert!(table.table().heights.is_empty());
+    }
+
+    #[test]
+    fn a_certificate_does_not_show_that_its_sender_has_the_block() {
+        let table = PeerTable::default();
+        let name = PeerName::from_bytes([1; 32]);
+        table.connected(name);
+        table.record_certified(name, Height(9));
+        assert_eq!((table.height(name), table.tip_height(name)), (Some(Height(9)), None));
+        table.record_height(name, Height(7));
+        table.record_certified(name, Height(10));
+        assert_eq!((table.height(name), table.tip_height(name)), (Some(Height(10)), Some(Height(7))));
     }
 
     #[test]

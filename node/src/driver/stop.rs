@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use crossbeam_channel::{Receiver, Sender};
 use tokio::sync::watch;
+use tokio::task::AbortHandle;
 
 /// The reason why the node is stopping.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -101,13 +102,17 @@ impl Default for StopHandle {
     }
 }
 
-pub(super) fn spawn_until_stop(stop: StopHandle, task: impl Future<Output = ()> + Send + 'static) {
+pub(super) fn spawn_until_stop(
+    stop: StopHandle,
+    task: impl Future<Output = ()> + Send + 'static,
+) -> AbortHandle {
     crate::tasks::spawn(async move {
         tokio::select! {
             () = task => {}
             _ = stop.stopped() => {}
         }
-    });
+    })
+    .abort_handle()
 }
 
 #[cfg(test)]

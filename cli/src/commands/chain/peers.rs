@@ -269,6 +269,7 @@ mod tests {
             votes: None,
             peer_id: None,
             addresses: Vec::new(),
+            lagging: false,
             no_vote: None,
             connected_to: connected_to.map(<[u8]>::to_vec),
         }

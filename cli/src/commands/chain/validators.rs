@@ -57,6 +57,7 @@ impl fmt::Display for Shown {
             let height = member.height.map_or("-".to_owned(), |height| format!("block {height}"));
             let state = match (member.this_node, member.connected) {
                 (true, _) => "this node",
+                (false, true) if member.lagging => "lagging",
                 (false, true) => "connected",
                 (false, false) => "not heard",
             };

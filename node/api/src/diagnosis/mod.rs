@@ -54,6 +54,7 @@ pub fn of_committee(facts: &CommitteeFacts<'_>) -> Vec<Concern> {
         concerns.extend(undecided(facts).or_else(|| no_leader(facts)));
         concerns.extend(members.missing());
     }
+    concerns.extend(members.behind());
     // If no quorum can ever form again, no member can rejoin.
     if stops.as_ref().is_none_or(|stop| stop.code != codes::QUORUM_LOST) {
         concerns.extend(members.without_vote());
@@ -61,11 +62,12 @@ pub fn of_committee(facts: &CommitteeFacts<'_>) -> Vec<Concern> {
     stops.into_iter().chain(concerns).collect()
 }
 
-/// Returns the indexes of the members that are connected and able to vote, or `None` if this node cannot
-/// tell.
+/// Returns the indexes of the members that are connected, able to vote and not lagging, or `None` if this node
+/// cannot tell.
 pub fn voters(view: &CommitteeView) -> Option<Vec<u8>> {
     let members = Members::of(view);
-    let is_missing = |index: &u8| members.silent.iter().chain(&members.lost).any(|one| one.index == *index);
+    let absent = || members.silent.iter().chain(&members.lost).chain(&members.lagging);
+    let is_missing = |index: &u8| absent().any(|one| one.index == *index);
     let indexes = view.members.iter().map(|member| member.index);
     members.is_sure().then(|| indexes.filter(|index| !is_missing(index)).collect())
 }
@@ -217,6 +219,9 @@ struct Members<'a> {
     lost: Vec<&'a MemberView>,
     /// Members that are not connected.
     silent: Vec<&'a MemberView>,
+    /// The members that stay behind the chain. They still count as `voting`, because one member's false height
+    /// must not make the others report a lost quorum.
+    lagging: Vec<&'a MemberView>,
 }
 
 impl<'a> Members<'a> {
@@ -225,7 +230,8 @@ impl<'a> Members<'a> {
             view.members.iter().partition(|member| member.votes == Some(false));
         let is_heard = |member: &&MemberView| member.connected || is_heard_of(view, member.index);
         let (voting, silent): (Vec<_>, Vec<_>) = others.into_iter().partition(is_heard);
-        Self { view, voting: voting.len(), lost, silent }
+        let lagging = voting.iter().copied().filter(|member| member.lagging).collect();
+        Self { view, voting: voting.len(), lost, silent, lagging }
     }
 
     /// Returns true if this node can tell which committee members are offline.
@@ -295,18 +301,13 @@ impl<'a> Members<'a> {
     /// tolerates fewer further failures.
     fn missing(&self) -> Option<Concern> {
         let members = self.view.members.len();
-        let spare = self.voting.saturating_sub(self.quorum());
         let missing: Vec<&MemberView> = self.silent.iter().chain(&self.lost).copied().collect();
         (!missing.is_empty() && self.is_sure()).then(|| {
-            let bears = match spare {
-                0 => "and stops if one more fails".to_owned(),
-                1 => "and can lose one more".to_owned(),
-                more => format!("and can lose {more} more"),
-            };
             let sentence = format!(
-                "{} of {members} members take part: the committee continues without {}, {bears}",
-                self.voting,
+                "{} of {members} members take part: the committee continues without {}, and {}",
+                self.voting - self.lagging.len(),
                 names(&missing),
+                self.margin(),
             );
             if self.silent.is_empty() {
                 return with_remedy(codes::MEMBER_MISSING, sentence, missing[0]);
@@ -315,6 +316,33 @@ impl<'a> Members<'a> {
                         shows which members are connected";
             Concern::new(codes::MEMBER_MISSING, false, sentence, hint)
         })
+    }
+
+    /// Returns a health warning about members that are connected, but stay behind the chain.
+    fn behind(&self) -> Option<Concern> {
+        let mut sentence = match self.lagging[..] {
+            [] => return None,
+            [one] => {
+                let place = one.height.map(|height| format!(", at block {height} of {}", self.view.height));
+                format!("{} is connected, but lagging{}", one.name, place.unwrap_or_default())
+            }
+            _ => format!("{} are connected, but lagging", names(&self.lagging)),
+        };
+        if self.is_sure() && self.voting >= self.quorum() + self.lagging.len() {
+            sentence.push_str(&format!(": the committee {}", self.margin()));
+        }
+        let hint = "run `synod doctor` on each lagging member. Unless it is catching up, check its disk, its load, and \
+                    the MTU of its link (`ping -M do -s 1472 HOST`)";
+        Some(Concern::new(codes::MEMBER_LAGGING, false, sentence, hint))
+    }
+
+    /// Describes how many more failures the committee tolerates.
+    fn margin(&self) -> String {
+        match self.voting.saturating_sub(self.quorum() + self.lagging.len()) {
+            0 => "stops if one more fails".to_owned(),
+            1 => "can lose one more".to_owned(),
+            more => format!("can lose {more} more"),
+        }
     }
 
     /// Returns a health warning about committee members that are running but do not vote. If this node is

@@ -5,7 +5,7 @@ use synod_types::{Address, Height, PublicKey};
 use super::*;
 
 /// A member's state as a letter: `m` is this node, `v` votes, `s` is silent, `l` lost its memory, `L` is this
-/// node without its memory.
+/// node without its memory, `b` stays behind.
 fn view(quorum: u32, letters: &str) -> CommitteeView {
     let member = |(index, letter): (usize, char)| MemberView {
         index: u8::try_from(index).expect("few members"),
@@ -13,12 +13,13 @@ fn view(quorum: u32, letters: &str) -> CommitteeView {
         key: PublicKey([0; 32]),
         address: Address::ZERO,
         incarnation: 0,
-        connected: matches!(letter, 'm' | 'v' | 'L'),
+        connected: matches!(letter, 'm' | 'v' | 'b' | 'L'),
         this_node: matches!(letter, 'm' | 'L'),
         height: None,
         votes: matches!(letter, 'l' | 'L').then_some(false),
         peer_id: None,
         addresses: Vec::new(),
+        lagging: letter == 'b',
         no_vote: None,
         connected_to: None,
     };
@@ -51,6 +52,25 @@ fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
         CALM,
         // A busy committee always has waiting transactions.
         Case { waited: Some(60), head_age: 1, ..CALM },
+        Case {
+            members: "mvvb",
+            said: &[(
+                "member_lagging",
+                false,
+                "node3 is connected, but lagging: the committee stops if",
+                "MTU",
+            )],
+            ..CALM
+        },
+        // Heights are self-reported, so they never show that a quorum is lost.
+        Case {
+            members: "mbbs",
+            said: &[
+                ("member_missing", false, "without node3", "start it again"),
+                ("member_lagging", false, "node1 and node2 are connected, but lagging", "synod doctor"),
+            ],
+            ..CALM
+        },
         Case {
             members: "mvvs",
             said: &[(
@@ -170,6 +190,7 @@ fn what_a_committee_still_bears_is_counted() {
         of_committee(&facts).remove(0).sentence
     };
     assert!(sentence("mvvvvvs", 5).contains("can lose one more"));
+    assert!(sentence("mvvvvbs", 5).contains("stops if one more fails"));
     assert!(sentence("mvvvvvvvvs", 7).contains("can lose 2 more"));
 }
 
@@ -182,4 +203,9 @@ fn a_clock_that_is_off_is_named_in_both_directions() {
     assert!(said(-3_600).sentence.contains("clock is 60 minutes behind"));
     assert!(said(7_200).sentence.contains("clock is 2 hours ahead"));
     assert!(said(-31).stops && said(-31).hint.contains("set-ntp"));
+}
+
+#[test]
+fn a_lagging_member_is_no_voter() {
+    assert_eq!(voters(&view(3, "mbvs")), Some(vec![0, 2]));
 }

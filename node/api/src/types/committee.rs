@@ -204,6 +204,10 @@ pub struct MemberView {
     /// journal runs without voting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub votes: Option<bool>,
+    /// True if the member is connected, but stays behind this node's certified height. Members report their own
+    /// heights, so this field is only a warning, and does not affect `votes`.
+    #[serde(default)]
+    pub lagging: bool,
     /// The reason why the member does not vote. Known only if the member is this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub no_vote: Option<NoVote>,

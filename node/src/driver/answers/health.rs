@@ -62,9 +62,16 @@ fn members(encoder: &mut DescriptorEncoder<'_>, view: &CommitteeView) -> fmt::Re
     gauge(encoder, "synod_members", "Members of the committee", view.members.len() as u64)?;
     gauge(encoder, "synod_members_quorum", "Members needed for a quorum", view.quorum.into())?;
     gauge(encoder, "synod_members_connected", "Connected members, including this node", connected as u64)?;
+    let lagging = view.members.iter().filter(|member| member.lagging).count();
+    gauge(encoder, "synod_members_lagging", "Connected members that stay behind the chain", lagging as u64)?;
     let Some(voters) = diagnosis::voters(view) else { return Ok(()) };
-    gauge(encoder, "synod_members_voting", "Members that are online and able to vote", voters.len() as u64)?;
+    gauge(
+        encoder,
+        "synod_members_voting",
+        "Members that are online, able to vote and not lagging",
+        voters.len() as u64,
+    )?;
     let each = view.members.iter();
     let each = each.map(|one| ([("member", one.name.as_str())], voters.contains(&one.index).into()));
-    gauges(encoder, "synod_member_voting", "1 if the member is online and able to vote", each)
+    gauges(encoder, "synod_member_voting", "1 if the member is online, able to vote and not lagging", each)
 }

@@ -15,6 +15,7 @@
 //! - [`catch_up`] fetches and serves blocks and snapshots.
 //! - [`changes`] supports changes of the members, the protocol and the rules.
 //! - [`roll_call`] finds out which other members are able to vote right now.
+//! - [`lag`] finds the members that stay behind the chain.
 //! - [`reads`] implements linearisable reads, and [`rpc_backend`] handles the other committee-related RPC requests.
 
 pub(super) mod begin;
@@ -26,6 +27,7 @@ pub(super) mod execution;
 #[cfg(test)]
 pub(super) mod fixture;
 pub(super) mod fuzzing;
+pub(super) mod lag;
 mod members;
 pub(super) mod payload;
 pub(super) mod proofs;

@@ -12,6 +12,7 @@ use synod_types::{B256, Epoch, Height};
 use super::changes::readiness::ReadinessSurvey;
 use super::contacts::Contacts;
 use super::epoch::{SharedEpoch, StoredEpochs};
+use super::lag::LagTracker;
 use super::proofs::certificates::CertificateStore;
 use super::proofs::evidence::EvidenceFolder;
 use super::reads::LinearisableReads;
@@ -38,6 +39,7 @@ pub(in crate::driver) struct CommitteeBackend {
     pub(in crate::driver) reads: LinearisableReads,
     pub(in crate::driver) readiness: ReadinessSurvey,
     pub(in crate::driver) roll_call: RollCall,
+    pub(in crate::driver) lag: LagTracker,
     pub(in crate::driver) inquiry_latch: InquiryLatch,
 }
 
@@ -142,6 +144,7 @@ impl CommitteeBackend {
                         .filter(|contact| self.network.is_connected(contact.peer()))
                         .map(|contact| contact.votes),
                 },
+                lagging: peer.is_some() && self.lag.is_lagging(&member.key),
                 no_vote: if this_node { self.no_vote() } else { None },
                 connected_to: contact.as_ref().and_then(|contact| contact.links.in_epoch(committee.epoch())),
                 peer_id: contact.as_ref().map(|contact| contact.peer().to_string()),

@@ -27,6 +27,7 @@ use crate::driver::committee::changes::readiness::ReadinessSurvey;
 use crate::driver::committee::contacts::{ContactExchange, Contacts, OwnContact};
 use crate::driver::committee::epoch::{EpochState, SharedEpoch, StoredEpochs};
 use crate::driver::committee::execution::{CommitteeExecutor, CommitteeTask};
+use crate::driver::committee::lag::LagTracker;
 use crate::driver::committee::payload::checked::CheckedPayloads;
 use crate::driver::committee::proofs::certificates::{CertificateStore, open_certificates};
 use crate::driver::committee::proofs::epoch_ends::successions_from_snapshot;
@@ -51,6 +52,7 @@ use crate::driver::maintenance::proofs::FinalityProofs;
 use crate::driver::maintenance::scrubber;
 use crate::driver::ordering::{OrderingInbox, OrderingInputs, OrderingThread};
 use crate::driver::shared::NodeHandles;
+use crate::driver::stop::spawn_until_stop;
 use crate::driver::storage::block_log::SharedBlocks;
 use crate::driver::storage::disk::NodeDisk;
 use crate::network::{NetworkEvents, PeerName, Reply};
@@ -302,6 +304,7 @@ impl<'a> CommitteeWiring<'a> {
                 self.capabilities(&shared_epoch),
             ),
             roll_call: RollCall::default(),
+            lag: LagTracker::default(),
             inquiry_latch,
             contacts,
             seat: self.seat.clone(),
@@ -353,7 +356,11 @@ impl<'a> CommitteeWiring<'a> {
         let evidence_sync = tokio::spawn(evidence_sync.run()).abort_handle();
         let announcer =
             tokio::spawn(writer.announce_periodically(Arc::clone(chain), stop.clone())).abort_handle();
+        let shared_epoch = &rpc_backend.shared_epoch;
+        let lag =
+            rpc_backend.lag.clone().run(shared_epoch.clone(), Arc::clone(chain), self.shared.peers.clone());
         vec![
+            ("the task that looks for lagging members", spawn_until_stop(stop.clone(), lag)),
             ("the task that exchanges the members' addresses", exchange),
             ("the task that announces this node's height to peers", announcer),
             ("the task that asks peers for evidence", evidence_sync),

@@ -22,7 +22,8 @@
 //! The network and the RPC, web and `getwork` servers run as tokio tasks. Further tasks synchronise the
 //! mempool, probe links, map ports, record the first peer, and read a test network's fault switches. A
 //! committee adds tasks that exchange the members' addresses, poll peers for evidence, announce this node's
-//! height, measure latencies, watch for a replacement key, and check for a restored backup. [`crate::run`]
+//! height, measure latencies, look for lagging members and wrong clocks,
+//! watch for a replacement key, and check for a restored backup. [`crate::run`]
 //! starts the process-level threads.
 //!
 //! - [`opening`] opens the block log, and [`progress`] reports the progress of startup.

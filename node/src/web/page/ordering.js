@@ -56,8 +56,9 @@ function rules() {
   const { members, quorum, faults: tolerated, ordering, epoch } = chain.committee;
   const { leader, name, round, failed } = leadership(chain.status);
   const fault = ["pbft", "bpcon"].includes(ordering) ? "Byzantine member" : "crashed member";
-  const isOnline = members[leader] && memberState(members[leader], members) === "online";
-  const role = isOnline ? ` leads ${name} ${round}` : ` should lead ${name} ${round}, but is not connected`;
+  const state = members[leader] && memberState(members[leader], members);
+  const term = `${name} ${round}`;
+  const role = state === "online" ? ` leads ${term}` : ` should lead ${term}, but is ${STATE_LABELS[state]}`;
   const leads = members[leader]
     ? [make("bdi", { class: "name" }, plain(members[leader].name, 40)), role]
     : ordering === "epaxos"

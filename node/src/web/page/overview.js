@@ -5,7 +5,7 @@ import { counted, grouped, gwei, rate } from "./format.js";
 import { chain, node } from "./live.js";
 import { leadership } from "./chain.js";
 import { account } from "./names.js";
-import { assembly, memberState } from "./seats.js";
+import { STATE_LABELS, assembly, memberState } from "./seats.js";
 import { finality } from "./states.js";
 import { plain } from "./text.js";
 import { since } from "./time.js";
@@ -115,8 +115,8 @@ function picture() {
     const { leader } = leadership(status);
     const member = committee.members[leader];
     const name = member?.name;
-    const isOnline = member && memberState(member, committee.members) === "online";
-    const role = isOnline ? " leads" : " should lead, but is not connected";
+    const state = member && memberState(member, committee.members);
+    const role = state === "online" ? " leads" : ` should lead, but is ${STATE_LABELS[state]}`;
     return [
       make("a", { href: "#/ordering", "aria-label": "Ordering" }, assembly(committee, status, leader)),
       make(

@@ -31,18 +31,20 @@ function places(count) {
 }
 
 /**
- * A member's state: `online`, `idle` (running without a vote) or `away`. A node outside the committee need not be
- * connected to every member, so it also counts the connections that the members report.
+ * A member's state: `online`, `lagging` (connected, but behind the chain), `idle` (running without a vote) or `away`.
+ * A node outside the committee need not be connected to every member, so it also counts the connections that the
+ * members report.
  */
 export function memberState(member, members) {
   if (member.votes === false) return "idle";
+  if (member.lagging) return "lagging";
   if (member.connected) return "online";
   const isFollower = !members.some((other) => other.this_node);
   const isReported = members.some((other) => other.connected && other.connected_to?.includes(member.index));
   return isFollower && isReported ? "online" : "away";
 }
 
-export const STATE_LABELS = { online: "online", idle: "not voting", away: "not connected" };
+export const STATE_LABELS = { online: "online", lagging: "lagging", idle: "not voting", away: "not connected" };
 
 /** Draws the committee. `leader` is the index of the leading member. */
 export function assembly({ members, quorum }, { concerns = [] }, leader) {
@@ -65,7 +67,9 @@ export function assembly({ members, quorum }, { concerns = [] }, leader) {
       size > 8 && draw("text", { x, y: y + 3.5 }, member.index),
     );
   });
-  const summary = `${states.filter((state) => state === "online").length} of ${members.length}`;
+  // A lost quorum is diagnosed without regard to lagging, so the count must then agree with the node's notice.
+  const isCounted = (state) => state === "online" || (isStuck && state === "lagging");
+  const summary = `${states.filter(isCounted).length} of ${members.length}`;
   const label = `${isStuck ? "can vote" : "online"}, ${quorum} needed`;
   return draw(
     "svg",

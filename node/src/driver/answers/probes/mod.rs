@@ -3,6 +3,7 @@
 //! A rollout waits for `/ready/to-stop`, restarts the member, and waits for `/ready/voting`. It then never takes
 //! away a member that the quorum needs, and halts at the first member that returns without its vote.
 
+use synod_api::codes;
 use synod_consensus_core::committee::MemberIndex;
 use synod_types::Height;
 
@@ -10,14 +11,16 @@ use super::NodeBackend;
 use super::status::{SYNC_LAG_BLOCKS, corroborated_height};
 use crate::diagnosis::{HASH_SPLIT, ISOLATED};
 use crate::driver::committee::roll_call::{Presence, Presences};
-use crate::rpc::types::{CommitteeView, MemberView, NoVote};
+use crate::rpc::types::{CommitteeView, Concern, MemberView, NoVote};
 use crate::web::{Probe, ReadyView};
 
 impl NodeBackend {
     /// Returns the response to `/ready`.
     pub(in crate::driver) fn ready_view(&self) -> ReadyView {
         let status = self.status_view();
-        let others = status.concerns.iter().filter(|concern| !concern.stops && concern.code != ISOLATED);
+        let is_omitted =
+            |concern: &Concern| [ISOLATED, codes::MEMBER_LAGGING].contains(&concern.code.as_str());
+        let others = status.concerns.iter().filter(|concern| !concern.stops && !is_omitted(concern));
         let warnings = others.map(|concern| format!("{}; {}", concern.sentence, concern.hint)).collect();
         ReadyView { reason: status.reason, warnings }
     }

@@ -19,6 +19,7 @@ fn committee(size: u8, quorum: u32) -> (CommitteeView, Presences) {
         this_node: index == 0,
         height: Some(TIP),
         votes: Some(true),
+        lagging: false,
         no_vote: None,
         peer_id: Some(format!("peer{index}")),
         addresses: Vec::new(),

@@ -308,9 +308,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
     fn on_certificate(&self, from: PeerName, message: Message, current: &EpochState) {
         let Some(certificate) = message.as_certified() else { return };
         let height = certificate.statement.height;
-        if self.heights.height(from).is_none_or(|announced| announced < height) {
-            self.heights.record_height(from, height);
-        }
+        self.heights.record_certified(from, height);
         // Ignore stored certificates of later epochs: a node that has lost its blocks passes through all
         // epochs again.
         let newest = self.epochs.newest().filter(|newest| newest.statement.position.epoch == current.epoch());
