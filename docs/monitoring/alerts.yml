@@ -66,6 +66,14 @@ groups:
           summary: "{{ $labels.instance }} saw more than 10 changes of leader in 15 minutes"
           description: "A link or a disk is slow. `synod chain peers` shows the links, and the page shows each change's reason."
 
+      - alert: SynodClocksDiffer
+        expr: synod_member_clock_skew_seconds >= 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clocks of {{ $labels.member }} and {{ $labels.instance }} differ by {{ $value | humanizeDuration }}"
+          description: "`synod doctor` says which clock is wrong. Run `timedatectl set-ntp true` on that machine."
+
       - alert: SynodNewEvidence
         expr: synod_evidence > min_over_time(synod_evidence[1d])
         labels: {severity: critical}

@@ -45,3 +45,27 @@ tests:
       - expr: *firing
         eval_time: 2m
         exp_samples: []
+  # Node a is stalled, and its clock is wrong. Node b lacks a quorum only by self-reported heights, but nodes c and d
+  # really lack one. Node d runs release 0.6.0.
+  - interval: 1m
+    input_series:
+      - {series: 'synod_stalled_seconds{instance="a"}', values: 20+60x10}
+      - {series: 'synod_stalled_seconds{instance="b"}', values: 0x10}
+      - {series: 'synod_member_clock_skew_seconds{instance="a", member="b"}', values: 300x10}
+      - {series: 'synod_member_clock_skew_seconds{instance="b", member="c"}', values: 5x10}
+      - {series: 'synod_members_voting{instance="b"}', values: 2x10}
+      - {series: 'synod_members_lagging{instance="b"}', values: 1x10}
+      - {series: 'synod_members_quorum{instance="b"}', values: 3x10}
+      - {series: 'synod_members_voting{instance="c"}', values: 1x10}
+      - {series: 'synod_members_lagging{instance="c"}', values: 1x10}
+      - {series: 'synod_members_quorum{instance="c"}', values: 3x10}
+      - {series: 'synod_members_voting{instance="d"}', values: 2x10}
+      - {series: 'synod_members_quorum{instance="d"}', values: 3x10}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="SynodNodeStalled", instance="a"}', value: 1}
+          - {labels: '{alertname="SynodClocksDiffer", instance="a"}', value: 1}
+          - {labels: '{alertname="SynodQuorumLost", instance="c"}', value: 1}
+          - {labels: '{alertname="SynodQuorumLost", instance="d"}', value: 1}

@@ -20,7 +20,7 @@
 //! | [`pow`], [`committee`] | the parts specific to proof of work and to committees |
 //! | [`intake`], [`execution`], [`shared`] | mempool admission; the thread that owns the ledger; shared handles |
 //! | [`storage`], [`chain`] | the logs on disk; read access to the chain |
-//! | [`error`], [`stop`], [`supervisor`], [`stall`], [`clock`], [`peers`], [`ordering`], [`views`] | startup errors; shutdown; dead and stalled threads; the consensus thread; conversions to RPC types |
+//! | [`error`], [`stop`], [`supervisor`], [`stall`], [`clock`], [`peers`], [`peer_clock`], [`ordering`], [`views`] | startup errors; shutdown; dead and stalled threads; the consensus thread; conversions to RPC types |
 
 mod abandoned;
 mod answers;
@@ -37,6 +37,7 @@ mod intake;
 mod liar;
 mod maintenance;
 mod ordering;
+mod peer_clock;
 mod peers;
 mod pow;
 mod recent;

@@ -270,6 +270,7 @@ mod tests {
             peer_id: None,
             addresses: Vec::new(),
             lagging: false,
+            clock_ahead_seconds: None,
             no_vote: None,
             connected_to: connected_to.map(<[u8]>::to_vec),
         }

@@ -51,6 +51,12 @@ pub(super) fn examine(
         let ask = || answering.node.validators().settle();
         warnings.extend(members_that_stay_apart(ask, CONNECT_GRACE_PERIOD, Duration::ZERO)?);
     }
+    // Do not warn twice about a clock that was already compared with this machine's.
+    if found.iter().any(|concern| concern.code == codes::CLOCK) {
+        for member in view.members.iter_mut().filter(|member| is_witness(&member.name)) {
+            member.clock_ahead_seconds = None;
+        }
+    }
     let liars = liars(context, &view, status, &answering.node.evidence().unwrap_or_default());
     warnings.splice(
         0..0,

@@ -6,6 +6,7 @@
 
 mod hash_split;
 mod isolation;
+mod member_clocks;
 mod mining;
 mod network;
 
@@ -13,6 +14,7 @@ use std::collections::BTreeMap;
 
 pub use self::hash_split::{HASH_SPLIT, hash_split_height, of_hash_split};
 pub use self::isolation::{ISOLATED, PeerFacts, of_isolation};
+use self::member_clocks::of_member_clocks;
 pub use self::mining::{
     CLOCK, CLOCK_DISPUTED, LOW_WORK, PEER_AHEAD, PRIVATE_BRANCH, of_branch, of_low_work, of_peer_clocks,
 };
@@ -59,6 +61,7 @@ pub fn of_committee(facts: &CommitteeFacts<'_>) -> Vec<Concern> {
     if stops.as_ref().is_none_or(|stop| stop.code != codes::QUORUM_LOST) {
         concerns.extend(members.without_vote());
     }
+    concerns.extend(of_member_clocks(facts.view));
     stops.into_iter().chain(concerns).collect()
 }
 

@@ -20,6 +20,7 @@ fn view(quorum: u32, letters: &str) -> CommitteeView {
         peer_id: None,
         addresses: Vec::new(),
         lagging: letter == 'b',
+        clock_ahead_seconds: None,
         no_vote: None,
         connected_to: None,
     };
@@ -208,4 +209,29 @@ fn a_clock_that_is_off_is_named_in_both_directions() {
 #[test]
 fn a_lagging_member_is_no_voter() {
     assert_eq!(voters(&view(3, "mbvs")), Some(vec![0, 2]));
+}
+
+#[test]
+fn a_wrong_clock_is_blamed_on_this_node_only_by_a_majority() {
+    let cases: [(&[i64], &[&str]); 8] = [
+        (&[], &[]),
+        (&[59, -59, 3], &[]),
+        (&[0, 1, 600], &["the clock of node3 is 10 minutes ahead of this node's"]),
+        (&[-300], &["the clock of node1 is 5 minutes behind this node's"]),
+        (&[0, 600, 600], &["the clock of node2", "the clock of node3"]),
+        (&[600, 601, 600], &["this node's clock is 10 minutes behind those of most"]),
+        (&[-600, -600], &["this node's clock is 10 minutes ahead of those of most"]),
+        (&[i64::MIN, i64::MAX], &["the clock of node1", "the clock of node2"]),
+    ];
+    for (offsets, expected) in cases {
+        let mut view = view(3, "mvvv");
+        for (member, seconds) in view.members[1..].iter_mut().zip(offsets) {
+            member.clock_ahead_seconds = Some(*seconds);
+        }
+        let found = of_member_clocks(&view);
+        assert_eq!(found.len(), expected.len(), "{offsets:?}: {found:?}");
+        for (concern, start) in found.iter().zip(expected) {
+            assert!(concern.sentence.starts_with(start) && !concern.stops, "{concern:?}");
+        }
+    }
 }

@@ -208,6 +208,10 @@ pub struct MemberView {
     /// heights, so this field is only a warning, and does not affect `votes`.
     #[serde(default)]
     pub lagging: bool,
+    /// The number of seconds by which the member's clock is ahead of this node's; negative if it is behind. `None`
+    /// until the member has reported its clock, which older releases never do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_ahead_seconds: Option<i64>,
     /// The reason why the member does not vote. Known only if the member is this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub no_vote: Option<NoVote>,

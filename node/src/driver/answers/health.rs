@@ -64,6 +64,11 @@ fn members(encoder: &mut DescriptorEncoder<'_>, view: &CommitteeView) -> fmt::Re
     gauge(encoder, "synod_members_connected", "Connected members, including this node", connected as u64)?;
     let lagging = view.members.iter().filter(|member| member.lagging).count();
     gauge(encoder, "synod_members_lagging", "Connected members that stay behind the chain", lagging as u64)?;
+    let offsets = view.members.iter().filter_map(|member| {
+        Some(([("member", member.name.as_str())], member.clock_ahead_seconds?.unsigned_abs()))
+    });
+    let help = "How far the member's clock is from this node's, in either direction";
+    gauges(encoder, "synod_member_clock_skew_seconds", help, offsets)?;
     let Some(voters) = diagnosis::voters(view) else { return Ok(()) };
     gauge(
         encoder,

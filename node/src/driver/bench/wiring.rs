@@ -183,6 +183,7 @@ impl BenchWiring<'_> {
             transactions: NoTransactions(self.network.clone()),
             // No thread serves blocks, so block requests are rejected.
             queries: bounded(QUERIES).0,
+            clock: self.clock,
         }
     }
 }

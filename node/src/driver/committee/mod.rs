@@ -15,12 +15,13 @@
 //! - [`catch_up`] fetches and serves blocks and snapshots.
 //! - [`changes`] supports changes of the members, the protocol and the rules.
 //! - [`roll_call`] finds out which other members are able to vote right now.
-//! - [`lag`] finds the members that stay behind the chain.
+//! - [`lag`] finds the members that stay behind the chain, and [`clocks`] compares their clocks.
 //! - [`reads`] implements linearisable reads, and [`rpc_backend`] handles the other committee-related RPC requests.
 
 pub(super) mod begin;
 pub(super) mod catch_up;
 pub(super) mod changes;
+pub(super) mod clocks;
 pub(super) mod contacts;
 pub(super) mod epoch;
 pub(super) mod execution;

@@ -10,6 +10,7 @@ use synod_types::address::address_of;
 use synod_types::{B256, Epoch, Height};
 
 use super::changes::readiness::ReadinessSurvey;
+use super::clocks::MemberClocks;
 use super::contacts::Contacts;
 use super::epoch::{SharedEpoch, StoredEpochs};
 use super::lag::LagTracker;
@@ -40,6 +41,7 @@ pub(in crate::driver) struct CommitteeBackend {
     pub(in crate::driver) readiness: ReadinessSurvey,
     pub(in crate::driver) roll_call: RollCall,
     pub(in crate::driver) lag: LagTracker,
+    pub(in crate::driver) clocks: MemberClocks,
     pub(in crate::driver) inquiry_latch: InquiryLatch,
 }
 
@@ -145,6 +147,7 @@ impl CommitteeBackend {
                         .map(|contact| contact.votes),
                 },
                 lagging: peer.is_some() && self.lag.is_lagging(&member.key),
+                clock_ahead_seconds: peer.and_then(|peer| self.clocks.ahead_seconds(peer)),
                 no_vote: if this_node { self.no_vote() } else { None },
                 connected_to: contact.as_ref().and_then(|contact| contact.links.in_epoch(committee.epoch())),
                 peer_id: contact.as_ref().map(|contact| contact.peer().to_string()),

@@ -6,15 +6,14 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use alloy_primitives::Bytes;
 use crossbeam_channel::Sender;
-use synod_consensus_core::pow::{ClockReading, Outcome, ProofOfWork};
+use synod_consensus_core::pow::{Outcome, ProofOfWork};
 use synod_consensus_core::{Input, Peer};
-use synod_types::UnixMillis;
 
 use crate::driver::clock::Clock;
+use crate::driver::peer_clock;
 use crate::driver::peers::PeerTable;
-use crate::network::{Network, PeerName, Subject};
+use crate::network::{Network, PeerName};
 
 /// How often the connections are examined. It must be well below the protocol's request timeout.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -49,27 +48,13 @@ impl PeerMeasurer {
         }
     }
 
-    /// Requests a peer's clock. A peer with an older release does not offer this kind of request.
     async fn read_clock(self, name: PeerName, peer: Peer) {
-        let requested = self.clock.wall();
-        let Ok(response) = self.network.request_about(name, Subject::Clock, Bytes::new()).await else {
-            return;
-        };
-        let Some(reported) = decode_clock(&response) else { return };
-        let reading = ClockReading { requested, reported, received: self.clock.wall() };
-        self.report(Outcome::ClockRead { peer, reading });
+        if let Some(reading) = peer_clock::read(&self.network, name, self.clock).await {
+            self.report(Outcome::ClockRead { peer, reading });
+        }
     }
 
     fn report(&self, outcome: Outcome) {
         let _ = self.ordering.try_send(Input::Done(outcome));
     }
-}
-
-/// Encodes the response to a clock request: the Unix time in milliseconds, as eight big-endian bytes.
-pub(super) fn encode_clock(time: UnixMillis) -> Bytes {
-    time.0.to_be_bytes().into()
-}
-
-fn decode_clock(response: &[u8]) -> Option<UnixMillis> {
-    Some(UnixMillis(u64::from_be_bytes(response.try_into().ok()?)))
 }

@@ -15,9 +15,9 @@ use crossbeam_channel::Sender;
 use synod_consensus_core::pow::{self, Fault, Message, ProofOfWork, Target};
 use synod_consensus_core::{Input, Peer, Protocol};
 
-use super::measurements::encode_clock;
 use crate::driver::clock::Clock;
 use crate::driver::intake::TransactionHandler;
+use crate::driver::peer_clock;
 use crate::driver::peers::PeerTable;
 use crate::network::{
     Class, Demerit, Network, NetworkEvent, NetworkEvents, PeerName, Subject, Topic, Verdict,
@@ -118,7 +118,7 @@ impl<D: TransactionHandler> PowReader<D> {
                 }
             }
             NetworkEvent::Request { subject: Subject::Clock, reply, .. } => {
-                reply.send(encode_clock(self.clock.wall()));
+                reply.send(peer_clock::response(self.clock));
             }
             // Under proof of work, blocks are requested by direct messages.
             NetworkEvent::Request { reply, .. } => reply.refuse(),

@@ -24,6 +24,7 @@ use crate::driver::committee::catch_up::queries::SyncRequest;
 use crate::driver::committee::catch_up::serving::{BlockServer, QUERIES};
 use crate::driver::committee::changes::capabilities::CapabilityReporter;
 use crate::driver::committee::changes::readiness::ReadinessSurvey;
+use crate::driver::committee::clocks::MemberClocks;
 use crate::driver::committee::contacts::{ContactExchange, Contacts, OwnContact};
 use crate::driver::committee::epoch::{EpochState, SharedEpoch, StoredEpochs};
 use crate::driver::committee::execution::{CommitteeExecutor, CommitteeTask};
@@ -305,6 +306,7 @@ impl<'a> CommitteeWiring<'a> {
             ),
             roll_call: RollCall::default(),
             lag: LagTracker::default(),
+            clocks: MemberClocks::default(),
             inquiry_latch,
             contacts,
             seat: self.seat.clone(),
@@ -359,7 +361,9 @@ impl<'a> CommitteeWiring<'a> {
         let shared_epoch = &rpc_backend.shared_epoch;
         let lag =
             rpc_backend.lag.clone().run(shared_epoch.clone(), Arc::clone(chain), self.shared.peers.clone());
+        let clocks = rpc_backend.clocks.clone().run(shared_epoch.clone(), network.clone(), self.shared.clock);
         vec![
+            ("the task that reads the members' clocks", spawn_until_stop(stop.clone(), clocks)),
             ("the task that looks for lagging members", spawn_until_stop(stop.clone(), lag)),
             ("the task that exchanges the members' addresses", exchange),
             ("the task that announces this node's height to peers", announcer),
@@ -392,6 +396,7 @@ impl<'a> CommitteeWiring<'a> {
             heights: self.shared.peers.clone(),
             transactions: self.shared.intake.clone(),
             queries,
+            clock: self.shared.clock,
         }
     }
 

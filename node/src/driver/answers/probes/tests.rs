@@ -20,6 +20,7 @@ fn committee(size: u8, quorum: u32) -> (CommitteeView, Presences) {
         height: Some(TIP),
         votes: Some(true),
         lagging: false,
+        clock_ahead_seconds: None,
         no_vote: None,
         peer_id: Some(format!("peer{index}")),
         addresses: Vec::new(),

@@ -35,7 +35,9 @@ use super::proofs::evidence::EvidenceFolder;
 use super::reads::own_status;
 use super::seat::OwnSeat;
 use crate::driver::chain::SharedChain;
+use crate::driver::clock::Clock;
 use crate::driver::intake::TransactionHandler;
+use crate::driver::peer_clock;
 use crate::driver::peers::PeerTable;
 use crate::driver::stop::StopHandle;
 use crate::network::{
@@ -120,6 +122,7 @@ pub(in crate::driver) struct CommitteeReader<T, K> {
     pub(in crate::driver) transactions: T,
     /// Forwards peers' block and snapshot requests to the `serving` thread.
     pub(in crate::driver) queries: Sender<(PeerName, SyncRequest, Reply)>,
+    pub(in crate::driver) clock: Clock,
 }
 
 impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
@@ -189,8 +192,11 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
             NetworkEvent::Request { from, subject: Subject::Pool, data, reply } => {
                 self.respond(from, reply, self.transactions.on_mempool_request(&data));
             }
+            NetworkEvent::Request { subject: Subject::Clock, reply, .. } => {
+                reply.send(peer_clock::response(self.clock));
+            }
             NetworkEvent::Request {
-                subject: Subject::Probe | Subject::Peers | Subject::Genesis | Subject::Clock,
+                subject: Subject::Probe | Subject::Peers | Subject::Genesis,
                 reply,
                 ..
             } => reply.refuse(),

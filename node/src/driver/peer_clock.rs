@@ -1,0 +1,22 @@
+//! Reads a peer's wall clock. The request is empty, and the response is the Unix time in milliseconds, as eight
+//! big-endian bytes.
+
+use alloy_primitives::Bytes;
+use synod_consensus_core::pow::ClockReading;
+use synod_types::UnixMillis;
+
+use super::clock::Clock;
+use crate::network::{Network, PeerName, Subject};
+
+/// Requests a peer's clock. Returns `None` if the peer does not respond, or if its release rejects the request.
+pub(super) async fn read(network: &Network, peer: PeerName, clock: Clock) -> Option<ClockReading> {
+    let requested = clock.wall();
+    let response = network.request_about(peer, Subject::Clock, Bytes::new()).await.ok()?;
+    let reported = UnixMillis(u64::from_be_bytes(response[..].try_into().ok()?));
+    Some(ClockReading { requested, reported, received: clock.wall() })
+}
+
+/// Returns the response to a peer's request.
+pub(super) fn response(clock: Clock) -> Bytes {
+    clock.wall().0.to_be_bytes().into()
+}
