@@ -24,6 +24,7 @@ mod fast_paxos;
 mod faults;
 mod fees;
 mod hash_split;
+mod health;
 mod hints;
 mod imports;
 mod init;

@@ -15,7 +15,7 @@ use crate::support::socket::Socket;
 use crate::support::token;
 
 /// The web address of a node.
-fn web(net: &Net, node: usize) -> String {
+pub(crate) fn web(net: &Net, node: usize) -> String {
     let text = std::fs::read_to_string(net.0.path().join("testnet/endpoints.json")).unwrap();
     let endpoints: Value = serde_json::from_str(&text).unwrap();
     endpoints["nodes"][node]["web"].as_str().unwrap().to_owned()
