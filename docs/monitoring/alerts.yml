@@ -18,16 +18,25 @@ groups:
           summary: "{{ $labels.instance }} takes no payments"
           description: "`synod doctor` says why. A node that catches up becomes ready by itself."
 
+      - alert: SynodNodeStalled
+        expr: synod_stalled_seconds > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has made no progress for {{ $value | humanizeDuration }}"
+          description: "The disk probably hangs, and a restart does not help then. `synod doctor` names the thread that waits."
+
       - alert: SynodMemberMissing
         expr: synod_member_voting == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.member }} does not vote, as {{ $labels.instance }} sees it"
-          description: "The committee tolerates fewer failures now. `synod doctor` says whether the member is down, cut off, or must rejoin."
+          summary: "{{ $labels.member }} is absent, lagging or does not vote, as {{ $labels.instance }} sees it"
+          description: "The committee tolerates fewer failures now. `synod doctor` says whether the member is down, cut off, lagging, or must rejoin."
 
+      # Members report their own heights, so lagging ones still count here. Releases up to 0.6.0 lack that metric.
       - alert: SynodQuorumLost
-        expr: synod_members_voting < synod_members_quorum
+        expr: (synod_members_voting + synod_members_lagging or synod_members_voting) < synod_members_quorum
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -56,6 +65,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} saw more than 10 changes of leader in 15 minutes"
           description: "A link or a disk is slow. `synod chain peers` shows the links, and the page shows each change's reason."
+
+      - alert: SynodClocksDiffer
+        expr: synod_member_clock_skew_seconds >= 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clocks of {{ $labels.member }} and {{ $labels.instance }} differ by {{ $value | humanizeDuration }}"
+          description: "`synod doctor` says which clock is wrong. Run `timedatectl set-ntp true` on that machine."
 
       - alert: SynodNewEvidence
         expr: synod_evidence > min_over_time(synod_evidence[1d])

@@ -269,6 +269,8 @@ mod tests {
             votes: None,
             peer_id: None,
             addresses: Vec::new(),
+            lagging: false,
+            clock_ahead_seconds: None,
             no_vote: None,
             connected_to: connected_to.map(<[u8]>::to_vec),
         }

@@ -5,7 +5,7 @@ use synod_types::{Address, Height, PublicKey};
 use super::*;
 
 /// A member's state as a letter: `m` is this node, `v` votes, `s` is silent, `l` lost its memory, `L` is this
-/// node without its memory.
+/// node without its memory, `b` stays behind.
 fn view(quorum: u32, letters: &str) -> CommitteeView {
     let member = |(index, letter): (usize, char)| MemberView {
         index: u8::try_from(index).expect("few members"),
@@ -13,12 +13,14 @@ fn view(quorum: u32, letters: &str) -> CommitteeView {
         key: PublicKey([0; 32]),
         address: Address::ZERO,
         incarnation: 0,
-        connected: matches!(letter, 'm' | 'v' | 'L'),
+        connected: matches!(letter, 'm' | 'v' | 'b' | 'L'),
         this_node: matches!(letter, 'm' | 'L'),
         height: None,
         votes: matches!(letter, 'l' | 'L').then_some(false),
         peer_id: None,
         addresses: Vec::new(),
+        lagging: letter == 'b',
+        clock_ahead_seconds: None,
         no_vote: None,
         connected_to: None,
     };
@@ -51,6 +53,25 @@ fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
         CALM,
         // A busy committee always has waiting transactions.
         Case { waited: Some(60), head_age: 1, ..CALM },
+        Case {
+            members: "mvvb",
+            said: &[(
+                "member_lagging",
+                false,
+                "node3 is connected, but lagging: the committee stops if",
+                "MTU",
+            )],
+            ..CALM
+        },
+        // Heights are self-reported, so they never show that a quorum is lost.
+        Case {
+            members: "mbbs",
+            said: &[
+                ("member_missing", false, "without node3", "start it again"),
+                ("member_lagging", false, "node1 and node2 are connected, but lagging", "synod doctor"),
+            ],
+            ..CALM
+        },
         Case {
             members: "mvvs",
             said: &[(
@@ -170,6 +191,7 @@ fn what_a_committee_still_bears_is_counted() {
         of_committee(&facts).remove(0).sentence
     };
     assert!(sentence("mvvvvvs", 5).contains("can lose one more"));
+    assert!(sentence("mvvvvbs", 5).contains("stops if one more fails"));
     assert!(sentence("mvvvvvvvvs", 7).contains("can lose 2 more"));
 }
 
@@ -182,4 +204,34 @@ fn a_clock_that_is_off_is_named_in_both_directions() {
     assert!(said(-3_600).sentence.contains("clock is 60 minutes behind"));
     assert!(said(7_200).sentence.contains("clock is 2 hours ahead"));
     assert!(said(-31).stops && said(-31).hint.contains("set-ntp"));
+}
+
+#[test]
+fn a_lagging_member_is_no_voter() {
+    assert_eq!(voters(&view(3, "mbvs")), Some(vec![0, 2]));
+}
+
+#[test]
+fn a_wrong_clock_is_blamed_on_this_node_only_by_a_majority() {
+    let cases: [(&[i64], &[&str]); 8] = [
+        (&[], &[]),
+        (&[59, -59, 3], &[]),
+        (&[0, 1, 600], &["the clock of node3 is 10 minutes ahead of this node's"]),
+        (&[-300], &["the clock of node1 is 5 minutes behind this node's"]),
+        (&[0, 600, 600], &["the clock of node2", "the clock of node3"]),
+        (&[600, 601, 600], &["this node's clock is 10 minutes behind those of most"]),
+        (&[-600, -600], &["this node's clock is 10 minutes ahead of those of most"]),
+        (&[i64::MIN, i64::MAX], &["the clock of node1", "the clock of node2"]),
+    ];
+    for (offsets, expected) in cases {
+        let mut view = view(3, "mvvv");
+        for (member, seconds) in view.members[1..].iter_mut().zip(offsets) {
+            member.clock_ahead_seconds = Some(*seconds);
+        }
+        let found = of_member_clocks(&view);
+        assert_eq!(found.len(), expected.len(), "{offsets:?}: {found:?}");
+        for (concern, start) in found.iter().zip(expected) {
+            assert!(concern.sentence.starts_with(start) && !concern.stops, "{concern:?}");
+        }
+    }
 }

@@ -1,5 +1,5 @@
-//! Collects the health metrics for `/metrics`: how long transactions wait, failing background jobs, and the
-//! state of the committee.
+//! Collects the health metrics for `/metrics`: how long transactions wait, failing background jobs, stalled
+//! threads, and the state of the committee.
 
 use std::fmt;
 use std::sync::Arc;
@@ -38,6 +38,9 @@ impl Collector for HealthFigures {
             "How long a background job has been failing, or 0",
             jobs,
         )?;
+        let stalled_seconds = node.stalls.current().map_or(0, |stall| stall.lasted.as_secs());
+        let help = "How long a stalled thread has made no progress, or 0";
+        gauge(encoder, "synod_stalled_seconds", help, stalled_seconds)?;
 
         let Some(rpc_backend) = node.rpc_backend.committee() else { return Ok(()) };
         members(encoder, &rpc_backend.view(&node.peers, &node.chain.reader().head()))?;
@@ -64,14 +67,21 @@ fn members(encoder: &mut DescriptorEncoder<'_>, view: &CommitteeView) -> fmt::Re
     gauge(encoder, "synod_members", "Members of the committee", view.members.len() as u64)?;
     gauge(encoder, "synod_members_quorum", "Members needed for a quorum", view.quorum.into())?;
     gauge(encoder, "synod_members_connected", "Connected members, including this node", connected as u64)?;
+    let lagging = view.members.iter().filter(|member| member.lagging).count();
+    gauge(encoder, "synod_members_lagging", "Connected members that stay behind the chain", lagging as u64)?;
+    let offsets = view.members.iter().filter_map(|member| {
+        Some(([("member", member.name.as_str())], member.clock_ahead_seconds?.unsigned_abs()))
+    });
+    let help = "How far the member's clock is from this node's, in either direction";
+    gauges(encoder, "synod_member_clock_skew_seconds", help, offsets)?;
     let Some(voters) = diagnosis::voters(view) else { return Ok(()) };
     gauge(
         encoder,
         "synod_members_voting",
-        "Members that can vote, and are connected to this node or reported as connected",
+        "Members that can vote, are not lagging, and are connected to this node or reported as connected",
         voters.len() as u64,
     )?;
     let each = view.members.iter();
     let each = each.map(|one| ([("member", one.name.as_str())], voters.contains(&one.index).into()));
-    gauges(encoder, "synod_member_voting", "1 if the member is online and able to vote", each)
+    gauges(encoder, "synod_member_voting", "1 if the member is online, able to vote and not lagging", each)
 }

@@ -10,7 +10,7 @@
 //! | `ordering` | always | steps the protocol, and writes its journal |
 //! | `execution` | always | executes, appends and syncs blocks |
 //! | `checkpoints` | always | writes the ledger's index |
-//! | `guard` | always | stops the node when a thread or task has died |
+//! | `guard` | always | stops the node when a thread or task has died; notices stalled threads |
 //! | `mine-N` | when mining | searches for a nonce |
 //! | `certificates` | committee | writes certificates |
 //! | `fetch`, `serving` | committee | fetch blocks and snapshots from peers, and serve them |
@@ -22,7 +22,8 @@
 //! The network and the RPC, web and `getwork` servers run as tokio tasks. Further tasks synchronise the
 //! mempool, probe links, map ports, record the first peer, and read a test network's fault switches. A
 //! committee adds tasks that exchange the members' addresses, poll peers for evidence, announce this node's
-//! height, measure latencies, watch for a replacement key, and check for a restored backup. [`crate::run`]
+//! height, measure latencies, look for lagging members and wrong clocks,
+//! watch for a replacement key, and check for a restored backup. [`crate::run`]
 //! starts the process-level threads.
 //!
 //! - [`opening`] opens the block log, and [`progress`] reports the progress of startup.
@@ -70,6 +71,7 @@ use super::intake::{self, Intake, IntakeWorkers};
 use super::ordering::{self, DemandBoard, OrderingInbox, OrderingInputs};
 use super::peers::PeerTable;
 use super::shared::NodeHandles;
+use super::stall::StallDetector;
 use super::stop::{StopHandle, spawn_until_stop};
 use super::storage::disk::rename_durably;
 use super::storage::stores::Stores;
@@ -198,7 +200,8 @@ impl<'a> Startup<'a> {
         let stop = StopHandle::new();
         let progress = StartupProgress::new();
         let shares = config.connection_shares();
-        let web = WebServer::of_node(config, genesis.testnet, shares, progress.readiness())?;
+        let web =
+            WebServer::of_node(config, genesis.testnet, shares, home.begin_instance(), progress.readiness())?;
         let key_paths = KeyPaths::of(config);
         let key = key_paths.open_node(genesis.testnet, &random()?, password)?;
         if let Err(error) = key_paths.record() {
@@ -285,6 +288,7 @@ impl<'a> Startup<'a> {
                 shared.peers.clone(),
             ),
             nat: shared.nat.clone(),
+            stalls: StallDetector::default(),
             ordering: running.status,
             prove: running.prove,
             rpc_backend: running.rpc_backend,
@@ -364,7 +368,7 @@ fn supervise_components(
     ordering: ConsensusWorkers,
     intake: IntakeWorkers,
 ) -> Supervisor {
-    let mut supervisor = Supervisor::default();
+    let mut supervisor = Supervisor::new(backend.stalls.clone());
     supervisor.add_threads(ordering.threads.into_iter().chain(intake.threads));
     ordering.tasks.into_iter().for_each(|(name, task)| supervisor.add_task(name, task));
     let signatures = Arc::clone(&backend.intake.signatures);

@@ -35,7 +35,9 @@ use super::proofs::evidence::EvidenceFolder;
 use super::reads::own_status;
 use super::seat::OwnSeat;
 use crate::driver::chain::SharedChain;
+use crate::driver::clock::Clock;
 use crate::driver::intake::TransactionHandler;
+use crate::driver::peer_clock;
 use crate::driver::peers::PeerTable;
 use crate::driver::stop::StopHandle;
 use crate::network::{
@@ -120,6 +122,7 @@ pub(in crate::driver) struct CommitteeReader<T, K> {
     pub(in crate::driver) transactions: T,
     /// Forwards peers' block and snapshot requests to the `serving` thread.
     pub(in crate::driver) queries: Sender<(PeerName, SyncRequest, Reply)>,
+    pub(in crate::driver) clock: Clock,
 }
 
 impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
@@ -143,17 +146,16 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
         match event {
             NetworkEvent::Connected { peer, address, outbound } => {
                 tracing::info!(%peer, %address, outbound, "peer connected");
+                self.heights.connected(peer);
                 self.introduce_to(peer);
             }
             NetworkEvent::Disconnected { peer } => {
                 tracing::info!(%peer, "peer disconnected");
                 self.catch_up_sent_at.remove(&peer);
+                self.heights.disconnected(peer);
                 let current = self.shared_epoch.current();
                 if let Some(member) = current.members.disconnected(peer) {
                     current.send_to_consensus(Input::Disconnected(member.peer()));
-                } else {
-                    // Anyone can create peer ids, so their heights would otherwise accumulate without a bound.
-                    self.heights.disconnected(peer);
                 }
             }
             NetworkEvent::Message { from, data } if self.heights.intercept_reply(from, &data) => {}
@@ -190,8 +192,11 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
             NetworkEvent::Request { from, subject: Subject::Pool, data, reply } => {
                 self.respond(from, reply, self.transactions.on_mempool_request(&data));
             }
+            NetworkEvent::Request { subject: Subject::Clock, reply, .. } => {
+                reply.send(peer_clock::response(self.clock));
+            }
             NetworkEvent::Request {
-                subject: Subject::Probe | Subject::Peers | Subject::Genesis | Subject::Clock,
+                subject: Subject::Probe | Subject::Peers | Subject::Genesis,
                 reply,
                 ..
             } => reply.refuse(),
@@ -309,9 +314,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
     fn on_certificate(&self, from: PeerName, message: Message, current: &EpochState) {
         let Some(certificate) = message.as_certified() else { return };
         let height = certificate.statement.height;
-        if self.heights.height(from).is_none_or(|announced| announced < height) {
-            self.heights.record_height(from, height);
-        }
+        self.heights.record_certified(from, height);
         // Ignore stored certificates of later epochs: a node that has lost its blocks passes through all
         // epochs again.
         let newest = self.epochs.newest().filter(|newest| newest.statement.position.epoch == current.epoch());
