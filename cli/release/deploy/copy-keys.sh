@@ -1,5 +1,7 @@
 #!/usr/bin/env bash
 # Copies each member's keys and settings to secrets/keys, and on Kubernetes also to the Secret synod-keys.
+#
+# The keys stay on the volume, so that key rotation works as on any machine. These copies only refill an empty volume.
 set -euo pipefail
 cd "$(dirname "$0")"
 usage() {

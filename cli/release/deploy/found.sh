@@ -1,10 +1,23 @@
 #!/usr/bin/env bash
-# Founds a network, once. Each member generates its keys and its vote journal on its own volume.
+# Founds a network, once. The script works through each member's own container:
+#
+# 1. It refuses to continue if any key archive exists, or if any volume is not empty or cannot be checked.
+# 2. Each member generates new keys together with their vote journal, in /data/founding.
+# 3. The first member creates the genesis, and the other members receive it.
+# 4. Each member renames /data/founding to /data/node, which lets its node start.
+# 5. copy-keys.sh saves the key archives.
+#
+# Founding is not a Kubernetes Job, because applying the manifests again could repeat a Job, and because a pod that
+# mounts all volumes would force them into one zone.
 set -euo pipefail
+caller_directory=$PWD
 cd "$(dirname "$0")"
 usage() {
   echo "usage: found.sh compose|kubernetes --ordering ORDERING [FLAG...]" >&2
-  echo "  The flags are those of 'synod init' for a new network, such as --alloc ADDRESS=AMOUNT." >&2
+  echo "       found.sh compose|kubernetes --state FILE [FLAG...]" >&2
+  echo "  Four members can use pbft, bpcon, fast-paxos or epaxos. paxos and zab need an odd number of members." >&2
+  echo "  FILE comes from 'synod validator state', and is on this machine." >&2
+  echo "  The other flags are those of 'synod init' for a new network, such as --alloc ADDRESS=AMOUNT." >&2
   exit 2
 }
 [[ $# -ge 2 && " $* " != *" --help "* && " $* " != *" -h "* ]] || usage
@@ -13,6 +26,9 @@ usage() {
 platform=$1
 shift
 
+state_file=
+init_flags=()
+
 # The members whose keys this run has generated. The three arrays have the same order.
 names=()
 public_keys=()
@@ -20,6 +36,7 @@ peer_addresses=()
 
 main() {
   local members member
+  read_flags "$@"
   members=$(list_members)
   require_no_key_archives
   for member in $members; do
@@ -33,7 +50,7 @@ main() {
   for member in $members; do
     generate_keys "$member"
   done
-  write_genesis "$@"
+  write_genesis
   trap - EXIT
 
   for member in $members; do
@@ -41,6 +58,30 @@ main() {
   done
   ./copy-keys.sh "$platform" || fail "the network is founded, but its keys are not copied: run './copy-keys.sh $platform'"
   echo "founded a network of ${#names[@]} members"
+}
+
+# Separates --state from the other flags, because its file must be sent to the container.
+read_flags() {
+  while [ $# -gt 0 ]; do
+    case $1 in
+      --state)
+        [ $# -ge 2 ] || usage
+        shift
+        use_state_file "$1"
+        ;;
+      --state=*) use_state_file "${1#--state=}" ;;
+      *) init_flags+=("$1") ;;
+    esac
+    shift
+  done
+}
+
+use_state_file() {
+  case $1 in
+    /*) state_file=$1 ;;
+    *) state_file=$caller_directory/$1 ;;
+  esac
+  [[ -f $state_file && -r $state_file ]] || fail "cannot read $state_file: pass the file that 'synod validator state' wrote"
 }
 
 # If all volumes are lost, only the archives show that a network exists. Founding would overwrite its last keys.
@@ -53,7 +94,7 @@ require_no_key_archives() {
     fi
   done
   [ -z "$found" ] ||
-    fail "a network is already founded: $found holds its keys. A member that lost its volume must rejoin; see docs/volumes.md"
+    fail "a network is already founded: $found holds its keys. For a lost volume, or to start a new network, see docs/volumes.md"
 }
 
 generate_keys() {
@@ -71,7 +112,7 @@ write_genesis() {
   echo "writing the genesis"
   for own in "${!names[@]}"; do
     node_flags=(--name "${names[own]}" --address "$(peer_host "${names[own]}"):30300")
-    member_flags=("$@")
+    member_flags=()
     for other in "${!names[@]}"; do
       if [ "$other" != "$own" ]; then
         node_flags+=(--peer "${peer_addresses[other]}")
@@ -79,11 +120,22 @@ write_genesis() {
       fi
     done
     if [ "$own" = 0 ]; then
-      genesis=$(step "${names[own]}" create "${node_flags[@]}" "${member_flags[@]}")
+      genesis=$(create_genesis "${names[own]}" "${node_flags[@]}" ${member_flags[@]+"${member_flags[@]}"})
     else
       run_script "${names[own]}" founding.sh join "${node_flags[@]}" <<< "$genesis"
     fi
   done
+}
+
+# usage: create_genesis MEMBER FLAG...
+create_genesis() {
+  # Under `set -u`, bash 3.2 treats an empty array as unset.
+  set -- "$@" ${init_flags[@]+"${init_flags[@]}"}
+  if [ -n "$state_file" ]; then
+    run_script "$1" founding.sh inherit "${@:2}" < "$state_file"
+  else
+    step "$1" create "${@:2}"
+  fi
 }
 
 discard_keys() {

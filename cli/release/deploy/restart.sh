@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Recreates the members' containers one at a time, and only while the other members form a quorum.
+# Each member must pass the probe to-stop before its restart, and the probe voting after it.
 set -euo pipefail
 cd "$(dirname "$0")"
 usage() {
@@ -14,7 +15,7 @@ shift
 
 members=$(list_members)
 for member in "$@"; do
-  grep -qxF "$member" <<< "$members" || fail "$member is not a member; choose among ${members//$'\n'/, }"
+  require_member "$member"
 done
 if [ $# -gt 0 ]; then
   members=$*

@@ -20,6 +20,12 @@ retry() {
   done
 }
 
+require_member() {
+  local members
+  members=$(list_members)
+  grep -qxF "$1" <<< "$members" || fail "$1 is not a member; choose among ${members//$'\n'/, }"
+}
+
 wait_seconds=${SYNOD_WAIT_SECONDS:-600}
 [[ $wait_seconds =~ ^[1-9][0-9]*$ ]] || fail "SYNOD_WAIT_SECONDS must be a positive number of seconds"
 

@@ -11,6 +11,7 @@ usage: founding.sh STEP [FLAG...]
   check    fails unless the volume is empty
   keys     generates the keys and the vote journal, and prints the public key and the peer id
   create   creates a genesis with the given flags of `synod init`, and prints it
+  inherit  does the same, and reads the file for `--state` from standard input
   join     reads a genesis from standard input; takes flags of `synod init`
   finish   lets the node start
   discard  deletes the keys of an unfinished founding
@@ -46,6 +47,12 @@ case $step in
   create)
     require_keys
     synod init /data/founding "$@" > /dev/null
+    cat /data/founding/genesis.json
+    ;;
+  inherit)
+    require_keys
+    cat > /tmp/state.json
+    synod init /data/founding --state /tmp/state.json "$@" > /dev/null
     cat /data/founding/genesis.json
     ;;
   join)

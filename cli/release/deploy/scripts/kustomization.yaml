@@ -4,6 +4,7 @@ kind: Kustomization
 configMapGenerator:
   - name: synod-scripts
     files:
+      - export-chain.sh
       - export-keys.sh
       - founding.sh
       - restore-keys.sh

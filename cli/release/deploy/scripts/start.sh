@@ -1,6 +1,9 @@
 #!/bin/sh
 # Runs the node as soon as the volume has a data directory.
 #
+# A volume holds one of these: node/, the data directory; founding/, from an unfinished founding; or nothing, unless
+# restore-keys.sh has found a key archive. Only node/ starts a node, and only without a file named maintenance.
+#
 # Never initialise the volume here. A first start and a lost volume look alike, and a member that gets a new vote journal
 # without the committee's approval can contradict its earlier votes.
 set -eu

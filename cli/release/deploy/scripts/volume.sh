@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# What the scripts in this directory must agree on. docs/volumes.md describes the layout of a member's volume.
+# What the scripts in this directory must agree on. start.sh describes the layout of a member's volume.
 
 # Prints the names at the top of the volume. A new ext4 file system already has lost+found.
 volume_entries() {

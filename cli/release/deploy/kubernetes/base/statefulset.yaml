@@ -1,3 +1,5 @@
+# Needs Kubernetes 1.28: from 1.27 on, the controller creates a deleted claim again for a pending pod, and from 1.28 on,
+# the taint out-of-service, which releases the volumes of a dead machine, is stable.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -32,6 +34,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
+      # Prefers different machines and zones, but also fits a cluster with fewer machines than members.
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
