@@ -11,10 +11,9 @@ from background import spawn
 from container import Container
 from control_plane import NAMESPACE, request, start_control_plane
 from pod import Pod
-from routing import BRIDGE_ADDRESS, Endpoint, publish_names, relay
+from routing import BRIDGE_ADDRESS, Endpoint, create_network, publish_names, relay
 from terminal import install_stand_in
 
-MACHINE = "machine"
 LOAD_BALANCER_NAME = "bonn.example"
 
 
@@ -23,8 +22,8 @@ class Cluster:
         self.containers: dict[str, Container] = {}
         self.pods: dict[str, Pod] = {}
         self.endpoint_slices: list[Any] = []
+        create_network()
         start_control_plane()
-        request("POST", "/api/v1/nodes", {"metadata": {"name": MACHINE}})
         install_stand_in("kubectl", self._kubectl)
         relay(("127.0.0.1", RPC_PORT), lambda: min(self.endpoints("synod-rpc", "rpc"), default=None))
         relay((BRIDGE_ADDRESS, PEER_PORT), lambda: min(self.endpoints("synod-public", "peers"), default=None))
@@ -72,9 +71,11 @@ class Cluster:
     def _reconcile_pod(self, manifest: Any) -> None:
         name = manifest["metadata"]["name"]
         if "nodeName" not in manifest["spec"]:
-            request("POST", f"{NAMESPACE}/pods/{name}/binding", {"metadata": {"name": name}, "target": {"name": MACHINE}})
-            self.pods[name] = Pod(manifest)
-            spawn(self.pods[name].run, self.containers)
+            pod = Pod(manifest)
+            request("POST", "/api/v1/nodes", {"metadata": {"name": pod.machine}})
+            request("POST", f"{pod.path}/binding", {"metadata": {"name": name}, "target": {"name": pod.machine}})
+            self.pods[name] = pod
+            spawn(pod.run, self.containers)
         if "deletionTimestamp" in manifest["metadata"]:
             self.pods[name].deleted.set()
 

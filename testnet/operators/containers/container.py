@@ -1,4 +1,4 @@
-"""Stands in for a container runtime. An image consists of this machine's /usr and a copy of the tested binary."""
+"""Stands in for a cluster's container runtime. An image consists of this machine's /usr and a copy of the tested binary."""
 
 import os
 import shutil
@@ -52,9 +52,6 @@ class Container:
         words += ["setpriv", f"--reuid={self.user}", f"--regid={self.group}", "--clear-groups"]
         return [*words, "--bounding-set=-all", "--inh-caps=-all", "--no-new-privs", *command]
 
-    def execute(self, command: list[str]) -> subprocess.CompletedProcess[str]:
-        return subprocess.run(self.command_line(command), stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-
     def start(self) -> None:
         with open(f"{self.name}.log", "a") as log:
             self.process = subprocess.Popen(self.command_line(self.command), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
@@ -63,13 +60,20 @@ class Container:
         assert self.process.poll() is None, f"{self.name} exited with code {self.process.returncode}"
 
     def stop(self, grace_seconds: int) -> None:
-        self.require_running()
-        first_process = int(Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text())
-        os.kill(first_process, signal.SIGTERM)
+        self._signal(signal.SIGTERM)
         assert self.process.wait(grace_seconds) == 0, f"{self.name} did not stop cleanly"
+
+    def kill(self) -> None:
+        self._signal(signal.SIGKILL)
+        self.process.wait()
 
     def data_volume(self) -> Path:
         return next(mount.source for mount in self.mounts if mount.target == "/data")
+
+    def _signal(self, number: signal.Signals) -> None:
+        self.require_running()
+        first_process = int(Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text())
+        os.kill(first_process, number)
 
 
 def image_directory(image: str) -> Path:

@@ -10,11 +10,13 @@ from node import PEER_PORT
 from background import until
 from cluster import LOAD_BALANCER_NAME, Cluster
 from container import Container
-from engine import Engine
+from engine import DockerContainer, Engine, volume_name
 from partners import Partners
 from terminal import DEPLOYMENT, REPOSITORY, documented, require_refusal, run
 
 FOUR_MEMBERS = ("synod-0", "synod-1", "synod-2", "synod-3")
+
+AnyContainer = Container | DockerContainer
 
 
 class Deployment(ABC):
@@ -44,6 +46,10 @@ class Deployment(ABC):
     @abstractmethod
     def move(self, name: str) -> None: ...
 
+    @abstractmethod
+    def lose_all_volumes(self) -> None:
+        """Replaces all volumes with empty ones, and starts the containers again."""
+
     def follow(self, heading: str, **placeholders: str) -> None:
         run(documented(self.page, heading, **placeholders))
 
@@ -57,7 +63,7 @@ class Deployment(ABC):
     def rejoin(self) -> None:
         self.follow("Rejoin")
 
-    def all_nodes(self) -> list[Container]:
+    def all_nodes(self) -> list[AnyContainer]:
         return list(self.runtime.containers.values())
 
     def peers(self) -> list[str]:
@@ -80,6 +86,7 @@ class Compose(Deployment):
     platform = "compose"
     page = "compose.md"
     rpc_host_name = "synod-0"
+    runtime: Engine
 
     def __init__(self) -> None:
         self.runtime = Engine()
@@ -89,13 +96,24 @@ class Compose(Deployment):
         run("docker compose up --detach")
 
     def set_image_tag(self, tag: str) -> None:
+        run(f"docker tag synod synod:{tag}")
         (DEPLOYMENT / ".env").write_text(f"SYNOD_IMAGE=synod:{tag}\n")
 
     def recreate(self, name: str) -> None:
         run(f"docker compose up --detach --force-recreate {name}")
 
     def move(self, name: str) -> None:
-        run(f"./restart.sh compose {name}")
+        container = self.runtime.containers[name]
+        run(f"docker compose stop {name}")
+        assert container.current_state()["ExitCode"] == 0, f"{name} did not stop cleanly"
+        # The engine would give the member its old address again, so another container takes that address first.
+        run("docker run --detach --name occupant --network synod_default --no-healthcheck --entrypoint sleep synod infinity")
+        run(f"docker compose up --detach {name} && docker rm --force --volumes occupant")
+
+    def lose_all_volumes(self) -> None:
+        run("docker compose kill && docker compose rm --force")
+        run(f"docker volume rm {' '.join(map(volume_name, self.members))}")
+        self.apply()
 
 
 class Committee(Deployment):
@@ -128,6 +146,10 @@ class Committee(Deployment):
         assert not self.runtime.evict(self.peers()[0]), "the disruption budget allowed a second eviction"
         until("the pod is replaced", lambda: self.runtime.pods[name] is not old_pod)
 
+    def lose_all_volumes(self) -> None:
+        run("kubectl scale statefulset synod --replicas 0 && kubectl delete pvc --all")
+        self.apply()
+
 
 class Member(Committee):
     page = "kubernetes-member.md"
@@ -158,8 +180,8 @@ class Member(Committee):
         assert not self.runtime.evict(name), "the disruption budget allowed an eviction"
         run("./restart.sh kubernetes")
 
-    def all_nodes(self) -> list[Container]:
-        return super().all_nodes() + self.partners.nodes
+    def all_nodes(self) -> list[AnyContainer]:
+        return [*super().all_nodes(), *self.partners.nodes]
 
     def stop_peers(self) -> None:
         self.partners.stop()

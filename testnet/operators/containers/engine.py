@@ -1,117 +1,76 @@
-"""Stands in for Docker's engine: runs the services that the real `docker-compose config` renders."""
+"""Observes the containers that Compose runs under the real engine. The scenarios use it as they use a Cluster."""
 
-import json
-import shutil
-import subprocess
-from functools import partial
 from pathlib import Path
 from typing import Any
 
 from host import Host
 
-from background import until
-from container import Container, Mount, temporary_volume, volume
-from routing import Endpoint, publish_names, relay
-from terminal import DEPLOYMENT, ENVIRONMENT, install_stand_in
+from daemon import query, skip, start_daemon
+from images import build_from_binary
+from terminal import HOME, attempt
 
-STOP_GRACE_SECONDS = 10
-# Docker gives a new volume the owner of the image's /data.
-IMAGE_USER = 1000
+
+class ContainerHost(Host):
+    """The network namespace that the engine has created for a container."""
+
+    def __init__(self, description: Any) -> None:
+        (network,) = description["NetworkSettings"]["Networks"].values()
+        self.address = network["IPAddress"]
+        self.prefix = ["nsenter", "--target", str(description["State"]["Pid"]), "--net"]
+
+
+class DockerContainer:
+    """A container, as the engine described it at one moment."""
+
+    def __init__(self, description: Any) -> None:
+        self.description = description
+        self.name = description["Config"]["Labels"]["com.docker.compose.service"]
+        self.image = description["Config"]["Image"]
+        self.host = ContainerHost(description)
+
+    def current_state(self) -> Any:
+        return query(f"/containers/{self.description['Id']}/json")["State"]
+
+    def require_running(self) -> None:
+        state = self.current_state()
+        assert state["Running"], f"{self.name} exited with code {state['ExitCode']}"
+        assert self.description["RestartCount"] == 0, f"{self.name} has exited, and the engine has restarted it"
+        assert state["StartedAt"] == self.description["State"]["StartedAt"], f"{self.name} was restarted"
+
+    def data_volume(self) -> Path:
+        return next(Path(mount["Source"]) for mount in self.description["Mounts"] if mount["Destination"] == "/data")
 
 
 class Engine:
     def __init__(self) -> None:
-        self.containers: dict[str, Container] = {}
-        self.services: dict[str, Any] = {}
-        self.published: set[Endpoint] = set()
-        self.one_off_host = Host()
-        install_stand_in("docker", self._docker)
+        start_daemon()
+        if attempt("docker compose version", HOME).returncode != 0:
+            skip("the test needs Docker's plugin compose, or the program docker-compose")
+        if not query("/info")["MemoryLimit"]:
+            skip("the kernel does not let the engine limit a container's memory")
+        build_from_binary()
+
+    @property
+    def containers(self) -> dict[str, DockerContainer]:
+        """Returns the members' running containers, without those of `docker compose run`."""
+        found = {}
+        for summary in query("/containers/json"):
+            if summary["Labels"].get("com.docker.compose.oneoff") != "False":
+                continue
+            description = query(f"/containers/{summary['Id']}/json")
+            if description and description["State"]["Running"]:
+                container = DockerContainer(description)
+                found[container.name] = container
+        return found
 
     def is_ready(self, name: str) -> bool:
-        kind, *command = self.services[name]["healthcheck"]["test"]
-        assert kind == "CMD"
-        self.containers[name].require_running()
-        return self.containers[name].execute(command).returncode == 0
+        container = self.containers[name]
+        container.require_running()
+        return bool(container.current_state()["Health"]["Status"] == "healthy")
 
     def data_volume(self, name: str) -> Path:
-        return self._create(render(), name, self.one_off_host).data_volume()
-
-    def _docker(self, arguments: list[str]) -> list[str]:
-        match arguments:
-            case ["compose", "config", *flags]:
-                return ["docker-compose", "config", *flags]
-            case ["compose", "--progress", "quiet", "run", "--rm", "-T", name, *command]:
-                project = render()
-                entrypoint = project["services"][name]["entrypoint"]
-                return self._create(project, name, self.one_off_host).command_line(entrypoint + command)
-            case ["compose", "exec", "-T", name, *command]:
-                return self.containers[name].command_line(command) if name in self.containers else ["false"]
-            case ["compose", "up", "--detach", "--wait"]:
-                self._up([])
-                until("all containers are healthy", lambda: all(map(self.is_ready, self.containers)))
-            case ["compose", "up", "--detach", "--force-recreate", name]:
-                self._remove(name)
-                self._up([name])
-            case ["compose", "up", "--detach", *names]:
-                self._up(names)
-            case ["compose", "rm", "--stop", "--force", name]:
-                self._remove(name)
-            case ["volume", "rm", "--force", name]:
-                shutil.rmtree(Path("volumes", name))
-            case _:
-                raise AssertionError(f"the stand-in for docker does not support {arguments}")
-        return ["true"]
-
-    def _up(self, names: list[str]) -> None:
-        project = render()
-        for name in names or project["services"]:
-            service = project["services"][name]
-            if self.services.get(name) == service:
-                continue
-            self._remove(name)
-            container = self._create(project, name, Host())
-            container.start()
-            self.services[name] = service
-            self.containers[name] = container
-            self._publish_names()
-            for port in service["ports"]:
-                self._publish_port(name, port)
-
-    def _remove(self, name: str) -> None:
-        if container := self.containers.pop(name, None):
-            del self.services[name]
-            container.stop(STOP_GRACE_SECONDS)
-            container.host.close()
-            self._publish_names()
-
-    def _create(self, project: Any, name: str, host: Host) -> Container:
-        service = project["services"][name]
-        mounts = [Mount(temporary_volume(), target) for target in service["tmpfs"]]
-        for mount in service["volumes"]:
-            source = Path(mount["source"])
-            if mount["type"] == "volume":
-                source = volume(project["volumes"][mount["source"]]["name"], IMAGE_USER, IMAGE_USER, 0o755)
-            mounts.append(Mount(source, mount["target"], mount.get("read_only", False)))
-        for secret in service["secrets"]:
-            mounts.append(Mount(Path(project["secrets"][secret["source"]]["file"]), secret["target"], True))
-        user, group = map(int, service["user"].split(":"))
-        command = service["entrypoint"] + service["command"]
-        return Container(name, service["image"], host, command, service["environment"], mounts, user, group, service["read_only"])
-
-    def _publish_names(self) -> None:
-        publish_names({name: container.host.address for name, container in self.containers.items()})
-
-    def _publish_port(self, name: str, port: Any) -> None:
-        assert port.get("host_ip") == "127.0.0.1", f"{name} publishes a port beyond loopback"
-        listen = (port["host_ip"], int(port["published"]))
-        if listen not in self.published:
-            self.published.add(listen)
-            relay(listen, partial(self._endpoint, name, port["target"]))
-
-    def _endpoint(self, name: str, port: int) -> Endpoint | None:
-        container = self.containers.get(name)
-        return (container.host.address, port) if container else None
+        return Path(query(f"/volumes/{volume_name(name)}")["Mountpoint"])
 
 
-def render() -> Any:
-    return json.loads(subprocess.check_output(["docker-compose", "config", "--format", "json"], cwd=DEPLOYMENT, env=ENVIRONMENT))
+def volume_name(member: str) -> str:
+    return member.replace("synod-", "synod_data-")

@@ -1,27 +1,38 @@
-"""Takes one deployment through all scenarios. containers.sh runs this in empty network and process namespaces."""
+"""Runs one part of the test. containers.sh runs this in empty network and process namespaces."""
 
 import os
 import sys
 import time
 
-from deployments import Committee, Compose, Member
-from routing import create_network
-from scenarios import SCENARIOS
+from host import run
+
+from daemon import start_daemon
+from deployments import Committee, Compose, Deployment, Member
+from images import build_from_source, run_test_network
+from scenarios import scenarios_of
 from terminal import create_home
 
 DEPLOYMENTS = {"compose": Compose, "committee": Committee, "member": Member}
 
 
-def main(name: str) -> None:
+def main(part: str) -> None:
     os.umask(0o022)
-    create_network()
+    run("ip link set lo up")
     create_home()
-    deployment = DEPLOYMENTS[name]()
     start = time.monotonic()
-    for scenario in SCENARIOS:
-        print(f"{name}: {scenario.__name__.replace('_', ' ')}")
+    if part == "source":
+        start_daemon()
+        build_from_source()
+        run_test_network()
+    else:
+        run_scenarios(part, DEPLOYMENTS[part]())
+    print(f"{part}: passed in {time.monotonic() - start:.0f} s")
+
+
+def run_scenarios(part: str, deployment: Deployment) -> None:
+    for scenario in scenarios_of(deployment):
+        print(f"{part}: {scenario.__name__.replace('_', ' ')}")
         scenario(deployment)
-    print(f"{name}: passed in {time.monotonic() - start:.0f} s")
 
 
 if __name__ == "__main__":

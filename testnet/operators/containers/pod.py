@@ -27,15 +27,17 @@ class Pod:
         self.name = self.metadata["name"]
         self.path = f"{NAMESPACE}/pods/{self.name}"
         self.host = Host()
+        self.machine = f"machine-{self.metadata['uid']}"
         self.volumes = {source["name"]: self._create_volume(source) for source in self.spec["volumes"]}
         self.deleted = Event()
+        self.power_lost = Event()
         self.has_started = False
         self.is_ready = False
         self.failures: Counter[str] = Counter()
         self.next_probe: dict[str, float] = {}
 
     def run(self, running: dict[str, Container]) -> None:
-        """Runs the pod until it is deleted. Meanwhile, its main container is listed in `running`."""
+        """Runs the pod until it is deleted, or its machine loses power. Meanwhile, its main container is listed in `running`."""
         for spec in self.spec["initContainers"]:
             initializer = self._create_container(spec)
             initializer.start()
@@ -44,11 +46,16 @@ class Pod:
         container.start()
         running[self.name] = container
         self._report_status()
-        while not self.deleted.wait(0.5):
+        while not self.deleted.wait(0.5) and not self.power_lost.is_set():
             container.require_running()
             self._run_probes()
         self.is_ready = False
         del running[self.name]
+        if self.power_lost.is_set():
+            # A dead machine tells neither its peers nor the API server.
+            self.host.unplug()
+            container.kill()
+            return
         container.stop(self.spec["terminationGracePeriodSeconds"])
         self.host.close()
         request("DELETE", self.path, {"gracePeriodSeconds": 0})

@@ -1,4 +1,4 @@
-"""Connects the containers and their clients. A hosts file stands in for DNS, and a TCP relay for a published port."""
+"""Connects the pods and their clients. A hosts file stands in for DNS, and a TCP relay for a Service."""
 
 import json
 import socket
@@ -23,7 +23,6 @@ Endpoint = tuple[str, int]
 
 
 def create_network() -> None:
-    run("ip link set lo up")
     create_bridge()
     # Without an address of its own, the bridge would change its MAC address as containers come and go.
     run("ip link set switch address 02:00:00:00:00:01")

@@ -1,4 +1,4 @@
-"""Installed as `docker` or `kubectl`. Sends its arguments to the test, and executes the command line that comes back."""
+"""Installed as `kubectl`. Sends its arguments to the test, and executes the command line that comes back."""
 
 import json
 import os

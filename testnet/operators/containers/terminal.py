@@ -8,6 +8,7 @@ import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
+from tempfile import TemporaryFile
 
 from node import SYNOD
 
@@ -17,6 +18,7 @@ REPOSITORY = Path(__file__).resolve().parents[3]
 HOME = Path("operator").absolute()
 DEPLOYMENT = HOME / "synod-deploy"
 PROGRAMS = HOME / "bin"
+TIMEOUT_SECONDS = 900
 ENVIRONMENT = {
     "HOME": str(HOME),
     "PATH": f"{PROGRAMS}:{os.environ['PATH']}",
@@ -60,8 +62,8 @@ def documented(page: str, heading: str, **placeholders: str) -> str:
     return script
 
 
-def run(script: str, directory: Path = DEPLOYMENT) -> str:
-    result = attempt(script, directory)
+def run(script: str, directory: Path = DEPLOYMENT, timeout_seconds: int = TIMEOUT_SECONDS) -> str:
+    result = attempt(script, directory, timeout_seconds)
     assert result.returncode == 0, f"{script}\nfailed:\n{result.stdout}{result.stderr}"
     return result.stdout
 
@@ -72,16 +74,30 @@ def require_refusal(script: str, reason: str) -> None:
     assert reason in result.stderr, f"{script}\nfailed for another reason than {reason!r}:\n{result.stderr}"
 
 
-def attempt(script: str, directory: Path = DEPLOYMENT) -> subprocess.CompletedProcess[str]:
-    """Runs a script, and answers its request for confirmation with yes."""
+def attempt(
+    script: str, directory: Path = DEPLOYMENT, timeout_seconds: int = TIMEOUT_SECONDS
+) -> subprocess.CompletedProcess[str]:
     keyboard, terminal = os.openpty()
-    os.write(keyboard, b"y\n")
-    shell = ["zsh", "-fec", script]
-    result = subprocess.run(
-        shell, cwd=directory, env=ENVIRONMENT, stdin=terminal, capture_output=True, text=True, timeout=900, check=False
-    )
+    command = ["timeout", "--verbose", str(timeout_seconds), "zsh", "-fec", script]
+    with TemporaryFile("w+") as output:
+        shell = subprocess.Popen(command, cwd=directory, env=ENVIRONMENT, stdin=terminal, stdout=output, stderr=subprocess.PIPE)
+        with shell:
+            errors = confirm_requests(shell, keyboard)
+        output.seek(0)
+        result = subprocess.CompletedProcess(command, shell.returncode, output.read(), errors)
     os.close(keyboard)
     os.close(terminal)
     with open("terminal.log", "a") as log:
         log.write(f"$ {script.strip()}\n{result.stdout}{result.stderr}\n")
     return result
+
+
+def confirm_requests(shell: subprocess.Popen[bytes], keyboard: int) -> str:
+    """Returns a script's standard error, and answers yes at each prompt. Docker would swallow an earlier answer."""
+    assert shell.stderr
+    errors = b""
+    while chunk := os.read(shell.stderr.fileno(), 65536):
+        errors += chunk
+        if errors.endswith(b"[y/N] "):
+            os.write(keyboard, b"y\n")
+    return errors.decode(errors="replace")
