@@ -2,6 +2,22 @@
 //!
 //! A test network differs only in its timing: the first heartbeat, back-offs, timeouts and bans are short.
 //! Four processes on one machine therefore form a mesh within 100 ms and recover within a second.
+//!
+//! Outside test networks, nodes send a keep-alive every 2 s, and apply these deadlines:
+//!
+//! | situation | what the node does |
+//! |---|---|
+//! | nothing arrives on a socket for 10 s | drops the connection |
+//! | a connection cannot be closed within 0.5 s | drops its socket |
+//! | an incoming message advances by less than 60 KiB in 30 s | drops the connection, unless the message has not begun and a download from that peer is running |
+//! | a peer accepts less than 60 KiB in 2 minutes | drops the connection |
+//! | a download advances by less than 60 KiB in 60 s | queries another peer |
+//! | a peer sends no gossip subscriptions | exchanges votes after 1 s, and reconnects after 60 s |
+//! | a member is unreachable | dials for 4 s at a time, with pauses of up to 2.5 s |
+//! | another configured peer is unreachable | dials with pauses of up to 30 s |
+//!
+//! Timeouts and a low gossip score never ban a member or a configured peer. For these peers, the log line `a
+//! connection ended` gives the reason, at most every 30 s for each reason.
 
 use super::endpoint::Endpoint;
 use super::name::{NetworkKey, PeerAddress, PeerName};

@@ -9,6 +9,12 @@
 //! node and claims a later epoch. Such a *sync-only peer* is sent no gossip, responses or messages, only the
 //! requests needed for catching up. It can supply certificates and blocks, which are verifiable. A peer that
 //! claims a false epoch thus learns only the height of this node's chain.
+//!
+//! A sync-only peer is dropped after 20 s without a response. A rejected node retries every 1 to 5 s.
+//!
+//! Admission is not part of libp2p's handshake, because members are identified by validator keys, which the
+//! transport cannot see. An untrusted peer can therefore complete the transport handshake before it is
+//! rejected.
 
 use std::time::Duration;
 

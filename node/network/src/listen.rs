@@ -5,6 +5,9 @@
 //!
 //! A listener never takes a port on which another program already accepts this machine's connections. Linux
 //! enforces that by itself. On macOS, `SO_REUSEADDR` lets `127.0.0.1` bind beside another program's `0.0.0.0`.
+//!
+//! If the machine lacks one address family, the node logs a warning and uses the other. A node that cannot
+//! listen on any of its addresses does not start.
 
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream};

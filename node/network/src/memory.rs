@@ -4,6 +4,9 @@
 //! container's limit. The limit is read from the process's cgroup and all of its ancestors, in cgroup version
 //! 2 or 1. Inside a container, the root of the mounted tree is often the container's own cgroup, although the
 //! process sees the path that the host uses.
+//!
+//! Untrusted peers are rejected, with a warning, above 85 % of that memory. Members and configured peers are
+//! exempt from this limit and from the limits on inbound peers, and use no inbound slot.
 
 use libp2p::Multiaddr;
 use libp2p::memory_connection_limits::Behaviour;

@@ -1,5 +1,8 @@
 //! Classifies IP addresses as loopback, private or public, and decides which addresses may be exchanged with
 //! which peers.
+//!
+//! Private addresses are shared only among private peers, loopback addresses only on loopback, and link-local
+//! addresses never. A public host name is not followed to a link-local address, even for a configured peer.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;

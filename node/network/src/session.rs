@@ -11,6 +11,10 @@
 //! While the node's event queue is full, the session stops reading. The peer's send queue then fills up and
 //! drops messages by class. A session also ends if its stream stalls while the rest of the connection
 //! still works.
+//!
+//! Reading also pauses while the peer exceeds its request limit. Dropping the requests would cause timeouts
+//! during a fast sync, and the peer would penalise this node. The pause delays the peer's other messages too,
+//! for at most half of the time after which a silent connection counts as dead.
 
 use super::config::{KIB, MESSAGE_LIMIT, Timeouts};
 use super::disorder::{Disorder, Message};

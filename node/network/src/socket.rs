@@ -4,6 +4,9 @@
 //! quarter of an hour. Every peer sends keep-alives, so a socket on which nothing arrives is dead. Silence is
 //! measured below the encryption and the streams, because on a slow link a keep-alive can wait for a long time
 //! behind the data of other streams.
+//!
+//! TCP's own timeouts would not do: they differ between systems, and miss a frozen process or a stalled
+//! proxy.
 
 use libp2p::futures::{AsyncRead, AsyncWrite};
 use libp2p::tcp::tokio::TcpStream;

@@ -14,6 +14,9 @@
 //!
 //! In a closed network, a peer's subscriptions are held back until the peer is admitted, so gossipsub sends
 //! it nothing before then. All other gossip from that peer is dropped until admission.
+//!
+//! All untrusted peers share about a thousand messages per second, and each configured peer has its own
+//! limit.
 
 use super::bucket::Bucket;
 use super::kind::Topic;

@@ -6,6 +6,9 @@
 //! have the same block and state root (A12). No node may harm its [`links`] to the others.
 //!
 //! Progress is saved in the network's directory after every round, so that an interrupted test can resume.
+//!
+//! On a committee, the soak also pauses a member, stops enough members to lose the quorum, and deletes a
+//! member's data.
 
 mod committee;
 mod linear;

@@ -2,6 +2,13 @@
 //! configured.
 //!
 //! Isolation is only reported. It never stops the node, because the other nodes may be gone permanently.
+//!
+//! Outside test networks, `--wait final` waits until the node has reconnected and caught up with one peer, or
+//! until its peers have had about 10 s to prove that they have more work.
+//!
+//! The first node of a new network is not isolated until another node has joined. The status reports
+//! `isolated` and a concern with that code. `synod doctor` fails with it on a mined network, and warns under
+//! a committee.
 
 use crate::codes;
 use crate::types::Concern;

@@ -1,4 +1,7 @@
 //! The addresses that peer discovery works with, and the groups into which it divides them.
+//!
+//! An address group is a public /16 subnet for IPv4, or a /32 subnet for IPv6. Each peer with a private
+//! address is a group of its own.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;

@@ -14,6 +14,9 @@
 //! - **An address can change hands.** If another peer responds at an address, that peer becomes an ordinary
 //!   candidate, under the quotas of the address's source.
 //! - **A peer's host names outlast its connection.** They are resolved again while the peer is disconnected.
+//!
+//! Two machines that know only each other and swap addresses need a third node, or a new invitation, to meet
+//! again.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -13,6 +13,9 @@
 //!
 //! A peer that sends ever more slowly always seems about to finish. A request therefore escapes a challenge, or wins a
 //! race, on its apparent time left only until that time has clearly passed. Afterwards only its rate counts.
+//!
+//! A steadily slow peer delays a download by about ten seconds. A peer that sends no samples races about once a
+//! minute.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};

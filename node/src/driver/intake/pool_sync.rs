@@ -16,6 +16,8 @@
 //! A peer with a lower per-sender limit drops the end of a sender's long queue. The mempool signals when such
 //! a peer can accept more (`node/pool/src/window.rs`). These transactions are pushed without a request,
 //! because the leader timeout is shorter than the polling interval.
+//!
+//! Announcing a transaction that stays pending for more than a second costs 40 bytes for each peer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

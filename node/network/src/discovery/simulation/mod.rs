@@ -2,6 +2,10 @@
 //! rule.
 //!
 //! `SYNOD_PEER_SEEDS` sets the number of random networks, and `SYNOD_PEER_SEED` replays a single seed.
+//!
+//! The faults are NAT, changing and swapped addresses, dynamic DNS names, sleep, outages, partitions,
+//! restarts, shared subnets and IPv6-only hosts. All nodes must form one network within 60 simulated seconds,
+//! if the addresses and names that they know allow it. The limits on inbound connections are not modelled.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 

@@ -2,6 +2,15 @@
 //!
 //! A rollout waits for `/ready/to-stop`, restarts the member, and waits for `/ready/voting`. It then never takes
 //! away a member that the quorum needs, and halts at the first member that returns without its vote.
+//!
+//! `/ready/voting` also fails during the check for a restored copy, and while the member is more than six
+//! blocks behind a certificate or behind the height that several members report. Being alone in a later view
+//! is only a warning. A node without its key counts as a follower if both its name and its peer id differ
+//! from the member's.
+//!
+//! For `/ready/to-stop`, another member counts if it responds within 1 s, votes in this epoch, is at most six
+//! blocks behind the last final block, and is connected to enough of the other counted members. The probe
+//! also fails during a hash split, and between two epochs.
 
 use synod_api::codes;
 use synod_consensus_core::committee::MemberIndex;
