@@ -71,6 +71,8 @@ def a_member_is_killed_at_its_memory_limit_and_votes_again(deployment: Compose) 
     worst_block_mebibytes = 3200
     assert allocate(worst_block_mebibytes) == 0, "the limit is too low for the worst block"
     container.require_running()
+    # On a machine with swap, the container could exceed its limit by swapping.
+    run(f"docker update --memory-swap {container.description['HostConfig']['Memory']} {container.description['Id']}")
     # The kernel must choose the node, as it would if the node itself had allocated the memory.
     Path(f"/proc/{container.description['State']['Pid']}/oom_score_adj").write_text("1000")
     assert allocate(4200) != 0, "the container got more than 4 GiB"
