@@ -8,8 +8,13 @@ use serde::Serialize;
 use synod_testnet::folder::{Endpoint, Endpoints};
 use synod_testnet::network::Started;
 use synod_testnet::plan::MINERS;
+use synod_types::address::format_address;
+use synod_types::test_accounts::WELL_KNOWN;
 
 use crate::output::{count, shell_word};
+
+/// The chain id that Hardhat and anvil use by default.
+const HARDHAT_CHAIN_ID: u64 = 31_337;
 
 /// The output of `synod testnet up`.
 #[derive(Serialize)]
@@ -101,7 +106,13 @@ fn accounts(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::R
         writeln!(formatter, "  {:<5} {}", account.name, account.address)?;
     }
     writeln!(formatter, "These do not work in MetaMask. The default accounts of Hardhat and anvil do,")?;
-    writeln!(formatter, "and are funded too. For their private keys: synod testnet status --keys")
+    writeln!(formatter, "and are funded too. For their private keys: synod testnet status --keys")?;
+    if endpoints.chain_id == HARDHAT_CHAIN_ID {
+        for (index, address) in WELL_KNOWN.iter().enumerate() {
+            writeln!(formatter, "  {index:<5} {}", format_address(address))?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns this executable's directory for an `export PATH=...` line. A directory below the current one is
