@@ -35,7 +35,7 @@ class Deployment:
         for name, delay_ms in zip(names, delays_ms, strict=True):
             self.nodes.append(cleanup.enter_context(closing(Node(directory / name, delay_ms))))
         self.founders = self.nodes[: 1 if self.is_mined else MEMBER_COUNT]
-        self.payers = {node: [Client(node, data=b"") for _ in range(PAYERS_PER_NODE)] for node in self.nodes}
+        self.payers = [Client(node, data=b"") for node in self.nodes for _ in range(PAYERS_PER_NODE)]
         # These accounts pay only for the checks, so that they never reach the limit of the mempool.
         self.checkers = [Client(node, data=b"") for node in self.nodes]
         self._found(directory, ordering, init_flags)
@@ -43,7 +43,7 @@ class Deployment:
         print(f"{ordering}: the hosts' delays are {delays_ms} ms")
 
     def clients(self) -> list[Client]:
-        return self.checkers + [client for clients in self.payers.values() for client in clients]
+        return self.checkers + self.payers
 
     def _found(self, directory: Path, ordering: str, init_flags: list[str]) -> None:
         words = [SYNOD, "init", "--ordering", ordering, *init_flags, *self._mining_flags()]

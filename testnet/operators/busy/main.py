@@ -1,24 +1,23 @@
 """Loads networks that have the default settings, and checks that honest nodes do not harm each other.
 
-A committee has seven members and two followers, and a mined network has eight miners. The load has two phases:
+A committee has seven members and two followers, and a mined network has eight miners. The load has three phases:
 
 - calls: every RPC method and probe is called at the default rate limit, at nodes that the seed chooses.
-- payments: single payments arrive at all nodes. One node after another stalls for a few seconds, and then gets its gossip
-  in a burst. A small machine thus produces the bursts of a much higher rate.
+- payments: single payments arrive at all nodes.
+- bursts: one node takes payments while all others stall, and another node then gets that gossip at once. A small machine
+  thus reaches rates that it could not sustain for the whole network.
 
 Every kind of subscription stays open meanwhile. Afterwards, no node may have banned or penalised a peer, the members must
 have kept their connections, and gossip, votes and downloads must still work.
 """
 
 import argparse
-import itertools
 import math
 import os
 import shlex
 import signal
 import sys
 import time
-from collections.abc import Iterator
 from contextlib import ExitStack
 from functools import partial
 from random import Random
@@ -33,11 +32,15 @@ from oracle import Violation, await_no_problem
 from subscriptions import subscribed
 
 ORDERINGS = ["pbft", "bpcon", "paxos", "fast-paxos", "zab", "epaxos", "pow"]
-PHASES = ["calls", "payments"]
+PHASES = ["calls", "payments", "bursts"]
 SECONDS_PER_METHOD = 0.5
 # These calls make a node query its peers, so their effect depends on its distance. They are made at every node.
 CALLS_THAT_QUERY_PEERS = {"synod_readIndex", "synod_readiness", "/ready/to-stop"}
-STALL_SECONDS = 4
+PAYMENT_SECONDS = 20
+BURST_COUNT = 3
+# A burst and its relay must end before the stalled nodes' connections count as dead.
+BURST_SECONDS = 5
+RELAY_SECONDS = 2
 # Within this time, a network with the default interval fails to mine a block once in 20,000 runs.
 BLOCK_SECONDS = 300
 
@@ -94,11 +97,16 @@ def soak(ordering: str, options: argparse.Namespace) -> None:
                 client.pay()
             if "calls" in phases:
                 call_every_method(deployment, random)
-                check_penalties(deployment.nodes, had_timeouts=False)
             if "payments" in phases:
-                pay_during_stalls(deployment, random, options.rate)
+                count = pay(deployment.payers, options.rate, PAYMENT_SECONDS)
+                print(f"  {count / PAYMENT_SECONDS:.0f} payments per second")
+            check_penalties(deployment.nodes, had_timeouts=False)
+            if "bursts" in phases:
+                for _ in range(BURST_COUNT):
+                    await_no_problem(partial(find_missing_transactions, deployment))
+                    send_burst(deployment, random, options.rate)
             await_no_problem(partial(find_missing_transactions, deployment))
-        check_penalties(deployment.nodes, had_timeouts="payments" in phases)
+        check_penalties(deployment.nodes, had_timeouts="bursts" in phases)
         if problem := find_missing_member(deployment, since=connected):
             raise Violation(problem)
         check_gossip(deployment.checkers)
@@ -118,21 +126,25 @@ def call_every_method(deployment: Deployment, random: Random) -> None:
     print(f"  {call_count} calls of {len(names)} methods and probes")
 
 
-def pay_during_stalls(deployment: Deployment, random: Random, rate: int) -> None:
-    begun = time.monotonic()
+def send_burst(deployment: Deployment, random: Random, rate: int) -> None:
+    sender, relay, *others = random.sample(deployment.nodes, len(deployment.nodes))
+    with ExitStack() as stalls:
+        for node in others:
+            stalls.enter_context(node.frozen())
+        with relay.frozen():
+            count = pay([payer for payer in deployment.payers if payer.node is sender], rate, BURST_SECONDS)
+        time.sleep(RELAY_SECONDS)
+    print(f"  a burst of {count} payments from {sender.name} to {relay.name}")
+
+
+def pay(payers: list[Client], rate: int, seconds: int) -> int:
+    """Returns the number of payments that the nodes have accepted."""
+    before = sum(payer.acknowledged_count for payer in payers)
     with ExitStack() as load:
-        for payers in deployment.payers.values():
-            load.enter_context(repeating(partial(pay_in_turn, itertools.cycle(payers)), len(deployment.nodes) / rate))
-        for node in random.sample(deployment.nodes, len(deployment.nodes)):
-            with node.frozen():
-                time.sleep(STALL_SECONDS)
-            time.sleep(STALL_SECONDS / 2)
-    count = sum(client.acknowledged_count for payers in deployment.payers.values() for client in payers)
-    print(f"  {count} payments, {count / (time.monotonic() - begun):.0f} per second")
-
-
-def pay_in_turn(payers: Iterator[Client]) -> None:
-    next(payers).pay()
+        for payer in payers:
+            load.enter_context(repeating(payer.pay, len(payers) / rate))
+        time.sleep(seconds)
+    return sum(payer.acknowledged_count for payer in payers) - before
 
 
 def find_missing_member(deployment: Deployment, since: float) -> str | None:
