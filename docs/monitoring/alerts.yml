@@ -34,7 +34,7 @@ groups:
           summary: "{{ $labels.member }} is absent, lagging or does not vote, as {{ $labels.instance }} sees it"
           description: "The committee tolerates fewer failures now. `synod doctor` says whether the member is down, cut off, lagging, or must rejoin."
 
-      # Members report their own heights, so lagging ones still count here. Releases up to 0.6.0 lack that metric.
+      # Members report their own heights, so lagging ones still count here. Older releases lack that metric.
       - alert: SynodQuorumLost
         expr: (synod_members_voting + synod_members_lagging or synod_members_voting) < synod_members_quorum
         for: 30s
