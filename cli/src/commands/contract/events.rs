@@ -254,10 +254,7 @@ impl EventPrinter<'_> {
             removed,
             event: self.decoder.event(&item.log),
         };
-        match self.context.output.is_json() {
-            true => self.context.output.line(&line),
-            false => self.context.output.text(&line.to_string()),
-        }
+        self.context.output.result(&line);
     }
 }
 

@@ -223,7 +223,7 @@ impl<'a> MiningLoop<'a> {
         if self.context.output.is_json() {
             self.context.output.line(&found);
         } else {
-            self.progress.aside(|| self.context.output.text(&found.to_string()));
+            self.progress.aside(|| self.context.output.result(&found));
         }
     }
 
