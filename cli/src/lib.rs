@@ -189,7 +189,7 @@ pub fn run() -> ExitCode {
             // If several lines were pasted at a password prompt, discard the rest so that the shell does not
             // execute them.
             let is_of_password = matches!(failure.code(), codes::WRONG_PASSWORD | codes::PASSWORD_MISMATCH);
-            let _left = (is_of_password && std::io::stdin().is_terminal()).then_some(DiscardInputGuard);
+            let _left = DiscardInputGuard::when(is_of_password && std::io::stdin().is_terminal());
             context.output.failure(&failure);
             failure.exit().into()
         }

@@ -34,7 +34,7 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
             std::env::args_os().any(|word| word.to_string_lossy().contains(['\x1b', '\u{9b}', '\r']));
         // After a mistyped `wallet import`, discard pending input, so that the shell does not execute a
         // pasted recovery phrase.
-        let _left = (has("import") && std::io::stdin().is_terminal()).then_some(DiscardInputGuard);
+        let _left = DiscardInputGuard::when(has("import") && std::io::stdin().is_terminal());
         match error.kind() {
             ErrorKind::DisplayHelp => {
                 print_help(command);

@@ -184,6 +184,14 @@ pub(crate) fn is_terminal(file: &Path) -> bool {
 /// secret.
 pub(crate) struct DiscardInputGuard;
 
+impl DiscardInputGuard {
+    /// Returns a guard only if `is_needed`. `then_some` would create and drop a guard in the other case too,
+    /// which discards what the user has typed ahead, and stops a background job with SIGTTOU.
+    pub(crate) fn when(is_needed: bool) -> Option<Self> {
+        if is_needed { Some(Self) } else { None }
+    }
+}
+
 impl Drop for DiscardInputGuard {
     fn drop(&mut self) {
         drop(NoEchoTerminal::begin());
