@@ -25,7 +25,7 @@
 //! `blocks.aside` and `index.aside` hold damaged data that was replaced. `docs/data.md` explains the purpose
 //! of each file, and what to do if it is lost.
 
-use std::fs::{File, OpenOptions, TryLockError};
+use std::fs::{File, Metadata, OpenOptions, TryLockError};
 use std::io::{ErrorKind, Read, Write};
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
@@ -146,6 +146,11 @@ impl Home {
     ///
     /// Returns `None` if the id cannot be stored, for example on a full disk.
     pub(crate) fn begin_instance(&self) -> Option<String> {
+        // Without this check, a link in the lock file's place would let a node that runs as root overwrite any file.
+        let entry = std::fs::symlink_metadata(self.folder.join(LOCK_FILE)).ok()?;
+        if !is_same_file(&entry, &self.lock) || entry.nlink() != 1 {
+            return None;
+        }
         let mut bytes = [0; INSTANCE_ID_BYTES];
         getrandom::fill(&mut bytes).ok()?;
         let id = alloy_primitives::hex::encode(bytes);
@@ -237,6 +242,10 @@ pub fn is_gone(folder: &Path, lock: &File) -> bool {
     }
 }
 
+fn is_same_file(entry: &Metadata, file: &File) -> bool {
+    file.metadata().is_ok_and(|own| (own.dev(), own.ino()) == (entry.dev(), entry.ino()))
+}
+
 fn take_lock(folder: &Path) -> Result<File, HomeError> {
     let failed = |source| HomeError::File { path: folder.join(LOCK_FILE), source };
     let file = open_lock(folder).map_err(failed)?;
@@ -271,6 +280,23 @@ mod tests {
             std::fs::write(folder.path().join(PID_FILE), format!("{pid}\n")).expect("written");
             let _home = Home::open(folder.path()).expect("free");
             assert_eq!(folder.path().join(PID_FILE).exists(), stays);
+        }
+    }
+
+    #[test]
+    fn an_instance_id_is_never_written_through_a_link() {
+        for is_symbolic in [true, false] {
+            let folder = folder_with_genesis();
+            let target = folder.path().join("precious");
+            let lock = folder.path().join(LOCK_FILE);
+            std::fs::write(&target, "precious").expect("written");
+            let linked = match is_symbolic {
+                true => std::os::unix::fs::symlink(&target, lock),
+                false => std::fs::hard_link(&target, lock),
+            };
+            linked.expect("linked");
+            assert_eq!(Home::open(folder.path()).expect("free").begin_instance(), None);
+            assert_eq!(std::fs::read_to_string(&target).expect("read"), "precious");
         }
     }
 
