@@ -1,5 +1,6 @@
 // Runs in the page. Clicks the first visible element of `selector` that contains `text`, as a mouse would. Returns
 // false, and clicks nothing, while that element is missing, disabled or covered.
+// oxlint-disable-next-line no-unused-expressions -- The test calls this function.
 (selector, text) => {
   const isWanted = (element) => element.innerText.includes(text) && element.getClientRects().length > 0;
   const element = [...document.querySelectorAll(selector)].find(isWanted);
