@@ -107,7 +107,7 @@ mod tests {
 
     #[test]
     fn a_stuck_member_is_lagging_from_fifteen_seconds_on_until_it_catches_up() {
-        let reported = |now| Some(if now < 100 { now.min(10) } else { now });
+        let reported = |now: u64| Some(if now < 100 { now.min(10) } else { now });
         assert_eq!(alarms(|now| now, reported), Vec::from_iter(40..100));
     }
 
