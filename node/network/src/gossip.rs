@@ -35,9 +35,10 @@ const ENVELOPE: usize = KIB;
 /// The maximum number of gossip messages queued for one peer. Messages expire within seconds, so only a peer
 /// that stops reading reaches the limit.
 const QUEUE: usize = 256;
-/// The maximum number of message ids that the node advertises or requests at once. Release 0.6.0 accepts 16 KiB of
-/// control messages in a frame, and stops reading gossip after a larger one.
-pub(super) const IDS_SENT: usize = 450;
+/// The maximum number of message ids that the node advertises or requests at once. Release 0.6.0 stops reading gossip
+/// after more than about 480. It also penalises every advertised message that does not arrive, so the messages must
+/// fit into the queue together with the relayed ones.
+pub(super) const IDS_SENT: usize = QUEUE / 2;
 /// The maximum number of message ids that release 0.6.0 sends at once.
 const IDS_ACCEPTED: usize = 5_000;
 /// The size of an encoded message id.

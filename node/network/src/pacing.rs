@@ -32,8 +32,10 @@ const PER_SECOND: u32 = REQUESTS_PER_SECOND - REQUESTS_PER_SECOND / 100;
 pub(super) enum Lane {
     /// Requests whose responses may be large.
     Download(Subject),
-    /// Requests whose responses are small.
+    /// Requests whose responses are small, and which callers share.
     Query(Subject),
+    /// Requests whose callers measure the peer's response time.
+    Timed(Subject),
 }
 
 /// This node's view of a peer's limits.
@@ -55,7 +57,7 @@ pub(super) struct Turn {
 impl Lane {
     pub(super) fn subject(self) -> Subject {
         match self {
-            Self::Download(subject) | Self::Query(subject) => subject,
+            Self::Download(subject) | Self::Query(subject) | Self::Timed(subject) => subject,
         }
     }
 }

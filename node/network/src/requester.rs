@@ -141,7 +141,23 @@ impl Network {
         self.note_result(peer, subject, unless_contended(downloads, self.0.time_limit, response).await)
     }
 
-    /// Sends a request of this crate's own. The caller sets the timeout, and the peer is not penalised for missing it.
+    /// Like [`Network::query`], for a caller with a short timeout of its own. The request is not shared, and does not
+    /// wait behind shared ones.
+    ///
+    /// # Errors
+    /// Fails with a [`RequestError`].
+    #[doc(hidden)]
+    pub async fn timed_query(
+        &self,
+        peer: PeerName,
+        subject: Subject,
+        query: Bytes,
+    ) -> Result<Bytes, RequestError> {
+        let response = self.ask(peer, subject, query, Arc::default()).await;
+        self.note_result(peer, subject, Some(response))
+    }
+
+    /// Sends a request whose caller sets the timeout. The peer is not penalised for missing it.
     pub(super) async fn ask(
         &self,
         peer: PeerName,
@@ -150,7 +166,7 @@ impl Network {
         progress: Arc<Progress>,
     ) -> ResponseResult {
         let link = self.link_for(peer, &query)?;
-        let turn = link.pacer.turn(Lane::Query(subject), self.0.time_limit).await?;
+        let turn = link.pacer.turn(Lane::Timed(subject), self.0.time_limit).await?;
         self.exchange(link, turn, query, progress).await
     }
 

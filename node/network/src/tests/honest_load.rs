@@ -117,6 +117,19 @@ async fn p2p_5_unanswered_queries_delay_no_download() {
 }
 
 #[tokio::test]
+async fn a_timed_query_does_not_wait_behind_a_shared_one() {
+    let (mut server, _, client) = server_and_client(NetworkLimits::default()).await;
+    let shared = client.start_query(&server, b"height");
+    let (_, open) = server.request().await;
+    let timed =
+        client.network.timed_query(server.network.name(), Subject::Sync, Bytes::from_static(b"height"));
+    let serving = async { server.request().await.1.send(Bytes::from_static(b"second")) };
+    assert_eq!(tokio::join!(timed, serving).0.unwrap(), Bytes::from_static(b"second"));
+    open.send(Bytes::from_static(b"first"));
+    assert_eq!(shared.await.unwrap().unwrap(), Bytes::from_static(b"first"));
+}
+
+#[tokio::test]
 async fn p2p_5_a_full_shared_pool_costs_nobody_a_penalty_and_no_member_a_slot() {
     let limits = NetworkLimits { serving: (REQUEST_SLOTS, 0), ..NetworkLimits::default() };
     let (mut server, registry, client) = server_and_client(limits).await;

@@ -21,7 +21,7 @@ use tokio::time::{Instant, timeout_at};
 use super::catch_up::queries::SyncRequest;
 use super::epoch::{EpochHistory, EpochState, SharedEpoch, StoredEpochs};
 use crate::driver::chain::SharedChain;
-use crate::network::{Demerit, Network, Subject};
+use crate::network::{Demerit, Network, PeerName, Subject};
 use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The maximum number of queued linearisable reads.
@@ -239,21 +239,23 @@ impl LinearisableReads {
 }
 
 /// Requests a member's epoch, voting status and height.
-pub(super) async fn request_status(
-    network: &Network,
-    current: &EpochState,
-    member: MemberIndex,
-) -> Option<Stand> {
+async fn request_status(network: &Network, current: &EpochState, member: MemberIndex) -> Option<Stand> {
     let peer = current.members.peer(member)?;
-    let answer =
-        network.query(peer, Subject::Sync, Bytes::from(codec::encode(&SyncRequest::Stand))).await.ok()?;
-    match codec::decode::<Stand, 64>(&answer) {
-        Ok(stand) => Some(stand),
-        Err(_) => {
-            network.demote(peer, Demerit::Invalid);
-            None
-        }
+    let response = network.query(peer, Subject::Sync, status_request()).await.ok()?;
+    decode_status(network, peer, &response)
+}
+
+pub(super) fn status_request() -> Bytes {
+    codec::encode(&SyncRequest::Stand).into()
+}
+
+/// Decodes the response to a [`status_request`], and penalises the peer if it is malformed.
+pub(super) fn decode_status(network: &Network, peer: PeerName, response: &[u8]) -> Option<Stand> {
+    let stand = codec::decode::<Stand, 64>(response).ok();
+    if stand.is_none() {
+        network.demote(peer, Demerit::Invalid);
     }
+    stand
 }
 
 #[cfg(test)]

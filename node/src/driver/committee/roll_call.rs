@@ -18,8 +18,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::changes::candidates::ask_seats;
 use super::epoch::EpochState;
-use super::reads::request_status;
-use crate::network::{Network, RequestError};
+use super::reads::{decode_status, status_request};
+use crate::network::{Network, RequestError, Subject};
 
 /// The time within which a member must respond. A caller may wait for two rounds, which must fit into the
 /// 2.5 s for which `synod node --probe` waits.
@@ -99,8 +99,9 @@ async fn query_all(network: &Network, current: &Arc<EpochState>) -> Presences {
 
 async fn query(network: &Network, current: &EpochState, member: MemberIndex) -> Option<Presence> {
     let peer = current.members.peer(member)?;
-    let (stand, seats) = tokio::join!(request_status(network, current, member), ask_seats(network, peer));
-    let stand = stand?;
+    let status = network.timed_query(peer, Subject::Sync, status_request());
+    let (status, seats) = tokio::join!(status, ask_seats(network, peer));
+    let stand = decode_status(network, peer, &status.ok()?)?;
     if !stand.votes || stand.epoch != current.epoch() {
         return Some(Presence::NotVoting);
     }
