@@ -106,10 +106,7 @@ def soak(ordering: str, options: argparse.Namespace) -> None:
                     await_no_problem(partial(find_missing_transactions, deployment))
                     send_burst(deployment, random, options.rate)
             await_no_problem(partial(find_missing_transactions, deployment))
-        check_penalties(deployment.nodes, had_timeouts="bursts" in phases)
-        if problem := find_missing_member(deployment, since=connected):
-            raise Violation(problem)
-        check_gossip(deployment.checkers)
+        check_links(deployment, connected, had_timeouts="bursts" in phases)
         check_progress(deployment)
 
 
@@ -145,6 +142,18 @@ def pay(payers: list[Client], rate: int, seconds: int) -> int:
             load.enter_context(repeating(payer.pay, len(payers) / rate))
         time.sleep(seconds)
     return sum(payer.acknowledged_count for payer in payers) - before
+
+
+def check_links(deployment: Deployment, connected: float, had_timeouts: bool) -> None:
+    """Reports all kinds of harm, because the most frequent one would hide the others."""
+    problems = [find_missing_member(deployment, since=connected)]
+    for check in (partial(check_penalties, deployment.nodes, had_timeouts), partial(check_gossip, deployment.checkers)):
+        try:
+            check()
+        except Violation as violation:
+            problems.append(str(violation))
+    if any(problems):
+        raise Violation("; ".join(filter(None, problems)))
 
 
 def find_missing_member(deployment: Deployment, since: float) -> str | None:
