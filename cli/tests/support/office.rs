@@ -102,16 +102,31 @@ impl Office {
         });
     }
 
-    /// Runs a command, and mines what it submits. `SYNOD_WALLET` can name the binary of another release.
-    #[allow(clippy::print_stderr, reason = "a failure shows the commands and their output")]
+    /// Runs a command, and mines what it submits.
     pub fn run(&self, line: &str) -> Ran {
+        self.run_in(&self.home, line)
+    }
+
+    /// Runs a command as [`Self::run`] does, but with another wallet.
+    pub fn run_in(&self, home: &Home, line: &str) -> Ran {
+        self.execute(home, line, self.is_mined)
+    }
+
+    pub fn run_unmined(&self, home: &Home, line: &str) -> Ran {
+        self.execute(home, line, false)
+    }
+
+    /// Runs `synod` and `line` in a shell. `SYNOD_WALLET` can name the binary of another release.
+    #[allow(clippy::print_stderr, reason = "a failure shows the commands and their output")]
+    fn execute(&self, home: &Home, line: &str, mines: bool) -> Ran {
         let binary = std::env::var("SYNOD_WALLET").unwrap_or_else(|_| env!("CARGO_BIN_EXE_synod").to_owned());
-        let mut command = Command::new(binary);
-        command.args(line.split_whitespace()).env_clear().current_dir(self.home.folder());
-        command.env("SYNOD_HOME", self.home.folder()).env("SYNOD_RPC", &self.proxy.url);
+        let mut command = Command::new("/bin/sh");
+        command.args(["-c", &format!("synod() {{ \"$0\" \"$@\"; }}; synod {line}"), &binary]);
+        command.env_clear().current_dir(home.folder());
+        command.env("SYNOD_HOME", home.folder()).env("SYNOD_RPC", &self.proxy.url);
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         until("the command to end", || {
-            if self.is_mined && self.has_executable_payment() {
+            if mines && self.has_executable_payment() {
                 self.add_blocks(if line.contains("--wait final") { SETTLED_DEPTH } else { 1 });
             }
             child.try_wait().unwrap().is_some()
@@ -165,6 +180,11 @@ impl Office {
             }
             !self.has_executable_payment()
         });
+        self.balances()
+    }
+
+    /// Returns how many wei each of the first three people holds now.
+    pub fn balances(&self) -> [usize; 3] {
         [0, 1, 2].map(|to| self.account(person(to))["balance"].as_str().unwrap().parse().unwrap())
     }
 
