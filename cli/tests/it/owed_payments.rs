@@ -101,8 +101,8 @@ fn a_repeat_after_a_mined_cancellation_says_how_long_it_must_wait() {
     office.handle(Handling::Forwards);
     office.json(&format!("wallet cancel {}", id(&pending["details"])));
     let hint = office.stops(&send, "outcome_unknown")["hint"].to_string();
-    assert!(hint.contains("more blocks") && hint.contains("--again") && hint.contains("twice"), "{hint}");
-    office.json(&(office.send(0) + " --again"));
+    assert!(hint.contains("more blocks") && hint.contains("--retry-now") && hint.contains("twice"), "{hint}");
+    office.json(&(office.send(0) + " --retry-now"));
     assert_eq!(office.received(), [1, 0, 0]);
 }
 

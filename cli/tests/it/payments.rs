@@ -130,7 +130,7 @@ fn again_makes_another_payment_and_its_hint_does_not_make_a_third() {
     let home = Home::beside(&node);
     home.run_unheard(&SEND).error(1);
     let again = home.run_unheard(&with(&SEND, &["--again"])).error(1);
-    assert!(again["hint"].as_str().unwrap().contains("without --again"), "{again}");
+    assert!(again["hint"].as_str().unwrap().contains("synod wallet resume 0x"), "{again}");
     assert_eq!(home.run(&SEND).json()["nonce"], 1);
     assert_eq!(node.payments(), [(0, PAID), (1, PAID)]);
 }

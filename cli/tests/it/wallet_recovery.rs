@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::support::office::Office;
+use crate::support::ask;
+use crate::support::office::{Handling, Office};
 
 fn zero_the_journal(office: &Office) {
     let entries = |directory| std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
@@ -93,10 +94,7 @@ fn unknown_names_stop_if_no_node_shows_the_lost_payments() {
     let office = Office::open(false);
     office.json(&(office.send(0) + " --reference first"));
     zero_the_journal(&office);
-    office.proxy.answers(|call| match call.method {
-        "synod_history" => call.with("/items", Value::Array(Vec::new())),
-        _ => call.truth(),
-    });
+    office.handle(Handling::HidesHistory);
     office.stops("wallet salvage --from dev1", "journal_incomplete");
     let second = office.send(1) + " --reference second";
     office.stops(&second, "journal_incomplete");
@@ -108,22 +106,84 @@ fn unknown_names_stop_if_no_node_shows_the_lost_payments() {
 }
 
 #[test]
-fn after_a_salvage_every_equal_transaction_is_offered_and_months_are_not_mixed() {
+fn after_a_salvage_months_are_not_mixed() {
     let office = Office::open(false);
-    let march = office.json(&office.pay("march", &[0, 1]));
-    let april = office.json(&office.pay("april", &[0]));
+    office.json(&office.pay("march", &[0, 1]));
+    office.json(&office.pay("april", &[0]));
     zero_the_journal(&office);
     office.json("wallet salvage --from dev1");
 
-    office.stops(&office.pay("april", &[0, 1]), "outcome_ambiguous");
+    let april = office.pay("april", &[0, 1]);
+    let stopped = office.stops(&april, "outcome_ambiguous");
+    assert!(!stopped["hint"].to_string().contains("--run"), "{stopped}");
     office.stops("wallet resolve --run april --paid", "mixed_rows");
     office.stops(&office.send(1).replace("1wei", "all"), "outcome_ambiguous");
-    let invoice = office.send(0) + " --reference invoice";
-    for run in [april, march] {
-        let stopped = office.stops(&invoice, "outcome_ambiguous");
-        assert_eq!(stopped["details"]["other"], run["rows"][0]["id"]);
-        office.follow(&stopped, "--not-paid");
-    }
-    office.json(&invoice);
-    assert_eq!(office.received(), [3, 1, 0]);
+    office.follow(&stopped, "--paid");
+    let stopped = office.stops(&april, "outcome_ambiguous");
+    assert!(!stopped["hint"].to_string().contains("--run april --paid"), "{stopped}");
+    office.follow(&stopped, "--run april --not-paid");
+    office.json(&april);
+    assert_eq!(office.received(), [2, 2, 0]);
+}
+
+#[test]
+fn after_a_salvage_one_decision_covers_all_equal_transactions() {
+    let office = Office::open(false);
+    let rent = |month: &str| format!("{} --reference {month}", office.send(0));
+    let [march, april, may] = ["march", "april", "may"].map(|month| office.json(&rent(month))["id"].take());
+    zero_the_journal(&office);
+    office.json("wallet salvage --from dev1");
+    let equal_ids = |stopped: &Value| {
+        Vec::from_iter(
+            stopped["details"]["equal"].as_array().unwrap().iter().map(|equal| equal["id"].clone()),
+        )
+    };
+
+    let june = office.stops(&rent("june"), "outcome_ambiguous");
+    assert_eq!(equal_ids(&june), [may.clone(), april.clone(), march.clone()]);
+    assert_eq!(june["message"].to_string().matches(" UTC").count(), 3);
+    office.follow(&june, "--not-paid");
+    office.json(&rent("june"));
+
+    let stopped = office.stops(&rent("march"), "outcome_ambiguous");
+    let resolve = format!("wallet resolve {} --paid", stopped["details"]["id"].as_str().unwrap());
+    office.stops(&format!("{resolve} 0x{}", "1".repeat(64)), "nothing_to_resolve");
+    office.json(&format!("{resolve} {}", &march.as_str().unwrap()[..12]));
+    assert_eq!(office.json(&rent("march"))["id"], march);
+    assert_eq!(equal_ids(&office.stops(&rent("april"), "outcome_ambiguous")), [may, april.clone()]);
+    office.json(&format!("wallet resolve {} --paid", april.as_str().unwrap()));
+    assert_eq!(office.json(&rent("april"))["id"], april);
+    assert!(office.listed().is_empty());
+    assert_eq!(office.received(), [4, 0, 0]);
+}
+
+#[test]
+fn a_node_that_is_known_to_lag_reconciles_nothing() {
+    let office = Office::open(false);
+    office.json(&office.send(0));
+    let proofs = || std::fs::read_dir(office.home.folder().join("wallet/proven")).unwrap().count();
+    let before = proofs();
+    office.proxy.answers(|call| match call.method {
+        "synod_status" => call.with("/reason", "it is cut off".into()),
+        _ => call.truth(),
+    });
+    office.stops("wallet reconcile", "chain_behind");
+    assert!(before > 0 && proofs() == before);
+}
+
+#[test]
+fn a_lost_payment_that_has_executed_after_all_stops_an_equal_send() {
+    let mut office = Office::open(false);
+    office.back_up();
+    let paid = office.json(&office.send(0));
+    let raw = office.json(&format!("chain tx {}", paid["id"].as_str().unwrap()))["transaction"]["raw"].take();
+    office.roll_back();
+    office.json("wallet reconcile");
+    ask(&office.rpc, "synod_submit", vec![raw].into()).unwrap();
+    office.settle();
+
+    let stopped = office.stops(&office.send(0), "equal_payment");
+    office.json(&(office.send(0) + " --again"));
+    assert_eq!(office.follow(&stopped, "resume")["id"], paid["id"]);
+    assert_eq!(office.received(), [2, 0, 0]);
 }

@@ -15,7 +15,7 @@ use super::{Home, Ran, ask, ran};
 /// The depth at which a mined block is settled.
 const SETTLED_DEPTH: u64 = 8;
 
-/// The proxy's treatment of submitted transactions.
+/// The proxy's treatment of transactions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Handling {
     Forwards,
@@ -25,6 +25,8 @@ pub enum Handling {
     Loses,
     /// Forwards every transaction, and reports that the node is busy.
     HidesAcceptance,
+    /// Forwards every transaction, but shows no account's history, as if its blocks were pruned.
+    HidesHistory,
 }
 
 pub struct Office {
@@ -86,6 +88,9 @@ impl Office {
 
     pub fn handle(&self, handling: Handling) {
         self.proxy.answers(move |call| {
+            if call.method == "synod_history" && handling == Handling::HidesHistory {
+                return call.with("/items", json!([]));
+            }
             if call.method != "synod_submit" {
                 return call.truth();
             }
@@ -109,16 +114,26 @@ impl Office {
 
     /// Runs a command as [`Self::run`] does, but with another wallet.
     pub fn run_in(&self, home: &Home, line: &str) -> Ran {
-        self.execute(home, line, self.is_mined)
+        self.execute(home, line, || true)
     }
 
     pub fn run_unmined(&self, home: &Home, line: &str) -> Ran {
-        self.execute(home, line, false)
+        self.execute(home, line, || false)
+    }
+
+    /// Runs a command that replaces a pending transaction, and mines only once the mempool has changed.
+    pub fn run_replacement(&self, line: &str) -> Ran {
+        let ids = || {
+            let mempool = ask(&self.rpc, "synod_pool", json!([])).unwrap();
+            Vec::from_iter(mempool["entries"].as_array().unwrap().iter().map(|entry| entry["id"].clone()))
+        };
+        let before = ids();
+        self.execute(&self.home, line, || ids() != before)
     }
 
     /// Runs `synod` and `line` in a shell. `SYNOD_WALLET` can name the binary of another release.
     #[allow(clippy::print_stderr, reason = "a failure shows the commands and their output")]
-    fn execute(&self, home: &Home, line: &str, mines: bool) -> Ran {
+    fn execute(&self, home: &Home, line: &str, may_mine: impl Fn() -> bool) -> Ran {
         let binary = std::env::var("SYNOD_WALLET").unwrap_or_else(|_| env!("CARGO_BIN_EXE_synod").to_owned());
         let mut command = Command::new("/bin/sh");
         command.args(["-c", &format!("synod() {{ \"$0\" \"$@\"; }}; synod {line}"), &binary]);
@@ -126,7 +141,7 @@ impl Office {
         command.env("SYNOD_HOME", home.folder()).env("SYNOD_RPC", &self.proxy.url);
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         until("the command to end", || {
-            if mines && self.has_executable_payment() {
+            if self.is_mined && self.has_executable_payment() && may_mine() {
                 self.add_blocks(if line.contains("--wait final") { SETTLED_DEPTH } else { 1 });
             }
             child.try_wait().unwrap().is_some()
@@ -169,7 +184,7 @@ impl Office {
     }
 
     pub fn listed(&self) -> Vec<Value> {
-        self.json("wallet payments")["payments"].as_array().unwrap().clone()
+        self.run_unmined(&self.home, "wallet payments --json").json()["payments"].as_array().unwrap().clone()
     }
 
     /// Returns how many wei each of the first three people holds, once the mempool has nothing to execute.

@@ -41,6 +41,9 @@ pub(crate) struct Faucet {
     /// Make a new payment, even if an earlier identical payment timed out or was interrupted
     #[arg(long)]
     again: bool,
+    /// Retry a cancelled, failed or displaced payment before its mined block is settled
+    #[arg(long)]
+    retry_now: bool,
     #[command(flatten)]
     waiting: WaitOptions,
 }
@@ -56,7 +59,7 @@ impl Faucet {
             None => payer(&session, 0..DEV_ACCOUNTS, |account| account.balance >= needed)?,
         };
         let signer = session.names.signer(&format!("dev{number}"))?;
-        let options = SendOptions::of_testnet(self.waiting, self.again);
+        let options = SendOptions::of_testnet(self.waiting, self.again, self.retry_now);
         let payment = options.payment(context, &session, signer.account().address)?;
         let intent = Intent {
             signer: &signer,

@@ -9,11 +9,13 @@ use synod_api::codes;
 use synod_types::TransactionId;
 use synod_types::address::format_address;
 
-use super::hints::{Rerun, explain};
-use super::payment::{Payment, open, parse_id};
+use super::hints::{LIST_UNRESOLVED, Rerun, explain};
+use super::payment::{Payment, open};
+use super::payment_id::PaymentId;
 use super::payments::Row;
 use super::replace::{Change, Replacement};
 use super::runs::payer_of_run;
+use super::source::Source;
 use crate::client::interrupt;
 use crate::context::{Context, Session};
 use crate::failure::{Failure, Outcome};
@@ -37,9 +39,9 @@ use crate::wallet::payments::store::Store;
     after_help = "Examples:\n  synod wallet cancel 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8\n  synod wallet cancel --run 2026-03"
 )]
 pub(crate) struct Cancel {
-    /// Id of the payment, as shown by `synod wallet payments`
-    #[arg(value_parser = parse_id, required = true)]
-    id: Option<TransactionId>,
+    /// Id of the payment, as shown by `synod wallet payments`, or its first digits
+    #[arg(value_parser = PaymentId::parse, required = true)]
+    id: Option<PaymentId>,
     /// Cancel all unpaid rows of this run, or the payment with this reference; may be repeated
     #[arg(long, value_name = "NAME", value_parser = parse_name, conflicts_with = "id")]
     run: Vec<String>,
@@ -70,8 +72,8 @@ struct Cancelled {
 impl Cancel {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
-        match self.id {
-            Some(id) => self.cancel_payment(context, &session, id),
+        match &self.id {
+            Some(id) => self.cancel_payment(context, &session, id.complete(context, &session)?),
             None => self.cancel_runs(context, &session),
         }
     }
@@ -142,16 +144,14 @@ impl Cancel {
             explain(error).at("the cancellation is not complete, so the payments may still be made")
         })?;
         context.output.result_and_stay(&Cancelled {
-            cancelled: Row::all(session, sender, &result.cancelled)?,
-            provisional: Row::all(session, sender, &result.provisional)?,
-            executed: Row::all(session, sender, &result.executed)?,
-            undecided: Row::all(session, sender, &result.undecided)?,
+            cancelled: Row::all(Source::Node(session), sender, &result.cancelled)?,
+            provisional: Row::all(Source::Node(session), sender, &result.provisional)?,
+            executed: Row::all(Source::Node(session), sender, &result.executed)?,
+            undecided: Row::all(Source::Node(session), sender, &result.undecided)?,
             paid_before,
             warnings: session.node.take_warnings(),
         })?;
-        result
-            .verdict()
-            .map_err(|failure| failure.hint("`synod wallet payments` lists what is still unresolved"))
+        result.verdict().map_err(|failure| failure.hint(LIST_UNRESOLVED))
     }
 }
 

@@ -1,13 +1,19 @@
 //! Converts the remedy attached to a payment error into a hint with concrete commands and flags.
+//!
+//! Following a hint must never pay a debt twice. A hint therefore offers `--again` or a new name only "for a
+//! separate" or "for a second" payment. The tests in `cli/tests/it/advice` run the hints as they are printed.
 
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
-use synod_types::{TransactionId, U256};
+use synod_types::{Address, TransactionId, U256};
 
 use crate::failure::Failure;
 use crate::output::{count, shell_word};
 
 use crate::wallet::payments::error::{PaymentError, Remedy};
+
+pub(super) const CONTINUE_LIST: &str = "run the same command again to continue (no row is paid twice)";
+pub(super) const LIST_UNRESOLVED: &str = "`synod wallet payments` lists what is still unresolved";
 
 /// What happens if the user repeats a payment command after a timeout or Ctrl-C. This determines the advice
 /// in error messages.
@@ -15,46 +21,57 @@ use crate::wallet::payments::error::{PaymentError, Remedy};
 pub(crate) enum Rerun {
     /// Repeating the command resumes the same payment.
     Resumes,
+    /// Repeating the command pays the remaining rows of its list.
+    ContinuesList,
     /// The command has `--again`, so repeating it would make a second payment.
     PaysAgain,
     /// Repeating the command would replace the pending transaction again, as `bump` and `cancel` do.
     Replaces,
     /// The command resumes the payment with this id, which changes if the payment gets a new nonce.
     ResumesById(TransactionId),
+    /// Repeating the command submits the same signed transaction, which cannot get another nonce.
+    Resubmits,
 }
 
 impl Rerun {
     /// Returns advice on how to keep waiting for the payment `id` without paying twice.
     pub(super) fn advice(self, id: TransactionId) -> String {
         match self {
-            Self::Resumes => {
+            Self::Resumes | Self::Resubmits => {
                 "run the same command again to wait for this payment (it does not pay twice)".to_owned()
             }
-            Self::PaysAgain => "run the command without --again to wait for this payment (with --again it \
-                                pays once more)"
-                .to_owned(),
+            Self::ContinuesList => CONTINUE_LIST.to_owned(),
+            Self::PaysAgain => format!(
+                "run `synod wallet resume {id}` to wait for this payment (the same command would pay once more)"
+            ),
             Self::ResumesById(_) => format!("run `synod wallet resume {id}` to wait for this payment"),
             Self::Replaces => format!("see its status with `synod chain tx {id}`"),
         }
     }
 
+    /// Returns advice on how to retry the payment `id` before its block is settled.
+    pub(super) fn early_retry(self, id: TransactionId) -> String {
+        let command = match self {
+            Self::Resumes | Self::ContinuesList => "repeat the command with --retry-now".to_owned(),
+            _ => format!("run `synod wallet resume {id} --retry-now`"),
+        };
+        format!("to pay sooner, {command}, at the risk of paying twice if a reorganisation drops that block")
+    }
+
     /// Converts the error of a single payment into a user-facing error with a hint.
     pub(super) fn explain(self, error: PaymentError) -> Failure {
-        let hint = match (first_step(&error), error.pending) {
-            (_, Some(id)) if *error.remedy == Remedy::Bump => {
-                format!("either offer a higher fee with `synod wallet bump {id}`, or {}", self.advice(id))
+        if let Some(hint) = self.whole_hint(&error) {
+            return error.failure.hint(hint);
+        }
+        let hint = match (first_step(&error), error.pending, error.owed) {
+            (Some(step), Some(id), _) => format!("{step}; then {}", self.advice(id)),
+            (None, Some(id), _) => self.advice(id),
+            // The same command would make another payment, or has an outdated id.
+            (step, None, Some(id)) if matches!(self, Self::PaysAgain | Self::ResumesById(_)) => {
+                let retry = format!("retry only with `synod wallet resume {id}`");
+                step.map_or_else(|| retry.clone(), |step| format!("{step}; but {retry}"))
             }
-            (Some(step), _)
-                if matches!(*error.remedy, Remedy::AwaitSettlement { .. }) && self == Self::Resumes =>
-            {
-                step
-            }
-            (Some(step), Some(id)) => format!("{step}; then {}", self.advice(id)),
-            (None, Some(id)) => self.advice(id),
-            (Some(step), None) => match *error.remedy {
-                Remedy::SendAgain if self == Self::Replaces => {
-                    "`synod wallet payments` lists what is still unresolved".to_owned()
-                }
+            (Some(step), ..) => match *error.remedy {
                 Remedy::Resolve { .. } | Remedy::ResolveShared { .. } | Remedy::UseArchiveNode(_)
                     if self == Self::PaysAgain =>
                 {
@@ -62,9 +79,57 @@ impl Rerun {
                 }
                 _ => step,
             },
-            (None, None) => return error.failure,
+            (None, ..) => return error.failure,
         };
         error.failure.hint(hint)
+    }
+
+    /// Returns the hint for a remedy that must not simply be followed by the same command.
+    pub(super) fn whole_hint(self, error: &PaymentError) -> Option<String> {
+        let Some(id) = error.pending else {
+            let has_nothing_to_repeat = *error.remedy == Remedy::SendAgain && self == Self::Replaces;
+            return has_nothing_to_repeat.then(|| LIST_UNRESOLVED.to_owned());
+        };
+        Some(match *error.remedy {
+            Remedy::Bump if self == Self::ContinuesList => {
+                format!("wait, or offer more with --max-fee and --tip; then {CONTINUE_LIST}")
+            }
+            Remedy::Bump => {
+                format!("either offer a higher fee with `synod wallet bump {id}`, or {}", self.advice(id))
+            }
+            Remedy::Fund { sender, amount } => format!(
+                "pay at least {} SYN to {} and {}; to give the payment up instead, run `synod wallet cancel {id}`",
+                format_syn(amount),
+                format_address(&sender),
+                self.advice(id)
+            ),
+            Remedy::AwaitSettlement { blocks, seconds, may_retry_now } => {
+                let wait = match blocks {
+                    0 => {
+                        "wait for more blocks (`synod doctor` says why that block is not settled)".to_owned()
+                    }
+                    _ => format!(
+                        "wait for {}, which take about {},",
+                        count(blocks, "more block"),
+                        count(seconds.div_ceil(60), "minute")
+                    ),
+                };
+                let sooner =
+                    if may_retry_now { format!("; {}", self.early_retry(id)) } else { String::new() };
+                format!("{wait} and {}{sooner}", self.advice(id))
+            }
+            // The rival may be this payment. Its fee bump shows the receipt, after which the same command pays anew.
+            Remedy::AwaitRival(rival) => {
+                let last = match self {
+                    Self::Replaces | Self::Resubmits => Self::Replaces.advice(id),
+                    _ => format!("finish this payment with `synod wallet resume {id}`"),
+                };
+                format!(
+                    "wait for that transaction, or raise its fee with `synod wallet bump {rival}`; then {last}"
+                )
+            }
+            _ => return None,
+        })
     }
 }
 
@@ -73,10 +138,21 @@ pub(super) fn explain(error: PaymentError) -> Failure {
     Rerun::Resumes.explain(error)
 }
 
+/// Adds the way out to the warning that the journal does not explain all nonces of `sender`.
+pub(super) fn with_salvage_advice(warning: &str, sender: Address) -> String {
+    format!(
+        "{warning}; to compare new names with those transactions, first run `synod wallet salvage --from {}`; \
+         to end this warning instead, add --finish to that command",
+        format_address(&sender)
+    )
+}
+
 /// Returns the action that the user should take before repeating the command, if any.
 pub(super) fn first_step(error: &PaymentError) -> Option<String> {
     Some(match *error.remedy {
         Remedy::AsHinted => return error.failure.next_step().map(str::to_owned),
+        // These arise only while a payment is pending, and have whole hints.
+        Remedy::Bump | Remedy::Fund { .. } | Remedy::AwaitSettlement { .. } | Remedy::AwaitRival(_) => return None,
         Remedy::Wait => "wait a while".to_owned(),
         Remedy::AwaitCommand(id) => {
             format!("`synod chain tx {id}` shows its status; for a second payment, add --again")
@@ -84,31 +160,45 @@ pub(super) fn first_step(error: &PaymentError) -> Option<String> {
         Remedy::SendAgain => "this transaction can never execute; if you still want to make the payment, \
                               send it again"
             .to_owned(),
+        Remedy::ResumeOwed(id) => format!(
+            "the payment is still owed; pay it with `synod wallet resume {id}`, or give it up with `synod wallet \
+             cancel {id}`"
+        ),
         Remedy::Resolve { id, other } => format!(
             "`synod chain tx {other}` shows that transaction; if it made this payment, run `synod wallet \
              resolve {id} --paid`; if it was a separate payment, run `synod wallet resolve {id} --not-paid`"
         ),
-        Remedy::ResolveShared { id, ref run, is_salvaged } => {
-            let further = if is_salvaged {
-                "; `synod wallet payments` shows each equal transaction, and older equal transactions are \
-                 offered next"
-            } else {
-                ""
-            };
+        Remedy::ResolveShared { id, ref run, is_half_paid, newest } => {
             let subject =
                 run.as_ref().map_or_else(|| id.to_string(), |run| format!("--run {}", shell_word(run)));
-            format!(
-                "if that was the same debt, run `synod wallet resolve {subject} --paid`; if this payment is \
-                 owed in addition, run `synod wallet resolve {subject} --not-paid`{further}"
-            )
+            let paid = match (newest, run.is_some() && !is_half_paid) {
+                (None, true) => format!("if that was the same debt, run `synod wallet resolve {subject} --paid`"),
+                (None, false) => format!("if that was the same debt, run `synod wallet resolve {id} --paid`"),
+                (Some(newest), false) => {
+                    format!("if one of them was the same debt, name it, as in `synod wallet resolve {id} --paid {newest}`")
+                }
+                (Some(newest), true) => format!(
+                    "if the newest transactions have paid this run, run `synod wallet resolve {subject} --paid`; if \
+                     older ones have, name one for each row, as in `synod wallet resolve {id} --paid {newest}`"
+                ),
+            };
+            format!("{paid}; if this payment is owed in addition, run `synod wallet resolve {subject} --not-paid`")
         }
         Remedy::ResumeOrRepeat(id) => format!(
             "to finish that payment and see its receipt, run `synod wallet resume {id}`; for a separate \
              payment, repeat this command with --again"
         ),
-        Remedy::FreeReference(id) => {
-            format!("use a new reference, or first give up that payment with `synod wallet cancel {id}`")
-        }
+        Remedy::RepeatCancelled => "to make that payment after all, repeat the command that began it, with the \
+                                    same reference or run; for a separate payment, repeat this command with --again"
+            .to_owned(),
+        Remedy::ResumeOrCancel(id) => format!(
+            "if that row is still owed, pay it with `synod wallet resume {id}`; if it is not, give it up with \
+             `synod wallet cancel {id}`"
+        ),
+        Remedy::FreeReference(id) => format!(
+            "if this payment replaces that one, give that up with `synod wallet cancel {id}` and repeat the \
+             command; for a separate payment, use a new reference"
+        ),
         Remedy::CancelRuns(ref runs) => {
             let runs = Vec::from_iter(runs.iter().map(|run| format!("--run {}", shell_word(run)))).join(" ");
             format!(
@@ -116,23 +206,6 @@ pub(super) fn first_step(error: &PaymentError) -> Option<String> {
                  paid, repeat this command with --release"
             )
         }
-        Remedy::AwaitSettlement { blocks, seconds, is_named } => {
-            let sooner = if is_named {
-                "give the payment up with `synod wallet cancel ID`, and send it alone with a new --reference"
-            } else {
-                "send it with --again"
-            };
-            format!(
-                "the payment can be repeated safely after {}, which take about {}; to pay sooner, {sooner}, \
-                 at the risk of paying twice if a reorganisation drops that block",
-                count(blocks, "more block"),
-                count(seconds.div_ceil(60), "minute")
-            )
-        }
-        Remedy::AwaitRival(id) => format!(
-            "wait for that transaction; if it is stuck, use `synod wallet bump {id}` or `synod wallet \
-             cancel {id}`"
-        ),
         Remedy::ListPayments => {
             "`synod wallet payments` lists what is still owed, with the current ids".to_owned()
         }
@@ -142,8 +215,8 @@ pub(super) fn first_step(error: &PaymentError) -> Option<String> {
         Remedy::Salvage(sender) => {
             let sender = format_address(&sender);
             format!(
-                "run `synod wallet salvage --from {sender}` with --rpc and a node that has all blocks; if \
-                 there is none, check your books, and add --accept-risk to that command"
+                "run `synod wallet salvage --from {sender} --rpc URL` with a node that has all blocks; if there \
+                 is none, check your books, and run `synod wallet salvage --from {sender} --accept-risk`"
             )
         }
         Remedy::DecideNetwork(ref network) => format!(
@@ -156,7 +229,8 @@ pub(super) fn first_step(error: &PaymentError) -> Option<String> {
         ),
         Remedy::UseArchiveNode(id) => format!(
             "repeat the command with --rpc and a node that has all blocks; if there is none, ask the \
-             recipient, and record the answer with `synod wallet resolve {id} --paid` or --not-paid"
+             recipient, and record the answer with `synod wallet resolve {id} --paid` or `synod wallet \
+             resolve {id} --not-paid`"
         ),
         Remedy::CancelEarlier(id) => format!(
             "cancel the earlier payment with `synod wallet cancel {id}`; to keep it, pay into the account, \
@@ -167,7 +241,6 @@ pub(super) fn first_step(error: &PaymentError) -> Option<String> {
              wallet resolve {id} --not-paid`, but note that a node that kept it could execute it once the \
              account reaches that nonce"
         ),
-        Remedy::Bump => "wait, or offer more with --max-fee and --tip".to_owned(),
         Remedy::BumpEarlier(id) => format!("raise that transaction's fee with `synod wallet bump {id}`"),
         Remedy::FillGap { sender, nonce, max_fee } => {
             let sender = format_address(&sender);
@@ -176,13 +249,6 @@ pub(super) fn first_step(error: &PaymentError) -> Option<String> {
                  wallet sign --from {sender} --to {sender} 0 --nonce {nonce} --max-fee {}gwei --tip 0gwei | \
                  synod wallet submit -`",
                 format_gwei(U256::from(max_fee))
-            )
-        }
-        Remedy::Fund { sender, amount } => {
-            format!(
-                "pay at least {} SYN to {} (to withdraw the payment instead, use `synod wallet cancel`)",
-                format_syn(amount),
-                format_address(&sender)
             )
         }
         Remedy::AllowAccount { sender, deploys } => {

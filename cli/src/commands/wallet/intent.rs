@@ -8,10 +8,11 @@ use clap::Args;
 use synod_api::codes;
 use synod_api::types::AccountView;
 use synod_client::{Check, Checked};
-use synod_types::amount::format_syn;
+use synod_testnet::accounts::dev_accounts;
+use synod_types::amount::{SYN, format_syn};
 use synod_types::{Address, Bytes, Gas, U256};
 
-use super::hints::Rerun;
+use super::hints::{Rerun, with_salvage_advice};
 use super::payment::{Payment, Sent, WaitOptions, open};
 use crate::client::interrupt;
 use crate::context::{Context, Session};
@@ -43,6 +44,12 @@ pub(crate) struct SendOptions {
     /// Send a new transaction instead of resuming an identical one that timed out or was interrupted
     #[arg(long)]
     pub(crate) again: bool,
+    /// Retry a cancelled, failed or displaced payment before its mined block is settled
+    ///
+    /// The retry keeps the payment's reference or row. Both transactions can be executed only if a reorganisation
+    /// drops that block.
+    #[arg(long)]
+    pub(crate) retry_now: bool,
     /// Do not ask for confirmation (implied on test networks)
     #[arg(long, short)]
     yes: bool,
@@ -57,10 +64,10 @@ pub(crate) struct SendOptions {
 impl SendOptions {
     /// Returns the default send options for a command that pays from a test network's prefunded account, such
     /// as the faucet.
-    pub(crate) fn of_testnet(waiting: WaitOptions, again: bool) -> Self {
+    pub(crate) fn of_testnet(waiting: WaitOptions, again: bool, retry_now: bool) -> Self {
         let fees = FeeOptions::default();
         let password = PasswordSource::from_file(None);
-        Self { again, yes: true, waiting, fees, password }
+        Self { again, retry_now, yes: true, waiting, fees, password }
     }
 
     /// Returns true if `--yes` or `--json` skips the confirmation prompt.
@@ -79,7 +86,9 @@ impl SendOptions {
         sender: Address,
     ) -> Outcome<Payment<'a>> {
         let rerun = if self.again { Rerun::PaysAgain } else { Rerun::Resumes };
-        Payment::new(context, session, sender, &self.waiting, rerun)
+        let mut payment = Payment::new(context, session, sender, &self.waiting, rerun)?;
+        payment.retries_now = self.retry_now;
+        Ok(payment)
     }
 }
 
@@ -165,14 +174,19 @@ impl<'a> Payment<'a> {
     }
 
     fn try_without_key(&self, payer: &mut Payer<'_>, request: Request) -> Outcome<Option<PaymentKey>> {
+        if self.retries_now && request.kind == RequestKind::SendAgain {
+            let message = "--again makes a second payment, so it cannot be combined with --retry-now";
+            return Err(Failure::usage(codes::USAGE, message).hint("to retry a payment, leave out --again"));
+        }
         let is_plain = request.kind == RequestKind::Send;
-        let key = payer.pay(request, Settings::default(), None).map_err(|error| self.rerun.explain(error))?;
+        let settings = Settings { retries_now: self.retries_now, ..Settings::default() };
+        let key = payer.pay(request, settings, None).map_err(|error| self.rerun.explain(error))?;
         if key.is_some() {
             interrupt::arm();
             if is_plain {
                 self.context
                     .output
-                    .note("no command has reported that payment as made; --again makes a second one");
+                    .note("this command has made no new payment; for a second payment, add --again");
             }
         }
         Ok(key)
@@ -196,6 +210,11 @@ impl<'a> Payment<'a> {
             intent.value.saturating_add(fees.most_at(seen.next_base_fee)),
             &account,
         )?;
+        let relies_on_journal =
+            request.payment.origin.is_some() || !payer.engine().retried_records(0).is_empty();
+        if relies_on_journal && payer.engine().payment(0).is_none() {
+            self.warn_of_unexplained_nonces(payer, &account)?;
+        }
         let key = open(context, intent.signer, &options.password)?;
 
         // The account is not locked during the prompt, so another command may take this nonce.
@@ -208,6 +227,7 @@ impl<'a> Payment<'a> {
         let settings = Settings {
             fees: intent.fees.unwrap_or(salted),
             filler_recipient: filler_recipient(&account),
+            retries_now: self.retries_now,
             ..Settings::default()
         };
         let paid = payer.pay(Request { gas_limit: fees.gas_limit, ..request }, settings, Some(&key));
@@ -216,6 +236,18 @@ impl<'a> Payment<'a> {
             context.output.note(format_args!("the payment has the nonce {} instead", payment.nonce));
         }
         Ok(payment)
+    }
+
+    /// Warns if the journal may lack a payment that the command is about to make again.
+    pub(super) fn warn_of_unexplained_nonces(
+        &self,
+        payer: &mut Payer<'_>,
+        account: &AccountView,
+    ) -> Outcome<()> {
+        if let Some(warning) = payer.unexplained_nonce_warning(account)? {
+            self.warn(with_salvage_advice(&warning, self.sender));
+        }
+        Ok(())
     }
 
     fn show(&self, intent: &Intent<'_>, nonce: u64, fees: &Fees) {
@@ -267,13 +299,28 @@ pub(super) fn demand_funds(
             failure.hint(format!("another {} SYN are mining rewards, which {maturity}", format_syn(immature)))
         }
         (None, true) => {
-            let source = if name == "dev0" { "dev1" } else { "dev0" };
-            failure.hint(format!(
-                "fund the account from {source}: synod wallet send --from {source} --to {name} 100"
-            ))
+            let lacking = needed.saturating_add(held.pending_out).saturating_sub(held.balance);
+            failure.hint(funding_hint(session, from, lacking).unwrap_or_default())
         }
         (None, false) => failure,
     })
+}
+
+/// Returns a command with which a test account pays what `account` lacks, if one of them has enough.
+fn funding_hint(session: &Session, account: &Account, lacking: U256) -> Option<String> {
+    // One spare SYN covers a rise of the fee.
+    let coin = U256::from(SYN);
+    let amount = lacking.div_ceil(coin).saturating_add(U256::ONE).saturating_mul(coin);
+    let can_pay = |address: Address| {
+        session.node.account(address).is_ok_and(|source| source.balance > amount.saturating_add(coin))
+    };
+    let source =
+        dev_accounts().iter().position(|(_, address)| *address != account.address && can_pay(*address))?;
+    Some(format!(
+        "fund the account from dev{source}: synod wallet send --from dev{source} --to {} {}",
+        account.short(),
+        format_syn(amount)
+    ))
 }
 
 /// Builds an `insufficient_funds` error, marked "not checked" if the balance could not be verified.

@@ -16,6 +16,7 @@ mod new;
 mod password;
 mod pay;
 pub(crate) mod payment;
+mod payment_id;
 mod payments;
 mod reconcile;
 mod remove;
@@ -27,6 +28,7 @@ mod runs;
 mod salvage;
 mod send;
 mod sign;
+mod source;
 mod submit;
 
 use clap::Subcommand;

@@ -7,7 +7,7 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_types::B256;
 
-use super::runs::title;
+use super::source::Source;
 use crate::client::Settle;
 use crate::client::checks::Checking;
 use crate::client::local_node::LocalNode;
@@ -127,7 +127,11 @@ impl PinnedNetwork {
             } else {
                 "not linked, because this network's genesis contains none of its payments"
             };
-            context.output.note(format_args!("{}: {}", title(&session, sender)?, with_node_flags(outcome)));
+            context.output.note(format_args!(
+                "{}: {}",
+                Source::Node(&session).title(sender)?,
+                with_node_flags(outcome)
+            ));
         }
         Ok(())
     }

@@ -13,7 +13,7 @@ use synod_client::{Check, Checked};
 use synod_node::keyfile::AccountKey;
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
-use synod_types::{Address, TransactionId, U256};
+use synod_types::{Address, TransactionId, U256, UnixMillis};
 
 use super::hints::Rerun;
 use crate::client::checks::{CheckFlags, remark};
@@ -55,7 +55,20 @@ pub(crate) struct Payment<'a> {
     pub(super) sender: Address,
     pub(super) rerun: Rerun,
     pub(super) reference: Option<String>,
+    /// True if the user has passed `--retry-now`.
+    pub(super) retries_now: bool,
+    pub(super) framing: Framing,
     options: &'a WaitOptions,
+}
+
+/// What a receipt must say beyond the content of its transaction.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Framing {
+    Payment,
+    /// The empty transaction cancels the payment with this description.
+    Cancellation(String),
+    /// The transaction's nonce was already used when the command began.
+    Past,
 }
 
 /// A submitted payment: its key in the payment journal, and the `Payer` that polls the nodes for its outcome.
@@ -105,7 +118,16 @@ impl<'a> Payment<'a> {
     ) -> Outcome<Self> {
         session.node.demand_genesis()?;
         session.node.ignore_hints();
-        Ok(Self { context, session, sender, options, rerun, reference: None })
+        Ok(Self {
+            context,
+            session,
+            sender,
+            options,
+            rerun,
+            reference: None,
+            retries_now: false,
+            framing: Framing::Payment,
+        })
     }
 
     /// Locks the sender's account, opens its payment journal, and returns the `Payer` that makes payments
@@ -249,10 +271,22 @@ impl<'a> Payment<'a> {
         self.session.warn_if_unconfirmed(view.height);
         let frees_nonce = sent.payer.journal().status(sent.key).inclusion().is_some_and(|own| own.settled);
         if !frees_nonce && view.receipt.as_ref().is_some_and(|receipt| !receipt.succeeded) {
-            self.warn(
-                "a reorganisation could still make this transaction succeed, so repeating the command retries it only \
-                 once its block is settled; --again or a new --reference retries sooner, at the risk that both succeed".to_owned(),
-            );
+            let mut warning =
+                "a reorganisation could still make this transaction succeed, so it is retried only \
+                               once its block is settled"
+                    .to_owned();
+            if sent.payer.allows_early_retry(sent.key) {
+                warning += &format!("; {}", self.rerun.early_retry(view.id));
+            }
+            self.warn(warning);
+        }
+        if self.framing == Framing::Past && view.receipt.is_some() {
+            let time =
+                view.block_time.map(|time| format!(" on {} UTC", date::brief(time))).unwrap_or_default();
+            self.warn(format!(
+                "this transaction was already executed{time}, and this command only shows its receipt; a \
+                 separate payment needs a new nonce"
+            ));
         }
         let paid = Paid::new(self, sent, &view)?;
         Ok((view, Paid { check, warnings: self.session.node.take_warnings(), ..paid }))
@@ -306,6 +340,12 @@ pub(crate) struct Paid {
     id: String,
     status: &'static str,
     resumed: bool,
+    /// True if a submitted transaction had been executed before the command began.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    already_executed: bool,
+    /// The time of such a transaction's block, if a node has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    executed_at: Option<UnixMillis>,
     #[serde(skip_serializing_if = "Option::is_none")]
     reference: Option<String>,
     from: String,
@@ -354,10 +394,20 @@ impl Paid {
             None => "a new contract".to_owned(),
         };
         let receipt = view.receipt.as_ref();
+        let already_executed = payment.framing == Framing::Past && receipt.is_some();
+        let title = match &payment.framing {
+            Framing::Cancellation(cancelled) if transaction.is_empty() => match receipt {
+                Some(_) => format!("cancelled the payment of {cancelled}"),
+                None => format!("cancellation of the payment of {cancelled}"),
+            },
+            _ => format!("{} SYN to {to_name}", format_syn(transaction.value)),
+        };
         Ok(Self {
             id: view.id.to_string(),
             status: status_word(view),
-            resumed: sent.payer.engine().is_resumed(0),
+            resumed: sent.payer.engine().is_resumed(0) || already_executed,
+            already_executed,
+            executed_at: if already_executed { view.block_time } else { None },
             reference: payment.reference.clone(),
             from: format_address(&payment.sender),
             to: transaction.to.map(|to| format_address(&to)),
@@ -371,7 +421,7 @@ impl Paid {
             depth: view.depth,
             check: Check::Skipped,
             warnings: Vec::new(),
-            title: format!("{} SYN to {to_name}", format_syn(transaction.value)),
+            title,
             is_certified: view.settled && session.network_has_committee(),
         })
     }
@@ -441,6 +491,11 @@ impl fmt::Display for Paid {
                 let command = with_node_flags(&format!("synod chain tx {}", self.id));
                 writeln!(formatter, "✓ {title}, submitted; `{command}` shows its status")?;
             }
+        }
+        if self.already_executed {
+            let time =
+                self.executed_at.map(|time| format!("{} UTC, ", date::brief(time))).unwrap_or_default();
+            writeln!(formatter, "  executed {time}before this command")?;
         }
         if let (Some(Wei(fee)), Some(gas)) = (self.fee, self.gas_used) {
             let each = fee.checked_div(U256::from(gas)).unwrap_or_default();

@@ -1,6 +1,6 @@
 //! `synod wallet payments` lists the wallet's unresolved payments, with advice for each state.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use clap::Args;
@@ -9,20 +9,20 @@ use synod_types::address::format_address;
 use synod_types::{Address, Height, UnixMillis};
 use synod_wallet::{PaymentState, UnresolvedPayment};
 
-use super::hints::first_step;
-use super::runs::{senders, title};
-use crate::context::{Context, Session};
+use super::source::{Source, with_source};
+use crate::context::Context;
 use crate::date;
 use crate::failure::Outcome;
 use crate::node_flags::with_node_flags;
-use crate::output::quoted;
+use crate::output::{quoted, shell_word};
 use crate::wallet::asset::Assets;
-use crate::wallet::payments::payer::Payer;
-use crate::wallet::tokens::Token;
+use crate::wallet::payments::salvaged::EqualTransaction;
+use crate::wallet::payments::unresolved::Circumstance;
 
 /// List payments that are pending, are still owed, or need your decision
 ///
-/// Also lists payments that were executed after their command had exited. This command submits nothing.
+/// Also lists payments that were executed after their command had exited. This command submits nothing. If
+/// no node responds, the wallet's journal is shown unchecked.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  synod wallet payments\n  synod wallet payments --from alice")]
 pub(crate) struct Payments {
@@ -34,6 +34,9 @@ pub(crate) struct Payments {
 #[derive(Serialize)]
 pub(super) struct Listing {
     pub(super) payments: Vec<Row>,
+    /// True if no node has responded, so that the states may be out of date.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) unchecked: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) warnings: Vec<String>,
 }
@@ -55,54 +58,52 @@ pub(super) struct Row {
     /// recipient, value and data, but was signed outside this wallet or under another name.
     other: Option<String>,
     other_height: Option<Height>,
+    /// For an ambiguous payment, the salvaged transactions that may have made it, newest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    equal: Vec<EqualTransaction>,
+    /// True if the transaction has succeeded in addition to its early retry.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    paid_twice: bool,
+    #[serde(skip)]
+    circumstance: Option<Circumstance>,
     #[serde(skip)]
     title: String,
 }
 
 impl Payments {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let session = context.session()?;
-        let mut payments = Vec::new();
-        for sender in senders(context, &session, self.from.as_deref())? {
-            let unresolved = read_journal(context, &session, sender)?.unresolved();
-            payments.extend(Row::all(&session, sender, &unresolved)?);
-        }
-        context.output.result(&Listing { payments, warnings: session.node.take_warnings() });
-        if let Some(lag) = session.lag() {
-            context.output.warning(lag);
-        }
-        Ok(())
+        with_source(context, |source| {
+            let mut payments = Vec::new();
+            for sender in source.senders(context, self.from.as_deref())? {
+                let unresolved = source.read_journal(context, sender)?.journal().unresolved_payments();
+                payments.extend(Row::all(source, sender, &unresolved)?);
+            }
+            let unchecked = source.is_unchecked();
+            context.output.result(&Listing { payments, unchecked, warnings: source.take_warnings() });
+            source.warn_of_lag(context);
+            Ok(())
+        })
     }
-}
-
-/// Reads an account's journal for a listing, and warns if the chain lacks its receipts.
-pub(super) fn read_journal<'a>(
-    context: &'a Context,
-    session: &'a Session,
-    sender: Address,
-) -> Outcome<Payer<'a>> {
-    let mut payer = Payer::reader(session, &context.wallet()?, sender, &context.output)?;
-    if let Some(problem) = payer.synchronise_for_listing()? {
-        session.node.warn(format!("{}; {}", problem.failure, first_step(&problem).unwrap_or_default()));
-    }
-    Ok(payer)
 }
 
 impl Row {
     pub(super) fn all(
-        session: &Session,
+        source: Source<'_>,
         sender: Address,
         payments: &[UnresolvedPayment],
     ) -> Outcome<Vec<Self>> {
-        let tokens: BTreeSet<Address> = payments.iter().filter_map(|payment| payment.token).collect();
-        let assets = Assets::new(Token::at(session, &Vec::from_iter(tokens))?);
-        payments.iter().map(|payment| Self::new(session, &assets, sender, payment.clone())).collect()
+        let assets = source.assets(payments.iter().filter_map(|payment| payment.token).collect())?;
+        payments.iter().map(|payment| Self::new(source, &assets, sender, payment.clone())).collect()
     }
 
-    fn new(session: &Session, assets: &Assets, sender: Address, payment: UnresolvedPayment) -> Outcome<Self> {
+    fn new(
+        source: Source<'_>,
+        assets: &Assets,
+        sender: Address,
+        payment: UnresolvedPayment,
+    ) -> Outcome<Self> {
         let amount = assets.of(payment.token).told(payment.amount);
-        let recipient =
-            payment.to.map_or_else(|| Ok("a new contract".to_owned()), |to| title(session, to))?;
+        let recipient = payment.to.map_or_else(|| Ok("a new contract".to_owned()), |to| source.title(to))?;
         Ok(Self {
             id: payment.id.to_string(),
             state: payment.state,
@@ -116,32 +117,62 @@ impl Row {
             created_at: payment.created_at,
             other_height: payment.other_height,
             other: payment.other.map(|id| id.to_string()),
-            title: format!("{amount} from {} to {recipient}", title(session, sender)?),
+            equal: payment.equal,
+            paid_twice: payment.circumstance == Some(Circumstance::Duplicate),
+            circumstance: payment.circumstance,
+            title: format!("{amount} from {} to {recipient}", source.title(sender)?),
         })
     }
 }
 
-/// Returns the display name of a payment state, and advice on how to resolve it.
-fn describe(state: PaymentState) -> (&'static str, &'static str) {
+/// Returns the display name of a payment's state, and advice on how to resolve it.
+fn describe(row: &Row) -> (&'static str, &'static str) {
+    match row.circumstance {
+        Some(Circumstance::Duplicate) => (
+            "duplicate",
+            "it was executed in addition to its early retry, so ask the recipient for a refund; `synod wallet \
+             resume ID` shows the receipt, and removes it from this list",
+        ),
+        Some(Circumstance::Needless) => (
+            "needless",
+            "after a reorganisation, another transaction stands for this payment, but this one can still execute; \
+             stop it with `synod wallet cancel ID`",
+        ),
+        Some(Circumstance::Unsettled { may_retry_now: true }) => (
+            "unsettled",
+            "it failed or lost its nonce in a block that is not settled; after more blocks, pay it with `synod \
+             wallet resume ID`; to pay sooner, run `synod wallet resume ID --retry-now`, at the risk of paying \
+             twice if a reorganisation drops that block; to give it up, run `synod wallet cancel ID`",
+        ),
+        Some(Circumstance::Unsettled { may_retry_now: false }) => (
+            "displaced",
+            "an equal payment has used its nonce in a block that is not settled; if it is owed in addition, pay it \
+             after more blocks with `synod wallet resume ID`; to give it up, run `synod wallet cancel ID`",
+        ),
+        None => describe_state(row.state),
+    }
+}
+
+fn describe_state(state: PaymentState) -> (&'static str, &'static str) {
     match state {
         PaymentState::Rejected => (
             "rejected",
-            "a node may have kept it; repeat its command, or stop it with `synod wallet cancel ID`",
+            "a node may have kept it; retry it with `synod wallet resume ID` or by repeating its list, or stop it \
+             with `synod wallet cancel ID`",
         ),
         PaymentState::Ambiguous => (
             "ambiguous",
-            "if the other transaction made it, run `synod wallet resolve ID --paid`; otherwise use \
-             --not-paid",
+            "if the other transaction made it, run `synod wallet resolve ID --paid`, followed by that \
+             transaction's id if there are several; otherwise run `synod wallet resolve ID --not-paid`",
         ),
         PaymentState::Unknown => (
             "unknown",
             "its nonce is used; query a node that has all blocks with --rpc, or decide with `synod wallet \
-             resolve ID --paid` or --not-paid",
+             resolve ID --paid` or `synod wallet resolve ID --not-paid`",
         ),
         PaymentState::Unreported => (
-            "unreported",
-            "it is in a block; `synod wallet resume ID` shows the receipt, and `synod wallet resolve --run \
-             NAME --paid` confirms a whole run",
+            "executed",
+            "it is in a block, but you have not seen its receipt; `synod wallet resume ID` shows it",
         ),
         PaymentState::Unpaid => (
             "unpaid",
@@ -172,13 +203,32 @@ impl fmt::Display for Listing {
             return formatter.write_str("no unresolved payments");
         }
         for row in &self.payments {
-            writeln!(formatter, "{:<10} {row}", describe(row.state).0)?;
+            writeln!(formatter, "{:<10} {row}", describe(row).0)?;
         }
-        let states: BTreeSet<_> = self.payments.iter().map(|row| row.state).collect();
-        states
-            .into_iter()
-            .map(describe)
-            .try_for_each(|(name, advice)| write!(formatter, "\n{name}: {}", with_node_flags(advice)))
+        for (name, advice) in BTreeSet::from_iter(self.payments.iter().map(describe)) {
+            write!(formatter, "\n{name}: {}", with_node_flags(advice))?;
+        }
+        for run in self.executed_runs() {
+            let advice = format!("`synod wallet resolve --run {} --paid` confirms all rows", shell_word(run));
+            write!(formatter, "\nrun {}: {}", quoted(run), with_node_flags(&advice))?;
+        }
+        Ok(())
+    }
+}
+
+impl Listing {
+    /// Returns the runs that have several listed rows, all of which are executed.
+    fn executed_runs(&self) -> impl Iterator<Item = &str> {
+        let mut runs: BTreeMap<&str, Vec<&Row>> = BTreeMap::new();
+        for row in &self.payments {
+            if let (Some(run), Some(_)) = (&row.reference, row.row) {
+                runs.entry(run).or_default().push(row);
+            }
+        }
+        runs.retain(|_, rows| {
+            rows.len() > 1 && rows.iter().all(|row| row.state == PaymentState::Unreported && !row.paid_twice)
+        });
+        runs.into_keys()
     }
 }
 
@@ -192,6 +242,9 @@ impl fmt::Display for Row {
             write!(formatter, ", row {row}")?;
         }
         write!(formatter, "\n  id       {}", self.id)?;
+        if !self.equal.is_empty() {
+            return self.equal.iter().try_for_each(|equal| write!(formatter, "\n  other    {equal}"));
+        }
         self.other
             .iter()
             .zip(self.other_height)

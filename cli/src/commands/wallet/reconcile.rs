@@ -1,21 +1,26 @@
 //! `synod wallet reconcile` brings the wallet's records into line with a network that was rolled back.
 
+use std::time::Duration;
+
 use clap::Args;
+use synod_wallet::session::demand_no_lag;
 
 use super::hints::explain;
 use super::payments::{Listing, Row};
-use super::runs::senders;
+use super::source::Source;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
-use crate::wallet::network::{Pin, proven_folder};
+use crate::wallet::network::{Network, Pin, proven_folder};
 use crate::wallet::payments::payer::Payer;
+
+const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Accept that the network was rolled back, and list the lost payments
 ///
 /// Discards the stored proofs, and every receipt that the chain no longer has. The lost payments are owed again,
 /// and keep their nonces. Nothing is sent. Use this command only after the network's operators have confirmed the
-/// rollback, and with a node that is up to date.
+/// rollback. A node that is known to be cut off or behind is refused.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod wallet reconcile")]
 pub(crate) struct Reconcile {
@@ -31,6 +36,7 @@ impl Reconcile {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let wallet = context.wallet()?;
         if let Some(network) = Pin::new(&wallet).read()? {
+            demand_current_node(context, &network)?;
             let question = format!("Have the operators rolled back {}?", network.title());
             context.confirm(&question, self.yes || network.testnet || context.output.is_json())?;
             // The stored committees and nonces may come from lost blocks, and would refute honest nodes.
@@ -41,19 +47,37 @@ impl Reconcile {
         }
         let session = context.session()?;
         let mut payments = Vec::new();
-        for sender in senders(context, &session, self.from.as_deref())? {
+        for sender in Source::Node(&session).senders(context, self.from.as_deref())? {
             let lost =
                 Payer::open(&session, &wallet, sender, &context.output)?.reconcile().map_err(explain)?;
-            payments.extend(Row::all(&session, sender, &lost)?);
-        }
-        if let Some(lag) = session.lag() {
-            session.node.warn(lag);
+            payments.extend(Row::all(Source::Node(&session), sender, &lost)?);
         }
         let lost = count(payments.len() as u64, "lost payment");
         context.output.note(format_args!("✓ the wallet's records now match the chain, with {lost}"));
         if !payments.is_empty() || context.output.is_json() {
-            context.output.result(&Listing { payments, warnings: session.node.take_warnings() });
+            context.output.result(&Listing {
+                payments,
+                unchecked: false,
+                warnings: session.node.take_warnings(),
+            });
         }
         Ok(())
     }
+}
+
+/// Fails if the most advanced node is known to lag. This needs no session, which the stored proofs could prevent.
+fn demand_current_node(context: &Context, network: &Network) -> Outcome<()> {
+    let first = context.answering()?;
+    let mut nodes = vec![(first.node, first.status)];
+    for node in context.named_nodes()? {
+        if let Ok(status) = node.status_within(STATUS_TIMEOUT) {
+            nodes.push((node, status));
+        }
+    }
+    nodes.retain(|(_, status)| status.genesis_hash == network.genesis_hash);
+    // Without a node of the wallet's network, opening the session reports the problem.
+    let newest = nodes.iter().max_by_key(|(_, status)| status.head.height);
+    newest.map_or(Ok(()), |(node, status)| {
+        demand_no_lag(node, status).map_err(|failure| failure.at("nothing was changed"))
+    })
 }

@@ -11,10 +11,12 @@ use synod_types::{Address, Bytes, Gas, TransactionId};
 
 use super::dry_run::renew_gas;
 use super::hints::{Rerun, explain};
-use super::payment::{Payment, Sent, WaitOptions, open, parse_id};
+use super::payment::{Framing, Payment, Sent, WaitOptions, open};
+use super::payment_id::PaymentId;
+use super::source::Source;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::draft::Unsigned;
+use crate::wallet::draft::{Unsigned, Wei};
 use crate::wallet::fees::{FeeOptions, Fees, TRANSFER_GAS, random_salt, suggested};
 use crate::wallet::password::PasswordSource;
 use crate::wallet::payments::engine::{Settings, Signed, filler_recipient};
@@ -32,9 +34,9 @@ use crate::wallet::payments::store::Store;
 #[command(after_help = "Example:\n  synod wallet bump \
                         0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8")]
 pub(crate) struct Bump {
-    /// Transaction id of the pending payment
-    #[arg(value_parser = parse_id)]
-    id: TransactionId,
+    /// Transaction id of the pending payment, or its first digits
+    #[arg(value_parser = PaymentId::parse)]
+    id: PaymentId,
     /// Send even if the call fails in a simulation
     #[arg(long)]
     force: bool,
@@ -62,7 +64,9 @@ pub(super) enum Change {
 
 impl Bump {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        self.replacement.run(context, &context.session()?, self.id, Change::Bump { force: self.force })
+        let session = context.session()?;
+        let id = self.id.complete(context, &session)?;
+        self.replacement.run(context, &session, id, Change::Bump { force: self.force })
     }
 }
 
@@ -76,7 +80,10 @@ impl Replacement {
     ) -> Outcome<()> {
         let (original, content) = find(context, session, id)?;
         let signer = session.names.signer(&format_address(&content.sender))?;
-        let payment = Payment::new(context, session, content.sender, &self.waiting, Rerun::Replaces)?;
+        let mut payment = Payment::new(context, session, content.sender, &self.waiting, Rerun::Replaces)?;
+        if change == Change::Cancel {
+            payment.framing = Framing::Cancellation(describe(session, &original.call)?);
+        }
         let account = session.node.checked_account(content.sender, false)?.value;
         if account.nonce > content.nonce {
             let message = format!("{id} cannot be replaced, because a block has already used its nonce");
@@ -127,6 +134,13 @@ impl Replacement {
         let mut sent = Sent { payer, key };
         let finished = submitted.and_then(|_| payment.finish(&mut sent));
         finished.or_else(|failure| explain_loss(&payment, id, sent, failure))
+    }
+}
+
+fn describe(session: &Session, call: &Call) -> Outcome<String> {
+    match call.to {
+        Some(_) => Source::Node(session).describe(call.amount_sent()),
+        None => Ok(format!("{} to a new contract", Wei(call.value))),
     }
 }
 

@@ -5,11 +5,10 @@ use std::fmt;
 
 use clap::{ArgGroup, Args};
 use serde::Serialize;
-use synod_types::TransactionId;
 use synod_wallet::{Decision, PaymentState};
 
 use super::hints::explain;
-use super::payment::parse_id;
+use super::payment_id::PaymentId;
 use super::runs::payer_of_run;
 use crate::context::Context;
 use crate::failure::Outcome;
@@ -27,13 +26,16 @@ use crate::wallet::payments::unresolved::not_found;
 #[derive(Debug, Args)]
 #[command(
     group = ArgGroup::new("decision").required(true),
-    override_usage = "synod wallet resolve [OPTIONS] <--paid|--not-paid> <ID>\n       synod wallet resolve [OPTIONS] <--paid|--not-paid> --run <NAME>",
+    override_usage = "synod wallet resolve [OPTIONS] <--paid|--not-paid> <ID> [TRANSACTION]\n       synod wallet resolve [OPTIONS] <--paid|--not-paid> --run <NAME>",
     after_help = "Examples:\n  synod wallet resolve 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8 --paid\n  synod wallet resolve --run 2026-04 --not-paid"
 )]
 pub(crate) struct Resolve {
-    /// Transaction id of the payment, as shown by `synod wallet payments`
-    #[arg(value_parser = parse_id, required = true)]
-    id: Option<TransactionId>,
+    /// Transaction id of the payment, as shown by `synod wallet payments`, or its first digits
+    #[arg(value_parser = PaymentId::parse, required = true)]
+    id: Option<PaymentId>,
+    /// With --paid, the one of several equal transactions that has made the payment [default: the newest]
+    #[arg(value_parser = PaymentId::parse, conflicts_with = "not_paid")]
+    transaction: Option<PaymentId>,
     /// Decide all rows of this run that need a decision
     #[arg(long, value_name = "NAME", value_parser = parse_name, conflicts_with = "id")]
     run: Option<String>,
@@ -43,7 +45,7 @@ pub(crate) struct Resolve {
     /// Mark the payment as made, for example because the other transaction was a fee bump
     #[arg(long, group = "decision")]
     paid: bool,
-    /// Mark the payment as still owed, because the other transaction was a separate payment
+    /// Mark the payment as still owed, because the equal transactions were separate payments
     #[arg(long, group = "decision")]
     not_paid: bool,
 }
@@ -72,7 +74,7 @@ const LIST_THEM: &str = "`synod wallet payments` lists the unresolved payments, 
 impl Resolve {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let decision = if self.not_paid { Decision::NotPaid } else { Decision::Paid };
-        let resolved = match self.id {
+        let resolved = match &self.id {
             Some(id) => self.resolve_payment(context, id, decision),
             None => self.resolve_run(context, self.run.as_deref().unwrap_or_default(), decision),
         };
@@ -90,8 +92,10 @@ impl Resolve {
         Ok(())
     }
 
-    fn resolve_payment(&self, context: &Context, id: TransactionId, decision: Decision) -> Outcome<()> {
+    fn resolve_payment(&self, context: &Context, id: &PaymentId, decision: Decision) -> Outcome<()> {
         let session = context.session()?;
+        let id = id.complete(context, &session)?;
+        let transaction = self.transaction.as_ref().map(|id| id.complete(context, &session)).transpose()?;
         let wallet = context.wallet()?;
         let sender = match Store::find(&wallet, &session.network, |journal| journal.locate(id).is_some())? {
             Some((sender, _)) => Some(sender),
@@ -101,7 +105,11 @@ impl Resolve {
         let accounts = Store::accounts(&wallet, &session.network)?;
         let sender = sender.filter(|sender| accounts.contains(sender)).ok_or_else(|| not_found(id))?;
         let mut payer = Payer::open(&session, &wallet, sender, &context.output)?;
-        let payment = payer.resolve(id, decision).map_err(explain)?;
+        let resolved = match transaction {
+            Some(transaction) => payer.resolve_as(id, transaction),
+            None => payer.resolve(id, decision),
+        };
+        let payment = resolved.map_err(explain)?;
         let journal = payer.journal();
         let is_forgotten = journal.find(payment.id).is_some_and(|key| journal.payment(key).is_forgotten());
         context.output.result(&Resolved {

@@ -2,22 +2,19 @@
 
 use clap::Args;
 use synod_api::types::CallRequest;
-use synod_types::TransactionId;
 use synod_types::address::format_address;
 
 use super::dry_run::{payment_gas, token_gas};
 use super::hints::Rerun;
 use super::intent::{Intent, SendOptions};
-use super::payment::{Payment, parse_id};
-use super::runs::title;
+use super::payment_id::PaymentId;
+use super::source::Source;
 use crate::context::Context;
 use crate::failure::Outcome;
-use crate::wallet::asset::Assets;
 use crate::wallet::names::book::{Book, Entry};
 use crate::wallet::payments::record::Call;
 use crate::wallet::payments::store::Store;
 use crate::wallet::payments::unresolved::not_found;
-use crate::wallet::tokens::Token;
 
 /// Finish a payment that `wallet payments` lists
 ///
@@ -29,9 +26,9 @@ use crate::wallet::tokens::Token;
     mut_arg("again", |again| again.hide(true).conflicts_with("id"))
 )]
 pub(crate) struct Resume {
-    /// Id of the payment, as shown by `synod wallet payments`
-    #[arg(value_parser = parse_id)]
-    id: TransactionId,
+    /// Id of the payment, as shown by `synod wallet payments`, or its first digits
+    #[arg(value_parser = PaymentId::parse)]
+    id: PaymentId,
     /// Send even if the payment fails in a simulation
     #[arg(long)]
     force: bool,
@@ -42,20 +39,18 @@ pub(crate) struct Resume {
 impl Resume {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
-        let found =
-            Store::find(&context.wallet()?, &session.network, |journal| journal.locate(self.id).is_some())?;
+        let id = self.id.complete(context, &session)?;
+        let found = Store::find_payment(&context.wallet()?, &session.network, id)?;
         let (sender, store) = found.ok_or_else(|| {
-            not_found(self.id).hint("`synod wallet payments` lists what is still owed, with the current ids")
+            not_found(id).hint("`synod wallet payments` lists what is still owed, with the current ids")
         })?;
         let journal = store.journal();
-        let call = &journal.record(journal.locate(self.id).expect("the journal has the payment")).call;
+        let call = &journal.record(journal.locate(id).expect("the journal has the payment")).call;
         let Call { to, value, data } = call.clone();
         let recipient = to.map(|to| session.names.account(&format_address(&to))).transpose()?;
         let mut action = None;
         if let Some(transfer) = call.transfer().filter(|transfer| transfer.token.is_some()) {
-            let assets = Assets::new(Token::at(&session, transfer.token.as_slice())?);
-            let amount = assets.of(transfer.token).told(transfer.amount);
-            action = Some(format!("pay {amount} to {}", title(&session, transfer.to)?));
+            action = Some(format!("pay {}", Source::Node(&session).describe(transfer)?));
         }
         let intent = Intent {
             signer: &session.names.signer(&format_address(&sender))?,
@@ -68,8 +63,8 @@ impl Resume {
             question: "Make this payment?",
             options: &self.options,
         };
-        let payment =
-            Payment::new(context, &session, sender, &self.options.waiting, Rerun::ResumesById(self.id))?;
+        let mut payment = self.options.payment(context, &session, sender)?;
+        payment.rerun = Rerun::ResumesById(id);
         let fees = &self.options.fees;
         let mut sent = payment.make(&intent, || match &recipient {
             Some(recipient) if data.is_empty() => {
@@ -89,7 +84,7 @@ impl Resume {
         if to.is_none() {
             let address = sender.create(sent.key.nonce);
             context.output.note(format_args!("the contract's address is {}", format_address(&address)));
-            if let Some(earlier) = journal.find(self.id).filter(|earlier| earlier.nonce != sent.key.nonce) {
+            if let Some(earlier) = journal.find(id).filter(|earlier| earlier.nonce != sent.key.nonce) {
                 let ids: Vec<_> = journal
                     .slot_of(earlier)
                     .attempts_of(earlier.index)

@@ -9,23 +9,21 @@ use synod_api::codes;
 use synod_types::address::format_address;
 use synod_types::{Address, UnixMillis};
 
-use super::payments::read_journal;
+use super::source::{Source, with_source};
 use crate::context::{Context, Session};
 use crate::date;
 use crate::failure::{Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::output::{briefly, count, in_quotes, quoted};
 use crate::wallet::asset::{Assets, Sums, Total};
-use crate::wallet::names::Account;
 use crate::wallet::payments::journal::Journal;
 use crate::wallet::payments::record::{Inclusion, PaymentRef, is_same_name};
 use crate::wallet::payments::store::{Key, RunSummary, Store};
-use crate::wallet::tokens::Token;
 
 /// List the runs of `wallet pay`, or show the rows of one run
 ///
 /// A run is a named batch of payments. A payment made with --reference is a run with one row, which is listed
-/// only with --references or --json.
+/// only with --references or --json. If no node responds, the wallet's journal is shown unchecked.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  synod wallet runs\n  synod wallet runs 2026-04 --from alice")]
 pub(crate) struct Runs {
@@ -43,6 +41,9 @@ pub(crate) struct Runs {
 struct Listing {
     /// The runs (named batches of payments made with `wallet pay`), oldest first.
     runs: Vec<Run>,
+    /// True if no node has responded, so that the results may be out of date.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    unchecked: bool,
     #[serde(skip)]
     shows_references: bool,
 }
@@ -81,23 +82,25 @@ struct Row {
 
 impl Runs {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let session = context.session()?;
+        with_source(context, |source| self.list(context, source))
+    }
+
+    fn list(&self, context: &Context, source: Source<'_>) -> Outcome<()> {
         let mut runs = Vec::new();
-        for sender in senders(context, &session, self.from.as_deref())? {
-            let mut payer = read_journal(context, &session, sender)?;
-            runs.extend(self.runs_in(&session, &mut payer.store, sender)?);
+        for sender in source.senders(context, self.from.as_deref())? {
+            runs.extend(self.runs_in(source, &mut source.read_journal(context, sender)?, sender)?);
         }
         let shows_references = self.references || self.name.is_some();
-        if let Some(name) = self.name.filter(|_| runs.is_empty()) {
-            return Err(unknown_run(&name));
+        if let (Some(name), true) = (&self.name, runs.is_empty()) {
+            return Err(unknown_run(name));
         }
         runs.sort_by_key(|run| run.began);
-        context.output.result(&Listing { runs, shows_references });
-        session.lag().into_iter().for_each(|lag| context.output.warning(lag));
+        context.output.result(&Listing { runs, unchecked: source.is_unchecked(), shows_references });
+        source.warn_of_lag(context);
         Ok(())
     }
 
-    fn runs_in(&self, session: &Session, store: &mut Store, sender: Address) -> Outcome<Vec<Run>> {
+    fn runs_in(&self, source: Source<'_>, store: &mut Store, sender: Address) -> Outcome<Vec<Run>> {
         let mut summaries = store.run_summaries()?;
         let mut payments = Vec::new();
         if let Some(name) = &self.name {
@@ -115,8 +118,8 @@ impl Runs {
             .chain(payments.iter().map(|payment| journal.record(*payment).call.amount_sent().token))
             .flatten()
             .collect();
-        let assets = Assets::new(Token::at(session, &Vec::from_iter(tokens))?);
-        let from = title(session, sender)?;
+        let assets = source.assets(tokens)?;
+        let from = source.title(sender)?;
         let mut runs = Vec::new();
         for (name, RunSummary { is_reference, began, results, paid }) in summaries {
             let paid = Sums::from_iter(paid);
@@ -130,7 +133,7 @@ impl Runs {
             );
             let rows = payments
                 .iter()
-                .map(|payment| Row::new(session, &assets, journal, *payment))
+                .map(|payment| Row::new(source, &assets, journal, *payment))
                 .collect::<Outcome<_>>()?;
             runs.push(Run {
                 name,
@@ -147,18 +150,6 @@ impl Runs {
     }
 }
 
-/// Returns the account given with `--from`, or by default every account that has a payment journal.
-pub(super) fn senders(
-    context: &Context,
-    session: &Session,
-    from: Option<&str>,
-) -> Outcome<BTreeSet<Address>> {
-    match from {
-        Some(from) => Ok([session.names.account(from)?.address].into()),
-        None => Store::accounts(&context.wallet()?, &session.network),
-    }
-}
-
 /// Returns the account that pays the run `name`. If several accounts have such a run, only one may have
 /// unresolved rows.
 pub(super) fn payer_of_run(
@@ -168,7 +159,7 @@ pub(super) fn payer_of_run(
     name: &str,
 ) -> Outcome<Address> {
     let mut found = Vec::new();
-    for sender in senders(context, session, from)? {
+    for sender in Source::Node(session).senders(context, from)? {
         let mut store = Store::read(&context.wallet()?, &session.network, sender)?;
         let is_open = store.journal().listed().any(|payment| store.journal().record(payment).is_in_run(name));
         if is_open || store.run_named(name)?.is_some() {
@@ -193,7 +184,7 @@ fn unknown_run(name: &str) -> Failure {
 }
 
 impl Row {
-    fn new(session: &Session, assets: &Assets, journal: &Journal, payment: PaymentRef) -> Outcome<Self> {
+    fn new(source: Source<'_>, assets: &Assets, journal: &Journal, payment: PaymentRef) -> Outcome<Self> {
         let record = journal.record(payment);
         let status = journal.status_of(payment);
         let id = status.inclusion().map_or_else(|| journal.id_of(payment), |inclusion| inclusion.id);
@@ -203,7 +194,7 @@ impl Row {
         let note = &record.note;
         let result = status.word();
         let arrived = status.inclusion().and_then(Inclusion::arrived);
-        let mut payment = format!("{} to {}", asset.told(transfer.amount), title(session, transfer.to)?);
+        let mut payment = format!("{} to {}", asset.told(transfer.amount), source.title(transfer.to)?);
         if let Some(arrived) = arrived.filter(|arrived| *arrived != transfer.amount) {
             payment += &format!(", of which {} arrived", asset.number(arrived));
         }
@@ -221,11 +212,6 @@ impl Row {
             line: format!("  row {row:<4} {result:<7}  {payment}  {id}  {}", briefly(note)),
         })
     }
-}
-
-/// Returns the wallet's name for an account, or its address if it has no name.
-pub(super) fn title(session: &Session, address: Address) -> Outcome<String> {
-    Ok(Account { name: session.names.title(address)?, address }.short())
 }
 
 impl fmt::Display for Listing {

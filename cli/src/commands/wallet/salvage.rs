@@ -26,7 +26,7 @@ pub(crate) struct Salvage {
     /// Allow new names even if no node shows some transactions; repeating one of those then pays twice
     #[arg(long)]
     accept_risk: bool,
-    /// Stop comparing new requests with the fetched transactions, once no old command will be repeated
+    /// Stop comparing and warning about the transactions so far, once no old command will be repeated
     #[arg(long)]
     finish: bool,
 }

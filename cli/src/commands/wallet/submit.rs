@@ -10,7 +10,7 @@ use synod_types::address::format_address;
 
 use super::dry_run::demand_success;
 use super::hints::Rerun;
-use super::payment::{Payment, Sent, WaitOptions};
+use super::payment::{Framing, Payment, Sent, WaitOptions};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::draft::{Draft, Unsigned};
@@ -23,7 +23,7 @@ const LENGTH_LIMIT: usize = 1024 * 1024;
 
 /// Submit a signed transaction and wait for the result
 ///
-/// Submitting the same transaction again is safe, and only shows its current status.
+/// Submitting the same transaction again is safe, and only shows its status and when it was executed.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod wallet submit payment.tx\n  synod wallet sign … | synod wallet submit -"
@@ -43,12 +43,25 @@ impl Submit {
         let transaction = decode(&read(&self.transaction)?)?;
         let session = context.session()?;
         let (signed, content) = verify(&transaction, &session)?;
-        let payment = Payment::new(context, &session, content.sender, &self.waiting, Rerun::Resumes)?;
+        let mut payment = Payment::new(context, &session, content.sender, &self.waiting, Rerun::Resubmits)?;
+        // A node that fails here must not stop a submission that other nodes can serve.
+        if session.node.account(content.sender).is_ok_and(|account| account.nonce > content.nonce) {
+            payment.framing = Framing::Past;
+        }
         show(context, &session, &content)?;
         demand_success(context, &session, signed.id, &content, self.force)?;
         // This wallet chooses no nonces for an account whose key it lacks, so it keeps no journal for that account.
         let has_key = session.names.signer(&format_address(&content.sender)).is_ok();
         let mut payer = if has_key { payment.payer()? } else { payment.reader()? };
+        payer.store.load_nonce(signed.nonce)?;
+        if payer
+            .journal()
+            .slot(signed.nonce)
+            .and_then(|slot| slot.inclusion)
+            .is_some_and(|known| known.settled)
+        {
+            payment.framing = Framing::Past;
+        }
         let key = payment.submit(&mut payer, signed, None, Settings::default(), None)?;
         payment.finish(&mut Sent { payer, key })
     }

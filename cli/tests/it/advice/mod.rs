@@ -5,4 +5,5 @@
 
 mod mishaps;
 mod reading;
+mod remedies;
 mod treasurer;

@@ -47,7 +47,10 @@ impl Reader<'_> {
         let mut steps = Plan::new();
         for (position, part) in offer.split('`').enumerate() {
             if position % 2 == 0 {
-                steps.extend(self.step_in_words(part));
+                if part.contains("wait for that") || part.contains("more block") {
+                    steps.push(Step::Wait);
+                }
+                steps.extend(self.command_in_words(part).map(Step::Run));
             } else if part.starts_with("synod wallet ") {
                 let command = part["synod ".len()..].replace(" ID", &format!(" {}", self.id));
                 steps.push(Step::Run(command.replace(" URL", &format!(" {}", self.archive))));
@@ -56,26 +59,24 @@ impl Reader<'_> {
         steps
     }
 
-    fn step_in_words(&self, words: &str) -> Option<Step> {
+    fn command_in_words(&self, words: &str) -> Option<String> {
         let says = |phrases: &[&str]| phrases.iter().any(|phrase| words.contains(phrase));
         if says(&["without --again", "leave out --again"]) {
-            return Some(Step::Run(self.line.replace(" --again", "")));
+            return Some(self.line.replace(" --again", ""));
         }
         if says(&["new --reference", "new reference"]) {
-            return Some(Step::Run(format!("{} --reference another", self.send)));
+            return Some(format!("{} --reference another", self.send));
         }
         if says(&["with --rpc"]) {
-            return Some(Step::Run(format!("{} --rpc {}", self.line, self.archive)));
+            return Some(format!("{} --rpc {}", self.line, self.archive));
         }
         for flag in [" --again", " --retry-now", " --release"] {
             if words.contains(flag) {
-                return Some(Step::Run(self.line.replace(flag, "") + flag));
+                return Some(self.line.replace(flag, "") + flag);
             }
         }
-        if says(&["same command", "repeat the command", "repeat this command", "send it again"]) {
-            return Some(Step::Run(self.line.to_owned()));
-        }
-        says(&["wait for that", "more block"]).then_some(Step::Wait)
+        says(&["same command", "repeat the command", "repeat this command", "send it again"])
+            .then(|| self.line.to_owned())
     }
 }
 

@@ -28,6 +28,8 @@ pub(super) struct Trouble {
     pub(super) stop: (String, Value),
     /// The person's balance once the debt is paid.
     pub(super) due: usize,
+    /// The proxy's behaviour while the treasurer follows the hints.
+    pub(super) afterwards: Handling,
 }
 
 struct Treasurer {
@@ -46,7 +48,13 @@ impl Trouble {
     pub(super) fn of(office: Office, line: &str) -> Self {
         let ended = office.run_unmined(&office.home, &format!("{line} --timeout 1 --json"));
         let error = serde_json::from_str::<Value>(&ended.stderr).expect("an error")["error"].take();
-        Self { office, line: line.to_owned(), stop: (line.to_owned(), error), due: 1 }
+        Self {
+            office,
+            line: line.to_owned(),
+            stop: (line.to_owned(), error),
+            due: 1,
+            afterwards: Handling::Forwards,
+        }
     }
 
     pub(super) fn hint(&self) -> &str {
@@ -57,8 +65,8 @@ impl Trouble {
 /// Follows each offer of a trouble's hint, every time on a new network. Later hints are followed at random.
 pub(super) fn follow_each_offer(cause: impl Fn() -> Trouble) -> Result<(), String> {
     for choice in 0.. {
-        let Trouble { office, line, stop, due } = cause();
-        office.handle(Handling::Forwards);
+        let Trouble { office, line, stop, due, afterwards } = cause();
+        office.handle(afterwards);
         let mut treasurer = Treasurer {
             office,
             line,
@@ -114,7 +122,9 @@ impl Treasurer {
                 continue;
             };
             let Err(error) = self.run(line) else { continue };
-            if REFUSALS.iter().any(|code| error["code"] == *code) {
+            // After the first hint, blocks arrive between a hint and its command.
+            let is_outdated = self.hint_count > 1 && error["code"] == "already_included";
+            if !is_outdated && REFUSALS.iter().any(|code| error["code"] == *code) {
                 return Err(format!("the advised command `{line}` is refused"));
             }
             // On a busy machine, a command can time out before its block is there.
@@ -134,7 +144,11 @@ impl Treasurer {
             self.has_cancelled |= line.contains("--run") || self.own_ids().iter().any(|id| line.contains(id));
         }
         let waits = ["send", "pay", "resume", "bump", "cancel", "submit", "sign"].contains(&verb);
-        let ended = self.office.run(&format!("{line} --json{}", if waits { " --timeout 1" } else { "" }));
+        let line = format!("{line} --json{}", if waits { " --timeout 1" } else { "" });
+        let ended = match verb {
+            "bump" | "cancel" => self.office.run_replacement(&line),
+            _ => self.office.run(&line),
+        };
         if ended.code != 0 {
             return Err(serde_json::from_str::<Value>(&ended.stderr).expect("an error")["error"].take());
         }

@@ -1,6 +1,7 @@
 //! Produces warnings about earlier payments, which any wallet command may show. The checks need no account
 //! lock.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use synod_api::types::TransactionStatus;
@@ -13,13 +14,15 @@ use super::draft::Wei;
 use super::engine::{Query, Wanted};
 use super::journal::Journal;
 use super::observe::observe;
-use super::record::{PaymentKey, Slot};
+use super::record::{PaymentKey, Reporting, Slot};
 use super::store::Store;
 use crate::home::network::Network;
 
 /// The maximum number of transactions per account that are looked up when checking earlier payments for
 /// unexpected outcomes.
 const MOST_CHECKED: usize = 20;
+/// The maximum number of early retries per account that are looked up. A listing checks all of them.
+const MOST_CHECKED_RETRIES: usize = 500;
 
 /// Returns a warning for each of the wallet's transactions that the nodes rejected, but that was later
 /// executed anyway.
@@ -74,6 +77,45 @@ pub fn dropped_payments(node: &Node, wallet: &Path, network: &Network) -> Outcom
     Ok(warnings)
 }
 
+/// Returns a warning for each payment that was retried early, and whose superseded transaction has succeeded.
+pub fn revived_payments(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
+    let mut warnings = Vec::new();
+    for (_, mut store) in stores(wallet, network)? {
+        store.load_families()?;
+        let journal = store.journal();
+        let is_watched = |key: &PaymentKey| {
+            let payment = journal.payment(*key);
+            payment.may_be_revived() && payment.reporting != Reporting::Reported && journal.is_open(*key)
+        };
+        let mut families = journal.families();
+        families.retain(|family| family.iter().any(is_watched));
+        families.truncate(MOST_CHECKED_RETRIES);
+        let ids_of =
+            |key: &PaymentKey| journal.slot_of(*key).attempts_of(key.index).map(|attempt| attempt.id);
+        let ids: Vec<_> = families.iter().flatten().flat_map(ids_of).collect();
+        let mut views = node.transactions(&ids)?;
+        views.retain(|view| view.receipt.as_ref().is_some_and(|receipt| receipt.succeeded));
+        let succeeded: BTreeSet<_> = views.iter().map(|view| view.id).collect();
+        for family in families {
+            let success = |key: &PaymentKey| Some((*key, ids_of(key).find(|id| succeeded.contains(id))?));
+            match Vec::from_iter(family.iter().filter_map(success))[..] {
+                [(key, first), (_, second), ..] => warnings.push(format!(
+                    "{} was made twice, because a reorganisation has revived its first transaction after an early \
+                     retry; ask the recipient to return one of them: {first}, {second}",
+                    payment_title(journal, key)
+                )),
+                [(key, id)] if is_watched(&key) => warnings.push(format!(
+                    "a reorganisation has revived {}, which is now made; the wallet no longer submits its retry, \
+                     but a node may still execute that unless you cancel it: {id}",
+                    payment_title(journal, key)
+                )),
+                _ => {}
+            }
+        }
+    }
+    Ok(warnings)
+}
+
 /// Returns the transaction that was executed instead of `id`, with the same sender and nonce, if the node
 /// knows one.
 pub fn replacement(
@@ -88,13 +130,17 @@ pub fn replacement(
 }
 
 pub(super) fn dropped_message(journal: &Journal, key: PaymentKey) -> String {
-    let sent = journal.payment(key).call.amount_sent();
-    let amount = if sent.token.is_some() { "tokens".to_owned() } else { Wei(sent.amount).to_string() };
-    let to = format_address(&sent.to);
     format!(
-        "a reorganisation has dropped the payment of {amount} to {to}, which is in no block now: {}",
+        "a reorganisation has dropped {}, which is in no block now: {}",
+        payment_title(journal, key),
         journal.id(key)
     )
+}
+
+fn payment_title(journal: &Journal, key: PaymentKey) -> String {
+    let sent = journal.payment(key).call.amount_sent();
+    let amount = if sent.token.is_some() { "tokens".to_owned() } else { Wei(sent.amount).to_string() };
+    format!("the payment of {amount} to {}", format_address(&sent.to))
 }
 
 /// Opens the payment journals of all accounts, read-only. Damaged journals are skipped, so that they do not

@@ -72,6 +72,12 @@ impl Journal {
         Some(PaymentKey { index: self.slot_of(key).attempt_with_id(inclusion.id)?.payment, ..key })
     }
 
+    /// Returns true if a payment that a rollback had undone was executed again without the user's doing.
+    pub(super) fn has_returned(&self, key: PaymentKey) -> bool {
+        let payment = self.payment(key);
+        payment.is_lost && payment.reporting != Reporting::Reported && self.status(key).has_succeeded()
+    }
+
     /// Returns true for a row whose list has ended without showing the row's result.
     pub(super) fn is_in_stopped_run(&self, key: PaymentKey) -> bool {
         let payment = self.payment(key);

@@ -2,14 +2,16 @@
 
 use serde_json::json;
 use synod_api::codes;
-use synod_api::types::Refusal;
+use synod_api::types::{ErrorCode, Refusal};
 use synod_client::failure::{Exit, Failure};
 use synod_client::node::refused;
 use synod_types::{Address, TransactionId, U256};
 
+use super::draft::Wei;
 use super::journal::Journal;
-use super::record::{Ending, Origin, Payment, PaymentKey, Status};
-use crate::text::{date, in_quotes};
+use super::record::{Ending, Obligation, Origin, Payment, PaymentKey, PaymentRef, Status};
+use super::salvaged::SalvagedPayments;
+use crate::text::{briefly, date, in_quotes};
 
 /// An error that prevented a payment from completing, with a suggested remedy.
 #[derive(Debug, Clone)]
@@ -19,6 +21,8 @@ pub struct PaymentError {
     /// The id of the payment's transaction, if it may still be executed. Repeating the request then waits for
     /// this transaction instead of paying again.
     pub pending: Option<TransactionId>,
+    /// The id of the payment, if it was rejected and stays owed.
+    pub owed: Option<TransactionId>,
 }
 
 /// The action that the user should take after a payment error.
@@ -32,20 +36,33 @@ pub enum Remedy {
     /// Repeat the payment request. The old transaction can no longer execute, so the payment gets a new
     /// nonce.
     SendAgain,
+    /// Pay or give up this owed payment, whose transactions can no longer execute.
+    ResumeOwed(TransactionId),
     /// Tell the wallet whether `other`, an identical transaction that was signed elsewhere with the same
     /// nonce, counts as the payment `id`.
     Resolve { id: TransactionId, other: TransactionId },
     /// Tell the wallet whether an executed payment with another or an unknown name is the same debt as `id`.
-    /// A list's rows can be decided together by their `run`.
-    ResolveShared { id: TransactionId, run: Option<String>, is_salvaged: bool },
+    /// A list's rows can be decided together by their `run`, but not as paid if it `is_half_paid`. If several
+    /// transactions are equal, the user names one, such as the `newest`.
+    ResolveShared {
+        id: TransactionId,
+        run: Option<String>,
+        is_half_paid: bool,
+        newest: Option<TransactionId>,
+    },
     /// Either resume this equal payment, or ask for a separate one.
     ResumeOrRepeat(TransactionId),
+    /// Either repeat the request that began an equal, cancelled payment, or ask for a separate one.
+    RepeatCancelled,
+    /// Pay or give up this unfinished row, which a list may or may not still contain.
+    ResumeOrCancel(TransactionId),
     /// Use another reference, or give up this owed payment.
     FreeReference(TransactionId),
     /// Cancel these runs together, or allow their rows to be paid.
     CancelRuns(Vec<String>),
-    /// Wait until the transaction that has used the payment's nonce is settled, or pay separately.
-    AwaitSettlement { blocks: u64, seconds: u64, is_named: bool },
+    /// Wait until the transaction that has used the payment's nonce is settled, or retry early if that is
+    /// possible. `blocks` is 0 if the block is deep enough, but is not settled for another reason.
+    AwaitSettlement { blocks: u64, seconds: u64, may_retry_now: bool },
     /// Wait for this transaction from elsewhere, which holds the payment's nonce.
     AwaitRival(TransactionId),
     /// Look up the payment's current id.
@@ -88,7 +105,7 @@ pub enum Remedy {
 
 impl PaymentError {
     pub(super) fn new(failure: Failure, remedy: Remedy) -> Self {
-        Self { failure, remedy: Box::new(remedy), pending: None }
+        Self { failure, remedy: Box::new(remedy), pending: None, owed: None }
     }
 
     /// Returns the error for a payment that was not made or whose outcome cannot be determined. Returns
@@ -102,16 +119,18 @@ impl PaymentError {
         if let Some(twin) = journal.twin_that_executed(key) {
             return Some(Self::of_shared_nonce(journal, key, twin));
         }
+        let retry = if journal.payment(key).is_wanted() { Remedy::ResumeOwed(id) } else { Remedy::SendAgain };
         Some(match journal.status(key) {
+            Status::Unpaid if journal.payment(key).is_superseded => Self::not_owed(),
             Status::Unpaid if journal.payment(key).ending == Some(Ending::Expired) => {
                 let message = format!("the payment was not made, because its transaction has expired: {id}");
-                Self::new(failure(Exit::Refused, codes::EXPIRED, message), Remedy::SendAgain)
+                Self::new(failure(Exit::Refused, codes::EXPIRED, message), retry)
             }
             Status::Unpaid => {
                 let message = format!(
                     "the payment was not made, because another transaction has used its nonce {nonce}: {id}"
                 );
-                Self::new(failure(Exit::Refused, codes::NONCE_TOO_LOW, message), Remedy::SendAgain)
+                Self::new(failure(Exit::Refused, codes::NONCE_TOO_LOW, message), retry)
             }
             Status::Ambiguous(other) => {
                 let message = format!(
@@ -162,17 +181,73 @@ impl PaymentError {
         let id = journal.id(key);
         let other = journal.id(twin);
         let height = journal.status(twin).inclusion().map(|inclusion| inclusion.height).unwrap_or_default();
-        let message = format!(
-            "this payment may be the same debt as {}, which was executed in block {height}: {other}",
-            equal_payment(journal.payment(twin))
-        );
-        let details = json!({"id": id.to_string(), "other": other.to_string(), "height": height});
+        let equal = SalvagedPayments::of(journal).equal_to(journal, key);
+        let newest = if equal.len() > 1 { Some(equal[0].id) } else { None };
+        let message = if newest.is_some() {
+            let lines: String = equal.iter().map(|transaction| format!("\n  {transaction}")).collect();
+            format!("this payment may be the same debt as one of these equal transactions:{lines}")
+        } else {
+            format!(
+                "this payment may be the same debt as {}, which was executed in block {height}: {other}",
+                equal_payment(journal.payment(twin))
+            )
+        };
+        let details =
+            json!({"id": id.to_string(), "other": other.to_string(), "height": height, "equal": equal});
         let origin = journal.payment(key).origin.as_ref().filter(|origin| !origin.is_reference());
-        let run = origin.map(|origin| origin.run.clone());
+        let run = origin.map(|origin| origin.run.clone()).filter(|run| journal.equals_one_sequence(run));
+        let is_half_paid = run.as_ref().is_some_and(|run| journal.is_half_paid(run));
         Self::new(
             Failure::new(Exit::Indeterminate, codes::OUTCOME_AMBIGUOUS, message).details(details),
-            Remedy::ResolveShared { id, run, is_salvaged: journal.payment(twin).is_salvaged },
+            Remedy::ResolveShared { id, run, is_half_paid, newest },
         )
+    }
+
+    /// Builds the error for a plain request that may or may not be a repeat of `payment`.
+    pub(super) fn equals_unfinished(journal: &Journal, payment: PaymentRef) -> Self {
+        let id = journal.id_of(payment);
+        let record = journal.record(payment);
+        let is_cancelled =
+            record.obligation == Obligation::GivenUp && journal.status_of(payment) == Status::Pending;
+        let status = match journal.status_of(payment) {
+            _ if is_cancelled => "is being cancelled, but can still be executed".to_owned(),
+            Status::Paid(receipt) => format!("has meanwhile been paid, in block {}", receipt.height),
+            Status::Pending => "is in no block, but can still be executed".to_owned(),
+            Status::Unpaid | Status::Failed(_) => "is still owed".to_owned(),
+            _ => "may have been paid".to_owned(),
+        };
+        let earlier = equal_payment(record);
+        let message =
+            format!("nothing was sent, because this may be a repeat of {earlier}, which {status}: {id}");
+        let failure = Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
+            .details(json!({"id": id.to_string()}));
+        Self::new(failure, if is_cancelled { Remedy::RepeatCancelled } else { Remedy::ResumeOrRepeat(id) })
+    }
+
+    /// Builds the error for a list that has fewer equal rows than its run, of which `payment` is unfinished.
+    pub(super) fn of_trimmed_list(journal: &Journal, payment: PaymentRef) -> Self {
+        let id = journal.id_of(payment);
+        let record = journal.record(payment);
+        let note = if record.note.is_empty() {
+            String::new()
+        } else {
+            format!(" ({})", in_quotes(&briefly(&record.note)))
+        };
+        let message = format!(
+            "nothing was sent, because the file has fewer equal rows than the run, and the wallet cannot tell \
+             whether it still contains the unfinished {}{note}: {id}",
+            equal_payment(record)
+        );
+        let remedy = match payment {
+            PaymentRef::Signed(key)
+                if matches!(journal.status(key), Status::Ambiguous(_) | Status::Unknown) =>
+            {
+                *Self::of_status(journal, key).expect("the outcome is undetermined").remedy
+            }
+            _ => Remedy::ResumeOrCancel(id),
+        };
+        let failure = Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message);
+        Self::new(failure.details(json!({"id": id.to_string()})), remedy)
     }
 
     /// Builds the error for a command that `cause` has stopped while the transaction `id` may still be
@@ -198,7 +273,7 @@ impl PaymentError {
     /// Builds the error for a payment that cannot be sent because the nodes reject the account's earlier
     /// transaction `id`, which must execute first.
     pub(super) fn blocked(id: TransactionId, refusal: &Refusal) -> Self {
-        let cause = refused(refusal);
+        let cause = rejected(refusal);
         let message = format!(
             "nothing was sent, because the earlier payment {id} is still pending and is now rejected: {cause}"
         );
@@ -212,6 +287,19 @@ impl From<Failure> for PaymentError {
     fn from(failure: Failure) -> Self {
         Self::new(failure, Remedy::AsHinted)
     }
+}
+
+/// Converts a node's rejection of a transaction into a failure. The node states amounts in wei, but people think in SYN.
+pub(super) fn rejected(refusal: &Refusal) -> Failure {
+    let amount = |name: &str| refusal.details.as_ref()?.get(name)?.as_str()?.parse().ok().map(Wei);
+    let message = match (refusal.code, ["balance", "cost", "waiting"].map(amount)) {
+        (ErrorCode::InsufficientFunds, [Some(balance), Some(cost), Some(waiting)]) => format!(
+            "the account has {balance}, but this transaction may cost {cost}, and its earlier pending transactions \
+             may cost {waiting}"
+        ),
+        _ => refusal.message.clone(),
+    };
+    refused(&Refusal { message, ..refusal.clone() })
 }
 
 /// Describes an earlier payment that equals the current request.

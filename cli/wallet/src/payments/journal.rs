@@ -49,6 +49,9 @@ pub(super) struct AccountState {
     pub(super) missing_linked: u64,
     /// The number of missing transactions whose risk the user has accepted.
     pub(super) accepted_missing: u64,
+    /// The nonce below which every transaction is either recorded, or has been acknowledged by the user.
+    #[serde(default)]
+    pub(super) explained_below: u64,
 }
 
 /// One record of the payment journal, stored as one line of its file.

@@ -4,6 +4,7 @@
 //!
 //! - [`record`] and [`journal`]: what the wallet knows about each nonce of an account.
 //! - `debts`: what is still owed, and which results the user has seen.
+//! - `early_retries` and [`salvaged`]: retries before settlement, and decisions about salvaged transactions.
 //! - [`engine`]: takes requests, node responses and timers, and returns the next action.
 //!
 //! The other modules perform I/O and prepare input and output:
@@ -20,6 +21,7 @@ pub mod alerts;
 mod debts;
 mod diagnosis;
 pub mod draft;
+mod early_retries;
 pub mod engine;
 pub mod error;
 pub mod fees;
@@ -33,6 +35,7 @@ mod observe;
 pub mod payer;
 pub mod recipients;
 pub mod record;
+pub mod salvaged;
 pub mod signing;
 pub mod store;
 pub mod unresolved;

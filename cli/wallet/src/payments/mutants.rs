@@ -59,11 +59,17 @@ pub(super) enum Mutant {
     RetryEvicts,
     /// Never compares stored receipts with the chain. Breaks engine rule 7.
     JournalOutranksChain,
+    /// Leaves a payment owed when it is retried early, as a new payment would. Breaks engine rule 9.
+    EarlyRetryIsSeparate,
+    /// Retries early although the cancellation is in no block. Breaks engine rule 9.
+    PendingCancellationAllowsRetry,
+    /// Goes on with an early retry although the first transaction has succeeded. Breaks engine rule 9.
+    RevivalIsIgnored,
 }
 
 #[cfg(test)]
 impl Mutant {
-    pub(super) const ALL: [Self; 23] = [
+    pub(super) const ALL: [Self; 26] = [
         Self::UnsettledBlockFreesNonce,
         Self::UnsettledFailureFreesNonce,
         Self::ExpiryIgnoresNonce,
@@ -87,6 +93,9 @@ impl Mutant {
         Self::RejectionIsNotLookedUp,
         Self::RetryEvicts,
         Self::JournalOutranksChain,
+        Self::EarlyRetryIsSeparate,
+        Self::PendingCancellationAllowsRetry,
+        Self::RevivalIsIgnored,
     ];
 }
 

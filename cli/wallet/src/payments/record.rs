@@ -4,11 +4,13 @@
 //! slot for ever. Its [`Status`] is never stored: [`Slot::status`] derives it from the transaction that used the nonce.
 //! If a payment is still owed after its nonce is lost, a new record in another slot *supersedes* it.
 
+use std::ops::RangeInclusive;
+
 use serde::{Deserialize, Serialize};
 use synod_api::types::{TransactionView, text};
 use synod_types::committee::{COMMITTEE_ADDRESS, SignedChange};
 use synod_types::hash::sha256;
-use synod_types::{Address, B256, BlockHash, Bytes, Height, TransactionId, U256, UnixMillis};
+use synod_types::{Address, B256, BlockHash, Bytes, Gas, Height, TransactionId, U256, UnixMillis};
 
 use super::fees::Fees;
 use super::mutants::{Mutant, is_broken};
@@ -109,6 +111,22 @@ pub struct Payment {
     /// True if the payment has no name, and has superseded an equal one.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_plain_retry: bool,
+    /// Set if the payment got a new nonce while a reorganisation could still revive one of its transactions.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub early_retry: Option<EarlyRetry>,
+    /// The nonces of the salvaged transactions that, according to the user, have not made this payment.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub ruled_out: Option<RangeInclusive<u64>>,
+}
+
+/// Links the records of a payment that was retried before its block was settled.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct EarlyRetry {
+    /// The nonce of the payment's first record, and its index among the payments with that nonce.
+    pub first_nonce: u64,
+    pub first_index: usize,
+    /// True for the record that was created last.
+    pub is_latest: bool,
 }
 
 /// Whether the user still wants a payment that has not succeeded. This is independent of the payment's nonce.
@@ -279,7 +297,10 @@ impl Slot {
             };
         };
         let owner = self.attempt_with_id(inclusion.id).map(|attempt| attempt.payment);
-        if owner == Some(index) || payment.assigned == Some(inclusion.id) {
+        // A failure that an early retry has superseded must not hold the payment's name until it is settled.
+        let is_closed =
+            payment.is_superseded && payment.ending == Some(Ending::Withdrawn) && !inclusion.succeeded;
+        if !is_closed && (owner == Some(index) || payment.assigned == Some(inclusion.id)) {
             return inclusion.status();
         }
         if matches!(payment.ending, Some(Ending::Expired | Ending::Withdrawn)) {
@@ -344,7 +365,10 @@ impl Slot {
     /// reorganisation could still undo its transaction. Such records are loaded whenever the journal is
     /// opened.
     pub fn is_open(&self) -> bool {
-        let is_unsettled = self.inclusion.is_some_and(|inclusion| !inclusion.settled);
+        let is_unsettled = match self.inclusion {
+            Some(inclusion) => !inclusion.settled,
+            None => !self.is_carried_over && self.payments.iter().any(Payment::may_be_revived),
+        };
         is_unsettled || (0..self.payments.len()).any(|index| self.is_unresolved(index))
     }
 
@@ -429,6 +453,15 @@ impl Slot {
         PaymentKey { nonce: self.nonce, index: self.payments.len() - 1 }
     }
 
+    /// Adds a payment that shares this nonce with an equal one, and has no transaction yet.
+    pub(super) fn join(&mut self, payment: Payment, gas_limit: Gas) -> PaymentKey {
+        let key = self.add_payment(Payment { shares_nonce: true, ..payment });
+        let id = self.placeholder_id(key.index);
+        let fees = Fees { gas_limit, ..Fees::default() };
+        self.add_attempt(Attempt { payment: key.index, id, fees, raw: None, is_rejected: true });
+        key
+    }
+
     /// Records `attempt` as the newest transaction for this nonce, replacing any earlier record of the same
     /// attempt.
     pub(super) fn add_attempt(&mut self, attempt: Attempt) {
@@ -448,6 +481,16 @@ impl Payment {
     /// Returns true if the user wants the payment, and no later record has superseded this one.
     pub fn is_wanted(&self) -> bool {
         self.obligation == Obligation::Owed && !self.is_superseded
+    }
+
+    /// Returns true for a superseded record whose transaction could still succeed when the payment was retried.
+    pub fn may_be_revived(&self) -> bool {
+        self.is_superseded && self.early_retry.is_some()
+    }
+
+    /// Returns true if the user has declared that the salvaged transaction with `nonce` is another payment.
+    pub(super) fn rules_out(&self, nonce: u64) -> bool {
+        self.ruled_out.as_ref().is_some_and(|nonces| nonces.contains(&nonce))
     }
 
     /// Returns true for a row of a list, as opposed to a plain payment or one with a reference.
@@ -618,6 +661,11 @@ impl Status {
     /// Returns true if the payment succeeded, or is assumed to have succeeded.
     pub fn is_paid(self) -> bool {
         matches!(self, Self::Paid(_) | Self::AssumedPaid)
+    }
+
+    /// Returns true if a block holds the payment's transaction, and it did not fail. It may have moved no tokens.
+    pub fn has_succeeded(self) -> bool {
+        self.inclusion().is_some_and(|inclusion| inclusion.succeeded)
     }
 
     /// Returns true if the payment definitely did not succeed and never will, so that it is safe to retry

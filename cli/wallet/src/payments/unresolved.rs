@@ -9,6 +9,7 @@ use super::error::PaymentError;
 use super::journal::{Decision, Journal};
 use super::payer::Payer;
 use super::record::{Ending, Obligation, Payment, PaymentKey, PaymentRef, Slot, Status};
+use super::salvaged::{EqualTransaction, SalvagedPayments};
 use crate::text::in_quotes;
 
 /// A payment that is still owed, or whose outcome is undetermined or has not yet been shown to the user.
@@ -38,6 +39,22 @@ pub struct UnresolvedPayment {
     pub other: Option<TransactionId>,
     /// The height of the block with the `other` transaction.
     pub other_height: Option<Height>,
+    /// For an ambiguous payment, the salvaged transactions that may have made it, newest first.
+    #[doc(hidden)]
+    pub equal: Vec<EqualTransaction>,
+    #[doc(hidden)]
+    pub circumstance: Option<Circumstance>,
+}
+
+/// A fact about a payment that changes the advice for its state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Circumstance {
+    /// The payment is still wanted, but an unsettled block holds its failure, or another transaction with its nonce.
+    Unsettled { may_retry_now: bool },
+    /// The transaction has succeeded in addition to its early retry.
+    Duplicate,
+    /// Another transaction stands for the payment, but this one can still execute.
+    Needless,
 }
 
 /// Why a payment is unresolved.
@@ -66,10 +83,24 @@ pub enum PaymentState {
     Cancelling,
 }
 
+impl Journal {
+    /// Returns the payments that need attention, in nonce order.
+    pub fn unresolved_payments(&self) -> Vec<UnresolvedPayment> {
+        let salvaged = SalvagedPayments::of(self);
+        let with_equal = |payment| match payment {
+            PaymentRef::Signed(key) => {
+                UnresolvedPayment { equal: salvaged.equal_to(self, key), ..describe(self, payment) }
+            }
+            PaymentRef::Unsigned(_) => describe(self, payment),
+        };
+        self.listed().map(with_equal).collect()
+    }
+}
+
 impl Payer<'_> {
     /// Returns the payments that need attention, in nonce order. The caller should synchronise first.
     pub fn unresolved(&self) -> Vec<UnresolvedPayment> {
-        self.journal().listed().map(|payment| describe(self.journal(), payment)).collect()
+        self.journal().unresolved_payments()
     }
 
     /// Records one decision for all rows of a run that need it. Returns their states from before the decision.
@@ -81,8 +112,9 @@ impl Payer<'_> {
         self.synchronise()?;
         let name = self.store.run_named(run)?.unwrap_or_default();
         self.store.load_stopped_run(&name, None)?;
-        if decision == Decision::Paid {
-            demand_one_sequence(self.journal(), run)?;
+        if decision == Decision::Paid && !self.journal().equals_one_sequence(run) {
+            let message = "the rows must be decided one by one, because their equal transactions may come from different runs";
+            return Err(Failure::failed(codes::MIXED_ROWS, message).into());
         }
         let resolved = self.store.update(|journal| {
             let rows: Vec<_> = journal
@@ -90,8 +122,13 @@ impl Payer<'_> {
                 .flat_map(Slot::keys)
                 .filter(|key| journal.payment(*key).is_in_run(run))
                 .collect();
+            let salvaged = SalvagedPayments::of(journal);
+            let listed: Vec<_> = rows.iter().map(|key| salvaged.equal_to(journal, *key)).collect();
             let mut resolved = Vec::new();
-            for key in rows {
+            for (key, equal) in rows.into_iter().zip(listed) {
+                if decision == Decision::NotPaid {
+                    journal.rule_out(key, &equal);
+                }
                 if decision == Decision::Paid
                     && journal.is_in_stopped_run(key)
                     && journal.status(key).is_paid()
@@ -123,10 +160,11 @@ impl Payer<'_> {
         decision: Decision,
     ) -> Result<UnresolvedPayment, PaymentError> {
         self.synchronise()?;
-        let key = match find(self.journal(), id).ok_or_else(|| not_found(id))? {
-            PaymentRef::Signed(key) => key,
-            PaymentRef::Unsigned(_) => return Err(needs_no_decision(id, Status::Unpaid)),
-        };
+        let key = self.find_undecided(id)?;
+        let equal = SalvagedPayments::of(self.journal()).equal_to(self.journal(), key);
+        if decision == Decision::Paid && equal.iter().any(|transaction| transaction.id == id) {
+            return self.assign_to(key, id);
+        }
         let payment = describe(self.journal(), PaymentRef::Signed(key));
         if decision == Decision::NotPaid && self.engine().is_out_of_reach(key) {
             self.store.update(|journal| {
@@ -135,44 +173,67 @@ impl Payer<'_> {
             })?;
             return Ok(payment);
         }
-        if self.store.update(|journal| journal.resolve(key, decision))? {
+        let is_resolved = self.store.update(|journal| {
+            if decision == Decision::NotPaid {
+                journal.rule_out(key, &equal);
+            }
+            journal.resolve(key, decision)
+        })?;
+        if is_resolved { Ok(payment) } else { Err(needs_no_decision(id, self.journal().status(key))) }
+    }
+
+    /// Records that the equal `transaction` has made the ambiguous payment `id`. Returns the payment's state from
+    /// before the decision, with `transaction` as the other one.
+    pub fn resolve_as(
+        &mut self,
+        id: TransactionId,
+        transaction: TransactionId,
+    ) -> Result<UnresolvedPayment, PaymentError> {
+        self.synchronise()?;
+        let key = self.find_undecided(id)?;
+        self.assign_to(key, transaction)
+    }
+
+    fn assign_to(&mut self, key: PaymentKey, id: TransactionId) -> Result<UnresolvedPayment, PaymentError> {
+        let payment = describe(self.journal(), PaymentRef::Signed(key));
+        if payment.other == Some(id) {
+            self.store.update(|journal| journal.resolve(key, Decision::Paid))?;
             return Ok(payment);
         }
-        Err(needs_no_decision(id, self.journal().status(key)))
+        let equal = SalvagedPayments::of(self.journal()).equal_to(self.journal(), key);
+        let Some(transaction) = equal.iter().find(|transaction| transaction.id == id) else {
+            let message =
+                format!("{id} is not one of the equal transactions that may have made this payment");
+            return Err(Failure::usage(codes::NOTHING_TO_RESOLVE, message).into());
+        };
+        self.store.update(|journal| journal.assign(key, transaction))?;
+        Ok(UnresolvedPayment { other: Some(id), other_height: Some(transaction.height), ..payment })
     }
-}
 
-/// Fails unless the salvaged transactions that a run's rows equal follow each other as those rows do. If the run
-/// was paid only in part, its other rows equal the transactions of an earlier month.
-fn demand_one_sequence(journal: &Journal, run: &str) -> Result<(), Failure> {
-    let has_salvaged_twin = |key: &PaymentKey| {
-        journal.twin_that_executed(*key).is_some_and(|twin| journal.payment(twin).is_salvaged)
-    };
-    let rows: Vec<_> = journal
-        .unresolved()
-        .filter(|key| journal.payment(*key).is_in_run(run))
-        .filter(has_salvaged_twin)
-        .collect();
-    let number = |key: PaymentKey| journal.payment(key).origin.as_ref().and_then(|origin| origin.row);
-    if rows.windows(2).all(|pair| pair[0].nonce + 1 == pair[1].nonce && number(pair[0]) < number(pair[1])) {
-        return Ok(());
+    /// Finds the payment that the equal transaction `id` has made ambiguous, or else the payment with that id.
+    fn find_undecided(&self, id: TransactionId) -> Result<PaymentKey, PaymentError> {
+        let journal = self.journal();
+        let salvaged = SalvagedPayments::of(journal);
+        let is_ambiguous =
+            |key: &PaymentKey| matches!(journal.status(*key), Status::Ambiguous(other) if other.id == id);
+        let is_listed =
+            |key: &PaymentKey| salvaged.equal_to(journal, *key).iter().any(|equal| equal.id == id);
+        if let Some(key) = journal.unresolved().find(is_ambiguous) {
+            return Ok(key);
+        }
+        if let [key] = Vec::from_iter(journal.unresolved().filter(is_listed))[..] {
+            return Ok(key);
+        }
+        match journal.locate(id).ok_or_else(|| not_found(id))? {
+            PaymentRef::Signed(key) => Ok(key),
+            PaymentRef::Unsigned(_) => Err(needs_no_decision(id, Status::Unpaid)),
+        }
     }
-    Err(Failure::failed(
-        codes::MIXED_ROWS,
-        "the rows must be decided one by one, because their equal transactions may come from different runs",
-    ))
 }
 
 fn needs_no_decision(id: TransactionId, status: Status) -> PaymentError {
     let message = format!("the payment needs no decision, because it is {}: {id}", status.word());
     Failure::usage(codes::NOTHING_TO_RESOLVE, message).into()
-}
-
-/// Finds the payment that the equal transaction `id` has made ambiguous, or else the payment with that id.
-fn find(journal: &Journal, id: TransactionId) -> Option<PaymentRef> {
-    let is_ambiguous =
-        |key: &PaymentKey| matches!(journal.status(*key), Status::Ambiguous(other) if other.id == id);
-    journal.unresolved().find(is_ambiguous).map(PaymentRef::Signed).or_else(|| journal.locate(id))
 }
 
 /// Builds the error for a transaction id that matches none of the wallet's unresolved payments.
@@ -214,5 +275,23 @@ pub(super) fn describe(journal: &Journal, listed: PaymentRef) -> UnresolvedPayme
         state,
         other: other.map(|other| other.id),
         other_height: other.map(|other| other.height),
+        equal: Vec::new(),
+        circumstance: key.and_then(|key| circumstance(journal, key)),
     }
+}
+
+fn circumstance(journal: &Journal, key: PaymentKey) -> Option<Circumstance> {
+    if journal.is_duplicate(key) {
+        return Some(Circumstance::Duplicate);
+    }
+    if journal.payment(key).may_be_revived()
+        && journal.status(key) == Status::Pending
+        && journal.slot_of(key).inclusion.is_none()
+    {
+        return Some(Circumstance::Needless);
+    }
+    let is_unsettled = journal.slot_of(key).inclusion.is_some_and(|inclusion| !inclusion.settled);
+    let is_waiting = matches!(journal.status(key), Status::Pending | Status::Failed(_));
+    (is_unsettled && is_waiting && journal.payment(key).is_wanted())
+        .then(|| Circumstance::Unsettled { may_retry_now: journal.allows_early_retry(key) })
 }

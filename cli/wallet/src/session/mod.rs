@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use synod_api::codes;
 use synod_api::types::StatusView;
-use synod_client::failure::{Failure, Outcome};
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_client::node::{Node, Settle};
 use synod_types::{B256, Genesis, Height};
 
@@ -55,34 +55,7 @@ impl Session {
 
     /// Returns a warning if the node is lagging or isolated, so that its responses may omit recent payments.
     pub fn lag(&self) -> Option<String> {
-        let status = &self.status;
-        let ahead = status.syncing.as_ref().map(|sync| sync.target_height).or_else(|| self.members_ahead());
-        let why = match ahead {
-            Some(height) => format!("other nodes have block {height}"),
-            None if status.isolation().is_some() => "it reaches no other node".to_owned(),
-            None => {
-                let reason = status.reason.clone().or_else(|| Some(status.branch_warning()?.sentence))?;
-                format!("the node reports: {}", shown(&reason))
-            }
-        };
-        Some(format!(
-            "this node may be behind, so payments after its block {} may be missing: {why}",
-            status.head.height
-        ))
-    }
-
-    /// Detects that the node lags behind the committee. Returns a greater height that more than `f`
-    /// validators report, where `f` is the number of tolerated faults, so at least one honest validator has
-    /// reached it.
-    ///
-    /// The check runs only if the node's tip is old, because some validator is always ahead while blocks are
-    /// arriving.
-    fn members_ahead(&self) -> Option<Height> {
-        let age = Duration::from_millis(self.status.clock.0.saturating_sub(self.status.head.time.0));
-        let view = (self.network_has_committee() && age > TIMEOUT).then(|| self.node.validators().ok())??;
-        let mut heights: Vec<Height> = view.members.iter().filter_map(|member| member.height).collect();
-        heights.sort_unstable();
-        heights.into_iter().nth_back(view.faults as usize).filter(|height| *height > self.status.head.height)
+        lag(&self.node, &self.status)
     }
 
     /// Fetches the network's genesis from the node.
@@ -92,6 +65,44 @@ impl Session {
     pub fn genesis(&self) -> Outcome<Genesis> {
         genesis_of(&self.node, self.network.genesis_hash)
     }
+}
+
+/// Fails if `node` is known to be lagging or isolated.
+pub fn demand_no_lag(node: &Node, status: &StatusView) -> Outcome<()> {
+    let Some(lag) = lag(node, status) else { return Ok(()) };
+    Err(Failure::new(Exit::Indeterminate, codes::CHAIN_BEHIND, lag)
+        .hint("repeat the command with a node that is up to date"))
+}
+
+fn lag(node: &Node, status: &StatusView) -> Option<String> {
+    let ahead =
+        status.syncing.as_ref().map(|sync| sync.target_height).or_else(|| members_ahead(node, status));
+    let why = match ahead {
+        Some(height) => format!("other nodes have block {height}"),
+        None if status.isolation().is_some() => "it reaches no other node".to_owned(),
+        None => {
+            let reason = status.reason.clone().or_else(|| Some(status.branch_warning()?.sentence))?;
+            format!("the node reports: {}", shown(&reason))
+        }
+    };
+    Some(format!(
+        "this node may be behind, so payments after its block {} may be missing: {why}",
+        status.head.height
+    ))
+}
+
+/// Detects that the node lags behind the committee. Returns a greater height that more than `f`
+/// validators report, where `f` is the number of tolerated faults, so at least one honest validator has
+/// reached it.
+///
+/// The check runs only if the node's tip is old, because some validator is always ahead while blocks are
+/// arriving.
+fn members_ahead(node: &Node, status: &StatusView) -> Option<Height> {
+    let age = Duration::from_millis(status.clock.0.saturating_sub(status.head.time.0));
+    let view = (has_committee(status) && age > TIMEOUT).then(|| node.validators().ok())??;
+    let mut heights: Vec<Height> = view.members.iter().filter_map(|member| member.height).collect();
+    heights.sort_unstable();
+    heights.into_iter().nth_back(view.faults as usize).filter(|height| *height > status.head.height)
 }
 
 /// Fetches the genesis from `node`, and verifies it against `hash`.

@@ -228,6 +228,17 @@ impl Token {
         addresses.iter().zip(tokens).map(or_bare).collect()
     }
 
+    /// Describes a token without a node. If the wallet has not saved its decimals, amounts are in the smallest unit.
+    pub fn offline(home: &Home, names: &Names, address: Address) -> Outcome<Self> {
+        let decimals = known_decimals(home, address);
+        Ok(Self {
+            contract: Account { name: names.title(address)?, address },
+            symbol: String::new(),
+            decimals: decimals.unwrap_or_default(),
+            has_decimals: decimals.is_some(),
+        })
+    }
+
     /// Returns the units accepted for this token: its symbol and its name, unless they clash with a unit of
     /// the native coin.
     pub fn units(&self) -> Units {

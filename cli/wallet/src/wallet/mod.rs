@@ -425,6 +425,12 @@ impl Wallet {
             {
                 break payment;
             }
+            if payer.engine().payment(0).is_none()
+                && let Some(warning) =
+                    payer.unexplained_nonce_warning(&session.node.account(key.address())?)?
+            {
+                session.node.warn(warning);
+            }
             let needed = match payer.engine().payment(0) {
                 Some(earlier) => payer.journal().latest_attempt(earlier).fees.gas_limit.0,
                 None => needed_gas(&session.node, key.address(), &transfer)?,

@@ -29,7 +29,7 @@ impl Paying<'_> {
     pub(super) fn try_out(&self, list: &mut List<'_>, faults: &mut Faults) -> Outcome<Vec<String>> {
         let mut due: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for entry in &mut list.entries {
-            let Some(key) = entry.payment else {
+            let (Some(key), false) = (entry.payment, entry.is_retried) else {
                 due.entry(entry.transfer.token).or_default().push(entry);
                 continue;
             };

@@ -8,6 +8,7 @@ use synod_api::codes;
 use synod_api::types::AccountView;
 
 use super::Paying;
+use crate::commands::wallet::hints::Rerun;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, quoted, shell_word};
 use crate::table::ranges;
@@ -91,8 +92,17 @@ impl Paying<'_> {
         let begun = list.that_are(|status| status != Status::Unpaid);
         if self.command.options.again && !begun.is_empty() {
             warnings.push(format!(
-                "{}: this command only finishes {}, and makes no new payment for them; a new name after --run pays every row",
+                "{}: this command only finishes {}, and makes no new payment for them; for a separate payment of every row, use a new name after --run",
                 numbers(&begun), runs_of(list, &begun)
+            ));
+        }
+        let mut waiting = list.that_are(|status| status == Status::Pending);
+        waiting.retain(|entry| list.allows_early_retry(entry));
+        if let Some(first) = waiting.first().and_then(|entry| list.payment(entry)) {
+            warnings.push(format!(
+                "{}: cancelled or displaced in a block that is not settled, so this command waits for that block; {}",
+                numbers(&waiting),
+                Rerun::ContinuesList.early_retry(first.id)
             ));
         }
         warnings.extend(session.lag());

@@ -22,7 +22,7 @@ use synod_types::hash::sha256;
 use self::out::ResultsFile;
 use self::results::Results;
 use self::summary::Summary;
-use super::hints::{explain, first_step};
+use super::hints::{CONTINUE_LIST, Rerun, explain, first_step};
 use super::intent::{SendOptions, demand_funds};
 use super::payment::{Payment, open};
 use crate::client::{Settle, interrupt};
@@ -38,7 +38,7 @@ use crate::wallet::list::{Entry, List};
 use crate::wallet::locks::{self, Claim};
 use crate::wallet::names::Signer;
 use crate::wallet::payments::engine::{Settings, Wait, filler_recipient};
-use crate::wallet::payments::error::{PaymentError, Remedy};
+use crate::wallet::payments::error::PaymentError;
 use crate::wallet::payments::record::{Origin, Status};
 use crate::wallet::tokens::Token;
 
@@ -170,6 +170,9 @@ impl Paying<'_> {
         let progress = context.output.progress("checking the rows");
         let account = session.node.account(from.address).settle()?;
         let repeated = list.recognise(command.scope(), &command.file).map_err(explain)?;
+        if command.options.retry_now {
+            list.plan_early_retries();
+        }
         let mut summary = Summary::new(self, &list, &account, repeated, ignored)?;
         summary.warnings.extend(doubt.into_iter().chain(self.doubts(&mut list, &account)?));
         drop(progress);
@@ -184,11 +187,13 @@ impl Paying<'_> {
         let kept = self.out.as_ref().map(|out| out.write_preview(self, &list)).transpose()?.flatten();
         if command.dry_run {
             summary.warnings.extend(kept);
+            self.warn_before_consent(&mut list, &account)?;
             return summary.print(&list);
         }
         summary.show(&list)?;
         summary.shortfall().map_or(Ok(()), Err)?;
         demand_funds(session, &from, summary.coins_needed(), &account)?;
+        self.warn_before_consent(&mut list, &account)?;
         let key = self.has_work(&list).then(|| self.approve(&summary)).transpose()?;
         let paid = key.map_or(Ok(()), |key| self.pay(&mut list, &account, &key));
         // Write the results even if paying failed, because some rows may have been paid.
@@ -220,7 +225,22 @@ impl Paying<'_> {
 
     fn entry(&self, Row { number, to, token, amount, note }: Row) -> Entry {
         let transfer = Transfer { token, to, amount };
-        Entry { row: number, transfer, note, gas: self.fees.gas_limit.0, payment: None, is_skipped: false }
+        Entry {
+            row: number,
+            transfer,
+            note,
+            gas: self.fees.gas_limit.0,
+            payment: None,
+            is_skipped: false,
+            is_retried: false,
+        }
+    }
+
+    fn warn_before_consent(&self, list: &mut List<'_>, account: &AccountView) -> Outcome<()> {
+        if !list.that_are(|status| status == Status::Unpaid).is_empty() {
+            self.payment.warn_of_unexplained_nonces(&mut list.payer, account)?;
+        }
+        list.warn_before_consent(self.command.scope())
     }
 
     /// Returns true if any row still needs to be paid or confirmed.
@@ -255,6 +275,7 @@ impl Paying<'_> {
             filler_recipient: filler_recipient(account),
             raise_below: if has_fee_flag { self.fees.max_fee } else { self.base_fee },
             replaces_abandoned_rows: self.command.force,
+            retries_now: options.retry_now,
             continues_other_lists: self.command.run.is_none(),
             ..Settings::default()
         };
@@ -290,14 +311,11 @@ fn unfinished(error: PaymentError, list: &List<'_>) -> Failure {
         0 => String::new(),
         rows => format!(", and {} already submitted may still be paid", count(rows as u64, "row")),
     };
-    let go_on = "run the same command again to continue (no row is paid twice)";
-    let step = first_step(&error);
-    let failure = error.failure;
-    let hint = match step {
-        Some(step) if matches!(*error.remedy, Remedy::AwaitSettlement { .. }) => step,
-        Some(step) if failure.exit() != Exit::Failed => format!("{step}; then {go_on}"),
-        Some(step) => step,
-        None => go_on.to_owned(),
+    let hint = match (Rerun::ContinuesList.whole_hint(&error), first_step(&error)) {
+        (Some(hint), _) => hint,
+        (None, Some(step)) if error.failure.exit() != Exit::Failed => format!("{step}; then {CONTINUE_LIST}"),
+        (None, Some(step)) => step,
+        (None, None) => CONTINUE_LIST.to_owned(),
     };
-    failure.at(&format!("{paid} of {} rows are paid{pending}", list.entries.len())).hint(hint)
+    error.failure.at(&format!("{paid} of {} rows are paid{pending}", list.entries.len())).hint(hint)
 }

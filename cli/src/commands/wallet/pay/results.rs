@@ -13,7 +13,7 @@ use super::Paying;
 use super::earlier::{Skipped, numbers};
 use super::summary::Summary;
 use crate::client::checks::remark;
-use crate::commands::wallet::hints::first_step;
+use crate::commands::wallet::hints::{Rerun, first_step};
 use crate::commands::wallet::payment::finality_words;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, shell_word};
@@ -204,11 +204,17 @@ pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
         ),
         [_, Some(first), ..] => (Exit::Indeterminate, codes::OUTCOME_UNCLEAR, traced(first, BY_HAND)),
         [_, _, Some(first), None] => (Exit::Refused, codes::TRANSACTION_FAILED, traced(first, BY_HAND)),
-        [.., Some(first)] => (
-            Exit::Refused,
-            codes::TRANSACTION_FAILED,
-            traced(first, "repeating the command retries only the failed rows"),
-        ),
+        [.., Some(first)] => {
+            let unsettled = failed.iter().find(|entry| list.allows_early_retry(entry));
+            let next = match unsettled.and_then(|entry| list.payment(entry)) {
+                Some(payment) => format!(
+                    "repeating the command retries only the failed rows, once their blocks are settled; {}",
+                    Rerun::ContinuesList.early_retry(payment.id)
+                ),
+                None => "repeating the command retries only the failed rows".to_owned(),
+            };
+            (Exit::Refused, codes::TRANSACTION_FAILED, traced(first, &next))
+        }
         _ => return Ok(()),
     };
     let parts = [

@@ -33,7 +33,7 @@ const SECTIONS: [(&str, Fits); 6] = [
     }),
     ("sent before without moving tokens, and skipped", |status| matches!(status, Status::Unmoved(_))),
     ("failed before, and skipped until that is settled", |status| matches!(status, Status::Failed(_))),
-    ("begun before, and now finished", |status| status == Status::Pending),
+    ("sent before, and still pending", |status| status == Status::Pending),
     ("to pay", |status| status == Status::Unpaid),
 ];
 
@@ -205,7 +205,7 @@ impl<'a> Summary<'a> {
             text += &self.rows(&format!("{title}{runs}"), &entries)?;
         }
         let mut line = |title: &str, value: String| text += &format!("  {title:<8} {value}\n");
-        let age = if list.is_new_run { "new" } else { "begun before" };
+        let age = if list.is_new_run { "new" } else { "started earlier" };
         line("run", format!("{}, {age}", quoted(&list.origin.run)));
         line("rows", format!("{} to pay, of {}", self.due.0, list.entries.len()));
         let all = sum(list.entries.iter());

@@ -41,7 +41,7 @@ impl Engine {
     }
 
     /// Returns the rows and the rejected payments of other commands that wait behind a nonce gap.
-    pub(super) fn blocked_payments(&self, journal: &Journal) -> Vec<PaymentKey> {
+    pub(crate) fn blocked_payments(&self, journal: &Journal) -> Vec<PaymentKey> {
         let is_blocked = |key: &PaymentKey| {
             let slot = journal.slot_of(*key);
             let is_held = || slot.attempts_of(key.index).any(|attempt| self.is_held(key.nonce, attempt.id));

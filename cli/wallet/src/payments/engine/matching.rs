@@ -63,6 +63,9 @@ impl Engine {
         let mut payment = job.request.payment.clone();
         payment.owe();
         for failed in std::mem::take(&mut job.failed) {
+            if !journal.payment(failed).is_superseded {
+                payment.early_retry = payment.early_retry.or(journal.continue_family(failed));
+            }
             journal.edit_payment(failed, |payment| payment.is_superseded = payment.origin.is_some());
         }
         if let Some(debt) = job.debt.take() {
@@ -80,7 +83,17 @@ impl Engine {
             payment.is_plain_retry = payment.origin.is_none();
             // A transaction whose rejection was believed might execute after all.
             payment.shares_nonce = matches!(debt, PaymentRef::Signed(key) if key.nonce == nonce);
-            journal.edit_record(debt, |owed| owed.is_superseded = true);
+            payment.ruled_out.clone_from(&owed.ruled_out);
+            let is_early = !journal.status_of(debt).allows_retry();
+            if let (true, PaymentRef::Signed(key)) = (is_early, debt) {
+                self.notices.push(Notice::RetriedEarly(key));
+            }
+            if !(is_early && is_broken(Mutant::EarlyRetryIsSeparate)) {
+                if let PaymentRef::Signed(key) = debt {
+                    payment.early_retry = journal.continue_family(key).or(payment.early_retry);
+                }
+                journal.edit_record(debt, |owed| owed.is_superseded = true);
+            }
         }
         if job.is_row() {
             journal.begin_row(payment.origin.as_ref(), nonce);
@@ -95,7 +108,7 @@ impl Engine {
                 .extend(earlier.and_then(|row| journal.record(row).origin.clone()).map(Notice::PaysRow));
         }
         match earlier {
-            Some(PaymentRef::Signed(key)) if !journal.is_debt(PaymentRef::Signed(key)) => {
+            Some(PaymentRef::Signed(key)) if !self.needs_new_nonce(journal, PaymentRef::Signed(key)) => {
                 self.resume(journal, index, key);
             }
             debt => {
@@ -116,18 +129,24 @@ impl Engine {
         let is_awaited = |key: &PaymentKey| {
             let payment = journal.payment(*key);
             let is_unseen = matches!(payment.reporting, Reporting::Awaited | Reporting::AwaitedWhilePending);
-            is_unseen && payment.is_equal_to(wanted) && !journal.is_debt(PaymentRef::Signed(*key))
+            is_unseen
+                && payment.is_equal_to(wanted)
+                && !journal.is_debt(PaymentRef::Signed(*key))
+                && !journal.has_returned(*key)
         };
         let awaited: Vec<_> = journal.unresolved().rev().filter(is_awaited).collect();
         match (&job.request.kind, job.debt) {
             (RequestKind::Reference, _) => with_reference(journal, wanted),
             // Another command may have paid the debt while this command was waiting.
-            (_, Some(debt)) if !journal.record(debt).is_wanted() => Err(Stop::NotOwed),
+            (_, Some(debt)) if !journal.record(debt).is_wanted() && !self.needs_new_nonce(journal, debt) => {
+                Err(Stop::NotOwed)
+            }
             (_, Some(debt)) => Ok(Some(debt)),
             (RequestKind::Resume(id), _) => {
                 let is_current = |found: &PaymentRef| match journal.status_of(*found) {
-                    status if status.allows_retry() => journal.is_debt(*found),
-                    // Only the original command undoes a cancellation.
+                    _ if self.needs_new_nonce(journal, *found) => true,
+                    status if status.allows_retry() => false,
+                    // Only the original command, or an early retry, undoes a cancellation.
                     Status::Pending => journal.record(*found).obligation != Obligation::GivenUp,
                     _ => true,
                 };
@@ -138,11 +157,29 @@ impl Engine {
                     awaited.into_iter().find(|key| matches!(journal.status(*key), Status::Ambiguous(_)));
                 Ok(undecided.map(PaymentRef::Signed))
             }
-            _ => match self.first_abandoned(awaited.into_iter())? {
+            _ => match self
+                .first_abandoned(awaited.into_iter())?
+                .or_else(|| self.find_retried_now(journal, wanted))
+            {
                 Some(key) => Ok(Some(PaymentRef::Signed(key))),
                 None => self.find_for_plain_request(journal, index),
             },
         }
+    }
+
+    /// Returns the plain payment that a plain request with `retries_now` means, even if that payment was reported as
+    /// submitted: one that can be retried early, or an early retry that is not settled yet.
+    fn find_retried_now(&self, journal: &Journal, wanted: &Payment) -> Option<PaymentKey> {
+        if !self.settings.retries_now {
+            return None;
+        }
+        journal.open_slots().flat_map(Slot::keys).rfind(|key| {
+            let payment = journal.payment(*key);
+            let is_retry = payment.early_retry.is_some() && payment.is_wanted();
+            payment.origin.is_none()
+                && payment.is_equal_to(wanted)
+                && (is_retry || self.may_retry_early(journal, *key))
+        })
     }
 
     /// Returns the owed payment that a plain request stands for. Stops if the request may or may not be meant
@@ -155,12 +192,17 @@ impl Engine {
         let wanted = &self.jobs[index].request.payment;
         let equal = journal.all().filter(|payment| journal.record(*payment).is_equal_to(wanted));
         let candidates: Vec<_> = equal.filter(|payment| self.may_be_retried(journal, *payment)).collect();
-        let repeated =
-            candidates.iter().rfind(|payment| journal.record(**payment).reporting == Reporting::Awaited);
+        let repeated = candidates.iter().rfind(|payment| {
+            // The user may know that a lost payment is back, and mean the next one.
+            let has_returned = matches!(payment, PaymentRef::Signed(key) if journal.has_returned(*key));
+            journal.record(**payment).reporting == Reporting::Awaited && !has_returned
+        });
         let found = match (repeated, &candidates[..]) {
             (Some(repeated), _) => *repeated,
             (None, []) => return Ok(None),
-            (None, [only]) if is_payable_by_hand(journal, *only) => *only,
+            (None, [only]) if is_payable_by_hand(journal, *only) || is_cancelled_plain(journal, *only) => {
+                *only
+            }
             (None, [first, ..]) => {
                 // The user needs the payment's id for either decision, so the payment must be listed.
                 journal.edit_record(*first, Payment::expect_report);
@@ -180,7 +222,8 @@ impl Engine {
         match journal.status(key) {
             status if status.allows_retry() => record.is_wanted(),
             Status::AssumedPaid => false,
-            _ if record.reporting == Reporting::OutcomeDue => true,
+            status if record.may_be_revived() && !status.has_succeeded() => false,
+            _ if record.reporting == Reporting::OutcomeDue || journal.has_returned(key) => true,
             _ if record.origin.is_none() => false,
             _ if journal.is_rejected(key) || journal.is_in_stopped_run(key) => true,
             Status::Pending => {
@@ -236,8 +279,9 @@ impl Engine {
     fn pass_over(&mut self, journal: &mut Journal, index: usize, has_key: bool) {
         let is_again = self.jobs[index].request.kind == RequestKind::SendAgain;
         let wanted = &self.jobs[index].request.payment;
-        let equal: Vec<_> =
-            journal.unresolved().filter(|key| journal.payment(*key).is_equal_to(wanted)).collect();
+        let others =
+            journal.unresolved().filter(|key| self.jobs[index].debt != Some(PaymentRef::Signed(*key)));
+        let equal: Vec<_> = others.filter(|key| journal.payment(*key).is_equal_to(wanted)).collect();
         for key in equal {
             match journal.status(key) {
                 // The user pays again whatever became of this payment, so it must not stop later requests.
@@ -337,6 +381,15 @@ fn is_payable_by_hand(journal: &Journal, payment: PaymentRef) -> bool {
     record.is_row() && record.is_wanted() && is_stopped && is_unused
 }
 
+/// Returns true for a plain payment whose cancellation is not final. Whether an equal request means that payment or
+/// another, the recipient is owed one payment.
+fn is_cancelled_plain(journal: &Journal, payment: PaymentRef) -> bool {
+    let record = journal.record(payment);
+    record.origin.is_none()
+        && record.obligation == Obligation::GivenUp
+        && journal.status_of(payment) == Status::Pending
+}
+
 /// Finds the payment with the same reference (idempotency key) as `wanted`. Returns an error if the reference
 /// belongs to a different payment that was made or still may be.
 fn with_reference(journal: &Journal, wanted: &Payment) -> Result<Option<PaymentRef>, Stop> {
@@ -350,7 +403,7 @@ fn with_reference(journal: &Journal, wanted: &Payment) -> Result<Option<PaymentR
                 return Err(Stop::ReferenceOwed(payment));
             }
             debt = Some(payment);
-        } else if !journal.status_of(payment).allows_retry() {
+        } else if !journal.status_of(payment).allows_retry() && !record.may_be_revived() {
             if !record.is_equal_to(wanted) || live.is_some() {
                 return Err(Stop::ReferenceTaken);
             }

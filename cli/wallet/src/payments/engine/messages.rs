@@ -104,6 +104,8 @@ pub struct Settings {
     pub continues_other_lists: bool,
     /// True if the user has confirmed a rollback, so that receipts that the chain lacks are discarded.
     pub confirms_rollback: bool,
+    /// True if the user accepts the risk of retrying a payment before the block that has ended it is settled.
+    pub retries_now: bool,
     /// The payments that other running wallet commands are working on, which this command must not resume.
     pub in_progress: BTreeSet<PaymentKey>,
 }
@@ -288,6 +290,8 @@ pub enum Notice {
     Resumed(PaymentKey),
     /// The new payment shares the nonce of this equal, rejected payment, which stays owed.
     SharesNonce(PaymentKey),
+    /// The command retries this payment before the block that has ended it is settled.
+    RetriedEarly(PaymentKey),
     /// A forced row replaces this row of another run.
     Replaced(Origin),
     /// A plain request pays this row of a run.

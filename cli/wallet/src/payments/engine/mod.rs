@@ -18,6 +18,8 @@
 //! 7. The chain outranks the journal.
 //! 8. One node's rejection or lack of data decides nothing while another node may still accept or show the
 //!    transaction. The engine sees only a node's error codes, and draws no conclusion about the chain from them.
+//! 9. As an exception to rule 1, the user may have a payment retried early, once a block holds its failure or a
+//!    different payment with its nonce. The retry supersedes the first record.
 //!
 //! A command begins with `receipts`, which compares the journal with the chain. In each round, `outcomes`
 //! records what the nodes report, and `matching` and `sharing` find the payments that requests belong to. Then
@@ -31,6 +33,7 @@ mod planning;
 mod receipts;
 mod replacing;
 mod responses;
+mod retiring;
 mod sharing;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -41,7 +44,7 @@ use synod_types::{Height, TransactionId};
 pub use self::messages::*;
 use super::journal::Journal;
 use super::mutants::{Mutant, is_broken};
-use super::record::{Inclusion, Obligation, PaymentKey, PaymentRef, Status};
+use super::record::{Inclusion, PaymentKey, PaymentRef, Status};
 
 /// The maximum number of payments from a list that may be pending at once. It is just below the mempool's
 /// default limit of 1,024 transactions per sender.
@@ -155,6 +158,10 @@ impl Engine {
     /// next. The first event must be [`Input::Poll`].
     pub fn step(&mut self, journal: &mut Journal, input: Input, signer: Option<&dyn Sign>) -> Action {
         let action = self.handle(journal, input, signer).unwrap_or_else(|stop| Action::Finish(Err(stop)));
+        if action == Action::Finish(Err(Stop::NeedsKey)) {
+            // The user is asked for consent next.
+            self.announce_release(self.blocked_payments(journal));
+        }
         if is_broken(Mutant::SubmitWithoutRecord) && matches!(action, Action::Submit(_)) {
             journal.take_changes();
         }
@@ -182,6 +189,12 @@ impl Engine {
     /// Returns true if the given payment request resumes a transaction that an earlier wallet command signed.
     pub fn is_resumed(&self, request: usize) -> bool {
         self.jobs[request].is_resumed
+    }
+
+    /// Returns the earlier records of the payment that the given request is about to sign.
+    pub fn retried_records(&self, request: usize) -> Vec<PaymentRef> {
+        let job = &self.jobs[request];
+        job.payment.iter().chain(&job.failed).copied().map(PaymentRef::Signed).chain(job.debt).collect()
     }
 
     /// Returns the number of payment requests that the command no longer has to wait for.
@@ -263,7 +276,9 @@ impl Engine {
                     return Ok(action);
                 }
                 self.record_outcomes(journal, &observations, is_complete);
+                journal.update_families();
                 self.judge_rejections(journal, has_all_mempools)?;
+                self.recheck_debts(journal)?;
                 self.retire_jobs(journal)?;
                 self.match_requests(journal, signer.is_some())?;
                 self.has_observed = true;
@@ -281,6 +296,10 @@ impl Engine {
         }
         if let Some(action) = self.plan_cancellation(journal, signer)? {
             return Ok(action);
+        }
+        // Resubmitting an earlier payment could release rows before the user has consented.
+        if signer.is_none() && !self.unbound.is_empty() {
+            return Err(Stop::NeedsKey);
         }
         let blocked = self.blocked_payments(journal);
         let batch = self.plan(journal, signer)?;
@@ -302,36 +321,6 @@ impl Engine {
         let slot = journal.slot_of(*own);
         let cancelled = slot.attempt_with_id(original.id).filter(|attempt| attempt.payment != own.index);
         cancelled.is_some_and(|attempt| slot.status(attempt.payment).inclusion().is_some())
-    }
-
-    /// Stops tracking the payments whose outcomes are final. If a resumed payment or a list row provably can
-    /// no longer execute, its request is queued for a new nonce.
-    fn retire_jobs(&mut self, journal: &Journal) -> Result<(), Stop> {
-        let mut result = Ok(());
-        let mut has_unclear_outcome = false;
-        self.active.retain(|key, index| {
-            let job = &mut self.jobs[*index];
-            let status = journal.status(*key);
-            let wants_new_nonce = (job.is_resumed || self.settings.is_persistent) && !self.is_watching;
-            if status == Status::Unpaid && wants_new_nonce && !job.is_signed() {
-                match journal.payment(*key).obligation {
-                    Obligation::Owed => job.debt = Some(PaymentRef::Signed(*key)),
-                    Obligation::GivenUp => result = Err(Stop::Cancelled(*key)),
-                    Obligation::Untracked => job.failed.push(*key),
-                }
-                job.payment = None;
-                self.unbound.push_back(*index);
-            }
-            has_unclear_outcome |=
-                matches!(status, Status::Unclear(_)) && self.has_observed && job.is_accepted;
-            status == Status::Pending || status.inclusion().is_some_and(|inclusion| !inclusion.settled)
-        });
-        // A token transfer succeeded with no sign that the tokens arrived. Sign no further rows, in case the
-        // tokens are being lost.
-        if has_unclear_outcome {
-            self.unbound.clear();
-        }
-        result
     }
 
     /// Returns the payments that have a nonce but have not reached the required stage (submitted, included or

@@ -7,7 +7,7 @@ use super::receipts::reopen;
 use super::{Engine, Notice, Observation, Query, SettledAccount, View, Wanted};
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
-use crate::payments::record::{Ending, Inclusion, Obligation, PaymentKey, Reporting, Slot, Status};
+use crate::payments::record::{Ending, Inclusion, Obligation, Payment, PaymentKey, Reporting, Slot, Status};
 
 impl Engine {
     /// Builds the query to the nodes, covering each nonce in the payment journal whose outcome is not yet
@@ -27,7 +27,7 @@ impl Engine {
             let is_settled = slot.inclusion.is_some_and(|inclusion| inclusion.settled);
             let is_given_up = self.has_observed && journal.hidden.contains(&slot.nonce);
             if !is_settled && !is_given_up && !slot.is_carried_over {
-                nonces.entry(slot.nonce).or_insert_with(|| self.wanted(slot));
+                nonces.entry(slot.nonce).or_insert_with(|| self.wanted(journal, slot));
             }
         }
         self.compared.clear();
@@ -48,7 +48,7 @@ impl Engine {
             || unused.any(|slot| !self.job_at(slot.nonce).any(|(_, index)| self.jobs[index].is_accepted))
     }
 
-    fn wanted(&self, slot: &Slot) -> Wanted {
+    fn wanted(&self, journal: &Journal, slot: &Slot) -> Wanted {
         let attempts = slot.attempts.iter().map(|attempt| attempt.id);
         let ids: BTreeSet<_> = attempts.chain(slot.inclusion.map(|inclusion| inclusion.id)).collect();
         // An unsettled block is looked up again only if this command may report it, because lists have many.
@@ -62,10 +62,19 @@ impl Engine {
             }
             _ => false,
         };
+        // An early retry must not be signed or submitted if its first transaction has been revived.
+        let is_retried =
+            slot.payments.iter().any(Payment::may_be_revived) && (self.jobs.len() == 1 || !self.has_observed);
+        let is_rechecked =
+            may_be_reported || is_retried || slot.keys().any(|key| self.may_retry_early(journal, key));
         Wanted {
             ids: ids.into_iter().collect(),
             is_plain: slot.payments.iter().all(|payment| payment.call.data.is_empty()),
-            skip_until_settled: slot.inclusion.map(|inclusion| inclusion.height).filter(|_| !may_be_reported),
+            skip_until_settled: if is_rechecked {
+                None
+            } else {
+                slot.inclusion.map(|inclusion| inclusion.height)
+            },
             valid_until: slot.attempts.iter().filter_map(|attempt| attempt.fees.expiry()).min(),
             has_committee_change: slot
                 .payments
@@ -250,6 +259,10 @@ fn record_hidden(journal: &mut Journal, nonce: u64, observation: &Observation) {
         slot.inclusion = None;
         for payment in slot.payments.iter_mut().filter(|payment| payment.is_forgotten()) {
             payment.ending.get_or_insert(Ending::AssumedPaid);
+        }
+        // Otherwise every later command would search for this transaction.
+        for payment in slot.payments.iter_mut().filter(|payment| payment.is_superseded) {
+            payment.early_retry.take_if(|retry| !retry.is_latest);
         }
     });
 }

@@ -104,6 +104,8 @@ pub(super) fn reopen(slot: &mut Slot, kept: Option<PaymentKey>) -> Vec<PaymentKe
         if status.allows_retry() && is_closed && kept != Some(key) {
             // The request may have another nonce by now, so this transaction is never submitted again.
             payment.ending = Some(Ending::Withdrawn);
+        } else if payment.may_be_revived() {
+            // The record stays given up, because another record of its family stands for the payment.
         } else if status.inclusion().is_some() || status == Status::AssumedPaid {
             payment.ending = None;
             if is_untracked {

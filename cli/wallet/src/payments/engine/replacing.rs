@@ -46,10 +46,12 @@ impl Engine {
         let cancels = replaces.as_ref().is_some_and(|original| original.call != transaction.call);
         let bumped = replaces.as_ref().filter(|_| !cancels).and_then(|original| journal.find(original.id));
         // The payment continues with another nonce, so both transactions could execute.
-        if bumped
-            .or(known)
-            .is_some_and(|key| journal.payment(key).is_superseded && journal.slot_of(key).inclusion.is_none())
-        {
+        if bumped.or(known).is_some_and(|key| {
+            let payment = journal.payment(key);
+            // The stored block of an early retry's first record may have been dropped meanwhile.
+            payment.is_superseded && journal.slot_of(key).inclusion.is_none()
+                || payment.may_be_revived() && !journal.is_duplicate(key)
+        }) {
             return Err(Stop::NotOwed);
         }
         let key = journal

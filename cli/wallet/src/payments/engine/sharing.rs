@@ -7,10 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::{Engine, Job, Notice, RequestKind, Stop};
-use crate::payments::fees::Fees;
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
-use crate::payments::record::{Attempt, Obligation, Payment, PaymentKey, PaymentRef, Status};
+use crate::payments::record::{Obligation, Payment, PaymentKey, PaymentRef, Status};
 
 /// The reason why an equal payment may be the same debt as a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -132,24 +131,24 @@ impl Engine {
                     journal.slot_of(key).inclusion.is_none() && record.obligation != Obligation::GivenUp;
                 can_execute && (journal.is_rejected(key) || may_be_rejected)
             }
+            // The user has asked for a second payment after learning that the lost one is back.
+            (Kinship::Rejected, _)
+                if self.jobs[0].request.kind == RequestKind::SendAgain && journal.has_returned(key) =>
+            {
+                false
+            }
             (Kinship::Rejected, _) => journal.is_rejected(key) && record.assigned.is_none(),
         }
     }
 
     /// Records the request as a payment with the nonce of `twin`. It has no transaction yet.
     fn join(&mut self, journal: &mut Journal, index: usize, twin: PaymentKey) {
-        let mut payment = Payment { shares_nonce: true, ..self.new_payment(journal, index, twin.nonce) };
+        let mut payment = self.new_payment(journal, index, twin.nonce);
         if journal.status(twin).inclusion().is_some() {
             // A request that is identified by its purpose may not have built its call yet.
             payment.call = journal.payment(twin).call.clone();
         }
-        let fees = Fees { gas_limit: self.jobs[index].request.gas_limit, ..Fees::default() };
-        let key = journal.edit(twin.nonce, |slot| {
-            let key = slot.add_payment(payment);
-            let id = slot.placeholder_id(key.index);
-            slot.add_attempt(Attempt { payment: key.index, id, fees, raw: None, is_rejected: true });
-            key
-        });
+        let key = journal.edit(twin.nonce, |slot| slot.join(payment, self.jobs[index].request.gas_limit));
         self.bind(index, key, true);
     }
 }
@@ -162,10 +161,14 @@ fn may_have_twin(job: &Job, kinship: Kinship) -> bool {
     job.request.kind != RequestKind::SendAgain
 }
 
-/// Returns true if the user has declared that a salvaged `twin` is not the request's payment. The twins are
-/// offered newest first, so the nonce of the last decision rules out all higher ones.
+/// Returns true if the user has declared that a salvaged `twin` is not the request's payment.
 fn is_ruled_out(journal: &Journal, job: &Job, twin: PaymentRef) -> bool {
     let (Some(PaymentRef::Signed(debt)), PaymentRef::Signed(twin)) = (job.debt, twin) else { return false };
-    let disowned = journal.payment(debt).disowned.and_then(|id| journal.find_at(debt.nonce, id));
+    let payment = journal.payment(debt);
+    if payment.ruled_out.is_some() {
+        return payment.rules_out(twin.nonce);
+    }
+    // Release 0.6.0 offered the twins one by one, newest first, and recorded only the last decision.
+    let disowned = payment.disowned.and_then(|id| journal.find_at(debt.nonce, id));
     disowned.is_some_and(|decided| journal.payment(decided).is_salvaged) && twin.nonce >= debt.nonce
 }

@@ -1,12 +1,12 @@
 //! Matches the rows of a payment list with earlier payments. This module does no I/O, so the model checker
 //! runs it, too.
 
-use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use super::runs::Scope;
 use super::{Entry, RunPayment};
 use crate::payments::journal::Journal;
-use crate::payments::record::{Obligation, PaymentKey, Status};
+use crate::payments::record::{Obligation, Payment, PaymentKey, PaymentRef, Status};
 use crate::tokens::asset::Transfer;
 
 /// Finds the payments that a list's rows already have. The candidates must be loaded in the journal.
@@ -18,22 +18,78 @@ pub(crate) struct RowMatcher<'a> {
     pub(crate) repeating: &'a BTreeSet<Transfer>,
 }
 
+/// How far a row has come.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Progress {
+    /// The row needs another command, or a decision.
+    Stalled,
+    /// A node has accepted the row, which will probably execute.
+    Submitted,
+    Made,
+}
+
+impl Progress {
+    /// Returns `None` for a row that was given up or superseded.
+    fn of(journal: &Journal, payment: PaymentRef) -> Option<Self> {
+        let record = journal.record(payment);
+        let status = journal.status_of(payment);
+        match payment {
+            _ if record.is_superseded => None,
+            _ if status.is_paid() || status.has_succeeded() => Some(Self::Made),
+            _ if !record.is_wanted() => None,
+            PaymentRef::Signed(key)
+                if status == Status::Pending && !journal.is_rejected(key) && !journal.is_displaced(key) =>
+            {
+                Some(Self::Submitted)
+            }
+            _ => Some(Self::Stalled),
+        }
+    }
+}
+
 impl RowMatcher<'_> {
     /// Returns true if `payment` may stand for an equal row of the list.
-    pub(super) fn counts(&self, payment: &RunPayment<'_>) -> bool {
+    pub(super) fn counts(&self, payment: &Payment) -> bool {
+        let Some(origin) = &payment.origin else { return false };
         match self.scope {
-            Scope::Run(_) => payment.origin.run == self.run,
-            _ if payment.origin.is_single() => false,
-            Scope::All => !payment.record.is_repeated,
-            Scope::Again => !payment.record.is_repeated && self.repeating.contains(&payment.transfer),
+            Scope::Run(_) => origin.run == self.run,
+            _ if origin.is_single() => false,
+            Scope::All => !payment.is_repeated,
+            Scope::Again => !payment.is_repeated && self.repeating.contains(&payment.call.amount_sent()),
         }
+    }
+
+    /// Returns an unfinished row that may have been deleted from the file, unless an equal row was deleted instead
+    /// that is further along. In that case, matching would give the unfinished row the other's receipt.
+    pub(super) fn find_doubtful_row(&self, entries: &[Entry]) -> Option<PaymentRef> {
+        let journal = self.journal;
+        let mut row_counts: HashMap<Transfer, usize> = HashMap::new();
+        for entry in entries {
+            *row_counts.entry(entry.transfer).or_default() += 1;
+        }
+        let mut equal: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for payment in journal.all() {
+            let record = journal.record(payment);
+            if let (Some(origin), Some(transfer)) = (&record.origin, record.call.transfer())
+                && self.counts(record)
+                && row_counts.contains_key(&transfer)
+                && let Some(progress) = Progress::of(journal, payment)
+            {
+                equal.entry((&origin.run, transfer)).or_default().push((progress, payment));
+            }
+        }
+        equal.into_iter().find_map(|((_, transfer), payments)| {
+            let (least, payment) = *payments.iter().min()?;
+            let is_mixed = payments.iter().any(|(progress, _)| *progress != least);
+            (is_mixed && payments.len() > row_counts[&transfer]).then_some(payment)
+        })
     }
 
     /// Matches each row of the list with an earlier, identical payment within the scope. Returns the number of
     /// rows that were matched.
     pub(crate) fn assign_payments(&self, entries: &mut [Entry]) -> usize {
         let mut equal: HashMap<Transfer, (Vec<RunPayment<'_>>, Vec<usize>)> = HashMap::new();
-        for payment in RunPayment::bound(self.journal).rev().filter(|payment| self.counts(payment)) {
+        for payment in RunPayment::bound(self.journal).rev().filter(|payment| self.counts(payment.record)) {
             equal.entry(payment.transfer).or_default().0.push(payment);
         }
         for (index, entry) in entries.iter().enumerate() {

@@ -31,6 +31,8 @@ pub struct Entry {
     /// True if an earlier command has already processed this row of the payment list, so no new transaction
     /// is signed for it.
     pub is_skipped: bool,
+    /// True if the row counts as unpaid, because the command is about to retry its payment early.
+    pub is_retried: bool,
 }
 
 /// A payment list that was read from a file, and the account that pays it.
@@ -81,8 +83,11 @@ impl<'a> RunPayment<'a> {
 
     /// Returns the loaded transfers that were executed or still may be.
     fn bound(journal: &'a Journal) -> impl DoubleEndedIterator<Item = Self> {
-        Self::all(journal)
-            .filter(|payment| !payment.status.allows_retry() && payment.record.call.transfer().is_some())
+        Self::all(journal).filter(|payment| {
+            !payment.status.allows_retry()
+                && !payment.record.may_be_revived()
+                && payment.record.call.transfer().is_some()
+        })
     }
 }
 
@@ -90,6 +95,21 @@ impl<'a> List<'a> {
     /// Creates a payment list. Its rows have not yet been checked against the journal for earlier payments.
     pub fn new(entries: Vec<Entry>, payer: Payer<'a>, origin: Origin) -> Self {
         Self { entries, payer, origin, is_new_run: true, unused_name: String::new() }
+    }
+
+    /// Returns true if a row's payment waits for a block to be settled, and could be retried before that.
+    pub fn allows_early_retry(&self, entry: &Entry) -> bool {
+        entry.payment.is_some_and(|key| self.payer.allows_early_retry(key))
+    }
+
+    /// Counts the rows that can be retried early as unpaid, so that they are simulated and confirmed like new rows.
+    pub fn plan_early_retries(&mut self) {
+        for entry in &mut self.entries {
+            if entry.payment.is_some_and(|key| self.payer.allows_early_retry(key)) {
+                entry.is_retried = true;
+                entry.is_skipped = false;
+            }
+        }
     }
 
     /// Pays the list's rows. Returns once each payment has reached the stage in `settings.wait` (such as
@@ -111,6 +131,7 @@ impl<'a> List<'a> {
         for (index, entry) in self.entries.iter_mut().enumerate() {
             let payment = self.payer.engine().payment(index);
             entry.is_skipped &= payment == entry.payment;
+            entry.is_retried = false;
             entry.payment = payment;
         }
         result
@@ -118,7 +139,10 @@ impl<'a> List<'a> {
 
     /// Returns the payment status of a row in the list. A row for which nothing was signed is `Unpaid`.
     pub fn status(&self, entry: &Entry) -> Status {
-        entry.payment.map_or(Status::Unpaid, |key| self.payer.journal().status(key))
+        match entry.payment {
+            Some(key) if !entry.is_retried => self.payer.journal().status(key),
+            _ => Status::Unpaid,
+        }
     }
 
     /// Returns the recorded payment that was started or completed for a row of the list, if any.

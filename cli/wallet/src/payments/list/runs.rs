@@ -119,8 +119,30 @@ impl List<'_> {
             self.load_equal_payments(Some(run))?;
         }
         self.origin.run = known.unwrap_or(name);
+        self.demand_no_doubtful_row(scope)?;
         let earlier = if scope == Scope::Again { self.assign_payments(Scope::All) } else { 0 };
         Ok(earlier.saturating_sub(self.assign_payments(scope)))
+    }
+
+    /// Fails if the wallet cannot tell which of several equal rows was deleted from the file.
+    fn demand_no_doubtful_row(&mut self, scope: Scope<'_>) -> Result<(), PaymentError> {
+        let journal = self.payer.journal();
+        let matching = matcher(&self.payer.store, &self.origin.run, scope);
+        let listed = journal.listed().map(|payment| journal.record(payment));
+        let origins = listed
+            .filter(|record| record.is_wanted() && matching.counts(record))
+            .flat_map(|record| &record.origin);
+        let unfinished: HashSet<_> = origins.map(|origin| origin.run.clone()).collect();
+        if unfinished.is_empty() {
+            return Ok(());
+        }
+        for run in &unfinished {
+            self.load_equal_payments(Some(run))?;
+        }
+        match matcher(&self.payer.store, &self.origin.run, scope).find_doubtful_row(&self.entries) {
+            Some(payment) => Err(PaymentError::of_trimmed_list(self.payer.journal(), payment)),
+            None => Ok(()),
+        }
     }
 
     /// Loads from disk the earlier payments with the same token, recipient and amount as a row of the list.
@@ -211,7 +233,7 @@ impl List<'_> {
     }
 
     fn counts(&self, payment: &RunPayment<'_>, scope: Scope<'_>) -> bool {
-        matcher(&self.payer.store, &self.origin.run, scope).counts(payment)
+        matcher(&self.payer.store, &self.origin.run, scope).counts(payment.record)
     }
 
     fn assign_payments(&mut self, scope: Scope<'_>) -> usize {

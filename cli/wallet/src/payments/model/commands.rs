@@ -45,6 +45,8 @@ pub(super) struct CommandLine {
     pub(super) home: usize,
     pub(super) form: Form,
     pub(super) wait: Wait,
+    /// `--retry-now`.
+    pub(super) retries_now: bool,
 }
 
 /// The memory of a running command, which is lost in a crash.
@@ -72,6 +74,11 @@ impl Form {
         }
     }
 
+    pub(super) fn takes_retry_now(self) -> bool {
+        self.list().is_some()
+            || matches!(self, Self::Send(_) | Self::SendExpiring(_) | Self::Reference(..) | Self::Resume(_))
+    }
+
     pub(super) fn cancels(self) -> bool {
         matches!(self, Self::Cancel(_) | Self::CancelRuns(_))
     }
@@ -87,6 +94,7 @@ impl Command {
         let settings = Settings {
             has_committee: network.has_committee,
             fees: fees.salted(u64::from(number) + 1, true, 0),
+            retries_now: line.retries_now,
             confirms_rollback: line.form == Form::Reconcile,
             ..Settings::default()
         };
@@ -207,6 +215,7 @@ impl Command {
             gas: 0,
             payment: None,
             is_skipped: false,
+            is_retried: false,
         };
         let mut entries: Vec<_> = amounts.iter().map(entry).collect();
         let journal = &self.journal;

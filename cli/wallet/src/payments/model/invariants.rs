@@ -6,15 +6,21 @@ use synod_types::TransactionId;
 
 use super::RUNS;
 use super::commands::{Command, CommandLine, Form, listing};
-use super::network::{Delivery, Source};
+use super::network::{Delivery, Source, Transaction};
 use super::world::{Event, World};
-use crate::payments::engine::{Action, Notice, Wait};
+use crate::payments::engine::{Action, Notice, Stop, Wait};
 use crate::payments::record::{Obligation, PaymentKey, Status};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Violation {
-    /// An intention has executed twice on the current chain.
+    /// An intention has executed twice on the current chain. Only a transaction that was retried with `--retry-now`,
+    /// and that a reorganisation has then revived, does not count.
     DoublePayment,
+    /// The wallet has submitted a transaction that an early retry supersedes, or a retry although it knew of the
+    /// first transaction's success.
+    NeedlessRisk,
+    /// An advised command was refused, although nothing had changed.
+    RefusedAdvice,
     /// A success shows the transaction of another intention.
     ForeignReceipt,
     /// A success shows a transaction that is not on the chain.
@@ -40,11 +46,11 @@ impl World {
     pub(super) fn check(&self) -> Option<Violation> {
         let user = &self.user;
         for intention in 0..user.intentions.len() {
-            if self.network.successes().filter(|id| user.is_signed_for(intention, *id)).count() > 1 {
+            if self.unexcused_successes().filter(|id| user.is_signed_for(intention, *id)).count() > 1 {
                 return Some(Violation::DoublePayment);
             }
         }
-        if self.network.successes().any(|id| user.cancelled.contains(&id)) {
+        if self.unexcused_successes().any(|id| user.cancelled.contains(&id)) {
             return Some(Violation::CancelledButExecuted);
         }
         self.violation
@@ -95,6 +101,24 @@ impl World {
         None
     }
 
+    /// Checks the transactions that the running command submits.
+    pub(super) fn check_batch(&self) -> Option<Violation> {
+        let Some(Command { action: Action::Submit(batch), journal, .. }) = &self.command else { return None };
+        let is_known_success = |id: &&TransactionId| {
+            journal.find(**id).is_some_and(|key| journal.status(key).is_paid() && journal.id(key) == **id)
+        };
+        for id in batch.iter().map(|raw| Transaction::decode(raw).id()) {
+            let Some(owner) = self.user.owners.get(&id) else { continue };
+            let mut revived = self.user.risked.iter().filter(is_known_success);
+            if journal.find(id).is_some_and(|key| journal.payment(key).may_be_revived())
+                || revived.any(|first| self.user.owners[first] == *owner)
+            {
+                return Some(Violation::NeedlessRisk);
+            }
+        }
+        None
+    }
+
     /// Checks the results that a finished command has printed.
     pub(super) fn check_results(&self, command: &Command, successes: &[PaymentKey]) -> Option<Violation> {
         for key in successes {
@@ -106,12 +130,23 @@ impl World {
                 return Some(Violation::FalseReceipt);
             }
         }
+        let follows_current_advice =
+            self.advice.is_some_and(|advice| advice.is_current) && !self.is_disturbed;
+        if follows_current_advice && command.action == Action::Finish(Err(Stop::NotOwed)) {
+            return Some(Violation::RefusedAdvice);
+        }
         let is_as_usual = match command.line.form {
             Form::Send(_) | Form::SendAgain(_) => successes.len() == 1 && !command.engine.is_resumed(0),
             Form::Reference(..) | Form::List(..) => successes.len() == command.request_count,
             _ => true,
         };
         (!self.has_had_trouble && !is_as_usual).then_some(Violation::NeedlessStop)
+    }
+
+    fn unexcused_successes(&self) -> impl Iterator<Item = TransactionId> {
+        self.network
+            .successes()
+            .filter(|id| !(self.user.risked.contains(id) && self.network.has_freed_nonce_of(*id)))
     }
 
     fn lists_every_debt(&mut self) -> bool {
@@ -181,7 +216,7 @@ impl World {
 
     /// Runs a command against an honest node and a node that rejects everything. Returns true on success.
     fn run(&mut self, home: usize, form: Form) -> bool {
-        self.apply(Event::Begin(CommandLine { home, form, wait: Wait::Final }));
+        self.apply(Event::Begin(CommandLine { home, form, wait: Wait::Final, retries_now: false }));
         let mut retries = 0..4;
         loop {
             let command = self.command.as_ref().expect("the command is running");

@@ -2,11 +2,13 @@
 //!
 //! - [`network`]: any transaction that has left a wallet may execute whenever its nonce is next.
 //! - [`commands`] runs the engine as the CLI does, and [`user`] labels each command with an intention.
+//! - [`advice`]: the commands that the wallet's hints offer.
 //! - [`world`] defines the events and faults, and [`invariants`] what must hold.
 //! - [`search`] explores small scenarios exhaustively, and large ones with random walks.
 //!
 //! `docs/testing.md` states the bounds, and what the model leaves out.
 
+mod advice;
 mod commands;
 mod invariants;
 mod network;
@@ -41,12 +43,30 @@ fn everything(has_committee: bool) -> Scenario {
     ];
     forms.extend(RUNS.map(|run| Form::List(run, &[1, 2])));
     let waits = &[Wait::Submitted, Wait::Included, Wait::Final];
-    Scenario { has_committee, forms, uses_ids: true, waits, homes: 2, commands: 12, faults: 8, mutant: None }
+    Scenario {
+        has_committee,
+        forms,
+        uses_ids: true,
+        retries_unadvised: !has_committee,
+        waits,
+        homes: 2,
+        commands: 12,
+        faults: 8,
+        mutant: None,
+    }
 }
 
 fn small(has_committee: bool, forms: &[Form], commands: u8, faults: u8) -> Scenario {
     let forms = forms.to_vec();
-    Scenario { forms, waits: &[Wait::Included], homes: 1, commands, faults, ..everything(has_committee) }
+    Scenario {
+        forms,
+        retries_unadvised: false,
+        waits: &[Wait::Included],
+        homes: 1,
+        commands,
+        faults,
+        ..everything(has_committee)
+    }
 }
 
 fn describe((violation, events): &Counterexample) -> String {
@@ -89,6 +109,19 @@ fn the_invariants_hold_on_random_walks() {
 #[ignore = "long: .ci/long runs it"]
 fn the_invariants_hold_on_many_walks() {
     check_walks(30_000);
+}
+
+/// Few commands make it likely that a payment is retried early, and that a reorganisation follows.
+#[test]
+fn the_invariants_hold_for_early_retries() {
+    let count = std::env::var("SYNOD_PAYMENT_WALKS").map_or(500, |count| count.parse().expect("a number"));
+    for form in [Form::Send(1), Form::Reference("invoice-1", 1), Form::List("march", &[1, 2])] {
+        let scenario = Scenario { forms: vec![form], ..everything(false) };
+        let failures = (1..=count).filter_map(|seed| scenario.walk(seed));
+        if let Some(found) = failures.min_by_key(|(_, events)| events.len()) {
+            panic!("{}", describe(&found));
+        }
+    }
 }
 
 #[test]
@@ -135,6 +168,9 @@ fn forms_for(mutant: Mutant) -> Vec<Form> {
         Mutant::UnsettledFailureFreesNonce => vec![Form::Reference("invoice-1", 1)],
         Mutant::CancelLowestFirst => vec![Form::List("march", &[2, 3, 1]), Form::CancelRuns(&["march"])],
         Mutant::RetryEvicts => vec![Form::List("march", &[1, 2]), Form::List("april", &[2, 3, 1])],
+        Mutant::EarlyRetryIsSeparate | Mutant::PendingCancellationAllowsRetry | Mutant::RevivalIsIgnored => {
+            vec![Form::Send(1), Form::Reference("invoice-1", 1)]
+        }
         _ => everything(true).forms,
     }
 }

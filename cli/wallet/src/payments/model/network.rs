@@ -93,6 +93,8 @@ pub(super) struct Network {
     height: Height,
     settled_count: usize,
     rollbacks: u8,
+    /// The nonces that a reorganisation or a rollback has freed.
+    freed_nonces: BTreeSet<u8>,
     /// The transactions that have left a wallet, and that the chain may therefore still execute.
     released: BTreeSet<Transaction>,
     /// The honest node's mempool.
@@ -124,6 +126,10 @@ impl Sign for Key {
 /// Builds a plain transfer of `amount` wei to the zero address.
 pub(super) fn call(amount: u8) -> Call {
     Call { value: U256::from(amount), ..Call::empty(Address::ZERO) }
+}
+
+pub(super) fn nonce_of(id: TransactionId) -> u64 {
+    Transaction::decode(id.0.as_slice()).nonce.into()
 }
 
 impl Transaction {
@@ -164,6 +170,11 @@ impl Network {
     /// Returns the transactions that have succeeded on the current chain.
     pub(super) fn successes(&self) -> impl Iterator<Item = TransactionId> {
         self.chain.iter().filter(|block| block.succeeded).map(|block| block.transaction.id())
+    }
+
+    /// Returns true if a block that held the nonce of the transaction `id` has been dropped.
+    pub(super) fn has_freed_nonce_of(&self, id: TransactionId) -> bool {
+        self.freed_nonces.contains(&(nonce_of(id) as u8))
     }
 
     pub(super) fn pending_nonce(&self) -> u64 {
@@ -231,12 +242,15 @@ impl Network {
             }
             ChainEvent::Settle => self.settled_count += 1,
             ChainEvent::LoseMempool => self.mempool.clear(),
-            ChainEvent::Reorganise => self.chain.truncate(self.chain.len() - 1),
+            ChainEvent::Reorganise => {
+                self.freed_nonces.extend(self.chain.pop().map(|block| block.transaction.nonce))
+            }
             ChainEvent::Expire => self.height = EXPIRY,
             ChainEvent::RollBack { kept, regrows } => {
                 let lost = self.chain.split_off(kept);
                 self.released
                     .extend(lost.iter().filter(|block| block.succeeded).map(|block| block.transaction));
+                self.freed_nonces.extend(lost.iter().map(|block| block.transaction.nonce));
                 self.mempool.clear();
                 self.settled_count = kept;
                 self.rollbacks += 1;

@@ -17,6 +17,8 @@ pub(super) struct Scenario {
     pub(super) forms: Vec<Form>,
     /// True if the user may also issue the commands that take the id of a listed payment.
     pub(super) uses_ids: bool,
+    /// True if the user may pass `--retry-now` although no hint has offered it.
+    pub(super) retries_unadvised: bool,
     pub(super) waits: &'static [Wait],
     pub(super) homes: usize,
     pub(super) commands: u8,
@@ -69,6 +71,9 @@ impl Scenario {
         };
         let best = events.iter().map(score).max();
         events.retain(|event| Some(score(event)) == best);
+        if events.contains(&Event::Follow) && random.below(2) == 0 {
+            return Event::Follow;
+        }
         if events.contains(&Event::Retry) && random.below(3) > 0 {
             return Event::Retry;
         }
@@ -101,12 +106,19 @@ impl Model for Scenario {
         if world.command.is_some() || world.command_count == self.commands {
             return;
         }
+        if world.advice.is_some() {
+            events.push(Event::Follow);
+        }
         for home in 0..self.homes {
             let with_ids = if self.uses_ids { world.forms_with_ids(home) } else { Vec::new() };
             for form in self.forms.iter().copied().chain(with_ids) {
-                events.extend(
-                    self.waits.iter().map(|wait| Event::Begin(CommandLine { home, form, wait: *wait })),
-                );
+                for wait in self.waits.iter().copied() {
+                    let line = CommandLine { home, form, wait, retries_now: false };
+                    events.push(Event::Begin(line));
+                    if self.retries_unadvised && form.takes_retry_now() {
+                        events.push(Event::Begin(CommandLine { retries_now: true, ..line }));
+                    }
+                }
             }
         }
     }

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use synod_types::TransactionId;
 
 use super::commands::{Command, CommandLine, Form, UNNAMED, listing};
+use super::network::nonce_of;
 use crate::payments::engine::Notice;
 use crate::payments::journal::{Decision, Journal};
 use crate::payments::record::{Payment, PaymentKey, Slot, Status};
@@ -36,6 +37,8 @@ pub(super) struct User {
     pub(super) owners: BTreeMap<TransactionId, usize>,
     /// The transactions that the wallet has reported as finally cancelled.
     pub(super) cancelled: BTreeSet<TransactionId>,
+    /// The transactions whose revival the user has risked with `--retry-now`.
+    pub(super) risked: BTreeSet<TransactionId>,
     /// The intention of each payment without a name, by home.
     plain: BTreeMap<(usize, PaymentKey), usize>,
     /// The intentions that the running command is meant to retry. If there is none, its intention is new.
@@ -67,6 +70,7 @@ impl User {
     pub(super) fn follow(&mut self, command: &Command, first_notice: usize) {
         let Command { journal, line, .. } = command;
         let known_count = self.intentions.len();
+        self.note_early_retries(command, first_notice);
         self.label_payments(command);
         if line.form.cancels() {
             for cancelled in self.cancelled_by(command) {
@@ -111,7 +115,9 @@ impl User {
     pub(super) fn believe_cancellations(&mut self, command: &Command) {
         let Command { journal, line, .. } = command;
         let cancelled = self.cancelled_by(command);
-        for key in journal.slots().flat_map(Slot::keys).filter(|key| journal.status(*key).allows_retry()) {
+        let is_closed =
+            |key: &PaymentKey| journal.status(*key).allows_retry() && !journal.payment(*key).may_be_revived();
+        for key in journal.slots().flat_map(Slot::keys).filter(is_closed) {
             if self.of_key(line.home, journal, key).is_some_and(|intention| cancelled.contains(&intention)) {
                 self.cancelled.extend(journal.slot_of(key).attempts_of(key.index).map(|attempt| attempt.id));
             }
@@ -169,6 +175,23 @@ impl User {
         let fits =
             |one: &Intention| one.home == home && one.amount == amount && one.name.as_deref() == Some(name);
         self.intentions.iter().position(fits)
+    }
+
+    fn note_early_retries(&mut self, command: &Command, first_notice: usize) {
+        let Command { journal, line, .. } = command;
+        for notice in &command.notices[first_notice..] {
+            let Notice::RetriedEarly(key) = notice else { continue };
+            let Some(retried) = self.of_key(line.home, journal, *key) else { continue };
+            self.intentions[retried].has_succeeded = false;
+            if line.form.list().is_none() {
+                self.retried = vec![retried];
+            }
+            if line.retries_now {
+                let signed = self.owners.keys().filter(|id| self.is_signed_for(retried, **id));
+                let first: Vec<_> = signed.filter(|id| nonce_of(**id) == key.nonce).copied().collect();
+                self.risked.extend(first);
+            }
+        }
     }
 
     fn label_payments(&mut self, command: &Command) {

@@ -1,5 +1,6 @@
 //! The state of the model, and the events that change it.
 
+use super::advice::{Advice, advised_line};
 use super::commands::{Command, CommandLine, Form, listing, persist};
 use super::invariants::Violation;
 use super::network::{ChainEvent, Delivery, Network, Source, Transaction};
@@ -15,6 +16,10 @@ pub(super) struct World {
     pub(super) homes: [Journal; 2],
     pub(super) user: User,
     pub(super) command: Option<Command>,
+    /// The advice of the last command, or the advice that the running command follows.
+    pub(super) advice: Option<Advice>,
+    /// True if the chain has changed since a command last queried the nodes.
+    has_unseen_change: bool,
     pub(super) command_count: u8,
     pub(super) fault_count: u8,
     /// True after any fault, timeout or cancellation.
@@ -32,6 +37,8 @@ pub(super) struct World {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Event {
     Begin(CommandLine),
+    /// The user runs the command that the last hint offers.
+    Follow,
     Observe(Source),
     Deliver(Delivery),
     Retry,
@@ -44,7 +51,7 @@ pub(super) enum Event {
 impl Event {
     pub(super) fn is_fault(self) -> bool {
         match self {
-            Self::Begin(_) | Self::Retry | Self::Timeout | Self::Report => false,
+            Self::Begin(_) | Self::Follow | Self::Retry | Self::Timeout | Self::Report => false,
             Self::Observe(source) => source != Source::Honest,
             Self::Deliver(delivery) => delivery != Delivery::Honest,
             Self::Chain(event) => !matches!(event, ChainEvent::Execute(_) | ChainEvent::Settle),
@@ -96,18 +103,26 @@ impl World {
         self.is_disturbed |= event.is_fault() && self.command.is_some();
         self.has_had_trouble |= event.is_fault() || event == Event::Timeout;
         match event {
-            Event::Begin(line) => self.begin(line),
+            Event::Begin(line) => {
+                self.advice = None;
+                self.begin(line);
+            }
+            Event::Follow => self.begin(self.advice.expect("the wallet has given advice").line),
             Event::Observe(source) => self.observe(source),
             Event::Deliver(delivery) => self.deliver(delivery),
             Event::Retry => self.step(Input::Retry),
             Event::Timeout => self.step(Input::Timeout),
             Event::Report => self.report(),
-            Event::Crash => self.command = None,
+            Event::Crash => {
+                self.command = None;
+                self.advice = None;
+            }
             Event::Chain(event) => self.change_chain(event),
         }
         if self.command.is_none() {
             self.is_disturbed = false;
             self.is_sheltered = false;
+            self.has_unseen_change = false;
         }
     }
 
@@ -123,6 +138,7 @@ impl World {
         let Some(Command { action: Action::Observe(query), .. }) = &self.command else {
             unreachable!("no command has a query")
         };
+        self.has_unseen_change = false;
         self.has_lacked_blocks |= source == Source::Pruned;
         let observations = self.network.observe(query, source);
         self.step(Input::Observed { observations, is_complete: source != Source::PrunedAndSlow });
@@ -137,7 +153,7 @@ impl World {
         let before = self.network.mempool();
         let responses =
             batch.iter().map(|raw| self.network.deliver(Transaction::decode(raw), delivery)).collect();
-        self.violation = self.violation.or(self.check_submission(&before));
+        self.violation = self.violation.or(self.check_submission(&before)).or(self.check_batch());
         self.step(Input::Submitted(responses));
     }
 
@@ -161,6 +177,9 @@ impl World {
         let CommandLine { home, form, .. } = command.line;
         let successes = command.print_results();
         self.violation = self.violation.or(self.check_results(&command, &successes));
+        let is_current = !self.is_disturbed && !self.has_unseen_change;
+        self.advice =
+            advised_line(&command, self.network.has_committee).map(|line| Advice { line, is_current });
         for key in successes {
             if !self.user.believe(&command, key) {
                 self.violation.get_or_insert(Violation::ForeignReceipt);
@@ -176,9 +195,16 @@ impl World {
     }
 
     fn change_chain(&mut self, event: ChainEvent) {
+        self.has_unseen_change = true;
+        if let Some(advice) = &mut self.advice {
+            advice.is_current = false;
+        }
         match event {
             ChainEvent::BumpOutside(original) => {
                 self.user.owners.insert(original.bumped().id(), self.user.owners[&original.id()]);
+                if self.user.risked.contains(&original.id()) {
+                    self.user.risked.insert(original.bumped().id());
+                }
             }
             ChainEvent::RollBack { .. } => self.user.cancelled.clear(),
             _ => {}

@@ -54,7 +54,10 @@ impl Payer<'_> {
         key: Option<&AccountKey>,
     ) -> Result<Cancellation, PaymentError> {
         // Closing an outdated record would call a payment cancelled that goes on with another nonce.
-        if payments.iter().any(|payment| self.journal().record(*payment).is_superseded) {
+        let is_outdated = |payment: &PaymentRef| {
+            self.journal().record(*payment).is_superseded && self.journal().status_of(*payment).allows_retry()
+        };
+        if payments.iter().any(is_outdated) {
             return Err(PaymentError::not_owed());
         }
         let may_be_paid = self.equal_to_salvaged(payments)?;

@@ -7,7 +7,6 @@ use serde_json::json;
 use synod_api::codes;
 use synod_api::types::{ErrorCode, Refusal};
 use synod_client::failure::{Exit, Failure};
-use synod_client::node::refused;
 use synod_types::{Address, Height, TransactionId};
 
 use super::Payer;
@@ -16,8 +15,8 @@ use crate::payments::alerts::dropped_message;
 use crate::payments::diagnosis::Diagnosis;
 use crate::payments::draft::Unsigned;
 use crate::payments::engine::{Notice, Stop};
-use crate::payments::error::{PaymentError, Remedy, equal_payment, name_of};
-use crate::payments::record::{Origin, PaymentKey, PaymentRef, Status};
+use crate::payments::error::{PaymentError, Remedy, equal_payment, name_of, rejected};
+use crate::payments::record::{Inclusion, Origin, PaymentKey, Status};
 use crate::tables::ranges;
 use crate::text::{bar, date, in_quotes, shown};
 
@@ -28,6 +27,7 @@ impl Payer<'_> {
         let journal = self.journal();
         let warn = |warning: String| self.session.node.warn(warning);
         let mut replaced = Vec::new();
+        let mut retried = Vec::new();
         for notice in notices {
             match notice {
                 Notice::Resumed(_) if will_restart || !self.engine.is_resumed(0) => {}
@@ -44,6 +44,7 @@ impl Payer<'_> {
                     equal_payment(journal.payment(key)),
                     journal.id(key)
                 )),
+                Notice::RetriedEarly(key) => retried.push(key),
                 Notice::Replaced(origin) => replaced.push(origin),
                 Notice::PaysRow(origin) => warn(format!(
                     "this payment counts as {}, so the run will not pay that row again",
@@ -81,6 +82,12 @@ impl Payer<'_> {
                 Notice::Dropped(_) if self.engine.settings.confirms_rollback => {}
                 Notice::Dropped(key) => warn(dropped_message(journal, key)),
             }
+        }
+        if !retried.is_empty() {
+            self.output.note(&format_args!(
+                "retrying early, so a reorganisation that revives the first transaction would pay twice: {}",
+                self.names(&retried)
+            ));
         }
         if !replaced.is_empty() {
             warn(format!("this run replaces, and gives up, {}", rows_by_run(replaced.iter()).join("; ")));
@@ -142,7 +149,7 @@ impl Payer<'_> {
                 codes::REFERENCE_TAKEN,
                 "nothing was sent, because this reference belongs to a different payment",
             )
-            .hint("use a new reference for a new payment")
+            .hint("for a separate payment, use a new reference")
             .into(),
             Stop::Rejected { payment, id, position } => self.rejection(payment, id, refusal(position)),
             Stop::Blocked { id, position } => PaymentError::blocked(id, refusal(position)),
@@ -153,7 +160,7 @@ impl Payer<'_> {
             )
             .into(),
             Stop::TimedOut { request } => self.timeout_error(request),
-            Stop::EqualsUnfinished(payment) => self.equals_unfinished(payment),
+            Stop::EqualsUnfinished(payment) => PaymentError::equals_unfinished(self.journal(), payment),
             Stop::EqualsUnknown(key) => {
                 let mut error =
                     PaymentError::of_status(self.journal(), key).expect("the outcome is undetermined");
@@ -202,27 +209,10 @@ impl Payer<'_> {
         })
     }
 
-    fn equals_unfinished(&self, payment: PaymentRef) -> PaymentError {
-        let journal = self.journal();
-        let id = journal.id_of(payment);
-        let status = match journal.status_of(payment) {
-            Status::Paid(receipt) => format!("has meanwhile been paid, in block {}", receipt.height),
-            Status::Pending => "is in no block, but can still be executed".to_owned(),
-            Status::Unpaid | Status::Failed(_) => "is still owed".to_owned(),
-            _ => "may have been paid".to_owned(),
-        };
-        let earlier = equal_payment(journal.record(payment));
-        let message =
-            format!("nothing was sent, because this may be a repeat of {earlier}, which {status}: {id}");
-        let failure = Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
-            .details(json!({"id": id.to_string()}));
-        PaymentError::new(failure, Remedy::ResumeOrRepeat(id))
-    }
-
     fn rejection(&self, key: PaymentKey, id: TransactionId, refusal: &Refusal) -> PaymentError {
         let journal = self.journal();
         let payment = journal.payment(key);
-        let mut failure = refused(&Refusal { hint: None, ..refusal.clone() });
+        let mut failure = rejected(&Refusal { hint: None, ..refusal.clone() });
         if journal.status(key) == Status::Pending {
             self.output.note(&format_args!(
                 "a node can keep a rejected transaction and execute it later, so a retry will use the same \
@@ -258,7 +248,7 @@ impl Payer<'_> {
             }
             _ => Remedy::AsHinted,
         };
-        PaymentError::new(failure, remedy)
+        PaymentError { owed: payment.is_wanted().then_some(id), ..PaymentError::new(failure, remedy) }
     }
 
     fn timeout_error(&self, request: usize) -> PaymentError {
@@ -308,29 +298,7 @@ impl Payer<'_> {
         let journal = self.journal();
         let slot = journal.slot_of(key);
         if let Some(other) = slot.inclusion.filter(|_| !is_included) {
-            let reason = format!(
-                "the transaction {} has used its nonce in block {}, which is not settled yet",
-                other.id, other.height
-            );
-            let genesis = self.session.genesis().ok().filter(|_| !self.session.network_has_committee());
-            if genesis.as_ref().is_some_and(|genesis| self.depth(other) >= genesis.pow.settled_depth) {
-                let reason = format!(
-                    "the transaction {} has used its nonce in block {}, which is deep enough, but lacks the work on top \
-                     or a peer's confirmation",
-                    other.id, other.height
-                );
-                return Diagnosis::new(codes::DISPLACED, reason, Remedy::CheckNetwork);
-            }
-            let remedy = genesis.map_or(Remedy::Wait, |genesis| {
-                let blocks = genesis.pow.settled_depth.saturating_sub(self.depth(other)).max(1);
-                let seconds = blocks.saturating_mul(genesis.pow.spacing_seconds.into());
-                Remedy::AwaitSettlement {
-                    blocks,
-                    seconds,
-                    is_named: self.engine.request(0).is_some_and(|request| request.payment.origin.is_some()),
-                }
-            });
-            return Diagnosis::new(codes::DISPLACED, reason, remedy);
+            return self.diagnose_displacement(key, other);
         }
         if let Some(rival) = self.engine.foreign_transaction(journal, key.nonce).filter(|_| !is_included) {
             let reason = format!(
@@ -351,7 +319,7 @@ impl Payer<'_> {
             is_included,
             has_grown,
         );
-        let refusal = self.latest.refusals.iter().flatten().next().map(refused);
+        let refusal = self.latest.refusals.iter().flatten().next().map(rejected);
         // A network that has stopped, or a fee that is too low, is the better explanation.
         if matches!(found.code.as_str(), codes::UNDECIDED | codes::NO_BLOCK | codes::PASSED_OVER)
             && !is_included
@@ -370,6 +338,23 @@ impl Payer<'_> {
             }
         }
         found
+    }
+
+    /// Explains that the transaction `other` has used a payment's nonce in a block that is not settled.
+    fn diagnose_displacement(&self, key: PaymentKey, other: Inclusion) -> Diagnosis {
+        let used = format!("the transaction {} has used its nonce in block {}", other.id, other.height);
+        let unsettled = format!("{used}, which is not settled yet");
+        let (false, Ok(genesis)) = (self.session.network_has_committee(), self.session.genesis()) else {
+            return Diagnosis::new(codes::DISPLACED, unsettled, Remedy::Wait);
+        };
+        let blocks = genesis.pow.settled_depth.saturating_sub(self.depth(other));
+        let reason = match blocks {
+            0 => format!("{used}, which is deep enough, but lacks the work on top or a peer's confirmation"),
+            _ => unsettled,
+        };
+        let seconds = blocks.saturating_mul(genesis.pow.spacing_seconds.into());
+        let may_retry_now = self.journal().allows_early_retry(key);
+        Diagnosis::new(codes::DISPLACED, reason, Remedy::AwaitSettlement { blocks, seconds, may_retry_now })
     }
 }
 

@@ -3,6 +3,7 @@
 //! A [`Payer`] decides nothing about a payment. It keeps one rule: the journal is durable before an action is performed.
 
 mod cancel;
+mod cautions;
 mod earlier_networks;
 mod messages;
 mod receipt;
@@ -33,7 +34,7 @@ use super::error::{PaymentError, Remedy};
 use super::journal::Journal;
 use super::nodes::{self, Broadcast, Peer};
 use super::observe::{Report, observe};
-use super::record::{PaymentKey, Reporting, Slot};
+use super::record::{PaymentKey, Reporting, Slot, Status};
 use super::signing::KeySigner;
 use super::store::{Key, Store};
 use crate::home::locks::{self, Claim, NonceLock};
@@ -160,10 +161,16 @@ impl<'a> Payer<'a> {
         &self.engine
     }
 
+    /// Returns true if the user may have the payment `key` retried before its block is settled.
+    pub fn allows_early_retry(&self, key: PaymentKey) -> bool {
+        !self.session.network_has_committee() && self.journal().allows_early_retry(key)
+    }
+
     /// Brings the journal up to date with the chain. Nothing is submitted.
     pub fn synchronise(&mut self) -> Result<(), PaymentError> {
         self.begin(Settings::default(), Vec::new());
-        self.run(None).map(drop)
+        self.run(None)?;
+        Ok(self.store.load_equal_to_ambiguous()?)
     }
 
     /// Synchronises the journal for a listing. If the chain lacks a stored receipt, the journal stays as it is,
@@ -194,6 +201,7 @@ impl<'a> Payer<'a> {
         let finished = if has_candidates || key.is_some() { self.run(key) } else { Ok(false) };
         self.lock = None;
         if !finished? {
+            self.warn_of_equal_success()?;
             return Ok(None);
         }
         self.outcome().map(Some)
@@ -262,6 +270,11 @@ impl<'a> Payer<'a> {
             self.store.load_nonce(transaction.nonce)?;
             return Ok(true);
         }
+        if let RequestKind::Resume(id) = request.kind
+            && self.journal().locate(id).is_none()
+        {
+            self.store.load_recent()?;
+        }
         let mut is_known_reference = false;
         if let Some(origin) = &mut request.payment.origin
             && let Some(name) = self.store.run_named(&origin.run)?
@@ -301,9 +314,20 @@ impl<'a> Payer<'a> {
             let payment = journal.payment(key);
             payment.is_equal_to(&request.payment) && (payment.is_salvaged || journal.is_in_stopped_run(key))
         });
+        // The user must learn before the confirmation which rows the request pays or releases.
+        let may_release = journal.unresolved().any(|key| {
+            journal.status(key) == Status::Pending
+                && (journal.payment(key).is_row() || journal.is_rejected(key))
+        });
+        let may_pay_debt = journal
+            .listed()
+            .any(|payment| journal.is_debt(payment) && journal.record(payment).is_equal_to(&request.payment));
         Ok(is_known_reference
             || !equal.is_empty()
             || may_stop
+            || may_release
+            || may_pay_debt
+            || settings.retries_now
             || matches!(request.kind, RequestKind::Resume(_)))
     }
 
@@ -335,6 +359,7 @@ impl<'a> Payer<'a> {
     /// transaction and `key` is `None`.
     fn run(&mut self, key: Option<&AccountKey>) -> Result<bool, PaymentError> {
         self.store.load_last_receipt(u64::MAX)?;
+        self.store.load_families()?;
         let network = &self.session.network;
         let signer = key.map(|key| KeySigner::new(key, network, &self.engine.settings.fees)).transpose()?;
         match self.drive(signer.as_ref().map(|signer| signer as &dyn Sign)) {

@@ -2,9 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use synod_api::codes;
 use synod_api::types::TransactionView;
-use synod_client::failure::{Exit, Failure, Outcome};
+use synod_client::failure::{Failure, Outcome};
 use synod_client::node::Node;
 use synod_client::observer::Observer;
 use synod_types::{Address, Gas, Height, UnixMillis};
@@ -20,7 +19,7 @@ use crate::payments::record::{
 };
 use crate::payments::store::Store;
 use crate::payments::unresolved::{UnresolvedPayment, describe};
-use crate::session::Session;
+use crate::session::{Session, demand_no_lag};
 use crate::text::date;
 
 /// The maximum number of nonces that a salvage looks up. A search of an account's history covers no more.
@@ -44,6 +43,8 @@ pub struct Salvaged {
 impl<'a> Payer<'a> {
     /// Discards the receipts that the chain lacks after a rollback, and returns the lost payments.
     pub fn reconcile(&mut self) -> Result<Vec<UnresolvedPayment>, PaymentError> {
+        // A lagging node would make final payments look lost.
+        demand_no_lag(&self.session.node, &self.session.status)?;
         self.store.load_from(0)?;
         self.begin(Settings { confirms_rollback: true, ..Settings::default() }, Vec::new());
         self.run(None)?;
@@ -78,18 +79,19 @@ impl<'a> Payer<'a> {
         })
     }
 
-    /// Stops comparing new requests with the salvaged payments.
+    /// Stops comparing new requests with the salvaged payments, and stops warning of the nonces that are used so far.
     pub fn ignore_salvaged_payments(&mut self) -> Outcome<()> {
-        self.store.update(|journal| journal.account.compares_salvaged = false)
+        let used_below = self.session.node.checked_account(self.sender, false)?.value.nonce;
+        self.store.update(|journal| {
+            journal.account.compares_salvaged = false;
+            journal.account.explained_below = used_below;
+        })
     }
 
     fn fetch_unaccounted(&mut self) -> Outcome<Salvaged> {
         let node = &self.session.node;
         // A lagging node would hide the newest payments, which are the most likely to be repeated.
-        if let Some(lag) = self.session.lag() {
-            let failure = Failure::new(Exit::Indeterminate, codes::CHAIN_BEHIND, lag);
-            return Err(failure.hint("repeat the command with a node that is up to date"));
-        }
+        demand_no_lag(node, &self.session.status)?;
         let next_nonce =
             node.checked_account(self.sender, false)?.value.nonce.max(node.proven_nonce(self.sender));
         let used = self.genesis_nonce().unwrap_or_default()..next_nonce;
@@ -152,7 +154,8 @@ impl<'a> Payer<'a> {
 
 /// Returns true if a payment in the slot stands, or may stand, for the transaction that has used its nonce.
 fn is_accounted_for(slot: &Slot) -> bool {
-    slot.keys().any(|key| !matches!(slot.status(key.index), Status::Unpaid | Status::Pending))
+    slot.inclusion.is_some_and(|inclusion| slot.attempt_with_id(inclusion.id).is_some())
+        || slot.keys().any(|key| !matches!(slot.status(key.index), Status::Unpaid | Status::Pending))
 }
 
 fn add_salvaged(

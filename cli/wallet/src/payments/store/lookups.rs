@@ -1,9 +1,15 @@
 //! Loads finished payments through the journal's index, when a command needs them.
 
+use std::collections::BTreeSet;
+
 use synod_client::failure::Outcome;
+use synod_types::UnixMillis;
 
 use super::{Key, Store};
 use crate::payments::record::{Call, Slot};
+
+/// The number of nonces, beyond the open ones, among which a payment is searched by its id.
+const RECENT_SLOTS: usize = 2_000;
 
 impl Store {
     /// Loads the journal records that match the index key `key`, highest nonce first. Stops as soon as
@@ -63,16 +69,67 @@ impl Store {
         Ok(origin.map(|origin| origin.run.clone()))
     }
 
+    /// Returns true if the journal has a record for `nonce`, without loading that record.
+    pub(crate) fn has_nonce(&mut self, nonce: u64) -> Outcome<bool> {
+        // The index is read first, because a damaged index loads all records.
+        Ok(self.value_before(Key::nonce(nonce), u64::MAX)?.is_some() || self.journal.slot(nonce).is_some())
+    }
+
     /// Loads the newest settled receipt below `nonce`.
     pub(crate) fn load_last_receipt(&mut self, nonce: u64) -> Outcome<()> {
+        self.load_below(nonce, |slot| slot.has_settled_receipt() || slot.is_carried_over)
+    }
+
+    /// Loads the newest finished payments, whose ids a hint may have named.
+    pub fn load_recent(&mut self) -> Outcome<()> {
+        let mut count = 0;
+        self.load_below(u64::MAX, |_| {
+            count += 1;
+            count == RECENT_SLOTS
+        })
+    }
+
+    /// Loads the payments that were recorded at or after `time`.
+    pub(crate) fn load_since(&mut self, time: UnixMillis) -> Outcome<()> {
+        self.load_below(u64::MAX, |slot| {
+            // An empty transaction may have no time.
+            let newest = slot.payments.iter().map(|payment| payment.created_at).max().unwrap_or_default();
+            newest.0 > 0 && newest < time
+        })
+    }
+
+    /// Loads all records of the payments that were retried early, and are not settled yet.
+    pub(crate) fn load_families(&mut self) -> Outcome<()> {
+        let retries = self
+            .journal
+            .open_slots()
+            .flat_map(|slot| &slot.payments)
+            .filter_map(|payment| payment.early_retry);
+        match retries.map(|retry| retry.first_nonce).min() {
+            Some(nonce) => self.load_from(nonce),
+            None => Ok(()),
+        }
+    }
+
+    /// Loads the salvaged payments that the user must compare with the ambiguous ones.
+    pub fn load_equal_to_ambiguous(&mut self) -> Outcome<()> {
+        let journal = &self.journal;
+        let ambiguous = journal.unresolved().filter(|key| journal.twin_that_executed(*key).is_some());
+        let payments: Vec<_> = ambiguous.map(|key| journal.payment(key)).collect();
+        // The index finds salvaged payments only by their calls.
+        if journal.account.compares_salvaged && payments.iter().any(|payment| payment.purpose.is_some()) {
+            return self.load_from(0);
+        }
+        let calls: BTreeSet<_> = payments.into_iter().map(|payment| payment.call.clone()).collect();
+        calls.iter().try_for_each(|call| self.load_matching(Key::salvaged(call), |_| false))
+    }
+
+    /// Loads the records below `nonce`, highest nonce first, until `is_enough` returns true for one of them.
+    fn load_below(&mut self, nonce: u64, mut is_enough: impl FnMut(&Slot) -> bool) -> Outcome<()> {
         let mut bound = Key::nonce(nonce);
         while let Some((key, _)) = self.entry_before((bound, 0))? {
             self.load_nonce(key.to_nonce())?;
-            if self
-                .journal
-                .slot(key.to_nonce())
-                .is_some_and(|slot| slot.has_settled_receipt() || slot.is_carried_over)
-            {
+            if self.journal.slot(key.to_nonce()).is_some_and(&mut is_enough) {
                 break;
             }
             bound = key;

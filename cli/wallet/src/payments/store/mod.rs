@@ -120,6 +120,26 @@ impl Store {
         result
     }
 
+    /// Returns the account that has the payment `id`, which is open or has finished recently.
+    pub fn find_payment(
+        wallet: &Path,
+        network: &Network,
+        id: TransactionId,
+    ) -> Outcome<Option<(Address, Self)>> {
+        let open = Self::find(wallet, network, |journal| journal.locate(id).is_some());
+        if matches!(open, Ok(Some(_))) {
+            return open;
+        }
+        for sender in Self::accounts(wallet, network)? {
+            let Ok(mut store) = Self::read(wallet, network, sender) else { continue };
+            store.load_recent()?;
+            if store.journal.locate(id).is_some() {
+                return Ok(Some((sender, store)));
+            }
+        }
+        open
+    }
+
     /// Opens an account's payment journal read-only, like [`Self::read`]. If the account still uses the
     /// legacy format, its list payments are skipped, because reading them can take seconds.
     pub fn read_quickly(wallet: &Path, network: &Network, sender: Address) -> Outcome<Self> {

@@ -1,0 +1,126 @@
+//! Provides the journals and names for a listing: checked against a node if one responds, or else as they are stored.
+
+use std::collections::BTreeSet;
+
+use synod_types::Address;
+
+use super::hints::first_step;
+use crate::context::{Context, Session};
+use crate::failure::{Exit, Outcome};
+use crate::home::Home;
+use crate::wallet::asset::{Assets, Transfer};
+use crate::wallet::names::{Account, Names};
+use crate::wallet::network::{Network, Pin};
+use crate::wallet::payments::payer::Payer;
+use crate::wallet::payments::store::Store;
+use crate::wallet::tokens::Token;
+
+#[derive(Clone, Copy)]
+pub(super) enum Source<'a> {
+    Node(&'a Session),
+    Journal(&'a Offline),
+}
+
+/// What the wallet knows without a node.
+pub(super) struct Offline {
+    home: Home,
+    network: Network,
+    names: Names,
+    warning: String,
+}
+
+/// Runs `list` with a node, or with the journals alone if no node responds.
+pub(super) fn with_source(context: &Context, list: impl FnOnce(Source<'_>) -> Outcome<()>) -> Outcome<()> {
+    let failure = match context.session() {
+        Ok(session) => return list(Source::Node(&session)),
+        Err(failure) => failure,
+    };
+    if failure.exit() != Exit::Unreachable {
+        return Err(failure);
+    }
+    let Some(network) = Pin::new(&context.wallet()?).read()? else { return Err(failure) };
+    let warning =
+        format!("unchecked: this is only the wallet's journal, and may be out of date, because {failure}");
+    context.output.warning(&warning);
+    let home = context.home()?;
+    let names = Names::on(home.clone(), &network);
+    list(Source::Journal(&Offline { home, network, names, warning }))
+}
+
+impl<'a> Source<'a> {
+    pub(super) fn is_unchecked(self) -> bool {
+        matches!(self, Self::Journal(_))
+    }
+
+    /// Returns the account given with `--from`, or by default every account that has a payment journal.
+    pub(super) fn senders(self, context: &Context, from: Option<&str>) -> Outcome<BTreeSet<Address>> {
+        let network = match self {
+            Self::Node(session) => &session.network,
+            Self::Journal(offline) => &offline.network,
+        };
+        match from {
+            Some(from) => Ok([self.names().account(from)?.address].into()),
+            None => Store::accounts(&context.wallet()?, network),
+        }
+    }
+
+    /// Reads an account's journal, and warns if the chain lacks its receipts.
+    pub(super) fn read_journal(self, context: &Context, sender: Address) -> Outcome<Store> {
+        let session = match self {
+            Self::Node(session) => session,
+            Self::Journal(offline) => {
+                let mut store = Store::read(&offline.home.wallet(), &offline.network, sender)?;
+                store.load_equal_to_ambiguous()?;
+                return Ok(store);
+            }
+        };
+        let mut payer = Payer::reader(session, &context.wallet()?, sender, &context.output)?;
+        if let Some(problem) = payer.synchronise_for_listing()? {
+            session.node.warn(format!("{}; {}", problem.failure, first_step(&problem).unwrap_or_default()));
+        }
+        Ok(payer.store)
+    }
+
+    pub(super) fn assets(self, tokens: BTreeSet<Address>) -> Outcome<Assets> {
+        Ok(Assets::new(match self {
+            Self::Node(session) => Token::at(session, &Vec::from_iter(tokens))?,
+            Self::Journal(Offline { home, names, .. }) => {
+                tokens.into_iter().map(|token| Token::offline(home, names, token)).collect::<Outcome<_>>()?
+            }
+        }))
+    }
+
+    /// Returns the wallet's name for an account, or its address if it has no name.
+    pub(super) fn title(self, address: Address) -> Outcome<String> {
+        Ok(Account { name: self.names().title(address)?, address }.short())
+    }
+
+    /// Describes a transfer, such as `12.5 SYN to alice`.
+    pub(super) fn describe(self, transfer: Transfer) -> Outcome<String> {
+        let assets = self.assets(BTreeSet::from_iter(transfer.token))?;
+        Ok(format!("{} to {}", assets.of(transfer.token).told(transfer.amount), self.title(transfer.to)?))
+    }
+
+    /// Returns the warnings for the JSON result. They have been printed already.
+    pub(super) fn take_warnings(self) -> Vec<String> {
+        match self {
+            Self::Node(session) => session.node.take_warnings(),
+            Self::Journal(offline) => vec![offline.warning.clone()],
+        }
+    }
+
+    pub(super) fn warn_of_lag(self, context: &Context) {
+        if let Self::Node(session) = self
+            && let Some(lag) = session.lag()
+        {
+            context.output.warning(lag);
+        }
+    }
+
+    fn names(self) -> &'a Names {
+        match self {
+            Self::Node(session) => &session.names,
+            Self::Journal(offline) => &offline.names,
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! Tests what the wallet tells the user before a payment that may be unwanted, and how it presents its records.
+
+use serde_json::Value;
+
+use crate::support::Home;
+use crate::support::node::FakeNode;
+use crate::support::office::{Handling, Office, advice, person};
+
+fn id(payment: &Value) -> &str {
+    payment["id"].as_str().unwrap()
+}
+
+fn warns(result: &Value, words: &str) -> bool {
+    result["warnings"].to_string().contains(words)
+}
+
+#[test]
+fn an_unknown_name_warns_of_unexplained_nonces_until_the_salvage_is_finished() {
+    let office = Office::open(false);
+    let known = office.send(0) + " --reference known";
+    assert!(!warns(&office.json(&known), "salvage"));
+    office.run_in(&Home::new(), &office.send(1));
+
+    assert!(!warns(&office.json(&known), "salvage"));
+    assert!(!warns(&office.json(&office.send(2)), "salvage"));
+    assert!(warns(&office.json(&(office.send(0) + " --reference unknown")), "wallet salvage --from"));
+    assert!(warns(&office.json(&(office.pay("march", &[1]) + " --dry-run")), "wallet salvage --from"));
+    office.handle(Handling::HidesHistory);
+    office.json("wallet salvage --from dev1 --accept-risk --finish");
+    assert!(!warns(&office.json(&office.pay("march", &[1])), "salvage"));
+}
+
+#[test]
+fn owed_and_cancelled_payments_warn_if_an_equal_one_has_succeeded_since() {
+    let office = Office::open(false);
+    let rent = office.send(0) + " --reference rent";
+    let march = office.pay("march", &[1, 2]);
+    office.json(&office.send(2));
+    office.handle(Handling::Loses);
+    office.json(&format!("{rent} --wait submitted"));
+    office.json(&format!("{march} --wait submitted"));
+    office.handle(Handling::Forwards);
+    office.json("wallet cancel --run rent --run march");
+    office.json(&office.send(0));
+    office.json(&(office.send(1) + " --reference by-hand"));
+
+    assert!(warns(&office.json(&rent), "this payment may be paid twice"));
+    let preview = office.json(&format!("{march} --dry-run"));
+    assert!(warns(&preview, "row 2 may be paid twice") && warns(&preview, "by-hand"), "{preview}");
+}
+
+#[test]
+fn released_rows_are_named_before_anything_is_signed() {
+    let office = Office::open(false);
+    office.handle(Handling::Rejects(person(0)));
+    office.stops(&office.pay("march", &[0, 1]), "insufficient_funds");
+    office.handle(Handling::Forwards);
+    assert!(warns(&office.json(&(office.pay("bonus", &[2]) + " --dry-run")), "row 3 of run"));
+    // The draft is the last thing that the user sees before the confirmation.
+    let told = office.run(&office.send(2)).stderr;
+    assert!(told.find("row 3 of run").unwrap() < told.find("  amount ").unwrap(), "{told}");
+}
+
+#[test]
+fn a_trimmed_list_stops_with_or_without_a_run_name() {
+    let office = Office::open(false);
+    office.json(&office.pay("march", &[0]));
+    office.handle(Handling::Rejects(person(0)));
+    office.stops(&office.pay("march", &[0, 0]), "insufficient_funds");
+    office.handle(Handling::Forwards);
+    office.stops(&office.pay("march", &[0]), "equal_payment");
+    office.stops("wallet pay march.csv --from dev1", "equal_payment");
+    office.json(&office.pay("march", &[0, 0]));
+    assert_eq!(office.received(), [2, 0, 0]);
+}
+
+#[test]
+fn a_send_that_equals_a_cancelled_row_is_not_told_to_resume_it() {
+    let office = Office::open(false);
+    office.handle(Handling::Loses);
+    office.json(&(office.pay("march", &[0]) + " --wait submitted"));
+    office.json("wallet cancel --run march --wait submitted");
+    let hint = office.stops(&office.send(0), "equal_payment")["hint"].to_string();
+    assert!(hint.contains("repeat the command that began it") && !hint.contains("resume"), "{hint}");
+}
+
+#[test]
+fn submitting_an_old_transaction_says_when_it_was_executed() {
+    let office = Office::open(false);
+    office.listed();
+    office.json("wallet sign --from dev1 --to dev2 1 --nonce 0 --max-fee 9gwei --tip 1gwei --out rent.tx");
+    assert_eq!(office.json("wallet submit rent.tx")["already_executed"], Value::Null);
+    let repeated = office.json("wallet submit rent.tx");
+    assert!(repeated["already_executed"] == true && repeated["executed_at"].is_u64(), "{repeated}");
+    assert!(
+        office
+            .run_in(&Home::new(), &format!("wallet submit {}/rent.tx", office.home.folder().display()))
+            .stdout
+            .contains("UTC, before this command")
+    );
+}
+
+#[test]
+fn a_unique_prefix_stands_for_an_id() {
+    let node = FakeNode::start();
+    node.mines_at_once(false);
+    let home = Home::beside(&node);
+    let send = ["wallet", "send", "--from", "dev0", "--to", "dev1", "7", "--wait", "submitted", "--json"];
+    let sent = home.run(&send).json();
+    let other = if id(&sent).starts_with("0x0") { "0x1000" } else { "0x0000" };
+    assert_eq!(home.run(&["wallet", "cancel", other, "--json"]).error_code(1), "unknown_transaction");
+    assert_eq!(home.run(&["wallet", "cancel", &id(&sent)[..4]]).code, 2);
+    let resumed = home.run(&["wallet", "resume", &id(&sent)[..10], "--wait", "submitted", "--json"]).json();
+    assert_eq!(resumed["id"], sent["id"]);
+    node.mines_at_once(true);
+    let cancelled = home.run(&["wallet", "cancel", &id(&sent)[2..10]]).stdout;
+    assert!(cancelled.starts_with("✓ cancelled the payment of 7 SYN to dev1"), "{cancelled}");
+}
+
+#[test]
+fn a_prefix_of_several_ids_selects_nothing() {
+    let office = Office::open(false);
+    office.handle(Handling::Rejects(person(0)));
+    // Among this many ids, two share their first four digits, except in one of 10^13 runs.
+    office.stops(&office.pay("march", &[0; 2_000]), "insufficient_funds");
+    let listed = office.home.run(&["wallet", "payments", "--json", "--rpc", &office.rpc]).json();
+    let mut prefixes = Vec::from_iter(listed["payments"].as_array().unwrap().iter().map(|row| &id(row)[..6]));
+    prefixes.sort_unstable();
+    let shared = prefixes.windows(2).find(|pair| pair[0] == pair[1]).unwrap();
+    office.stops(&format!("wallet cancel {}", shared[0]), "usage");
+}
+
+#[test]
+fn importing_a_key_points_to_the_salvage() {
+    let imported = Home::new().run_with_input(&["wallet", "import", "firm"], &"17".repeat(32));
+    assert!(imported.stdout.contains("`synod wallet salvage --from firm`"), "{imported:?}");
+}
+
+#[test]
+fn without_a_node_the_journal_is_shown_as_unchecked() {
+    let office = Office::open(false);
+    office.handle(Handling::Loses);
+    office.json(&(office.pay("march", &[0]) + " --wait submitted"));
+    let [closed, ..] = crate::support::process::ports();
+    let payments = office.json(&format!("wallet payments --rpc {closed}"));
+    assert!(payments["unchecked"] == true && payments["payments"][0]["state"] == "pending", "{payments}");
+    let runs = office.run(&format!("wallet runs march --rpc {closed}"));
+    assert!(runs.stdout.contains("1 pending") && runs.stderr.contains("unchecked"), "{runs:?}");
+}
+
+#[test]
+fn the_funding_hint_sends_enough() {
+    let office = Office::open(false);
+    let send = format!("wallet send --from dev1 --to {} 1234567", person(0));
+    let hint = office.stops(&send, "insufficient_funds")["hint"].take();
+    office.json(hint.as_str().unwrap().split_once("synod ").unwrap().1);
+    office.json(&send);
+}
+
+#[test]
+fn a_rejection_states_its_amounts_in_syn() {
+    let office = Office::open(false);
+    office.listed();
+    office
+        .json("wallet sign --from dev1 --to dev2 2000000 --nonce 0 --max-fee 9gwei --tip 1gwei --out all.tx");
+    let message = office.stops("wallet submit all.tx", "insufficient_funds")["message"].to_string();
+    assert!(message.contains("has 1000000 SYN") && !message.contains("wei"), "{message}");
+}
+
+#[test]
+fn the_salvage_hint_does_not_repeat_the_pruned_node() {
+    let office = Office::open(false);
+    office.run_in(&Home::new(), &office.send(1));
+    office.handle(Handling::HidesHistory);
+    office.stops("wallet salvage --from dev1", "journal_incomplete");
+    let send = format!("{} --reference rent --rpc {}", office.send(0), office.proxy.url);
+    let hint = office.stops(&send, "journal_incomplete")["hint"].take();
+    assert!(advice(hint.as_str().unwrap(), "salvage").unwrap().ends_with("--rpc URL"), "{hint}");
+}

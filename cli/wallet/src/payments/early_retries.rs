@@ -1,0 +1,126 @@
+//! Retries a payment before the block that has ended it is settled. This module extends [`Journal`], and does no I/O.
+//!
+//! An *early retry* gets a new nonce although a reorganisation could still revive the first transaction. The records
+//! of such a payment form a *family*. Exactly one of them is *current*; the others are superseded, and are never
+//! submitted, resumed or owed. The current record is the latest, unless only an earlier one has succeeded. The wallet
+//! therefore never adds a second payment to a success that it knows of.
+//!
+//! Release 0.6.0 does not know families. It sees a superseded record as given up, which is safe.
+
+use std::collections::BTreeMap;
+
+use super::journal::Journal;
+use super::mutants::{Mutant, is_broken};
+use super::record::{EarlyRetry, Ending, Obligation, Payment, PaymentKey, Reporting, Slot, Status};
+
+impl Journal {
+    /// Returns true if only a reorganisation can make the payment succeed: an unsettled block holds its failed
+    /// transaction, or a different payment with its nonce.
+    pub fn allows_early_retry(&self, key: PaymentKey) -> bool {
+        let slot = self.slot_of(key);
+        let payment = self.payment(key);
+        if payment.is_superseded || payment.obligation == Obligation::Untracked {
+            return false;
+        }
+        let Some(inclusion) = slot.inclusion else {
+            return self.is_displaced(key) && is_broken(Mutant::PendingCancellationAllowsRetry);
+        };
+        match self.status(key) {
+            Status::Failed(_) => !inclusion.settled,
+            Status::Pending => {
+                let mut calls = payment.earlier_calls.iter().chain([&payment.call]);
+                let owner = slot.attempt_with_id(inclusion.id).map(|attempt| &slot.payments[attempt.payment]);
+                !calls.any(|call| call.digest() == inclusion.call)
+                    && !owner.is_some_and(|owner| owner.is_equal_to(payment))
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns true if a superseded record has succeeded in addition to its family's current record.
+    pub fn is_duplicate(&self, key: PaymentKey) -> bool {
+        self.payment(key).may_be_revived() && self.status(key).has_succeeded()
+    }
+
+    pub(super) fn has_open_family(&self) -> bool {
+        self.open_slots().flat_map(|slot| &slot.payments).any(|payment| payment.early_retry.is_some())
+    }
+
+    /// Returns the loaded records of each family, in nonce order.
+    pub(super) fn families(&self) -> Vec<Vec<PaymentKey>> {
+        if !self.has_open_family() {
+            return Vec::new();
+        }
+        let mut families: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for key in self.slots().filter(|slot| !slot.is_carried_over).flat_map(Slot::keys) {
+            if let Some(retry) = self.payment(key).early_retry {
+                families.entry((retry.first_nonce, retry.first_index)).or_default().push(key);
+            }
+        }
+        families.into_values().collect()
+    }
+
+    /// Supersedes `key` if it has a family, or starts one because it can still succeed. Returns the membership for
+    /// the record that continues the payment.
+    pub(super) fn continue_family(&mut self, key: PaymentKey) -> Option<EarlyRetry> {
+        let latest = match self.payment(key).early_retry {
+            Some(retry) => EarlyRetry { is_latest: true, ..retry },
+            None if self.status(key).allows_retry() => return None,
+            None => EarlyRetry { first_nonce: key.nonce, first_index: key.index, is_latest: true },
+        };
+        self.edit_payment(key, |payment| {
+            payment.early_retry = Some(EarlyRetry { is_latest: false, ..latest });
+            payment.ending = Some(Ending::Withdrawn);
+            supersede(payment);
+        });
+        Some(latest)
+    }
+
+    /// Chooses each family's current record again, after the chain has changed.
+    pub(super) fn update_families(&mut self) {
+        for family in self.families() {
+            let find =
+                |fits: &dyn Fn(&Payment) -> bool| family.iter().copied().find(|key| fits(self.payment(*key)));
+            let latest = find(&|payment| payment.early_retry.is_some_and(|retry| retry.is_latest));
+            let current = find(&|payment| !payment.is_superseded);
+            // Release 0.6.0 drops the membership of a record that it changes, and may have continued the payment.
+            let (Some(latest), Some(current)) = (latest, current) else { continue };
+            let chosen = self.choose_current(&family, latest, current);
+            if chosen != current {
+                let has_succeeded = self.status(chosen).has_succeeded();
+                let Payment { obligation, reporting, .. } = *self.payment(current);
+                self.edit_payment(chosen, |payment| {
+                    payment.is_superseded = false;
+                    if has_succeeded {
+                        payment.ending = None;
+                    }
+                    payment.obligation = obligation;
+                    payment.reporting = reporting;
+                    payment.expect_report();
+                });
+                // A mempool may hold this record's transaction, so it stays pending, and the user can cancel it.
+                self.edit_payment(current, supersede);
+            }
+        }
+    }
+
+    fn choose_current(&self, family: &[PaymentKey], latest: PaymentKey, current: PaymentKey) -> PaymentKey {
+        if is_broken(Mutant::RevivalIsIgnored) {
+            return latest;
+        }
+        let mut candidates = [latest, current].into_iter().chain(family.iter().copied());
+        match candidates.find(|key| self.status(*key).has_succeeded()) {
+            Some(succeeded) => succeeded,
+            // A node that has pruned the block does not undo a success.
+            None if matches!(self.status(current), Status::Unknown | Status::AssumedPaid) => current,
+            None => latest,
+        }
+    }
+}
+
+/// Gives up a record for good. It is listed while it is pending, and if it succeeds anyway.
+fn supersede(payment: &mut Payment) {
+    payment.is_superseded = true;
+    payment.obligation = Obligation::GivenUp;
+    payment.reporting = Reporting::OutcomeDue;
+}

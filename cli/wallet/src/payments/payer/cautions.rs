@@ -1,0 +1,148 @@
+//! Finds what the user should know before consenting to a payment. None of it stops the command.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use synod_api::types::AccountView;
+use synod_client::failure::Outcome;
+use synod_types::UnixMillis;
+
+use super::Payer;
+use crate::payments::engine::Notice;
+use crate::payments::error::equal_payment;
+use crate::payments::list::List;
+use crate::payments::list::runs::Scope;
+use crate::payments::record::{Call, PaymentKey, PaymentRef, Slot, Status};
+use crate::tables::ranges;
+
+/// The number of explained nonces that are worth a new record in the journal.
+const CHECKPOINT_NONCES: u64 = 256;
+
+impl Payer<'_> {
+    /// Returns a warning if the account has used a nonce that the journal does not explain. The journal may then
+    /// lack the names of payments, for example because the key was restored without it.
+    pub fn unexplained_nonce_warning(&mut self, account: &AccountView) -> Outcome<Option<String>> {
+        // Another command may have sent a payment since the journal was opened.
+        self.store.update(|_| ())?;
+        let checkpoint = self.journal().account.explained_below;
+        let end = account.pending_nonce.max(account.nonce);
+        let mut nonce = self.first_unexplained(checkpoint, end)?;
+        if nonce < end && self.journal().slot(nonce).is_none() {
+            nonce = self.first_unexplained(nonce.max(self.genesis_nonce().unwrap_or_default()), end)?;
+        }
+        // A pending payment can still lose its nonce to a transaction from elsewhere.
+        let first_open = self.journal().open_slots().next().map_or(u64::MAX, |slot| slot.nonce);
+        let explained = nonce.min(first_open);
+        if explained.saturating_sub(checkpoint) >= CHECKPOINT_NONCES {
+            self.store.update(|journal| journal.account.explained_below = explained)?;
+        }
+        Ok((nonce < end).then(|| {
+            format!(
+                "the account has sent transactions that this wallet has not recorded, starting with nonce {nonce}, \
+                 so a reference or run that was paid from another machine, or before a restore, is paid again"
+            )
+        }))
+    }
+
+    fn first_unexplained(&mut self, first: u64, end: u64) -> Outcome<u64> {
+        let is_foreign = |slot: &Slot| {
+            slot.inclusion.is_some_and(|inclusion| slot.attempt_with_id(inclusion.id).is_none())
+        };
+        for nonce in first..end {
+            if !self.store.has_nonce(nonce)? || self.journal().slot(nonce).is_some_and(is_foreign) {
+                return Ok(nonce);
+            }
+        }
+        Ok(end)
+    }
+
+    /// Warns if the single request retries a payment, and an equal one has succeeded since that was recorded.
+    pub(super) fn warn_of_equal_success(&mut self) -> Outcome<()> {
+        let retried =
+            self.engine.retried_records(0).into_iter().map(|payment| self.journal().record(payment));
+        let Some(retried) = retried.min_by_key(|record| record.created_at).cloned() else { return Ok(()) };
+        let successes = self.successes_since(retried.created_at)?;
+        let journal = self.journal();
+        let is_equal = |key: &PaymentKey| {
+            let other = journal.payment(*key);
+            other.is_equal_to(&retried)
+                && !retried.origin.as_ref().is_some_and(|own| other.is_in_run(&own.run))
+        };
+        if let Some(key) = successes.into_iter().rfind(is_equal) {
+            self.session.node.warn(self.equal_success("this payment", key));
+        }
+        Ok(())
+    }
+
+    /// Returns the payments that were recorded at or after `time`, and have succeeded.
+    fn successes_since(&mut self, time: UnixMillis) -> Outcome<Vec<PaymentKey>> {
+        self.store.load_since(time)?;
+        let journal = self.journal();
+        let keys = journal.slots().flat_map(Slot::keys);
+        Ok(keys
+            .filter(|key| journal.payment(*key).created_at >= time && journal.status(*key).is_paid())
+            .collect())
+    }
+
+    fn equal_success(&self, subject: &str, key: PaymentKey) -> String {
+        format!(
+            "{subject} may be paid twice: {} has the same recipient and amount, and has succeeded in the \
+             meantime: {}",
+            equal_payment(self.journal().payment(key)),
+            self.journal().id(key)
+        )
+    }
+}
+
+impl List<'_> {
+    /// Warns of the other payments that paying the list would release, and of owed or cancelled rows whose debts may
+    /// have been paid in another way.
+    pub fn warn_before_consent(&mut self, scope: Scope<'_>) -> Outcome<()> {
+        if self.that_are(is_due).is_empty() {
+            return Ok(());
+        }
+        let own: BTreeSet<_> = self.entries.iter().filter_map(|entry| entry.payment).collect();
+        let mut blocked = self.payer.engine.blocked_payments(self.payer.journal());
+        blocked.retain(|key| !own.contains(key));
+        if !blocked.is_empty() {
+            self.payer.announce(vec![Notice::Releases(blocked)], false);
+        }
+        self.warn_of_equal_successes(scope)
+    }
+
+    fn warn_of_equal_successes(&mut self, scope: Scope<'_>) -> Outcome<()> {
+        let mut due: BTreeMap<Call, Vec<usize>> = BTreeMap::new();
+        for entry in self.that_are(is_due) {
+            due.entry(entry.transfer.into()).or_default().push(entry.row);
+        }
+        let journal = self.payer.journal();
+        // A cancelled row that was never signed leaves no record, so the other rows of its run give the time.
+        let is_continued = |payment: &PaymentRef| {
+            let record = journal.record(*payment);
+            let is_owed_row = record.is_row() && journal.is_debt(*payment) && due.contains_key(&record.call);
+            record.is_in_run(&self.origin.run) || is_owed_row && scope == Scope::All
+        };
+        let times = journal.all().filter(is_continued).map(|payment| journal.record(payment).created_at);
+        let Some(since) = times.min() else { return Ok(()) };
+        let successes = self.payer.successes_since(since)?;
+        let mut rows = Vec::new();
+        let mut example = None;
+        for key in successes.into_iter().rev() {
+            let other = self.payer.journal().payment(key);
+            if !other.is_in_run(&self.origin.run)
+                && let Some(equal) = due.remove(&other.call)
+            {
+                rows.extend(equal);
+                example.get_or_insert(key);
+            }
+        }
+        if let Some(key) = example {
+            rows.sort_unstable();
+            self.payer.session.node.warn(self.payer.equal_success(&ranges(rows), key));
+        }
+        Ok(())
+    }
+}
+
+fn is_due(status: Status) -> bool {
+    matches!(status, Status::Unpaid | Status::Pending)
+}
