@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod access;
+mod advice;
 mod architecture;
 mod attack;
 mod audit;
@@ -17,6 +18,7 @@ mod contacts;
 mod damage;
 mod developer;
 mod docs;
+mod early_retries;
 mod epaxos;
 mod epochs;
 mod errors;
@@ -44,6 +46,7 @@ mod page;
 mod passwords;
 mod pauses;
 mod paxos;
+mod payment_warnings;
 mod payments;
 mod peers;
 mod play;
