@@ -1,4 +1,7 @@
 //! `synod wallet cancel` gives up one payment, or the unpaid rows of a run.
+//!
+//! With `--json`, replacing one payment prints the empty transaction's receipt. Otherwise the result lists
+//! the payments that are `cancelled`, `provisional` (not final yet), `executed` and `undecided`.
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -46,7 +46,8 @@ impl Export {
             return Err(Failure::usage(
                 codes::DEV_ACCOUNT,
                 format!("the key of {} is public, so there is no secret to show", self.name),
-            ));
+            )
+            .hint("for a funded key that works in MetaMask and other Ethereum tools: synod testnet status --keys"));
         };
         if self.encrypted {
             context.output.text(&key.file.to_json());

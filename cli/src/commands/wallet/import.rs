@@ -71,7 +71,7 @@ impl Import {
         // Discard unread terminal input on exit, even after an error, so that no part of a pasted secret
         // reaches the shell.
         let source = self.from_file.as_deref().unwrap_or(Path::new("-"));
-        let _left = is_terminal(source).then_some(DiscardInputGuard);
+        let _left = DiscardInputGuard::when(is_terminal(source));
         let name = new_name(context, &self.name, self.label.as_deref())?;
         let keystore = context.keystore()?;
         let choice = Choice { kind: self.kind, index: self.index };

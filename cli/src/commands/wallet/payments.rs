@@ -1,4 +1,10 @@
 //! `synod wallet payments` lists the wallet's unresolved payments, with advice for each state.
+//!
+//! The listed states are `pending`, `cancelling`, `rejected`, `unpaid` (including failed payments),
+//! `ambiguous`, `unknown` and `lost`. An executed payment is `unreported` until the user has seen its result.
+//! A row for which nothing was signed has an id that only this wallet knows. Committee changes, transactions
+//! from `wallet submit`, and contract calls without a reference whose failure was shown are not listed as
+//! owed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -1,5 +1,8 @@
 //! `synod wallet resolve` records the user's decision about a payment whose outcome the wallet cannot
 //! determine.
+//!
+//! After `--paid` for a payment in a pruned block, repeating the original command closes the payment's
+//! record. That command pays nothing, and cannot show a receipt.
 
 use std::fmt;
 

@@ -1,4 +1,8 @@
 //! `synod wallet send` makes a single payment in SYN or in an ERC-20 token.
+//!
+//! To leave exactly zero, a payment of `all` must know its fee in advance. It therefore pays a fixed gas
+//! price, of which the part above the base fee becomes the tip. Immature mining rewards stay in the account,
+//! as does the refund for gas that a contract did not use. The receipt then shows how much is left.
 
 use std::fmt;
 

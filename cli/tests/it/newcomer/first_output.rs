@@ -57,6 +57,7 @@ fn up_leads_to_the_private_key_of_a_funded_account() {
     let net = Net::new();
     let created = text(&net, &up(&["--ordering", "paxos", "--nodes", "1"], &port_flags()));
     let command = suggested(&created, "private keys");
+    net.refuses(&["wallet", "export", "dev0"], &command.join(" "));
     let listed = net.json(&command);
     let account = &listed["ethereum_accounts"][9];
     let key = account["private_key"].as_str().unwrap();

@@ -1,5 +1,8 @@
 //! Produces warnings about earlier payments, which any wallet command may show. The checks need no account
 //! lock.
+//!
+//! Announcing a dropped payment writes to the journal. If the payment is mined again before the next command,
+//! nothing else would show that the user believes it to be unpaid.
 
 use std::collections::BTreeSet;
 use std::path::Path;

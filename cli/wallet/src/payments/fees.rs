@@ -3,6 +3,10 @@
 //! The default tip is the one that the node suggests. The default maximum fee allows the base fee to double
 //! before a block includes the transaction; only the actual fee is charged. On a committee network, the
 //! node's suggestions are capped, because validators receive the tips and could profit from inflating them.
+//!
+//! A command draws one random salt, which is enough because its payments have different nonces. The engine
+//! receives the salt as an input, and needs no random numbers. `wallet sign` adds no salt, so its output is
+//! reproducible.
 
 use serde::{Deserialize, Serialize};
 use synod_api::codes;

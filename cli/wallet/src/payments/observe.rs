@@ -2,6 +2,9 @@
 //!
 //! On a committee network, used nonces and executed transactions are reported only once the light client has
 //! verified them. Deciding what they mean for a payment is left to the engine.
+//!
+//! A node's claim about an account's next nonce is not trusted. That nonce follows from the proven account
+//! state, the wallet's own records, and pending transactions with valid signatures.
 
 use std::collections::{BTreeSet, HashMap};
 

@@ -4,6 +4,10 @@
 //! an address that matches a real recipient in those digits, and plants it in the account's history. Any
 //! token contract can emit a fake transfer event, so only transactions that the account signed establish a
 //! known recipient.
+//!
+//! A recipient is a lookalike if its first and last four digits equal those of an earlier recipient. Earlier
+//! recipients come from the lists that the account has paid, and from the newest 2,000 entries of its
+//! history.
 
 use std::collections::{BTreeSet, HashSet};
 

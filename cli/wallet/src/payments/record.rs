@@ -3,6 +3,10 @@
 //! The chain executes one transaction for each nonce, so the journal keeps one [`Slot`] for each nonce. A [`Payment`] stays in its
 //! slot for ever. Its [`Status`] is never stored: [`Slot::status`] derives it from the transaction that used the nonce.
 //! If a payment is still owed after its nonce is lost, a new record in another slot *supersedes* it.
+//!
+//! One atomic write moves a debt to its new record. A record also names its run, so one write stores both a
+//! row's nonce and the run that paid it. Whether the results were shown is stored once for the run, which
+//! saves a write for each row.
 
 use std::ops::RangeInclusive;
 

@@ -4,6 +4,9 @@
 //! contract is therefore queried at both ends of the period, and before and after each block with a transfer.
 //! Each unexplained difference gets an adjustment row. No block after the period is queried, so a closed
 //! period's statement never changes.
+//!
+//! A transfer's balance stays empty if the node has pruned the state of its block, if the contract reports no
+//! balance, or if the block's transfers do not fully explain the change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

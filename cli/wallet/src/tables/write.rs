@@ -7,6 +7,8 @@
 //! Spreadsheets may split at commas, semicolons and tabs all at once. Tabs are therefore replaced with
 //! spaces, and text with a comma or a semicolon is quoted. The `csv` crate would quote only for the separator
 //! in use.
+//!
+//! Files are in UTF-8, and begin with a byte order mark for Excel if they contain non-ASCII text.
 
 use super::Mark;
 use crate::text::shown;

@@ -3,6 +3,10 @@
 //! [`lines`] formats the history as text, and [`statements`] builds a CSV statement for spreadsheets. Both
 //! get names and notes from the `book` module. For a statement, `blocks` maps the period to block heights,
 //! and `rows` combines the history with the balances.
+//!
+//! In JSON, `items` has the changes of the SYN balance in wei, and `token_items` has the token transfers.
+//! `unasked` lists the third-party transactions that transferred zero tokens from or to the account, as
+//! address poisoning does.
 
 mod lines;
 

@@ -3,6 +3,9 @@
 //! The command reads the file, locks the account, and compares the rows with [`earlier`] payments. It
 //! simulates the rows ([`dry_runs`]), shows a [`summary`], and asks for confirmation once. It then decrypts the
 //! key, pays, writes the [`out`] file, and reports the [`results`].
+//!
+//! A dry run makes the same checks as a real run, but only warns about insufficient funds. It never
+//! overwrites an `--out` file that holds the results of real payments.
 
 mod dry_runs;
 mod earlier;

@@ -1,4 +1,8 @@
 //! Reports the results of a payment list, as text or as JSON.
+//!
+//! In JSON, a row's `skipped` is true if an earlier command handled the row. `total` sums all rows, or only
+//! the SYN rows if there are several assets. `ignored` names the ignored parts of the file, and `pay_skipped`
+//! is the command that pays the skipped rows.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -2,6 +2,9 @@
 //!
 //! A rejected row leaves a nonce gap, and the later rows wait behind it in the mempool. Whatever fills the gap,
 //! even a cancellation, *releases* those rows.
+//!
+//! A run is therefore cancelled from its highest nonce downwards, and rows that executed anyway are reported.
+//! Every other command that fills a gap names the released rows in a warning.
 
 use std::collections::{BTreeMap, BTreeSet};
 

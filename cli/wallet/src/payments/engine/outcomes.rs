@@ -1,5 +1,13 @@
 //! Records in the payment journal which transactions have used the account's nonces, as reported by the
 //! nodes. Implements rules 1 and 8 of the parent module.
+//!
+//! A block that is settled only by time, or that no peer has, ends the wait but frees no nonce. Waiting would
+//! let one dishonest peer, or the departure of a large miner, stop all payments, and freeing the nonce could
+//! pay twice.
+//!
+//! If an equal transaction from another wallet uses the nonce and fails, nothing was transferred, so the
+//! payment can be retried with a new nonce. A successful token transfer is never repeated, even if no tokens
+//! appear to have moved: a missing payment can be made later, but a duplicate cannot be taken back.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -3,6 +3,10 @@
 //!
 //! A block commits to all earlier blocks, so the newest settled receipt vouches for the others. A node that
 //! has pruned or withholds a transaction does not contradict its receipt.
+//!
+//! The receipt of a repeated reference is compared too. On a chain that is shorter than the last receipt,
+//! paying commands stop even if they would only show a receipt: an idle network stays short after a rollback,
+//! and a script would take exit code 0 as proof of payment.
 
 use super::{Action, Engine, Notice, Observation, RequestKind, Stop};
 use crate::payments::journal::Journal;

@@ -3,6 +3,8 @@
 //!
 //! The user may or may not mean the same debt. The request therefore becomes a payment of its own, but with
 //! the twin's nonce. If the twin executes, the new payment is ambiguous until the user decides.
+//!
+//! Forced rows and salvaged payments use the same mechanism, so the user learns only one kind of decision.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

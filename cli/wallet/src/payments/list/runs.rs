@@ -4,6 +4,20 @@
 //! With `--run`, a row is skipped only if that run has paid it. Without `--run`, a row is skipped if any run
 //! has paid it, and the remaining rows are paid in a run named after the file. Repeating the command with
 //! that run's name therefore pays exactly the rows that were skipped.
+//!
+//! Without `--run`:
+//!
+//! - A payment of the library's `pay_once` also causes an equal row to be skipped, but one of `wallet send`
+//!   never does. A row that equals an owed row of an earlier list pays that row under the earlier run's name,
+//!   unless it is skipped.
+//! - An unchanged file resumes its run. An edited file starts a new run, unless the old run paid some of its
+//!   rows and a still older run paid others.
+//! - `--again` pays all rows once more. Repeating it after an interruption pays only the remaining rows, with
+//!   a warning.
+//!
+//! With `--force`, a new run gives up the equal unpaid rows of earlier runs and takes their nonces, provided
+//! that no node has their transactions. If such a row has executed, the command stops for the user's
+//! decision.
 
 use std::collections::{HashMap, HashSet};
 use std::path::Path;

@@ -6,7 +6,34 @@
 //! - [`world`] defines the events and faults, and [`invariants`] what must hold.
 //! - [`search`] explores small scenarios exhaustively, and large ones with random walks.
 //!
-//! `docs/internals/testing.md` states the bounds, and what the model leaves out.
+//! Two wallets share a key, under a committee or under proof of work. The commands are plain payments,
+//! references, lists, `--again`, `--force`, `--retry-now`, `bump`, `cancel`, `resume`, `resolve` and `reconcile`,
+//! under each `--wait`. Amounts and names recur. The user follows the wallet's advice as the same intention.
+//! The invariants are:
+//!
+//! - Each intention executes at most once on the current chain. The one exception is a transaction that was
+//!   retried with `--retry-now`, and that a reorganisation has revived.
+//! - Each success has its own transaction on the chain, except for announced skips and resumptions.
+//! - Each unpaid intention is listed, or was given up.
+//! - Nothing that was reported as finally cancelled executes, barring a rollback.
+//! - Following the hints finishes or cancels every payment.
+//! - Without faults, no command stops except with `run_pending`, and no plain payment resumes another.
+//! - No cancellation releases a row, other commands name the rows that they release, and no retry evicts the
+//!   other wallet's payment.
+//!
+//! The faults are crashes between any two effects; Byzantine, lagging, pruned and slow nodes; rejections for
+//! lack of funds; duplicated requests; lost mempools; replacements by an outside tool; failed and expired
+//! transactions; reorganisations; and rollbacks. Timeouts are unlimited. The walks must detect every mutant.
+//!
+//! | search | by default | with `--ignored` |
+//! |---|---|---|
+//! | walks of up to 12 commands and 8 faults | 1,000 for each kind of network | 30,000 |
+//! | exhaustive, with two or three paying commands and the default `--wait` | 2 commands and 1 fault | 3 commands and 1 fault; 2 commands and 2 faults |
+//!
+//! The model leaves out concurrent commands, signatures, proofs, tokens, the journal's file, salvages, linked
+//! networks, `pay --again`, and equal rows within one list. After a rollback, no node prunes, and only
+//! transactions that had succeeded are replayed. A reported success is believed once every node has pruned
+//! its block. The model never sees the text of a hint, so `cli/tests/it/advice` runs the printed commands.
 
 mod advice;
 mod commands;

@@ -2,6 +2,14 @@
 //!
 //! Such a network has another genesis hash, and therefore another journal. Its genesis does not say where the
 //! state came from, so the user must link the networks. A genesis nonce above zero is the only sign.
+//!
+//! Until the user decides, these requests stop with `earlier_network`: a name that was used on the other
+//! network, a list without a run name that has an equal row there, and a plain payment that equals an
+//! unfinished one. Linking copies each payment according to its nonce:
+//!
+//! - Below the genesis nonce, a payment with a settled receipt is paid. That receipt refers to the old
+//!   network, and is not checked. A payment without one is `unknown` until the user resolves it.
+//! - At or above the genesis nonce, a payment is `unpaid`.
 
 use std::collections::BTreeSet;
 

@@ -9,6 +9,9 @@
 //! Opening a store reads only the open slots and the lines after the index's checkpoint, so its cost does not grow with the
 //! journal. A command loads finished slots through the index when it needs them. Several commands may use one journal at once:
 //! [`Store::update`] locks the file, and reads the lines of the others before it changes anything.
+//!
+//! The journal is a checksummed log and not a database, because several processes write to it, and programs
+//! that use this library should not have to link SQLite or sled.
 
 mod index;
 mod legacy;
