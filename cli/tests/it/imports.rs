@@ -26,7 +26,7 @@ const KNOWN_CYCLES: [(&str, &str); 13] = [
 
 /// The modules of `node/src/driver`, from the lowest layer up. No module imports from a higher layer.
 const DRIVER_LAYERS: [&str; 7] = [
-    "abandoned check_ahead clock error ordering peers recent stop supervisor tip_log views",
+    "abandoned check_ahead clock error ordering peer_clock peers recent stall stop supervisor tip_log views",
     "chain storage",
     "execution intake shared",
     "committee pow",

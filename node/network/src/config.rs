@@ -38,6 +38,8 @@ pub const RESPONSE_LIMIT: usize = 8 * MIB;
 pub(super) const REQUEST_SLOTS: usize = 4;
 pub(super) const REQUEST_BURST: u32 = 2_048;
 pub(super) const REQUESTS_PER_SECOND: u32 = 1_024;
+/// The number of response bytes that count as one request in a peer's rate limit.
+pub(super) const BYTES_PER_TOKEN: usize = 32 * KIB;
 
 pub(super) const KIB: usize = 1024;
 pub(super) const MIB: usize = 1024 * 1024;

@@ -74,6 +74,7 @@ mod kind;
 mod link;
 #[doc(hidden)]
 pub mod listen;
+mod lock;
 mod lookup;
 mod memory;
 mod metrics;
@@ -101,6 +102,7 @@ mod swarm;
 mod tests;
 mod throttle;
 mod transfer;
+mod unsent_queries;
 
 pub use config::{LearntPeer, MESSAGE_LIMIT, NetworkConfig, NetworkLimits, REQUEST_LIMIT, RESPONSE_LIMIT};
 pub use discovery::AddressBook;

@@ -2,26 +2,24 @@
 //! configured peer has one `Link`.
 
 use super::bucket::Bucket;
-use super::config::{KIB, NetworkLimits};
+use super::config::{BYTES_PER_TOKEN, NetworkLimits};
 use super::event::Waiting;
 use super::health::{Health, LinkHealth};
 use super::kind::Topic;
+use super::lock::lock;
 use super::name::PeerName;
 use super::outbox::{Outbox, SharedQuota};
 use super::pacing::Pacer;
 use super::policy::{AdmissionPolicy, Outcome, SYNC_ONLY_TIMEOUT};
-use super::requester::UnsentQueries;
 use super::transfer::LongDownloads;
+use super::unsent_queries::UnsentQueries;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use synod_types::PublicKey;
 use tokio::sync::{Notify, Semaphore, watch};
-
-/// The number of response bytes that count as one request in a peer's rate limit.
-pub(super) const BYTES_PER_TOKEN: usize = 32 * KIB;
 
 /// Information about a connected peer.
 #[derive(Clone, Debug)]
@@ -344,10 +342,4 @@ impl Links {
     pub(super) fn trusted(&self) -> std::collections::BTreeSet<PeerName> {
         lock(&self.0).values().filter(|link| link.is_trusted()).map(|link| link.name).collect()
     }
-}
-
-/// Locks a mutex and ignores poisoning. No code that holds these locks can fail half-way, so the value is
-/// always consistent.
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

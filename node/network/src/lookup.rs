@@ -6,7 +6,7 @@
 //! name may come from an invitation.
 
 use super::endpoint::Endpoint;
-use super::link::lock;
+use super::lock::lock;
 use super::repeats::RecentMessages;
 use super::scope::Scope;
 use std::future::Future;

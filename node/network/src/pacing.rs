@@ -15,10 +15,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::sleep;
 
 use super::bucket::Bucket;
-use super::config::{REQUEST_BURST, REQUEST_SLOTS, REQUESTS_PER_SECOND};
+use super::config::{BYTES_PER_TOKEN, REQUEST_BURST, REQUEST_SLOTS, REQUESTS_PER_SECOND};
 use super::error::RequestError;
 use super::kind::Subject;
-use super::link::{BYTES_PER_TOKEN, lock};
+use super::lock::lock;
 
 /// The peer frees a slot a moment after this node has seen the request end, so one slot stays unused.
 const SLOTS: usize = REQUEST_SLOTS - 1;

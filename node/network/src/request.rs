@@ -6,11 +6,12 @@
 //! request immediately gets a "busy" response. A request may be up to 64 KiB (P2P-5). The response's size is charged
 //! to the rate limiter afterwards, so a peer gets large responses less often.
 
-use super::config::{KIB, REQUEST_LIMIT, RESPONSE_LIMIT};
+use super::config::{BYTES_PER_TOKEN, KIB, REQUEST_LIMIT, RESPONSE_LIMIT};
 use super::event::{EventSender, NetworkEvent, Reply};
 use super::frame::{self, FrameError, Status};
 use super::kind::Subject;
-use super::link::{BYTES_PER_TOKEN, Link, lock};
+use super::link::Link;
+use super::lock::lock;
 use super::metrics::{Carrier, Metrics};
 use super::name::PeerName;
 use super::sample;

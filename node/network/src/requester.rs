@@ -4,12 +4,11 @@
 //! request therefore runs in a task of its own, which keeps its [`Turn`] for that long. Callers that wait for a turn
 //! with equal queries share one request, so any number of them costs the peer one slot.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use alloy_primitives::Bytes;
 use libp2p::Stream;
-use libp2p::futures::future::{BoxFuture, WeakShared};
 use libp2p::futures::{AsyncReadExt, FutureExt};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
@@ -21,7 +20,7 @@ use super::frame::{self, FrameError, Status};
 use super::handle::Network;
 use super::health::SHORT;
 use super::kind::{Demerit, Subject};
-use super::link::{Link, lock};
+use super::link::Link;
 use super::metrics::{Carrier, Metrics};
 use super::name::PeerName;
 use super::pacing::{Lane, Turn};
@@ -32,23 +31,12 @@ use super::transfer::{Progress, is_download, stall_limit, unless_contended};
 const SMALL_RESPONSE: usize = 8 * KIB;
 
 type ResponseResult = Result<Response, RequestError>;
-type QueryFuture = BoxFuture<'static, Result<Bytes, RequestError>>;
 
 /// A peer's response.
 pub(super) struct Response {
     pub(super) data: Bytes,
     /// The time from sending the request, which excludes the wait for a turn.
     pub(super) round_trip: Duration,
-}
-
-/// The queries to one peer that callers are waiting for, and that have not been sent yet.
-#[derive(Default)]
-pub(super) struct UnsentQueries(Mutex<Vec<UnsentQuery>>);
-
-struct UnsentQuery {
-    subject: Subject,
-    query: Bytes,
-    response: WeakShared<QueryFuture>,
 }
 
 impl Network {
@@ -87,25 +75,8 @@ impl Network {
     #[doc(hidden)]
     pub async fn query(&self, peer: PeerName, subject: Subject, query: Bytes) -> Result<Bytes, RequestError> {
         let link = self.link_for(peer, &query)?;
-        let response = {
-            let mut unsent = lock(&link.unsent_queries.0);
-            let equal = unsent.iter().find(|other| other.is_equal(subject, &query));
-            match equal.and_then(|equal| equal.response.upgrade()) {
-                Some(response) => response,
-                None => {
-                    let response =
-                        self.clone().send_query(Arc::clone(&link), subject, query.clone()).boxed().shared();
-                    unsent.retain(|other| other.response.upgrade().is_some());
-                    unsent.extend(response.downgrade().map(|response| UnsentQuery {
-                        subject,
-                        query,
-                        response,
-                    }));
-                    response
-                }
-            }
-        };
-        response.await
+        let request = self.clone().send_query(Arc::clone(&link), subject, query.clone());
+        link.unsent_queries.join_or_insert(subject, query, request.boxed()).await
     }
 
     async fn send_query(
@@ -117,7 +88,7 @@ impl Network {
         let turn = link.pacer.turn(Lane::Query(subject), self.0.time_limit).await;
         // A later caller must not join, because the peer may respond before that call begins. A linearisable read
         // would then miss the blocks in between.
-        lock(&link.unsent_queries.0).retain(|other| !other.is_equal(subject, &query));
+        link.unsent_queries.remove(subject, &query);
         let peer = link.name;
         let response = timeout(self.0.time_limit, self.exchange(link, turn?, query, Arc::default())).await;
         self.note_result(peer, subject, response.ok())
@@ -212,12 +183,6 @@ impl Network {
             Err(_) => {}
         }
         result.map(|response| response.data)
-    }
-}
-
-impl UnsentQuery {
-    fn is_equal(&self, subject: Subject, query: &Bytes) -> bool {
-        self.subject == subject && self.query == *query
     }
 }
 

@@ -334,9 +334,9 @@ impl<'a> Members<'a> {
         if self.is_sure() && self.voting >= self.quorum() + self.lagging.len() {
             sentence.push_str(&format!(": the committee {}", self.margin()));
         }
-        // The CLI would add this node's address to a whole command, and this node is the healthy one.
-        let hint = "run the doctor on each lagging member's own node. Unless it is catching up, check its disk, its \
-                    load, and the MTU of its link (`ping -M do -s 1472 HOST`)";
+        // Without `--rpc`, the CLI would add this node's address, and this node is the healthy one.
+        let hint = "run `synod doctor --rpc http://HOST:8545` for each lagging member. Unless it is catching up, check \
+                    its disk, its load, and the MTU of its link (`ping -M do -s 1472 HOST`)";
         Some(Concern::new(codes::MEMBER_LAGGING, false, sentence, hint))
     }
 

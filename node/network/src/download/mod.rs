@@ -15,7 +15,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::timeout;
 
 use self::race::{Action, Observer, Race, SAMPLE_TIME, Sample, Transferred};
-use crate::link::lock;
+use crate::lock::lock;
 use crate::transfer::Progress;
 use crate::{Network, PeerName, RequestError, Subject, sample};
 
