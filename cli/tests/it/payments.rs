@@ -513,7 +513,7 @@ fn too_little_money_is_told_before_anything_is_signed() {
 #[test]
 fn dev0_is_not_told_to_fund_itself() {
     let node = FakeNode::start();
-    let overdraft = ["wallet", "send", "--json", "--from", "dev0", "--to", "dev2", "2000000"];
+    let overdraft = ["wallet", "send", "--json", "--from", "dev0", "--to", "dev2", "1500000"];
     let error = Home::beside(&node).run(&overdraft).error(3);
     assert!(error["hint"].as_str().unwrap().contains("--from dev1 --to dev0"), "{error}");
 }

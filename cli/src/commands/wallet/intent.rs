@@ -26,7 +26,7 @@ use crate::wallet::names::{Account, Signer};
 use crate::wallet::password::PasswordSource;
 use crate::wallet::payments::engine::{Request, RequestKind, Settings, filler_recipient};
 use crate::wallet::payments::payer::Payer;
-use crate::wallet::payments::record::{self, Call, PaymentKey, Purpose, Reporting};
+use crate::wallet::payments::record::{self, Call, PaymentKey, Purpose, Reporting, Status};
 
 // The flag of the commands that take an idempotency key.
 #[derive(Debug, Clone, Default, Args)]
@@ -181,9 +181,10 @@ impl<'a> Payment<'a> {
         let is_plain = request.kind == RequestKind::Send;
         let settings = Settings { retries_now: self.retries_now, ..Settings::default() };
         let key = payer.pay(request, settings, None).map_err(|error| self.rerun.explain(error))?;
-        if key.is_some() {
+        if let Some(key) = key {
             interrupt::arm();
-            if is_plain {
+            // After a failure, the user would take --again for a way to retry.
+            if is_plain && !matches!(payer.journal().status(key), Status::Failed(_)) {
                 self.context
                     .output
                     .note("this command has made no new payment; for a second payment, add --again");
@@ -300,7 +301,9 @@ pub(super) fn demand_funds(
         }
         (None, true) => {
             let lacking = needed.saturating_add(held.pending_out).saturating_sub(held.balance);
-            failure.hint(funding_hint(session, from, lacking).unwrap_or_default())
+            let hint = funding_hint(session, from, lacking);
+            failure
+                .hint(hint.as_deref().unwrap_or("send less, because no test account has enough to fund this"))
         }
         (None, false) => failure,
     })

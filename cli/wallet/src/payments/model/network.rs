@@ -243,7 +243,7 @@ impl Network {
             ChainEvent::Settle => self.settled_count += 1,
             ChainEvent::LoseMempool => self.mempool.clear(),
             ChainEvent::Reorganise => {
-                self.freed_nonces.extend(self.chain.pop().map(|block| block.transaction.nonce))
+                self.freed_nonces.extend(self.chain.pop().map(|block| block.transaction.nonce));
             }
             ChainEvent::Expire => self.height = EXPIRY,
             ChainEvent::RollBack { kept, regrows } => {
