@@ -1,7 +1,9 @@
 //! `synod wallet payments` lists the wallet's unresolved payments, with advice for each state.
 //!
-//! The listed states are `pending`, `cancelling`, `rejected`, `unpaid` (including failed payments),
+//! The states in JSON are `pending`, `cancelling`, `rejected`, `unpaid` (including failed payments),
 //! `ambiguous`, `unknown` and `lost`. An executed payment is `unreported` until the user has seen its result.
+//! The text calls that state `executed`, and shows a payment's [`Circumstance`] in place of its state.
+//!
 //! A row for which nothing was signed has an id that only this wallet knows. Committee changes, transactions
 //! from `wallet submit`, and contract calls without a reference whose failure was shown are not listed as
 //! owed.

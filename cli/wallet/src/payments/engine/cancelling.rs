@@ -4,7 +4,7 @@
 //! even a cancellation, *releases* those rows.
 //!
 //! A run is therefore cancelled from its highest nonce downwards, and rows that executed anyway are reported.
-//! Every other command that fills a gap names the released rows in a warning.
+//! Every other command that fills a gap names the released rows in a warning, before it asks for consent.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,9 +2,10 @@
 //! rules 2, 3 and 5 of the parent module.
 //!
 //! A plain request stops with `equal_payment` if it equals a payment that was reported as dropped by a
-//! reorganisation (even if that was mined again), an unpaid payment that was reported as submitted, or a
-//! rejected payment with a reference. It pays an owed row only if that row is the only match and its nonce is
-//! unused.
+//! reorganisation (even if that was mined again), a lost payment that has executed after all, an unpaid
+//! payment that was reported as submitted, or a rejected payment with a reference. With `retries_now`, the
+//! request instead retries an equal plain payment that allows an early retry. It pays an owed row only if
+//! that row is the only match and its nonce is unused.
 //!
 //! A transaction that was signed offline with a nonce more than 1,000 above the account's cannot be
 //! cancelled. Equal requests are refused until the user gives it up with `wallet resolve --not-paid`.
@@ -12,8 +13,8 @@
 //! A repeated command resumes its payment until the outcome has been shown, however old the payment is. The
 //! result is marked as shown only after it is printed, so a crash in between prints the receipt again.
 //! `wallet resolve --paid` does not mark it, so a script that is still retrying gets the receipt. Under proof
-//! of work, a shown failure stays resumable until its block is settled, because a reorganisation can turn it
-//! into a success.
+//! of work, a shown failure stays resumable until its block is settled or it is retried early, because a
+//! reorganisation can turn it into a success.
 //!
 //! A plain request stops whenever it may be a retry that the wallet cannot identify: a row of a stopped run
 //! that has executed unseen, a row that was reported as submitted and then lost, or a rejected payment with a

@@ -3,7 +3,7 @@
 //! After a rollback, a lost payment keeps its nonce while that is unused, so it executes once even if someone
 //! resubmits the old transaction. A new payment may take that nonce, and the lost payment then stays owed.
 //! Under proof of work, a payment whose nonce a reorganisation has freed becomes pending again without a
-//! repair.
+//! repair, unless an early retry has superseded it.
 //!
 //! A salvage keeps the damaged file as `ADDRESS.damaged-1`, and searches the newest 100,000 entries of the
 //! account's history. If no node shows some transactions, every name without a recorded transaction stops
