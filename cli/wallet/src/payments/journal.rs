@@ -32,6 +32,8 @@ pub struct Journal {
     pub(super) account: AccountState,
     /// The account's state on disk, or `None` in a journal of release 0.5.0.
     stored_account: Option<AccountState>,
+    /// True if [`Record::EarlyRetries`] is on disk.
+    has_early_retry_marker: bool,
 }
 
 /// The state of the account as a whole.
@@ -75,6 +77,10 @@ pub(super) enum Record<'a> {
     /// The given number of following records count only if all of them were written.
     #[serde(rename = "group, which needs synod 0.6 or later")]
     Group(usize),
+    /// Precedes the account's first early retry. Release 0.6.0 stops at this record, and prints its name. Otherwise,
+    /// it would erase the link between a payment and its retry, and could pay both.
+    #[serde(rename = "this account needs synod 0.7 or later")]
+    EarlyRetries,
 }
 
 /// The user's decision about a payment whose outcome the wallet cannot determine.
@@ -207,6 +213,7 @@ impl Journal {
                 self.account = account.into_owned();
                 self.stored_account = Some(self.account.clone());
             }
+            Record::EarlyRetries => self.has_early_retry_marker = true,
             Record::RepeatBegun(_) | Record::RepeatFinished(_) | Record::Group(_) => {}
         }
     }
@@ -214,6 +221,7 @@ impl Journal {
     /// Returns the records that restore everything that is loaded.
     pub(super) fn all_records(&mut self) -> Vec<Record<'_>> {
         self.stored_account = None;
+        self.has_early_retry_marker = false;
         self.changed.extend(self.slots.keys());
         self.changed_unsigned.extend(self.unsigned.keys());
         self.take_changes()
@@ -273,6 +281,11 @@ impl Journal {
         if self.stored_account.as_ref() != Some(&self.account) {
             self.stored_account = Some(self.account.clone());
             records.push(Record::Account(Cow::Borrowed(&self.account)));
+        }
+        let mut changed_payments = self.changed.iter().flat_map(|nonce| &self.slots[nonce].payments);
+        if !self.has_early_retry_marker && changed_payments.any(|payment| payment.early_retry.is_some()) {
+            self.has_early_retry_marker = true;
+            records.push(Record::EarlyRetries);
         }
         for nonce in std::mem::take(&mut self.changed) {
             records.push(Record::Slot(Cow::Borrowed(&self.slots[&nonce])));

@@ -62,6 +62,8 @@ pub struct Store {
     offsets: BTreeMap<u64, u64>,
     /// Maps the serial number of each unsigned payment to the byte offset of its newest record.
     unsigned_offsets: BTreeMap<u64, u64>,
+    /// The byte offset of [`Record::EarlyRetries`], if the journal has that record.
+    marker_offset: Option<u64>,
     /// If set, the journal's records for this nonce and all higher nonces are loaded in memory.
     loaded_from: Option<u64>,
     /// The transfers that an unfinished `--again` command has started to pay again.
@@ -366,8 +368,12 @@ impl Store {
         };
         if !records.is_empty() {
             for (record, offset) in records.iter().zip(log.append(&records)?) {
-                if let Record::Slot(slot) = record {
-                    self.offsets.insert(slot.nonce, offset);
+                match record {
+                    Record::Slot(slot) => {
+                        self.offsets.insert(slot.nonce, offset);
+                    }
+                    Record::EarlyRetries => self.marker_offset = Some(offset),
+                    _ => {}
                 }
                 track_unsigned(&mut self.unsigned_offsets, record, offset);
             }
@@ -391,6 +397,10 @@ impl Store {
                     self.journal.load(Record::Slot(slot));
                 }
             }
+            Record::EarlyRetries => {
+                self.marker_offset = Some(offset);
+                self.journal.load(Record::EarlyRetries);
+            }
             record => {
                 track_repeats(&mut self.repeating, &record);
                 track_unsigned(&mut self.unsigned_offsets, &record, offset);
@@ -406,6 +416,7 @@ impl Store {
                 self.offsets.insert(slot.nonce, offset)
             }
             Record::Unsigned(serial, _) => self.unsigned_offsets.insert(*serial, offset),
+            Record::EarlyRetries => self.marker_offset.replace(offset),
             _ => return Ok(()),
         };
         self.journal.load(record);
@@ -457,6 +468,8 @@ impl Store {
                 .open_slots()
                 .map(|slot| self.offsets[&slot.nonce])
                 .chain(self.unsigned_offsets.values().copied())
+                // Without this offset, the index would let release 0.6.0 skip the record that must stop it.
+                .chain(self.marker_offset)
                 .collect(),
             account: Some(self.journal.account.clone()),
             repeating: self.repeating.iter().copied().collect(),

@@ -14,7 +14,7 @@ use crate::home::locks;
 use crate::payments::draft::Unsigned;
 use crate::payments::fees::Fees;
 use crate::payments::record::{
-    Attempt, Inclusion, Obligation, Origin, Payment, PaymentKey, PaymentRef, Status,
+    Attempt, EarlyRetry, Inclusion, Obligation, Origin, Payment, PaymentKey, PaymentRef, Status,
 };
 use crate::payments::signing;
 
@@ -265,6 +265,41 @@ fn a_rebuilt_journal_has_the_intact_records_and_keeps_the_original() {
     let store = home.open().unwrap();
     assert_eq!(nonces(&store).len(), 600);
     assert!(store.journal().account.is_incomplete);
+}
+
+#[test]
+fn the_marker_of_early_retries_is_written_once_and_survives_the_index_and_a_rebuild() {
+    let home = Home::with_history();
+    let path = home.paths().0;
+    let marker_count = || fs::read_to_string(&path).unwrap().matches("needs synod 0.7").count();
+    let retry_early = |nonce| {
+        let retry = Some(EarlyRetry { first_nonce: 0, first_index: 0, is_latest: true });
+        let mut store = home.open().unwrap();
+        store.load_nonce(nonce).unwrap();
+        let key = PaymentKey { nonce, index: 0 };
+        store.update(|journal| journal.edit_payment(key, |payment| payment.early_retry = retry)).unwrap();
+    };
+    assert_eq!(marker_count(), 0);
+    retry_early(1);
+    for first in [700, 1_000] {
+        add_rows(&mut home.open().unwrap(), first..first + 300, "May", true);
+        // Of the indexed records, release 0.6.0 always reads these.
+        let store = home.open().unwrap();
+        let log = store.log.as_ref().unwrap();
+        let checkpoint = &store.index.as_ref().unwrap().checkpoint;
+        assert_eq!(checkpoint.position, log.position);
+        assert!(
+            checkpoint.open.iter().any(|offset| matches!(log.record_at(*offset), Ok(Record::EarlyRetries)))
+        );
+    }
+    retry_early(2);
+    assert_eq!(marker_count(), 1);
+
+    let mut damaged = fs::read(&path).unwrap();
+    damaged[5_000] ^= 1;
+    fs::write(&path, &damaged).unwrap();
+    Store::rebuild(home.0.path(), &NETWORK, SENDER, &locks::unshared_lock(home.0.path())).unwrap().unwrap();
+    assert_eq!(marker_count(), 1);
 }
 
 #[test]
