@@ -46,14 +46,12 @@ impl Salvage {
         let session = context.session()?;
         let sender = session.names.account(&self.from)?.address;
         let progress = context.output.progress("comparing the journal with the chain");
+        let salvage = if self.finish { Payer::finish_salvage } else { Payer::salvage };
         let (mut payer, Salvaged { original, fetched, missing, is_incomplete }) =
-            Payer::salvage(&session, &context.wallet()?, sender, &context.output).map_err(explain)?;
+            salvage(&session, &context.wallet()?, sender, &context.output).map_err(explain)?;
         drop(progress);
         if self.accept_risk {
             payer.accept_missing_payments(missing)?;
-        }
-        if self.finish {
-            payer.ignore_salvaged_payments()?;
         }
         let original = original.map(|path| path.display().to_string());
         context.output.result_and_stay(&Report { original, fetched, missing, is_finished: self.finish })?;

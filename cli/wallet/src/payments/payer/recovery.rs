@@ -40,6 +40,14 @@ pub struct Salvaged {
     pub is_incomplete: bool,
 }
 
+/// What it means for an intact journal that no node shows some of the account's transactions.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Gaps {
+    StopNewNames,
+    /// The user will repeat no old command.
+    AreExpected,
+}
+
 impl<'a> Payer<'a> {
     /// Discards the receipts that the chain lacks after a rollback, and returns the lost payments.
     pub fn reconcile(&mut self) -> Result<Vec<UnresolvedPayment>, PaymentError> {
@@ -61,13 +69,36 @@ impl<'a> Payer<'a> {
         sender: Address,
         output: &'a dyn Observer,
     ) -> Result<(Self, Salvaged), PaymentError> {
+        Self::salvage_with(session, wallet, sender, output, Gaps::StopNewNames)
+    }
+
+    /// Salvages the journal, and then ignores the transactions so far. Missing transactions stop unknown names only
+    /// if the journal was damaged, or was already incomplete.
+    pub fn finish_salvage(
+        session: &'a Session,
+        wallet: &Path,
+        sender: Address,
+        output: &'a dyn Observer,
+    ) -> Result<(Self, Salvaged), PaymentError> {
+        let (mut payer, salvaged) = Self::salvage_with(session, wallet, sender, output, Gaps::AreExpected)?;
+        payer.ignore_salvaged_payments()?;
+        Ok((payer, salvaged))
+    }
+
+    fn salvage_with(
+        session: &'a Session,
+        wallet: &Path,
+        sender: Address,
+        output: &'a dyn Observer,
+        gaps: Gaps,
+    ) -> Result<(Self, Salvaged), PaymentError> {
         let lock = locks::lock(wallet, &session.network, sender, &session.node, output)?;
         let original = Store::rebuild(wallet, &session.network, sender, &lock)?;
         drop(lock);
         let mut payer = Self::open(session, wallet, sender, output)?;
         payer.store.load_from(0)?;
         payer.synchronise()?;
-        let salvaged = payer.fetch_unaccounted()?;
+        let salvaged = payer.fetch_unaccounted(gaps)?;
         Ok((payer, Salvaged { original, ..salvaged }))
     }
 
@@ -88,7 +119,7 @@ impl<'a> Payer<'a> {
         })
     }
 
-    fn fetch_unaccounted(&mut self) -> Outcome<Salvaged> {
+    fn fetch_unaccounted(&mut self, gaps: Gaps) -> Outcome<Salvaged> {
         let node = &self.session.node;
         // A lagging node would hide the newest payments, which are the most likely to be repeated.
         demand_no_lag(node, &self.session.status)?;
@@ -121,7 +152,9 @@ impl<'a> Payer<'a> {
         salvaged.missing = used.end.saturating_sub(used.start) - accounted.count() as u64;
         let account = &self.journal().account;
         salvaged.missing = salvaged.missing.saturating_add(account.missing_linked);
-        salvaged.is_incomplete = salvaged.missing > account.accepted_missing;
+        // A rebuilt journal is already marked as incomplete.
+        let may_have_lost_names = account.is_incomplete || gaps == Gaps::StopNewNames;
+        salvaged.is_incomplete = may_have_lost_names && salvaged.missing > account.accepted_missing;
         self.store.update(|journal| journal.account.is_incomplete = salvaged.is_incomplete)?;
         Ok(salvaged)
     }
