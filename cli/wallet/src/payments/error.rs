@@ -224,6 +224,22 @@ impl PaymentError {
         Self::new(failure, if is_cancelled { Remedy::RepeatCancelled } else { Remedy::ResumeOrRepeat(id) })
     }
 
+    /// Builds the error for a list that still has the cancelled `row`, but no longer the equal payment `other`.
+    pub(super) fn of_cancelled_row(journal: &Journal, row: usize, other: PaymentKey) -> Self {
+        let id = journal.id(other);
+        let note = in_quotes(&briefly(&journal.payment(other).note));
+        let message = format!(
+            "nothing was sent, because row {row} was cancelled, and would get the receipt of an equal payment with \
+             the note {note}, which the file no longer has: {id}"
+        );
+        let hint = format!(
+            "if row {row} is owed in addition, put the row with the note {note} back into the file; if it is not, \
+             delete row {row}; then run the same command again"
+        );
+        let details = json!({"id": id.to_string(), "row": row});
+        Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message).hint(hint).details(details).into()
+    }
+
     /// Builds the error for a list that has fewer equal rows than its run, of which `payment` is unfinished.
     pub(super) fn of_trimmed_list(journal: &Journal, payment: PaymentRef) -> Self {
         let id = journal.id_of(payment);

@@ -1,7 +1,7 @@
 //! Matches the rows of a payment list with earlier payments. This module does no I/O, so the model checker
 //! runs it, too.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 
 use super::runs::Scope;
 use super::{Entry, RunPayment};
@@ -85,6 +85,37 @@ impl RowMatcher<'_> {
         })
     }
 
+    /// Returns a row that has the note of a cancelled payment, and the equal payment that is no longer in the file,
+    /// but whose receipt the list would show instead. `renamed` must come from [`renamed_payments`].
+    ///
+    /// The row cannot simply be paid, because the user may have cancelled it as a duplicate of that payment.
+    pub(super) fn find_cancelled_row<'e>(
+        &self,
+        entries: &'e [Entry],
+        renamed: &[PaymentKey],
+    ) -> Option<(&'e Entry, PaymentKey)> {
+        let journal = self.journal;
+        let mut deleted = HashMap::new();
+        for payment in renamed.iter().filter_map(|key| RunPayment::new(journal, *key)) {
+            deleted.insert((&payment.origin.run, payment.transfer), payment.key);
+        }
+        let mut live = HashSet::new();
+        let mut cancelled = HashMap::new();
+        for payment in journal.all().filter(|payment| self.counts(journal.record(*payment))) {
+            let record = journal.record(payment);
+            let (Some(origin), Some(transfer)) = (&record.origin, record.call.transfer()) else { continue };
+            if Progress::of(journal, payment).is_some() {
+                live.insert((transfer, &record.note));
+            } else if record.obligation == Obligation::GivenUp
+                && let Some(other) = deleted.get(&(&origin.run, transfer))
+            {
+                cancelled.insert((transfer, &record.note), *other);
+            }
+        }
+        cancelled.retain(|row, _| !live.contains(row));
+        entries.iter().find_map(|entry| Some((entry, *cancelled.get(&(entry.transfer, &entry.note))?)))
+    }
+
     /// Matches each row of the list with an earlier, identical payment within the scope. Returns the number of
     /// rows that were matched.
     pub(crate) fn assign_payments(&self, entries: &mut [Entry]) -> usize {
@@ -150,6 +181,23 @@ impl RowMatcher<'_> {
         }
         indexes.into_iter().zip(payments.iter().map(|payment| payment.key)).chain(pairs).collect()
     }
+}
+
+/// Returns the made or wanted payments that stand for a row, although no equal row has their note.
+pub(super) fn renamed_payments(journal: &Journal, entries: &[Entry]) -> Vec<PaymentKey> {
+    let is_renamed =
+        |entry: &&Entry| entry.payment.is_some_and(|key| journal.payment(key).note != entry.note);
+    let mut renamed: Vec<_> = entries.iter().filter(is_renamed).filter_map(|entry| entry.payment).collect();
+    if renamed.is_empty() {
+        return renamed;
+    }
+    let rows: HashSet<_> = entries.iter().map(|entry| (entry.transfer, &entry.note)).collect();
+    renamed.retain(|key| {
+        let record = journal.payment(*key);
+        !rows.contains(&(record.call.amount_sent(), &record.note))
+            && Progress::of(journal, PaymentRef::Signed(*key)).is_some()
+    });
+    renamed
 }
 
 /// Pairs the number of each unpaid row with the most recent equal payment that satisfies `fits`.

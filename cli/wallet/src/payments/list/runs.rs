@@ -5,13 +5,13 @@
 //! has paid it, and the remaining rows are paid in a run named after the file. Repeating the command with
 //! that run's name therefore pays exactly the rows that were skipped.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::Path;
 
 use synod_client::failure::Outcome;
 use synod_types::hash::sha256;
 
-use super::matching::RowMatcher;
+use super::matching::{RowMatcher, renamed_payments};
 use super::{Entry, List, RunPayment};
 use crate::names::as_meant;
 use crate::payments::error::PaymentError;
@@ -121,7 +121,31 @@ impl List<'_> {
         self.origin.run = known.unwrap_or(name);
         self.demand_no_doubtful_row(scope)?;
         let earlier = if scope == Scope::Again { self.assign_payments(Scope::All) } else { 0 };
-        Ok(earlier.saturating_sub(self.assign_payments(scope)))
+        let matched = self.assign_payments(scope);
+        self.demand_no_cancelled_row(scope)?;
+        Ok(earlier.saturating_sub(matched))
+    }
+
+    /// Fails if a cancelled row would get the receipt of an equal row that was deleted from the file.
+    fn demand_no_cancelled_row(&mut self, scope: Scope<'_>) -> Result<(), PaymentError> {
+        let renamed = renamed_payments(self.payer.journal(), &self.entries);
+        if renamed.is_empty() {
+            return Ok(());
+        }
+        let payments = renamed.iter().filter_map(|key| RunPayment::new(self.payer.journal(), *key));
+        let keys: BTreeSet<_> = payments
+            .map(|payment| Key::both(Key::run(&payment.origin.run), Key::call(&payment.record.call)))
+            .collect();
+        for key in keys {
+            self.payer.store.load_matching(key, |_| false)?;
+        }
+        match matcher(&self.payer.store, &self.origin.run, scope).find_cancelled_row(&self.entries, &renamed)
+        {
+            Some((entry, other)) => {
+                Err(PaymentError::of_cancelled_row(self.payer.journal(), entry.row, other))
+            }
+            None => Ok(()),
+        }
     }
 
     /// Fails if the wallet cannot tell which of several equal rows was deleted from the file.
