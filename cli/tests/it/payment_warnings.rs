@@ -26,8 +26,18 @@ fn an_unknown_name_warns_of_unexplained_nonces_until_the_salvage_is_finished() {
     assert!(warns(&office.json(&(office.send(0) + " --reference unknown")), "wallet salvage --from"));
     assert!(warns(&office.json(&(office.pay("march", &[1]) + " --dry-run")), "wallet salvage --from"));
     office.handle(Handling::HidesHistory);
-    office.json("wallet salvage --from dev1 --accept-risk --finish");
+    office.json("wallet salvage --from dev1 --finish");
     assert!(!warns(&office.json(&office.pay("march", &[1])), "salvage"));
+}
+
+#[test]
+fn finishing_a_salvage_does_not_accept_the_gaps_of_an_incomplete_journal() {
+    let office = Office::open(false);
+    office.run_in(&Home::new(), &office.send(1));
+    office.handle(Handling::HidesHistory);
+    office.stops("wallet salvage --from dev1", "journal_incomplete");
+    office.stops("wallet salvage --from dev1 --finish", "journal_incomplete");
+    office.stops(&(office.send(0) + " --reference rent"), "journal_incomplete");
 }
 
 #[test]
@@ -72,6 +82,42 @@ fn a_trimmed_list_stops_with_or_without_a_run_name() {
     office.stops("wallet pay march.csv --from dev1", "equal_payment");
     office.json(&office.pay("march", &[0, 0]));
     assert_eq!(office.received(), [2, 0, 0]);
+}
+
+#[test]
+fn a_cancelled_row_does_not_get_the_receipt_of_a_deleted_equal_row() {
+    let office = Office::open(false);
+    let pay = |notes: &[&str]| {
+        let rows: String = notes.iter().map(|note| format!("{},1 wei,{note}\n", person(0))).collect();
+        std::fs::write(office.home.folder().join("bills.csv"), format!("to,amount,note\n{rows}")).unwrap();
+        "wallet pay bills.csv --from dev1 --run bills"
+    };
+    office.json(pay(&["first"]));
+    office.handle(Handling::Rejects(person(0)));
+    office.stops(pay(&["first", "second"]), "insufficient_funds");
+    office.handle(Handling::Forwards);
+    office.follow(&office.stops(pay(&["second"]), "equal_payment"), "wallet cancel");
+
+    let hint = office.stops(pay(&["second"]), "equal_payment")["hint"].to_string();
+    assert!(hint.contains("first") && hint.contains("back into the file"), "{hint}");
+    office.stops("wallet pay bills.csv --from dev1", "equal_payment");
+    for note in ["first", "first, reworded"] {
+        assert_eq!(office.json(pay(&[&format!("\"{note}\"")]))["skipped"], 1);
+    }
+    assert_eq!(office.received(), [1, 0, 0]);
+    assert_eq!(office.json(pay(&["second", "first"]))["paid"], 1);
+    for note in ["first", "second"] {
+        assert_eq!(office.json(pay(&[note]))["skipped"], 1);
+    }
+    assert_eq!(office.received(), [2, 0, 0]);
+}
+
+#[test]
+fn a_rejected_row_asks_only_once_for_a_repetition() {
+    let office = Office::open(false);
+    office.handle(Handling::Rejects(person(0)));
+    let hint = office.stops(&office.pay("march", &[0]), "insufficient_funds")["hint"].to_string();
+    assert!(hint.contains("run the same command again") && !hint.contains("repeat"), "{hint}");
 }
 
 #[test]

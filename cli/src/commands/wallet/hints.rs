@@ -138,6 +138,14 @@ pub(super) fn explain(error: PaymentError) -> Failure {
     Rerun::Resumes.explain(error)
 }
 
+/// Returns the hint for a stopped list, which ends with its repetition unless `step` already asks for that.
+pub(super) fn continue_list_after(step: &str) -> String {
+    match step.split_once("repeat the request") {
+        Some((before, after)) => format!("{before}run the same command again{after} (no row is paid twice)"),
+        None => format!("{step}; then {CONTINUE_LIST}"),
+    }
+}
+
 /// Adds the way out to the warning that the journal does not explain all nonces of `sender`.
 pub(super) fn with_salvage_advice(warning: &str, sender: Address) -> String {
     format!(

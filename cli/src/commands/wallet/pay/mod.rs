@@ -22,7 +22,7 @@ use synod_types::hash::sha256;
 use self::out::ResultsFile;
 use self::results::Results;
 use self::summary::Summary;
-use super::hints::{CONTINUE_LIST, Rerun, explain, first_step};
+use super::hints::{CONTINUE_LIST, Rerun, continue_list_after, explain, first_step};
 use super::intent::{SendOptions, demand_funds};
 use super::payment::{Payment, open};
 use crate::client::{Settle, interrupt};
@@ -313,7 +313,7 @@ fn unfinished(error: PaymentError, list: &List<'_>) -> Failure {
     };
     let hint = match (Rerun::ContinuesList.whole_hint(&error), first_step(&error)) {
         (Some(hint), _) => hint,
-        (None, Some(step)) if error.failure.exit() != Exit::Failed => format!("{step}; then {CONTINUE_LIST}"),
+        (None, Some(step)) if error.failure.exit() != Exit::Failed => continue_list_after(&step),
         (None, Some(step)) => step,
         (None, None) => CONTINUE_LIST.to_owned(),
     };
