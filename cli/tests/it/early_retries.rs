@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::support::office::{Handling, Office, person};
+use crate::support::office::{Handling, Office, advice, person};
 use crate::support::{Home, ask};
 
 const NOW: &str = " --retry-now --timeout 1";
@@ -29,7 +29,8 @@ fn revive_first_transaction(office: &mut Office, rent: &str) -> (Value, Value) {
     let first_bytes = raw(office, &first);
     office.run_unmined(&office.home, &format!("wallet cancel {} --wait submitted", id(&first)));
     assert_eq!(office.received(), [0, 0, 0]);
-    let retry_bytes = raw(office, &office.json(&format!("{rent} --retry-now")));
+    let retried = office.json(&format!("{rent} --retry-now"));
+    let retry_bytes = raw(office, retried.pointer("/rows/0").unwrap_or(&retried));
     office.roll_back();
     ask(&office.rpc, "synod_submit", vec![first_bytes].into()).unwrap();
     office.received();
@@ -56,8 +57,10 @@ fn a_retry_waits_for_the_cancellations_block_and_then_supersedes_the_payment() {
     let retry = office.json(&format!("{rent} --retry-now"));
     assert_eq!((&retry["nonce"], &retry["resumed"]), (&1.into(), &false.into()));
     assert_eq!(office.json(&(rent.clone() + NOW))["id"], retry["id"]);
-    office.stops(&format!("wallet resume {} --retry-now", id(&first)), "not_owed");
+    let resume = format!("wallet resume {}", id(&first));
+    assert_eq!(office.json(&(resume.clone() + NOW))["id"], retry["id"]);
     office.settle();
+    assert_eq!(office.json(&resume)["id"], retry["id"]);
     assert_eq!(office.json(&rent)["id"], retry["id"]);
     assert!(office.listed().is_empty());
     assert_eq!(office.received(), [1, 0, 0]);
@@ -154,4 +157,43 @@ fn a_revived_first_transaction_ends_its_retry() {
         assert!(office.listed().is_empty());
         assert_eq!(office.received(), [1, 1, 0]);
     }
+}
+
+#[test]
+fn following_the_revival_warning_cancels_the_retry() {
+    let mut office = Office::open(true);
+    let rent = office.send(0) + " --reference rent";
+    let (_, retry_bytes) = revive_first_transaction(&mut office, &rent);
+    ask(&office.rpc, "synod_submit", vec![retry_bytes].into()).unwrap();
+    let warning = office.run_unmined(&office.home, "wallet balance dev1").stderr;
+    assert_eq!(office.run_replacement(advice(&warning, "wallet cancel").unwrap()).code, 0);
+    office.settle();
+    assert!(!office.run("wallet balance dev1").stderr.contains("wallet cancel"));
+    assert_eq!(office.received(), [1, 0, 0]);
+}
+
+#[test]
+fn a_needless_retry_is_not_a_row_that_the_file_lacks() {
+    let mut office = Office::open(true);
+    let march = office.pay("march", &[0]);
+    revive_first_transaction(&mut office, &march);
+    let repeated = office.run(&march);
+    assert!(repeated.code == 0 && !repeated.stderr.contains("this file lacks"), "{repeated:?}");
+    assert_eq!(office.received(), [1, 0, 0]);
+}
+
+#[test]
+fn the_listing_retries_a_whole_balance_that_its_cancellation_has_reduced() {
+    let office = Office::open(true);
+    let send_all = format!("wallet send --from dev1 --to {} all --reference move", person(0));
+    let first = leave_pending(&office, &send_all);
+    office.run_replacement(&format!("wallet cancel {}", id(&first)));
+    assert_eq!(office.run(&format!("{send_all} --timeout 1")).code, 5);
+    let listing = office.run("wallet payments").stdout;
+    let resume = advice(&listing, "--retry-now").unwrap().replace("ID", id(&first));
+    let retry = office.json(&resume);
+    assert_eq!(retry["nonce"], 1);
+    assert_eq!(office.json(&resume)["id"], retry["id"]);
+    let receipt = office.json(&send_all);
+    assert_eq!((&receipt["id"], &receipt["left"]), (&retry["id"], &"0".into()));
 }

@@ -30,6 +30,7 @@ mod send;
 mod sign;
 mod source;
 mod submit;
+mod sweep;
 
 use clap::Subcommand;
 

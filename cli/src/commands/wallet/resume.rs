@@ -9,6 +9,7 @@ use super::hints::Rerun;
 use super::intent::{Intent, SendOptions};
 use super::payment_id::PaymentId;
 use super::source::Source;
+use super::sweep::Sweep;
 use crate::context::Context;
 use crate::failure::Outcome;
 use crate::wallet::names::book::{Book, Entry};
@@ -45,7 +46,8 @@ impl Resume {
             not_found(id).hint("`synod wallet payments` lists what is still owed, with the current ids")
         })?;
         let journal = store.journal();
-        let call = &journal.record(journal.locate(id).expect("the journal has the payment")).call;
+        let record = journal.record(journal.locate_current(id).expect("the journal has the payment"));
+        let call = &record.call;
         let Call { to, value, data } = call.clone();
         let recipient = to.map(|to| session.names.account(&format_address(&to))).transpose()?;
         let mut action = None;
@@ -66,6 +68,12 @@ impl Resume {
         let mut payment = self.options.payment(context, &session, sender)?;
         payment.rerun = Rerun::ResumesById(id);
         let fees = &self.options.fees;
+        if let (true, Some(recipient)) = (record.sends_all_coins(), &recipient) {
+            // Whatever has used the payment's nonce has cost a fee, so the account may lack the recorded amount.
+            let sweep = Sweep { signer: intent.signer, to: recipient, options: &self.options, limit: value };
+            let gas_for = |amount| payment_gas(&payment, sender, recipient, amount, fees, self.force);
+            return payment.finish(&mut sweep.make(&payment, gas_for)?);
+        }
         let mut sent = payment.make(&intent, || match &recipient {
             Some(recipient) if data.is_empty() => {
                 payment_gas(&payment, sender, recipient, value, fees, self.force)

@@ -7,19 +7,18 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{AccountView, BlockReference, TransactionStatusView};
 use synod_client::Check;
-use synod_client::Checked;
-use synod_types::amount::{format_syn, parse_amount};
+use synod_types::amount::parse_amount;
 use synod_types::{Bytes, U256};
 
 use super::dry_run::{payment_gas, request_for, token_gas, token_warning};
-use super::intent::{Intent, Reference, SendOptions, lack_of_funds};
+use super::intent::{Intent, Reference, SendOptions};
 use super::payment::{Paid, Payment, Sent, verdict};
+use super::sweep::Sweep;
 use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::asset::Transfer;
 use crate::wallet::draft::{Wei, both};
-use crate::wallet::fees::{TRANSFER_GAS, random_salt, suggested};
 use crate::wallet::names::{Account, Signer};
 use crate::wallet::payments::record::Purpose;
 use crate::wallet::payments::store::Store;
@@ -115,12 +114,9 @@ impl Sending<'_> {
     }
 
     fn all_coins(&self) -> Outcome<()> {
-        // The amount changes with the balance, so a repeated command is recognised by its request instead.
-        let request = Purpose::request_for_all(None, self.to.address);
-        let mut sent = match self.payment.resume(&request)? {
-            Some(sent) => sent,
-            None => self.empty_the_account(&request)?,
-        };
+        let sweep =
+            Sweep { signer: &self.signer, to: &self.to, options: &self.command.options, limit: U256::MAX };
+        let mut sent = sweep.make(&self.payment, |amount| self.gas(amount))?;
         let (view, paid) = self.payment.watch(&mut sent)?;
         let ask = |_| self.payment.session.node.checked_account(self.from.address, false).ok();
         let account = view
@@ -133,46 +129,6 @@ impl Sending<'_> {
         let reasons = account.map(|account| reasons(&account, &view));
         self.payment.report(&mut sent, &Emptied { paid, left, reasons: reasons.unwrap_or_default() })?;
         verdict(&view)
-    }
-
-    /// Sends the whole spendable balance minus the fee.
-    ///
-    /// By default the tip is set to the maximum fee. The gas price then does not depend on the base fee, so
-    /// the exact fee is known in advance and no refund is left behind.
-    fn empty_the_account(&self, request: &str) -> Outcome<Sent<'_>> {
-        let node = &self.payment.session.node;
-        let flags = &self.command.options.fees;
-        let Checked { value: account, check } = node.checked_account(self.from.address, false)?;
-        let spendable = account.balance.saturating_sub(account.pending_out);
-        let seen = suggested(node)?;
-        let salt = random_salt()?;
-        let fees_for = |gas: u64| {
-            let mut fees = flags.decide(Some(&seen), gas)?;
-            fees.max_tip = flags.tip.unwrap_or(fees.max_fee);
-            Ok::<_, Failure>(fees.salted(salt, !self.signer.signs_as_ethereum(), seen.next_base_fee))
-        };
-        let after_fee = |gas: u64| {
-            let fee = fees_for(gas)?.most_at(seen.next_base_fee);
-            spendable.checked_sub(fee).filter(|rest| !rest.is_zero()).ok_or_else(|| {
-                let name = self.from.short();
-                let has = format_syn(spendable);
-                let fee = format_syn(fee);
-                let message =
-                    format!("{name} can spend {has} SYN, and the fee is {fee} SYN: nothing is left to send");
-                lack_of_funds(message, &check)
-            })
-        };
-        // The amount and the gas limit depend on each other. Simulate with the largest possible amount, then
-        // subtract the real fee.
-        let gas = self.gas(after_fee(TRANSFER_GAS)?)?;
-        let amount = after_fee(gas)?;
-        let question = format!("Pay all, {}, to {}?", both(amount), self.to.short());
-        let data = Bytes::new();
-        let action = Some("send all that the account can spend");
-        let request = Some(request);
-        let intent =
-            Intent { action, request, fees: Some(fees_for(gas)?), ..self.intent(amount, &data, &question) };
-        self.payment.make(&intent, || Ok(gas))
     }
 
     /// Sends `amount` of a token, or the account's whole token balance if `amount` is `None`.

@@ -80,7 +80,7 @@ pub fn dropped_payments(node: &Node, wallet: &Path, network: &Network) -> Outcom
 /// Returns a warning for each payment that was retried early, and whose superseded transaction has succeeded.
 pub fn revived_payments(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
     let mut warnings = Vec::new();
-    for (_, mut store) in stores(wallet, network)? {
+    for (sender, mut store) in stores(wallet, network)? {
         store.load_families()?;
         let journal = store.journal();
         let is_watched = |key: &PaymentKey| {
@@ -104,11 +104,12 @@ pub fn revived_payments(node: &Node, wallet: &Path, network: &Network) -> Outcom
                      retry; ask the recipient to return one of them: {first}, {second}",
                     payment_title(journal, key)
                 )),
-                [(key, id)] if is_watched(&key) => warnings.push(format!(
-                    "a reorganisation has revived {}, which is now made; the wallet no longer submits its retry, \
-                     but a node may still execute that unless you cancel it: {id}",
-                    payment_title(journal, key)
-                )),
+                [(key, id)] if is_watched(&key) => {
+                    let next_nonce = node.account(sender)?.nonce;
+                    let live = family.iter().rev().filter(|retry| **retry != key && retry.nonce >= next_nonce);
+                    let retries: Vec<_> = live.map(|retry| journal.id(*retry)).collect();
+                    warnings.push(revived_message(&payment_title(journal, key), id, &retries));
+                }
                 _ => {}
             }
         }
@@ -134,6 +135,19 @@ pub(super) fn dropped_message(journal: &Journal, key: PaymentKey) -> String {
         "a reorganisation has dropped {}, which is in no block now: {}",
         payment_title(journal, key),
         journal.id(key)
+    )
+}
+
+/// Describes a payment that its superseded transaction `executed` has made. The nonces of `retries` are unused.
+fn revived_message(title: &str, executed: TransactionId, retries: &[TransactionId]) -> String {
+    let message = format!("a reorganisation has revived {title}, which is now made by {executed}");
+    if retries.is_empty() {
+        return message;
+    }
+    let commands = Vec::from_iter(retries.iter().map(|retry| format!("`synod wallet cancel {retry}`")));
+    format!(
+        "{message}; the wallet no longer submits its retry, but a node may still execute that, so stop it with {}",
+        commands.join(" and ")
     )
 }
 

@@ -5,13 +5,17 @@
 //! submitted, resumed or owed. The current record is the latest, unless only an earlier one has succeeded. The wallet
 //! therefore never adds a second payment to a success that it knows of.
 //!
-//! Release 0.6.0 does not know families. It sees a superseded record as given up, which is safe.
+//! Release 0.6.0 does not know families, so the journal gets a record that stops it together with the first family.
 
 use std::collections::BTreeMap;
 
+use synod_types::TransactionId;
+
 use super::journal::Journal;
 use super::mutants::{Mutant, is_broken};
-use super::record::{EarlyRetry, Ending, Obligation, Payment, PaymentKey, Reporting, Slot, Status};
+use super::record::{
+    EarlyRetry, Ending, Obligation, Payment, PaymentKey, PaymentRef, Reporting, Slot, Status,
+};
 
 impl Journal {
     /// Returns true if only a reorganisation can make the payment succeed: an unsettled block holds its failed
@@ -40,6 +44,22 @@ impl Journal {
     /// Returns true if a superseded record has succeeded in addition to its family's current record.
     pub fn is_duplicate(&self, key: PaymentKey) -> bool {
         self.payment(key).may_be_revived() && self.status(key).has_succeeded()
+    }
+
+    /// Finds the loaded payment `id`. A superseded record that has not succeeded leads to its family's current record.
+    pub fn locate_current(&self, id: TransactionId) -> Option<PaymentRef> {
+        let found = self.locate(id)?;
+        let PaymentRef::Signed(key) = found else { return Some(found) };
+        if !self.payment(key).may_be_revived() || self.is_duplicate(key) {
+            return Some(found);
+        }
+        let family_of = |key: PaymentKey| {
+            self.payment(key).early_retry.map(|retry| (retry.first_nonce, retry.first_index))
+        };
+        let mut keys = self.slots().flat_map(Slot::keys);
+        let current =
+            keys.rfind(|other| family_of(*other) == family_of(key) && !self.payment(*other).is_superseded);
+        Some(current.map_or(found, PaymentRef::Signed))
     }
 
     pub(super) fn has_open_family(&self) -> bool {
@@ -83,7 +103,7 @@ impl Journal {
                 |fits: &dyn Fn(&Payment) -> bool| family.iter().copied().find(|key| fits(self.payment(*key)));
             let latest = find(&|payment| payment.early_retry.is_some_and(|retry| retry.is_latest));
             let current = find(&|payment| !payment.is_superseded);
-            // Release 0.6.0 drops the membership of a record that it changes, and may have continued the payment.
+            // A journal that was rebuilt after damage may lack some of the family's records.
             let (Some(latest), Some(current)) = (latest, current) else { continue };
             let chosen = self.choose_current(&family, latest, current);
             if chosen != current {

@@ -493,6 +493,13 @@ impl Payment {
         self.ruled_out.as_ref().is_some_and(|nonces| nonces.contains(&nonce))
     }
 
+    /// Returns true if the user has asked to send the whole balance of SYN.
+    pub fn sends_all_coins(&self) -> bool {
+        let (Some(purpose), Some(to)) = (&self.purpose, self.call.to) else { return false };
+        // Every salvaged transfer has this request as a guess, but has no action.
+        !purpose.action.is_empty() && purpose.request == Purpose::request_for_all(None, to)
+    }
+
     /// Returns true for a row of a list, as opposed to a plain payment or one with a reference.
     pub fn is_row(&self) -> bool {
         self.origin.as_ref().is_some_and(|origin| !origin.is_reference())

@@ -130,8 +130,11 @@ impl Paying<'_> {
 
     /// Warns if the run still owes rows that the file no longer has.
     pub(super) fn warn_of_left_out_rows(&self, list: &List<'_>) {
-        let unpaid = list.payer.journal().unpaid_in_run(&list.origin.run).len();
-        let left_out = unpaid.saturating_sub(list.that_are(|status| !status.is_paid()).len());
+        let journal = list.payer.journal();
+        let mut unpaid = journal.unpaid_in_run(&list.origin.run);
+        // Another record stands for the same row.
+        unpaid.retain(|payment| !journal.record(*payment).may_be_revived());
+        let left_out = unpaid.len().saturating_sub(list.that_are(|status| !status.is_paid()).len());
         if left_out > 0 {
             self.payment.warn(format!(
                 "run {} has {} that this file lacks; `synod wallet payments` shows how to pay or cancel them",

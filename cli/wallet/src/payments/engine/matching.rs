@@ -150,7 +150,7 @@ impl Engine {
                     Status::Pending => journal.record(*found).obligation != Obligation::GivenUp,
                     _ => true,
                 };
-                journal.locate(*id).filter(is_current).map(Some).ok_or(Stop::NotOwed)
+                journal.locate_current(*id).filter(is_current).map(Some).ok_or(Stop::NotOwed)
             }
             (RequestKind::SendAgain, _) => {
                 let undecided =

@@ -190,7 +190,7 @@ impl Command {
             Form::SendAgain(amount) => request(plain(amount), RequestKind::SendAgain),
             Form::Reference(name, amount) => request(named(name, "", amount), RequestKind::Reference),
             Form::Resume(id) => {
-                let call = self.journal.record(self.journal.locate(id)?).call.clone();
+                let call = self.journal.record(self.journal.locate_current(id)?).call.clone();
                 request(Payment { call, ..Payment::default() }, RequestKind::Resume(id))
             }
             _ => return None,

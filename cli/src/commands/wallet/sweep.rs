@@ -1,0 +1,83 @@
+//! Sends an account's whole balance, for `synod wallet send all` and for the resumption of such a payment.
+
+use synod_client::Checked;
+use synod_types::amount::format_syn;
+use synod_types::{Bytes, U256};
+
+use super::intent::{Intent, SendOptions, lack_of_funds};
+use super::payment::{Payment, Sent};
+use crate::failure::{Failure, Outcome};
+use crate::wallet::draft::both;
+use crate::wallet::fees::{TRANSFER_GAS, random_salt, suggested};
+use crate::wallet::names::{Account, Signer};
+use crate::wallet::payments::record::Purpose;
+
+/// A payment of the whole spendable balance minus the fee.
+pub(super) struct Sweep<'a> {
+    pub(super) signer: &'a Signer,
+    pub(super) to: &'a Account,
+    pub(super) options: &'a SendOptions,
+    /// The highest amount to send, in wei.
+    pub(super) limit: U256,
+}
+
+impl Sweep<'_> {
+    /// Makes or resumes the payment. `gas_for` returns the gas limit for an amount.
+    ///
+    /// By default the tip is set to the maximum fee. The gas price then does not depend on the base fee, so
+    /// the exact fee is known in advance and no refund is left behind.
+    pub(super) fn make<'a>(
+        &self,
+        payment: &Payment<'a>,
+        gas_for: impl FnOnce(U256) -> Outcome<u64>,
+    ) -> Outcome<Sent<'a>> {
+        // The amount changes with the balance, so a repeated command is recognised by its request instead.
+        let request = Purpose::request_for_all(None, self.to.address);
+        if let Some(sent) = payment.resume(&request)? {
+            return Ok(sent);
+        }
+        let node = &payment.session.node;
+        let from = self.signer.account();
+        let flags = &self.options.fees;
+        let Checked { value: account, check } = node.checked_account(from.address, false)?;
+        let spendable = account.balance.saturating_sub(account.pending_out);
+        let seen = suggested(node)?;
+        let salt = random_salt()?;
+        let fees_for = |gas: u64| {
+            let mut fees = flags.decide(Some(&seen), gas)?;
+            fees.max_tip = flags.tip.unwrap_or(fees.max_fee);
+            Ok::<_, Failure>(fees.salted(salt, !self.signer.signs_as_ethereum(), seen.next_base_fee))
+        };
+        let after_fee = |gas: u64| {
+            let fee = fees_for(gas)?.most_at(seen.next_base_fee);
+            spendable.checked_sub(fee).filter(|rest| !rest.is_zero()).ok_or_else(|| {
+                let name = from.short();
+                let has = format_syn(spendable);
+                let fee = format_syn(fee);
+                let message =
+                    format!("{name} can spend {has} SYN, and the fee is {fee} SYN: nothing is left to send");
+                lack_of_funds(message, &check)
+            })
+        };
+        // The amount and the gas limit depend on each other. Simulate with the largest possible amount, then
+        // subtract the real fee.
+        let gas = gas_for(after_fee(TRANSFER_GAS)?.min(self.limit))?;
+        let value = after_fee(gas)?.min(self.limit);
+        let action = match value == self.limit {
+            true => "send all that the account could spend when this payment began",
+            false => "send all that the account can spend",
+        };
+        let intent = Intent {
+            signer: self.signer,
+            to: Some(self.to),
+            value,
+            data: &Bytes::new(),
+            action: Some(action),
+            request: Some(&request),
+            fees: Some(fees_for(gas)?),
+            question: &format!("Pay all, {}, to {}?", both(value), self.to.short()),
+            options: self.options,
+        };
+        payment.make(&intent, || Ok(gas))
+    }
+}
