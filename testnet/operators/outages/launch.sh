@@ -29,7 +29,7 @@ SYNOD="$(realpath "$synod")"
 export SYNOD
 
 folder="$(mktemp -d)"
-cd "$folder"
+cd "$folder" || exit
 cc -shared -fPIC -Wall -Wextra -o clock.so "$sources/clock.c" -ldl
 cc -O2 -Wall -Wextra -o delay "$sources/delay.c"
 
