@@ -103,6 +103,8 @@ def check_queries() -> None:
         values(rule["query"])
     queries = " ".join(rule["query"] for rule in rules)
     needed = set(re.findall(r"\b(?:synod_\w+|up\b)(?:\{.*?\})?", queries) + re.findall(r"`(synod_\w+)`", manual))
+    # The test network runs PBFT, which reports no phase.
+    needed.discard("synod_ordering_phase")
     until(f"the metrics of {len(rules)} rules and of the manual", lambda: [one for one in needed if not values(one)], [])
 
     text = (DOCS / "monitoring/dashboard.json").read_text()
