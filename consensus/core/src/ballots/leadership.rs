@@ -435,7 +435,7 @@ impl<V> Leadership<V> {
             }
             Role::Preparing { ballot, phase1 } => {
                 let count = phase1.began().min(quorum);
-                Some(format!("promises for ballot {ballot} ({count} of {quorum} have begun)"))
+                Some(format!("promises for ballot {ballot} ({count} of {quorum} members have responded)"))
             }
             Role::Following | Role::Leading { .. } => None,
         }

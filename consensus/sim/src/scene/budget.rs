@@ -50,6 +50,11 @@ impl FaultBudget {
         Ok(())
     }
 
+    /// True if the budget has an allowance for this verb.
+    pub(super) fn names(&self, verb: &str) -> bool {
+        self.allowances.iter().any(|allowance| allowance.verb == verb)
+    }
+
     /// True if the budget covers a move that affects a single message, member, link or block.
     pub(super) fn allows_one(&self, action: &Move, stage: &dyn Stage) -> bool {
         match self.allowances.iter().find(|allowance| allowance.verb == action.verb()) {
@@ -90,6 +95,7 @@ fn is_free(action: &Move, stage: &dyn Stage) -> bool {
 }
 
 fn cost(action: &Move, stage: &dyn Stage) -> usize {
+    let receiver_count = |named: &[usize]| named.iter().filter(|member| stage.is_receiver(**member)).count();
     match action {
         Move::Drop(filter) | Move::Duplicate(filter) | Move::Tamper(filter) | Move::Delay(filter) => {
             // A lock-step protocol has no waiting messages: its `delay` names one message of the next round.
@@ -99,9 +105,11 @@ fn cost(action: &Move, stage: &dyn Stage) -> usize {
         | Move::Restart(members)
         | Move::Wipe(members)
         | Move::Traitor(members)
-        | Move::Submit { to: members, .. }
         | Move::Mine { miners: members, .. } => members.len(),
-        Move::Lie { liars, to, .. } => liars.len() * to.len(),
+        Move::Submit { to, .. } => receiver_count(to),
+        Move::Lie { liars, lie: Lie::Order(_) | Lie::Value(_), to } => liars.len() * receiver_count(to),
+        // Liars conspire, so none of them is a victim, even if the line says `all`.
+        Move::Lie { liars, to, .. } => liars.len() * to.iter().filter(|to| !liars.contains(to)).count(),
         Move::Cut(links) => links.side.len() * links.others.len(),
         Move::Heal(_) => 1,
         _ => 0,

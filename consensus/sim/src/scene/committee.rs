@@ -13,11 +13,12 @@ use synod_consensus_core::{Effect, Input, Random, Time};
 use synod_types::hash::sha256;
 use synod_types::{BlockHash, Slot};
 
+use super::decisions::Decision;
 use super::moves::{Lie, Move};
 use super::network::{Config, Host, Network};
 use super::offers;
 use super::stage::Stage;
-use super::story::{Kind, Log, State};
+use super::story::{Kind, Log};
 use super::traitors::{Adversary, Conspiracy};
 use crate::committee::known_committee_with_model;
 use crate::committee::ordering::{Lies, Simulated};
@@ -395,8 +396,8 @@ impl<P: Simulated<Record: Written>> Host for Members<P> {
         self.nodes[at].certificate = None;
     }
 
-    fn describe(&self, at: usize, state: &mut State) {
-        state.decided = Some(self.nodes[at].chain.iter().map(|block| block.name.clone()).collect());
+    fn decisions(&self, at: usize) -> Vec<Decision> {
+        self.nodes[at].chain.iter().map(|block| Decision::named(&block.name)).collect()
     }
 
     fn lies(&self, at: usize) -> bool {

@@ -2,9 +2,11 @@
 //!
 //! A condition reads only what the members really did: their decisions, their journals and their messages.
 
+use super::decisions::{Decision, DecisionHistory, MemberHistory};
 use super::filter::{self, MessageFilter};
 use super::script;
 use super::story::{Act, Kind};
+use super::vocabulary::Vocabulary;
 use crate::words::list;
 
 const USAGE: &str =
@@ -22,12 +24,13 @@ pub(super) enum Condition {
     },
 }
 
-/// A statement about one member.
+/// A statement about one member. All names are in lower case.
 #[derive(Debug, Clone)]
 pub(super) enum MemberClaim {
     /// The member's decisions are exactly these.
-    Decided(String),
-    FirstDecided(String),
+    Decided(Vec<Decision>),
+    /// The member's decisions begin with these, and are empty if these are.
+    FirstDecided(Vec<Decision>),
     HasSent(MessageFilter),
     NeverSent(MessageFilter),
     /// The member has written a journal record with these words.
@@ -40,15 +43,20 @@ pub(super) enum MemberClaim {
 }
 
 impl Condition {
-    /// Parses the lower-case words of a condition about `count` members.
-    pub(super) fn parse(words: &[&str], count: usize) -> Result<Self, String> {
+    /// Parses the lower-case words of a condition.
+    pub(super) fn parse(words: &[&str], vocabulary: &Vocabulary) -> Result<Self, String> {
+        let count = vocabulary.participant_count;
         if words == ["disagreement"] {
             return Ok(Self::Disagreement);
         }
         let begins_claim =
             |word: &&str| ["decided", "first", "sent", "never", "wrote", "reversed"].contains(word);
         let (subject, claim) = words.split_at(words.iter().position(begins_claim).ok_or(USAGE)?);
+        let claim = MemberClaim::parse(claim, count)?;
         let members = match subject {
+            ["all" | "any"] | ["any", _] if claim.is_about_decisions() => {
+                vocabulary.deciders.clone().collect()
+            }
             ["any"] | ["any", _] => (0..count).collect(),
             _ => script::members(subject, count)?,
         };
@@ -60,19 +68,47 @@ impl Condition {
             }
             _ => members.len(),
         };
-        Ok(Self::Members { members, needed, claim: MemberClaim::parse(claim, count)? })
+        Ok(Self::Members { members, needed, claim })
+    }
+
+    /// Fails if the condition has the same result in every game, because it names something that cannot happen.
+    pub(super) fn check_meaning(&self, vocabulary: &Vocabulary) -> Result<(), String> {
+        let Self::Members { members, needed, claim } = self else {
+            if vocabulary.is_mined() {
+                return Err(
+                    "a fork is no disagreement; write `0 reversed A after 2 confirmations`".to_owned()
+                );
+            }
+            return Ok(());
+        };
+        if claim.is_about_decisions() {
+            let deciders = &vocabulary.deciders;
+            if *needed > deciders.len() || members.iter().any(|member| !deciders.contains(member)) {
+                return Err(format!(
+                    "under {}, only {} can decide",
+                    vocabulary.protocol,
+                    list(deciders.clone())
+                ));
+            }
+        }
+        claim.check_meaning(members, vocabulary)
     }
 
     /// Returns what has happened instead, or `None` if the condition holds.
-    pub(super) fn unmet(&self, act: &Act) -> Option<String> {
+    pub(super) fn unmet(&self, act: &Act, history: &DecisionHistory) -> Option<String> {
         match self {
-            Self::Disagreement if has_disagreement(act) => None,
+            Self::Disagreement if history.has_disagreement() => None,
             Self::Disagreement => Some("the members agree".to_owned()),
             Self::Members { members, needed, claim } => {
-                let failure =
-                    |member: &usize| Some(format!("{} {}", act.cast[*member], claim.unmet(*member, act)?));
+                let failure = |&member: &usize| {
+                    let instead = claim.unmet(member, act, history.member(member))?;
+                    Some(format!("{} {instead}", act.cast[member]))
+                };
                 let failures: Vec<String> = members.iter().filter_map(failure).collect();
-                if members.len() - failures.len() >= *needed { None } else { failures.into_iter().next() }
+                if members.len() - failures.len() >= *needed {
+                    return None;
+                }
+                Some(failures.into_iter().next().unwrap_or_else(|| "too few members can decide".to_owned()))
             }
         }
     }
@@ -81,8 +117,10 @@ impl Condition {
 impl MemberClaim {
     fn parse(words: &[&str], count: usize) -> Result<Self, String> {
         Ok(match words {
-            ["decided", values @ ..] => Self::Decided(values.join(" ")),
-            ["first", "decided", value] => Self::FirstDecided((*value).to_owned()),
+            ["decided", values @ ..] => Self::Decided(parse_decisions(values)),
+            ["first", "decided", value @ ..] if matches!(value, [_] | [_, "with", _]) => {
+                Self::FirstDecided(parse_decisions(value))
+            }
             ["sent", "never", filter @ ..] | ["sent", filter @ .., "never"] => {
                 Self::NeverSent(MessageFilter::parse(filter, false, count)?)
             }
@@ -102,11 +140,30 @@ impl MemberClaim {
         })
     }
 
+    fn is_about_decisions(&self) -> bool {
+        matches!(self, Self::Decided(_) | Self::FirstDecided(_))
+    }
+
+    fn check_meaning(&self, members: &[usize], vocabulary: &Vocabulary) -> Result<(), String> {
+        match self {
+            Self::Decided(decisions) | Self::FirstDecided(decisions) => {
+                for Decision { name, payment } in decisions {
+                    vocabulary.check_decision(name)?;
+                    payment.iter().try_for_each(|payment| vocabulary.check_payment(payment))?;
+                }
+                Ok(())
+            }
+            Self::HasSent(filter) | Self::NeverSent(filter) => {
+                vocabulary.check_message(&filter.pattern)?;
+                check_link(members, filter)
+            }
+            Self::Wrote(record) => vocabulary.check_record(record),
+            Self::Reversed { payment, .. } => vocabulary.check_payment(&payment.to_lowercase().to_string()),
+        }
+    }
+
     /// Returns what the member did instead, as a phrase that follows its name, or `None` if the claim is true.
-    fn unmet(&self, member: usize, act: &Act) -> Option<String> {
-        let mut history =
-            act.steps.iter().map(|step| step.states[member].decided.as_deref().unwrap_or_default());
-        let decided = history.next_back().unwrap_or_default();
+    fn unmet(&self, member: usize, act: &Act, history: &MemberHistory) -> Option<String> {
         let events = |kind: Kind| {
             let all = act.steps.iter().flat_map(|step| &step.events);
             all.filter(move |event| event.kind == kind && event.member == member)
@@ -116,9 +173,10 @@ impl MemberClaim {
                 .find(|event| event.peer.is_some_and(|to| filter.matches(member, to, &event.text)))
         };
         match self {
-            Self::Decided(values) if filter::have_same_words(&list(decided), values) => None,
-            Self::FirstDecided(value) if filter::have_same_words(&list(decided.first()), value) => None,
-            Self::Decided(_) | Self::FirstDecided(_) => Some(format!("has decided {}", list(decided))),
+            Self::Decided(expected) => unmet_decisions(expected, history.decisions.len(), history),
+            Self::FirstDecided(expected) => {
+                unmet_decisions(expected, history.decisions.len().min(1), history)
+            }
             Self::HasSent(filter) if find_sent(filter).is_some() => None,
             Self::HasSent(_) => Some("sent no such message".to_owned()),
             Self::NeverSent(filter) => find_sent(filter).map(|event| format!("sent {}", event.text)),
@@ -129,37 +187,71 @@ impl MemberClaim {
             }
             Self::Wrote(_) => Some("wrote no such record".to_owned()),
             Self::Reversed { payment, confirmations } => {
-                // A block's label ends with the letter of its payment, as in "1a with A".
-                let suffix = format!(" {payment}");
-                let depth =
-                    |chain: &[String]| chain.iter().skip_while(|block| !block.ends_with(&suffix)).count();
-                let deepest = history.map(depth).max().unwrap_or(0);
-                if depth(decided) > 0 {
-                    Some(format!("still has {payment} on its chain"))
-                } else if deepest < (*confirmations).max(1) {
-                    Some(format!("saw only {deepest} confirmations of {payment}"))
-                } else {
-                    None
-                }
+                unmet_reversal(&payment.to_string(), *confirmations, history)
             }
         }
     }
 }
 
-/// True if honest members have ever decided different values for one slot. Earlier steps count, because a
-/// member that loses its disk forgets a decision on which clients may have acted.
-pub(super) fn has_disagreement(act: &Act) -> bool {
-    if act.protocol == "pow" {
-        // A miner's chain is never final, so a fork breaks no promise.
-        return false;
+/// Parses `nothing`, or a sequence such as `a b` or `1a with a 2a`.
+fn parse_decisions(mut words: &[&str]) -> Vec<Decision> {
+    match words {
+        ["nothing"] => return Vec::new(),
+        // Released versions run such a line, and never find it true.
+        [] => return vec![Decision::named("")],
+        _ => {}
     }
-    let mut longest: &[String] = &[];
-    for decided in act.steps.iter().flat_map(|step| &step.states).filter_map(|state| state.decided.as_ref()) {
-        if decided.starts_with(longest) {
-            longest = decided;
-        } else if !longest.starts_with(decided) {
-            return true;
+    let mut decisions = Vec::new();
+    while let [name, rest @ ..] = words {
+        let mut decision = Decision::named(name);
+        words = rest;
+        if let ["with", payment, rest @ ..] = words {
+            decision.payment = Some((*payment).to_owned());
+            words = rest;
         }
+        decisions.push(decision);
     }
-    false
+    decisions
+}
+
+/// Checks that one of the members can send a message on a link that the filter selects.
+fn check_link(members: &[usize], filter: &MessageFilter) -> Result<(), String> {
+    let senders: Vec<usize> = members.iter().copied().filter(|member| filter.from.contains(member)).collect();
+    if senders.is_empty() {
+        return Err("the condition already begins with the sender; remove `from`".to_owned());
+    }
+    if senders.len() == 1 && filter.to == senders {
+        return Err("a member sends no messages to itself; name another receiver after `to`".to_owned());
+    }
+    Ok(())
+}
+
+/// Compares the member's first `count` decisions with the expected ones. A block matches by its name, and also by
+/// its payment if the condition names one.
+fn unmet_decisions(expected: &[Decision], count: usize, history: &MemberHistory) -> Option<String> {
+    let matches = |(expected, actual): (&Decision, &Decision)| {
+        let actual_payment = actual.payment.as_deref().map(str::to_lowercase);
+        expected.name.eq_ignore_ascii_case(&actual.name)
+            && (expected.payment.is_none() || expected.payment == actual_payment)
+    };
+    let decided = format!("has decided {}", list(&history.decisions));
+    if count > history.honest_count {
+        // A Byzantine member can claim anything, so its decisions reach no goal. They are not "nothing" either.
+        return Some(format!("{decided} as a Byzantine member"));
+    }
+    if expected.len() == count && expected.iter().zip(&history.decisions).all(matches) {
+        return None;
+    }
+    Some(decided)
+}
+
+fn unmet_reversal(payment: &str, confirmations: usize, history: &MemberHistory) -> Option<String> {
+    if history.decisions.iter().any(|block| block.payment.as_deref() == Some(payment)) {
+        return Some(format!("still has {payment} on its chain"));
+    }
+    let highest = history.confirmations.get(payment).copied().unwrap_or(0);
+    if highest < confirmations.max(1) {
+        return Some(format!("saw only {highest} confirmations of {payment}"));
+    }
+    None
 }

@@ -139,7 +139,7 @@ pub(super) fn message_type(text: &str) -> &str {
 }
 
 /// True if two texts differ only in what scripts ignore: case, punctuation and the word "and".
-pub(super) fn have_same_words(one: &str, other: &str) -> bool {
+fn have_same_words(one: &str, other: &str) -> bool {
     script::words(&one.to_lowercase()) == script::words(&other.to_lowercase())
 }
 
@@ -147,20 +147,33 @@ pub(super) fn have_same_words(one: &str, other: &str) -> bool {
 pub(super) fn contains_words(text: &str, pattern: &str) -> bool {
     let text = text.to_lowercase();
     let pattern = pattern.to_lowercase();
-    let actual = script::words(&text);
-    let wanted = script::words(&pattern);
-    (0..wanted.len()).all(|start| has_first_word(&actual, &wanted[start..]))
+    first_unmatched_word(&script::words(&text), &script::words(&pattern), &|one, other| one == other)
+        .is_none()
+}
+
+/// Tells whether a word of a text is the word of a pattern, in that order.
+type WordComparison<'a> = &'a dyn Fn(&str, &str) -> bool;
+
+/// Returns the index of the first wanted word that `actual` lacks, or has only with other values.
+pub(super) fn first_unmatched_word(
+    actual: &[&str],
+    wanted: &[&str],
+    fits: WordComparison<'_>,
+) -> Option<usize> {
+    (0..wanted.len()).find(|start| !has_first_word(actual, &wanted[*start..], fits))
 }
 
 /// True if `actual` contains the first word of `wanted`, together with the values that this word binds.
-fn has_first_word(actual: &[&str], wanted: &[&str]) -> bool {
+fn has_first_word(actual: &[&str], wanted: &[&str], fits: WordComparison<'_>) -> bool {
     let is_number = |word: &str| word.starts_with(|first: char| first.is_ascii_digit());
-    let has_phrase = |length: usize| actual.windows(length).any(|phrase| phrase == &wanted[..length]);
+    let begins_wanted = |phrase: &[&str]| phrase.iter().zip(wanted).all(|(word, wanted)| fits(word, wanted));
+    let has_phrase = |length: usize| actual.windows(length).any(begins_wanted);
     match wanted {
         [name, value, ..] if NUMBER_FIELDS.contains(name) && is_number(value) => has_phrase(2),
         [name, rest @ ..] if LIST_FIELDS.contains(name) => {
-            let Some(start) = actual.iter().position(|word| word == name) else { return false };
-            rest.iter().take_while(|word| is_number(word)).all(|value| actual[start..].contains(value))
+            let Some(start) = actual.iter().position(|word| fits(word, name)) else { return false };
+            let mut values = rest.iter().take_while(|word| is_number(word));
+            values.all(|value| actual[start..].iter().any(|word| fits(word, value)))
         }
         // One item of a list, as in "A for slot 1 and B for slot 2".
         [payload, "for" | "as", "slot" | "zxid", _, ..] if payload.len() == 1 && !is_number(payload) => {

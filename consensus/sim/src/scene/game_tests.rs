@@ -1,10 +1,12 @@
 //! Tests the playground's engine with single moves and with seeded random games.
 
+use std::collections::BTreeSet;
+
 use synod_consensus_core::Random;
 use synod_types::committee::{CommitteeChange, FaultModel};
 use synod_types::{Epoch, Height};
 
-use super::{GamePosition, OfferedMove, position, protocol_names};
+use super::{GamePosition, Kind, OfferedMove, SCENES, play, position, protocol_names};
 use crate::committee::known_committee_with_model;
 
 /// Plays a script that must be valid.
@@ -56,6 +58,47 @@ fn every_offered_move_can_be_played() {
 #[ignore = "long: .ci/long runs it"]
 fn every_offered_move_can_be_played_in_longer_games() {
     check_offered_moves(1..9, 25);
+}
+
+/// Checks that a condition may quote each message, record and decision of a script's last act.
+fn check_vocabulary(script: &str) {
+    let (story, _) = play("", script, false);
+    let steps = &story.acts.last().unwrap().steps;
+    let mut expectations = BTreeSet::new();
+    // The end of a shortened list, such as "and 2 more", names nothing.
+    for event in steps.iter().flat_map(|step| &step.events).filter(|event| !event.text.contains(" more")) {
+        match event.kind {
+            Kind::Send => expectations.insert(format!("\nexpect any sent {}", event.text)),
+            Kind::Write => expectations.insert(format!("\nexpect any wrote {}", event.text)),
+            _ => false,
+        };
+    }
+    for decided in steps.iter().flat_map(|step| &step.states).filter_map(|state| state.decided.as_ref()) {
+        expectations.extend(decided.iter().map(|value| format!("\nexpect any decided {value}")));
+    }
+    let script = script.to_owned() + &String::from_iter(expectations);
+    let (story, refusal) = play("", &script, false);
+    assert_eq!((story.warnings, refusal), (Vec::new(), None), "in\n{script}");
+}
+
+fn check_vocabulary_in_games(seeds: std::ops::Range<u64>, length: usize) {
+    for protocol in protocol_names() {
+        for seed in seeds.clone() {
+            check_vocabulary(&random_game(&format!("protocol {protocol}"), seed, length, |_| true));
+        }
+    }
+}
+
+#[test]
+fn a_condition_can_name_everything_that_happens() {
+    SCENES.iter().for_each(|scene| check_vocabulary(scene.script));
+    check_vocabulary_in_games(0..2, 20);
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn a_condition_can_name_everything_that_happens_in_longer_games() {
+    check_vocabulary_in_games(2..30, 50);
 }
 
 /// Plays a random game in which no further member becomes Byzantine or loses its disk.

@@ -1,6 +1,7 @@
 //! Plays the Byzantine generals' algorithms as scenes, round by round. General 0 orders an attack.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::moves::{Lie, Move};
 use super::stage::Stage;
@@ -191,6 +192,15 @@ impl Generals {
 impl Stage for Generals {
     fn cast(&self) -> Vec<String> {
         (0..self.army.generals).map(|at| format!("general {at}")).collect()
+    }
+
+    fn deciders(&self) -> Range<usize> {
+        1..self.army.generals.into()
+    }
+
+    fn is_receiver(&self, member: usize) -> bool {
+        let general = General(member as u8);
+        general != COMMANDER && self.army.is_loyal(general)
     }
 
     fn perform(&mut self, action: &Move, log: &mut Log) -> Result<bool, String> {

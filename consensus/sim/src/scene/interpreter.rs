@@ -1,6 +1,7 @@
 //! Executes the lines of a script, and records the steps that they cause.
 
-use super::condition::{Condition, has_disagreement};
+use super::condition::Condition;
+use super::decisions::DecisionHistory;
 use super::moves::Move;
 use super::offers::{OfferedMove, suggestions};
 use super::position::{GamePosition, Verdict};
@@ -8,6 +9,7 @@ use super::referee::Referee;
 use super::script::{Line, Refusal};
 use super::stage::Stage;
 use super::story::{Act, Log, Step, Story};
+use super::vocabulary::Vocabulary;
 use super::{protocols, teller};
 
 /// The maximum number of steps in a scene. A step is a group of events that are shown together.
@@ -27,6 +29,9 @@ const NO_PROTOCOL: &str = "a scene begins with its protocol";
 pub(super) struct Interpreter {
     story: Story,
     stage: Option<Box<dyn Stage>>,
+    /// Present together with the stage.
+    vocabulary: Option<Vocabulary>,
+    history: DecisionHistory,
     log: Log,
     /// The text of the latest `say` and `defence` lines, which is shown with the next step.
     note: Vec<String>,
@@ -66,6 +71,8 @@ impl Interpreter {
         Self {
             story: Story { name: name.to_owned(), title: name.to_owned(), ..Story::default() },
             stage: None,
+            vocabulary: None,
+            history: DecisionHistory::default(),
             log,
             note: Vec::new(),
             next_step_is_defence: false,
@@ -85,6 +92,18 @@ impl Interpreter {
     pub(super) fn begin_solution(&mut self, referee: Referee) {
         self.setup_steps = self.steps;
         self.referee = Some(referee);
+    }
+
+    /// Returns the vocabulary of the running protocol.
+    pub(super) fn vocabulary(&self) -> Option<&Vocabulary> {
+        self.vocabulary.as_ref()
+    }
+
+    /// Checks a referee's goals against everything that has happened in the current act.
+    pub(super) fn check_goals(&self, referee: &mut Referee) {
+        if let Some(act) = self.story.acts.last() {
+            referee.check_goals(act, &self.history);
+        }
     }
 
     fn execute(&mut self, line: &Line) -> Result<(), String> {
@@ -117,9 +136,12 @@ impl Interpreter {
     fn begin_act(&mut self, line: &Line) -> Result<(), String> {
         self.log.spend_work(WORK_PER_ACT)?;
         self.log.forget_reasons();
-        let (protocol, stage) = protocols::open(&line.words(), &mut self.log)?;
-        self.story.acts.push(Act { protocol: protocol.to_owned(), cast: stage.cast(), ..Act::default() });
+        let (vocabulary, stage) = protocols::open(&line.words(), &mut self.log)?;
+        let protocol = vocabulary.protocol.to_owned();
+        self.story.acts.push(Act { protocol, cast: stage.cast(), ..Act::default() });
         self.stage = Some(stage);
+        self.vocabulary = Some(vocabulary);
+        self.history = DecisionHistory::default();
         self.end_step(line)
     }
 
@@ -163,17 +185,24 @@ impl Interpreter {
             background: self.log.take_background(),
             is_defence: std::mem::take(&mut self.next_step_is_defence),
         });
+        self.history.record(stage.decisions(), self.vocabulary.as_ref().is_some_and(Vocabulary::is_mined));
         if let Some(referee) = &mut self.referee {
             self.log.spend_work(self.events / CHECKED_EVENTS_PER_WORK)?;
-            referee.check_goals(act);
+            referee.check_goals(act, &self.history);
         }
         Ok(())
     }
 
     fn expect(&mut self, line: &Line) -> Result<(), String> {
         let act = self.story.acts.last().ok_or(NO_PROTOCOL)?;
+        let vocabulary = self.vocabulary.as_ref().ok_or(NO_PROTOCOL)?;
         self.log.spend_work(self.events / CHECKED_EVENTS_PER_WORK)?;
-        if let Some(instead) = Condition::parse(&line.words(), act.cast.len())?.unmet(act) {
+        let condition = Condition::parse(&line.words(), vocabulary)?;
+        // Released versions run such a line, so it is not rejected.
+        if let Err(reason) = condition.check_meaning(vocabulary) {
+            self.story.warnings.push(format!("line {}: {reason}", line.number));
+        }
+        if let Some(instead) = condition.unmet(act, &self.history) {
             self.story.unmet.push(format!("line {} expects \"{}\", but {instead}", line.number, line.text));
         }
         Ok(())
@@ -203,16 +232,14 @@ impl Interpreter {
         self.story.shows = self.note.join(" ").trim().to_owned();
         for act in &mut self.story.acts {
             act.result = teller::result(act);
+            act.advice = teller::advice(act);
         }
         self.story
     }
 
     pub(super) fn into_position(mut self, refusal: Option<Refusal>) -> GamePosition {
         let moves = self.moves().iter().map(OfferedMove::new).collect();
-        let mut verdict = Verdict {
-            disagreement: self.story.acts.last().is_some_and(has_disagreement),
-            ..Verdict::default()
-        };
+        let mut verdict = Verdict { disagreement: self.history.has_disagreement(), ..Verdict::default() };
         if let Some(referee) = self.referee.take() {
             verdict.solved = referee.is_won() && refusal.is_none();
             verdict.goals = referee.goals.into_iter().map(|(_, status)| status).collect();

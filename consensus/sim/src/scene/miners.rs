@@ -12,11 +12,12 @@ use synod_types::block::transactions_root;
 use synod_types::transaction::NativeTransaction;
 use synod_types::{Block, BlockHash, Gas, Height, SecretKey, Transaction, UnixMillis};
 
+use super::decisions::Decision;
 use super::moves::Move;
 use super::network::{Host, Network};
 use super::offers;
 use super::stage::Stage;
-use super::story::{Kind, Log, State};
+use super::story::{Kind, Log};
 use crate::ledger::{Ledger as _, ModelLedger, SharedArchive, Template};
 use crate::pow::{genesis, grind, parameters, recipient};
 use crate::words::{Names, Vertex, mining_event};
@@ -60,15 +61,10 @@ fn payment(letter: u8, name: &str, account: &[u8]) -> Transaction {
     Transaction::Native(payment.sign(B256::ZERO, &key))
 }
 
-/// Returns a block's display label: its name, such as `2a` for the first block mined at height 2, followed by
-/// the letters that name its payments, as in `2a with A`.
-fn label((name, block): &(String, Block)) -> String {
-    let letters: String = block
-        .transactions
-        .iter()
-        .map(|it| String::from_utf8_lossy(&it.body().data[..]).into_owned())
-        .collect();
-    if letters.is_empty() { name.clone() } else { format!("{name} with {letters}") }
+/// Describes a block by its name, such as `2a` for the first block mined at height 2, and its payment.
+fn decision((name, block): &(String, Block)) -> Decision {
+    let payment_name = |payment: &Transaction| String::from_utf8_lossy(&payment.body().data[..]).into_owned();
+    Decision { name: name.clone(), payment: block.transactions.first().map(payment_name) }
 }
 
 fn empty_ledger() -> ModelLedger {
@@ -205,7 +201,7 @@ impl Network<Miners> {
         log.note(
             Kind::Act,
             at,
-            format!("finds block {}, on top of {}", label(&mined), self.names.block(parent)),
+            format!("finds block {}, on top of {}", decision(&mined), self.names.block(parent)),
         );
         self.host.blocks.push(mined);
         // A node may forget the blocks of a lighter branch, so a miner that extends one submits them again.
@@ -326,8 +322,8 @@ impl Host for Miners {
         Some(Message::NewBlock(Body::from_block(&block)))
     }
 
-    fn describe(&self, at: usize, state: &mut State) {
-        state.decided = Some(self.chain(at).into_iter().map(label).collect());
+    fn decisions(&self, at: usize) -> Vec<Decision> {
+        self.chain(at).into_iter().map(decision).collect()
     }
 
     /// Returns the tree of all mined blocks, laid out for a diagram. A block's first child is drawn in its
@@ -355,7 +351,7 @@ impl Host for Miners {
             let is_on_a_chain = chains.contains(&name);
             tree.push(Vertex {
                 work,
-                ..vertex(name, label(mined), block.height().0, row, after, is_on_a_chain)
+                ..vertex(name, decision(mined).to_string(), block.height().0, row, after, is_on_a_chain)
             });
         }
         tree

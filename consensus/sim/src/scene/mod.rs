@@ -6,6 +6,7 @@
 //! so a scene always shows the current code, and its `expect` lines test that code.
 //!
 //! - `script`, `moves`, `filter`, `condition`: parse the lines of a script.
+//! - `vocabulary`, `decisions`: what a condition can name, and the decisions against which it is checked.
 //! - `interpreter`: executes the lines on a `stage`, which is one of the `protocols`.
 //! - `story`: the record of what happened. `teller` turns the record into sentences.
 //! - `position`, `offers`: what can happen next, for the playground.
@@ -25,6 +26,7 @@
 mod budget;
 mod committee;
 mod condition;
+mod decisions;
 mod filter;
 #[cfg(test)]
 mod game_tests;
@@ -50,6 +52,7 @@ mod teller;
 #[cfg(test)]
 mod tests;
 mod traitors;
+mod vocabulary;
 
 pub use self::budget::Allowance;
 pub use self::filter::WaitingMessage;

@@ -55,7 +55,7 @@ impl OfferedMove {
             Move::Heal(Some(links)) => offer(&links.side, &format!("Heal link to {}", list(&links.others))),
             Move::Cut(links) => offer(&links.side, &format!("Cut link to {}", list(&links.others))),
             Move::Timeout(members) => offer(members, "Fire timeout"),
-            Move::Repeat(members) => offer(members, "Resend"),
+            Move::Repeat(members) => offer(members, "Resend or time out"),
             Move::Crash(members) => offer(members, "Crash"),
             Move::Restart(members) => offer(members, "Restart"),
             Move::Wipe(members) => offer(members, "Wipe disk"),

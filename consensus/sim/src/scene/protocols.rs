@@ -16,50 +16,137 @@ use super::rounds::Rounds;
 use super::stage::Stage;
 use super::story::Log;
 use super::traitors::{PaxosAdversary, ViewAdversary};
+use super::vocabulary::Vocabulary;
+use super::vocabulary::forms::{self, ProtocolForms};
 
 /// The maximum number of members in a scene. More would not fit into its sequence diagram.
 const MEMBERS: usize = 7;
 
-type Open = fn(usize, &mut Log) -> Result<Box<dyn Stage>, String>;
+/// A protocol that a script can name.
+struct ListedProtocol {
+    name: &'static str,
+    default_count: usize,
+    forms: &'static ProtocolForms,
+    open: fn(usize, &mut Log) -> Result<Box<dyn Stage>, String>,
+}
 
-/// The protocols that a script can name, each with its default number of members and its constructor.
-const PROTOCOLS: [(&str, usize, Open); 15] = [
-    ("paxos", 3, |count, log| Members::<Paxos>::open(count, Crash, Some(Box::new(PaxosAdversary)), log)),
-    ("fast-paxos", 4, |count, log| Members::<FastPaxos>::open(count, Crash, None, log)),
-    ("epaxos", 3, |count, log| Members::<EPaxos>::open(count, Crash, None, log)),
-    ("zab", 3, |count, log| Members::<Zab>::open(count, Crash, None, log)),
-    ("pbft", 4, |count, log| Members::<Pbft>::open(count, Byzantine, Some(ViewAdversary::boxed()), log)),
-    ("bpcon", 4, |count, log| Members::<Bpcon>::open(count, Byzantine, Some(ViewAdversary::boxed()), log)),
-    ("pow", 3, Miners::open),
-    ("lock", 2, |count, _| Registers::open(Algorithm::Lock, count)),
-    ("cas", 2, |count, _| Registers::open(Algorithm::CompareAndSwap, count)),
-    ("torn-versions", 2, |count, _| Registers::open(Algorithm::Torn, count)),
-    ("versions", 2, |count, _| Registers::open(Algorithm::Versions, count)),
-    ("generals", 4, |count, _| Generals::open(Messengers::Oral, count)),
-    ("signed-generals", 3, |count, _| Generals::open(Messengers::Signed, count)),
-    ("synchronous", 3, |count, _| Rounds::open(count)),
+const PROTOCOLS: [ListedProtocol; 15] = [
+    ListedProtocol {
+        name: "paxos",
+        default_count: 3,
+        forms: &forms::PAXOS,
+        open: |count, log| Members::<Paxos>::open(count, Crash, Some(Box::new(PaxosAdversary)), log),
+    },
+    ListedProtocol {
+        name: "fast-paxos",
+        default_count: 4,
+        forms: &forms::FAST_PAXOS,
+        open: |count, log| Members::<FastPaxos>::open(count, Crash, None, log),
+    },
+    ListedProtocol {
+        name: "epaxos",
+        default_count: 3,
+        forms: &forms::EPAXOS,
+        open: |count, log| Members::<EPaxos>::open(count, Crash, None, log),
+    },
+    ListedProtocol {
+        name: "zab",
+        default_count: 3,
+        forms: &forms::ZAB,
+        open: |count, log| Members::<Zab>::open(count, Crash, None, log),
+    },
+    ListedProtocol {
+        name: "pbft",
+        default_count: 4,
+        forms: &forms::PBFT,
+        open: |count, log| Members::<Pbft>::open(count, Byzantine, Some(ViewAdversary::boxed()), log),
+    },
+    ListedProtocol {
+        name: "bpcon",
+        default_count: 4,
+        forms: &forms::BPCON,
+        open: |count, log| Members::<Bpcon>::open(count, Byzantine, Some(ViewAdversary::boxed()), log),
+    },
+    ListedProtocol { name: "pow", default_count: 3, forms: &forms::PROOF_OF_WORK, open: Miners::open },
+    ListedProtocol {
+        name: "lock",
+        default_count: 2,
+        forms: &forms::SHARED_MEMORY,
+        open: |count, _| Registers::open(Algorithm::Lock, count),
+    },
+    ListedProtocol {
+        name: "cas",
+        default_count: 2,
+        forms: &forms::SHARED_MEMORY,
+        open: |count, _| Registers::open(Algorithm::CompareAndSwap, count),
+    },
+    ListedProtocol {
+        name: "torn-versions",
+        default_count: 2,
+        forms: &forms::SHARED_MEMORY,
+        open: |count, _| Registers::open(Algorithm::Torn, count),
+    },
+    ListedProtocol {
+        name: "versions",
+        default_count: 2,
+        forms: &forms::SHARED_MEMORY,
+        open: |count, _| Registers::open(Algorithm::Versions, count),
+    },
+    ListedProtocol {
+        name: "generals",
+        default_count: 4,
+        forms: &forms::ORAL_GENERALS,
+        open: |count, _| Generals::open(Messengers::Oral, count),
+    },
+    ListedProtocol {
+        name: "signed-generals",
+        default_count: 3,
+        forms: &forms::SIGNED_GENERALS,
+        open: |count, _| Generals::open(Messengers::Signed, count),
+    },
+    ListedProtocol {
+        name: "synchronous",
+        default_count: 3,
+        forms: &forms::SYNCHRONOUS,
+        open: |count, _| Rounds::open(count),
+    },
     // The unchanged PBFT code, in a committee with the quorums for crash faults. A real node derives its
     // quorums from the protocol's name, so only a scene can build this committee.
-    ("pbft-majority", 3, |count, log| Members::<Pbft>::open(count, Crash, Some(ViewAdversary::boxed()), log)),
+    ListedProtocol {
+        name: "pbft-majority",
+        default_count: 3,
+        forms: &forms::PBFT,
+        open: |count, log| Members::<Pbft>::open(count, Crash, Some(ViewAdversary::boxed()), log),
+    },
 ];
 
 /// Returns the names that a script's `protocol` line accepts.
 pub fn protocol_names() -> impl Iterator<Item = &'static str> {
-    PROTOCOLS.iter().map(|(name, ..)| *name)
+    PROTOCOLS.iter().map(|protocol| protocol.name)
 }
 
-/// Starts the members of a line such as `protocol paxos with 5 members`. Also returns the protocol's name.
-pub(super) fn open(words: &[&str], log: &mut Log) -> Result<(&'static str, Box<dyn Stage>), String> {
+/// Starts the members of a line such as `protocol paxos with 5 members`.
+pub(super) fn open(words: &[&str], log: &mut Log) -> Result<(Vocabulary, Box<dyn Stage>), String> {
     let name = words.first().copied().unwrap_or_default();
-    let known = PROTOCOLS.iter().find(|(known, ..)| *known == name);
-    let (name, usual, open) = known.ok_or_else(|| format!("there is no protocol \"{name}\""))?;
+    let protocol = PROTOCOLS.iter().find(|protocol| protocol.name == name);
+    let protocol = protocol.ok_or_else(|| format!("there is no protocol \"{name}\""))?;
+    let default_count = protocol.default_count;
     let count = match words[1..] {
-        [] => Some(*usual),
+        [] => Some(default_count),
         ["with", count] | ["with", count, "members"] => count.parse().ok(),
         _ => None,
     };
-    let count = count
-        .filter(|count| (2..=MEMBERS).contains(count))
-        .ok_or_else(|| format!("write `protocol {name} with {usual} members`, with 2 to {MEMBERS}"))?;
-    Ok((name, open(count, log)?))
+    let count = count.filter(|count| (2..=MEMBERS).contains(count)).ok_or_else(|| {
+        format!("write `protocol {name} with {default_count} members`, with 2 to {MEMBERS}")
+    })?;
+    let stage = (protocol.open)(count, log)?;
+    let vocabulary = Vocabulary {
+        protocol: protocol.name,
+        forms: protocol.forms,
+        member_count: count,
+        participant_count: stage.cast().len(),
+        deciders: stage.deciders(),
+        letters: None,
+    };
+    Ok((vocabulary, stage))
 }

@@ -7,10 +7,17 @@
 //! A puzzle weakens the environment and never the code. It adds a traitor, delays a message, wipes a disk or
 //! shrinks the quorums, so the shipped binary needs no mutant.
 
+use std::collections::BTreeSet;
+
+use super::condition::Condition;
 use super::interpreter::{Interpreter, replay};
+use super::moves::Move;
 use super::position::GamePosition;
+use super::protocols;
 use super::referee::Referee;
 use super::script::{self, Line, Refusal};
+use super::story::Log;
+use super::vocabulary::Vocabulary;
 
 /// A puzzle whose setup is known to play, and not to reach the goals by itself.
 #[derive(Debug, Clone)]
@@ -35,7 +42,8 @@ impl Puzzle {
     /// Parses a puzzle's file, and plays its setup.
     ///
     /// # Errors
-    /// Returns the first line that is invalid. The solution and the companion scene are not played.
+    /// Returns the first line that is invalid, or whose condition names something that cannot happen.
+    /// The solution and the companion scene are not played.
     pub fn parse(name: &str, text: &str) -> Result<Self, Refusal> {
         let mut lines = script::lines(text);
         let companion = split_off_section(&mut lines, "companion")?;
@@ -121,14 +129,23 @@ impl Puzzle {
         interpreter.into_position(refusal)
     }
 
-    /// Plays the setup, and then parses the goals, which depend on the number of members.
+    /// Plays the setup, and then parses the goals, which depend on the protocol and the number of members.
     fn check_setup(&mut self, goals: &[Line]) -> Result<(), Refusal> {
-        let story = match self.play_setup() {
-            (interpreter, None) => interpreter.into_story(),
+        let interpreter = match self.play_setup() {
+            (interpreter, None) => interpreter,
             (_, Some(refusal)) => return Err(refusal),
         };
-        // A setup that plays has a `protocol` line, and therefore an act.
-        let act = &story.acts[0];
+        let mut vocabulary = interpreter.vocabulary().expect("a setup that plays has a protocol").clone();
+        vocabulary.letters = self.possible_letters(&vocabulary);
+        check_expectations(&self.setup, None)?;
+        check_expectations(&self.solution, Some(vocabulary.clone()))?;
+        check_expectations(&self.companion, None)?;
+        for line in goals {
+            self.referee.add_goal(line, &vocabulary).map_err(|reason| line.rejected(reason))?;
+        }
+        interpreter.check_goals(&mut self.referee);
+
+        let story = interpreter.into_story();
         let last_line = &self.setup[self.setup.len() - 1];
         if let Some(unmet) = story.unmet.first() {
             return Err(last_line.rejected(format!("the setup ends here, and {unmet}")));
@@ -136,16 +153,50 @@ impl Puzzle {
         let Some(first_goal) = goals.first() else {
             return Err(last_line.rejected("the puzzle has no goal; add a line such as `goal disagreement`"));
         };
-        for line in goals {
-            self.referee.add_goal(line, act.cast.len()).map_err(|reason| line.rejected(reason))?;
-        }
-        self.referee.check_goals(act);
         if self.referee.is_won() {
             return Err(first_goal.rejected("the setup already reaches the goals; put a `solution` line before the moves that solve the puzzle"));
         }
         self.title = story.title;
         Ok(())
     }
+
+    /// Returns the lower-case letters of all values that can appear in a game, or `None` if any letter can.
+    fn possible_letters(&self, vocabulary: &Vocabulary) -> Option<BTreeSet<u8>> {
+        let budget = &self.referee.budget;
+        let is_used = |verb| budget.names(verb) || self.setup.iter().any(|line| line.verb == verb);
+        // A liar derives further values from those that it sees.
+        if budget.names("submit") || is_used("lie") {
+            return None;
+        }
+        let mut letters = BTreeSet::new();
+        if is_used("traitor") || vocabulary.protocol == "synchronous" {
+            letters.extend(*b"ab");
+        }
+        for line in &self.setup {
+            if let Ok(Move::Submit { letter, .. }) = Move::parse(line, vocabulary.member_count) {
+                letters.insert(letter.to_ascii_lowercase());
+            }
+        }
+        Some(letters)
+    }
+}
+
+/// Rejects the first `expect` line of a section that names something which cannot happen. Other faults of a line
+/// are reported when the section is played.
+fn check_expectations(lines: &[Line], mut vocabulary: Option<Vocabulary>) -> Result<(), Refusal> {
+    for line in lines {
+        if line.verb == "protocol" {
+            let opened = protocols::open(&line.words(), &mut Log::new(false));
+            vocabulary = opened.ok().map(|(vocabulary, _)| vocabulary);
+        }
+        if line.verb == "expect"
+            && let Some(vocabulary) = &vocabulary
+            && let Ok(condition) = Condition::parse(&line.words(), vocabulary)
+        {
+            condition.check_meaning(vocabulary).map_err(|reason| line.rejected(reason))?;
+        }
+    }
+    Ok(())
 }
 
 /// Removes a section's heading and all later lines from `lines`, and returns the lines after the heading.

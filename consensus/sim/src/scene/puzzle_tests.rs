@@ -1,6 +1,6 @@
 //! Tests the built-in puzzles, and the rules by which solutions are judged.
 
-use super::{PUZZLES, Puzzle};
+use super::{PUZZLES, Puzzle, play};
 
 /// The puzzles in which all of the protocol's assumptions hold.
 const WITHOUT_COMPANION: [&str; 4] =
@@ -106,6 +106,139 @@ fn a_faulty_puzzle_is_rejected_at_its_line() {
     ] {
         assert_eq!(Puzzle::parse("", text).unwrap_err().line, line, "{text}");
     }
+}
+
+#[test]
+fn a_goal_that_names_something_impossible_is_rejected_with_a_suggestion() {
+    for (protocol, goal, advice) in [
+        ("pbft", "0 never sent COMIT", "did you mean COMMIT?"),
+        ("pbft", "0 never sent COMMIT.", "did you mean COMMIT?"),
+        ("pbft", "0 never sent “COMMIT”", "did you mean COMMIT?"),
+        ("pbft", "0 sent ACCEPT never", "its messages are PRE-PREPARE, PREPARE, COMMIT,"),
+        ("pbft", "0 never sent COMMIT veiw 0", "did you mean view?"),
+        ("pbft", "0 never sent COMMIT ballot 0", "`COMMIT(view 1, slot 1, A)`"),
+        ("pbft", "0 never sent COMMIT slot 0", "\"slot 0\""),
+        ("pbft", "0 never sent COMMIT A.", "\"a.\""),
+        ("pbft", "0 never sent COMMIT C", "this puzzle submits A"),
+        ("pbft", "0 never sent COMMIT to 0", "to itself"),
+        ("pbft", "0 never sent COMMIT from 1", "remove `from`"),
+        ("pbft", "0 decided nothng", "did you mean nothing?"),
+        ("pbft", "0 decided A.", "remove the punctuation"),
+        ("pbft", "0 decided", "such as A"),
+        ("pbft", "0 reversed A after 1 confirmation", "only the blocks of pow"),
+        ("paxos", "0 never sent PREPARE ballot 1", "`PREPARE(ballot 1.0)`"),
+        ("paxos", "0 never sent PREPARE ballot 1.3", "`PREPARE(ballot 1.0)`"),
+        ("paxos", "0 never sent COMMIT A", "`COMMIT(ballot 1.0, slot 1)`"),
+        ("paxos", "0 never sent HEARTBEAT", "background message"),
+        ("paxos", "0 wrote acepted A", "did you mean accepted?"),
+        ("pow", "0 first decided A", "such as 1a"),
+        ("pow", "disagreement", "a fork is no disagreement"),
+        ("cas", "0 never sent CAS", "send no messages"),
+        ("cas", "2 decided nothing", "only 0 and 1 can decide"),
+        ("synchronous", "any wrote A", "write nothing"),
+    ] {
+        let text = format!("protocol {protocol}\nsubmit A to 0\ngoal {goal}");
+        let refusal = Puzzle::parse("", &text).unwrap_err();
+        assert!(refusal.line == 3 && refusal.reason.contains(advice), "{goal}: {refusal}");
+    }
+}
+
+#[test]
+fn a_mistyped_expectation_rejects_a_puzzle_but_only_warns_in_a_scene() {
+    let mistyped = "expect 0 never sent COMIT";
+    for section in ["say", "solution", "companion\nprotocol pbft"] {
+        let text = format!("protocol pbft\ngoal disagreement\n{section}\n{mistyped}");
+        assert_eq!(Puzzle::parse("", &text).unwrap_err().line, text.lines().count(), "{section}");
+    }
+    let (story, refusal) = play("", &format!("protocol pbft\n{mistyped}"), false);
+    assert_eq!(refusal, None);
+    assert_eq!(story.warnings, ["line 2: pbft has no message \"COMIT\"; did you mean COMMIT?"]);
+}
+
+/// True if the moves solve a puzzle that allows every fault once.
+fn solves(setup: &str, goals: &[&str], moves: &str) -> bool {
+    let budget = "budget crash 1, wipe 1, traitor 1, lie 1, mine 1";
+    let text = format!("{setup}\n{budget}\ngoal {}", goals.join("\ngoal "));
+    let position = Puzzle::parse("", &text).unwrap().position(moves);
+    assert_eq!(position.refusal, None);
+    position.verdict.solved
+}
+
+#[test]
+fn a_decision_that_is_hidden_or_forgotten_has_still_been_made() {
+    let setup = "protocol pbft\nsubmit A to all";
+    let goals = ["1 2 decided A", "3 decided nothing"];
+    assert!(solves(setup, &goals, "crash 3\nrun"));
+    for moves in
+        ["run\ntraitor 3", "run\nlie 3 silence to 0", "lie 3 silence to 0\nrun", "run\ncut 3\nwipe 3"]
+    {
+        assert!(!solves(&format!("{setup}\nbudget cut 3"), &goals, moves), "{moves}");
+    }
+}
+
+#[test]
+fn only_a_decision_that_a_member_made_honestly_reaches_a_goal() {
+    let setup = "protocol pbft\nsubmit A to all";
+    let goals = ["3 decided A", "3 sent PREPARE B"];
+    assert!(solves(setup, &goals, "run\ntraitor 3\nsend PREPARE B to 0"));
+    assert!(!solves(setup, &["3 decided A"], "lie 3 silence to 0\nrun"));
+}
+
+#[test]
+fn participants_that_never_decide_are_not_among_any_or_all() {
+    assert!(solves("protocol generals", &["all decided attack"], "round"));
+    assert!(!solves("protocol generals", &["1 decided attack", "any decided nothing"], "round"));
+    let both_finish = "step 0\nstep 0\nstep 1\nstep 1\nstep 1";
+    assert!(solves("protocol cas\nsubmit A to all", &["all decided A"], both_finish));
+}
+
+#[test]
+fn a_block_is_matched_by_its_name_and_its_payment() {
+    let setup = "protocol pow\nsubmit A to 0\nsubmit B to 1";
+    for (goal, holds) in [
+        ("0 first decided 1a", true),
+        ("0 first decided 1a with A", true),
+        ("0 decided 1a", true),
+        ("0 decided 1a with B", false),
+        ("0 decided 1b", false),
+    ] {
+        assert_eq!(solves(setup, &[goal], "mine 0"), holds, "{goal}");
+    }
+}
+
+#[test]
+fn a_wiped_disk_reverses_no_payment() {
+    let setup = "protocol pow\nsubmit A to 0\nmine 0\ncut 0";
+    assert!(!solves(setup, &["0 reversed A after 1 confirmation"], "wipe 0\nmine 0"));
+}
+
+#[test]
+fn a_move_costs_only_the_members_that_it_reaches() {
+    for (setup, line, cost) in [
+        ("protocol pbft", "lie 3 silence", 3),
+        ("protocol pbft", "lie 3 silence to 0 1 2", 3),
+        ("protocol pbft", "lie 2 3 silence to all", 4),
+        ("protocol pbft\ntraitor 0", "submit A to all", 3),
+        ("protocol generals\ntraitor 3\nround", "lie 3 retreat", 2),
+        ("protocol synchronous\nsubmit A to all", "lie 2 A", 2),
+    ] {
+        let puzzle =
+            Puzzle::parse("", &format!("{setup}\ngoal disagreement\nbudget lie 9, submit 9")).unwrap();
+        let budget = puzzle.position(line).verdict.budget;
+        assert_eq!(budget.iter().map(|allowance| allowance.used).sum::<usize>(), cost, "{line}");
+    }
+}
+
+#[test]
+fn a_member_that_needs_a_timeout_to_fetch_a_value_is_named() {
+    let puzzle = built_in().find(|puzzle| puzzle.name == "overruled-majority").unwrap();
+    let solution = puzzle.solution().unwrap();
+    let advice_after = |count| {
+        let moves: Vec<&str> = solution.lines().take(count).collect();
+        puzzle.position(&moves.join("\n")).story.acts[0].advice.join(" ")
+    };
+    assert!(advice_after(9).contains("add `timeout 1`"));
+    assert_eq!(advice_after(10), "");
 }
 
 #[test]

@@ -2,9 +2,11 @@
 
 use super::budget::FaultBudget;
 use super::condition::Condition;
+use super::decisions::DecisionHistory;
 use super::position::GoalStatus;
 use super::script::{self, Line};
 use super::story::Act;
+use super::vocabulary::Vocabulary;
 
 /// The maximum number of goals in a puzzle. Each goal is checked after every step.
 const GOALS: usize = 8;
@@ -17,24 +19,25 @@ pub(super) struct Referee {
 
 impl Referee {
     /// Adds the goal of a line such as `goal any decided B: Some member decides B`.
-    pub(super) fn add_goal(&mut self, line: &Line, member_count: usize) -> Result<(), String> {
+    pub(super) fn add_goal(&mut self, line: &Line, vocabulary: &Vocabulary) -> Result<(), String> {
         if self.goals.len() == GOALS {
             return Err(format!("a puzzle has at most {GOALS} goals"));
         }
         let source = line.text.split('#').next().unwrap_or_default();
         let (condition, text) = split_goal(source);
-        let condition = Condition::parse(&script::words(&condition.to_lowercase()), member_count)?;
+        let condition = Condition::parse(&script::words(&condition.to_lowercase()), vocabulary)?;
+        condition.check_meaning(vocabulary)?;
         self.goals.push((condition, GoalStatus { text: text.trim().to_owned(), met: false }));
         Ok(())
     }
 
     /// Checks the goals after a step. A win stands, whatever happens afterwards.
-    pub(super) fn check_goals(&mut self, act: &Act) {
+    pub(super) fn check_goals(&mut self, act: &Act, history: &DecisionHistory) {
         if self.is_won() {
             return;
         }
         for (condition, status) in &mut self.goals {
-            status.met = condition.unmet(act).is_none();
+            status.met = condition.unmet(act, history).is_none();
         }
     }
 

@@ -5,6 +5,7 @@
 //! executions.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use super::filter::{MessageFilter, message_type};
 use super::moves::{Lie, Move};
@@ -198,6 +199,14 @@ impl Rounds {
 impl Stage for Rounds {
     fn cast(&self) -> Vec<String> {
         (0..=LIAR).map(|at| format!("member {at}")).collect()
+    }
+
+    fn deciders(&self) -> Range<usize> {
+        0..LIAR
+    }
+
+    fn is_receiver(&self, member: usize) -> bool {
+        member != LIAR
     }
 
     fn perform(&mut self, action: &Move, log: &mut Log) -> Result<bool, String> {

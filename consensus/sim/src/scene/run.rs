@@ -118,9 +118,10 @@ impl Story {
             name: format!("seed-{}", report.options.seed),
             title: format!("Seed {} under {protocol}", report.options.seed),
             subject: None,
-            acts: vec![Act { protocol, cast, steps, result }],
+            acts: vec![Act { protocol, cast, steps, result, advice: Vec::new() }],
             shows: format!("All events: {}", report.command),
             unmet: Vec::new(),
+            warnings: Vec::new(),
         }
     }
 }

@@ -1,5 +1,8 @@
 //! Defines the interface between the script interpreter and a running protocol.
 
+use std::ops::Range;
+
+use super::decisions::{Decision, HeldDecisions};
 use super::filter::WaitingMessage;
 use super::moves::Move;
 use super::story::{Log, State};
@@ -13,12 +16,28 @@ pub(super) trait Stage {
     fn member_count(&self) -> usize {
         self.cast().len()
     }
+    /// Returns the members that make decisions, at least while they are honest.
+    fn deciders(&self) -> Range<usize> {
+        0..self.member_count()
+    }
+    /// True if a `submit` line, or a lock-step protocol's `lie` line, has an effect on this member.
+    fn is_receiver(&self, _member: usize) -> bool {
+        true
+    }
     /// Plays one move. Some moves, such as `run`, take several steps; the method returns true if it must be
     /// called again with the same move.
     fn perform(&mut self, action: &Move, log: &mut Log) -> Result<bool, String>;
     /// Returns all moves that can be played now, each for a single message, member or link.
     fn moves(&mut self) -> Vec<Move>;
     fn states(&self) -> Vec<State>;
+    /// Returns each participant's decisions. A stage whose states hide any must override this method.
+    fn decisions(&self) -> Vec<HeldDecisions> {
+        let held = |state: State| HeldDecisions {
+            decisions: state.decided.iter().flatten().map(|name| Decision::named(name)).collect(),
+            is_honest: state.role != "lies",
+        };
+        self.states().into_iter().map(held).collect()
+    }
     fn waiting(&self) -> Vec<WaitingMessage> {
         Vec::new()
     }

@@ -7,6 +7,10 @@ use serde::Serialize;
 
 use crate::words::Vertex;
 
+/// What a member waits for if it must fetch a value before it can continue.
+pub(super) const MISSING_VALUE: &str =
+    "a value that it knows only by its hash; it requests that at its next timeout";
+
 /// The step-by-step record of a scripted protocol scenario or a simulation, from which the text output and
 /// the diagrams are rendered.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -27,6 +31,9 @@ pub struct Story {
     pub shows: String,
     /// The script's `expect` assertions that failed, each with what happened instead.
     pub unmet: Vec<String>,
+    /// The script's `expect` assertions that test nothing, because they name something that cannot happen.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// A section of a scripted scenario, in which one set of participants runs one protocol from its initial
@@ -41,6 +48,9 @@ pub struct Act {
     pub steps: Vec<Step>,
     /// A sentence that summarises what the members finally decided.
     pub result: String,
+    /// Sentences about the members that cannot continue until the script fires their timeout.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub advice: Vec<String>,
 }
 
 /// A group of events that are shown together, with the members' resulting states.
@@ -179,6 +189,11 @@ impl Log {
         self.events.push(Event { kind, member, text: text.into(), peer: None, message: None, why: None });
     }
 
+    /// True if the current step has an event with this text at this member.
+    pub(super) fn has_noted(&self, member: usize, text: &str) -> bool {
+        self.events.iter().any(|event| event.member == member && event.text == text)
+    }
+
     /// Attaches an explanation to the last event, unless the same explanation was given before.
     pub(super) fn because(&mut self, why: &'static str) {
         if let Some(last) = self.events.last_mut().filter(|_| !why.is_empty() && self.reasons.insert(why)) {
@@ -214,17 +229,18 @@ impl Log {
     /// Records that a normally hidden message, such as a heartbeat, has changed its receiver's state. The receipt
     /// becomes an event if it triggered the events from index `first` onwards, and the reader would otherwise see
     /// no cause for them. Any other receipt is listed in the step's background.
-    pub(super) fn reveal(&mut self, first: usize, from: usize, to: usize, text: String) {
+    pub(super) fn reveal(&mut self, first: usize, from: usize, to: usize, text: String, why: &'static str) {
         let (before, effects) = self.events.split_at(first);
         let has_cause = |event: &Event| event.member == to && matches!(event.kind, Kind::Act | Kind::Receive);
         if !effects.is_empty() && !before.iter().any(has_cause) {
             self.messages += 1;
             self.mark(Kind::Receive, &Ticket { number: self.messages, from, to, text });
+            self.because(why);
             self.events[first..].rotate_right(1);
             return;
         }
-        let receipt =
-            Event { kind: Kind::Receive, member: to, text, peer: Some(from), message: None, why: None };
+        let why = (!why.is_empty()).then(|| why.to_owned());
+        let receipt = Event { kind: Kind::Receive, member: to, text, peer: Some(from), message: None, why };
         if !self.background.contains(&receipt) {
             self.background.push(receipt);
         }

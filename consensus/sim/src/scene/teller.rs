@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::story::{Act, Event, Kind, Paragraph};
+use super::story::{Act, Event, Kind, MISSING_VALUE, Paragraph};
 use crate::words::list;
 
 /// One phrase of the text output, which merges a validator's events that differ only in the peer, as in
@@ -192,4 +192,19 @@ pub(super) fn result(act: &Act) -> String {
     let conflict = |one: &Vec<String>, other: &Vec<String>| one.iter().zip(other).any(|(a, b)| a != b);
     let is_split = groups.iter().any(|(one, _)| groups.iter().any(|(other, _)| conflict(one, other)));
     format!("{}.{}", told.collect::<Vec<_>>().join("; "), if is_split { " They disagree." } else { "" })
+}
+
+/// Names the members that, after the last step, need a timeout to fetch a value.
+pub(super) fn advice(act: &Act) -> Vec<String> {
+    let states = act.steps.last().map_or(&[][..], |step| &step.states);
+    let mut advice = Vec::new();
+    for (member, state) in states.iter().enumerate() {
+        if state.facts.iter().any(|(_, value)| value == MISSING_VALUE) {
+            advice.push(format!(
+                "{} knows a value only by its hash, and needs another timeout to fetch it: add `timeout {member}`.",
+                capital(&act.cast[member])
+            ));
+        }
+    }
+    advice
 }

@@ -17,10 +17,10 @@ fn script(name: &str) -> &'static str {
     SCENES.iter().find(|scene| scene.name == name).unwrap().script
 }
 
-/// The line that is refused, or the expectations that are not met.
+/// The line that is refused, or the expectations that are not met or test nothing.
 fn failures(script: &str, all: bool) -> Vec<String> {
     let (story, refusal) = play("test", script, all);
-    story.unmet.into_iter().chain(refusal.map(|refusal| refusal.to_string())).collect()
+    story.unmet.into_iter().chain(story.warnings).chain(refusal.map(|refusal| refusal.to_string())).collect()
 }
 
 #[test]
@@ -90,6 +90,23 @@ fn a_reason_follows_from_what_happened() {
         let paragraphs = story.acts[0].steps.iter().flat_map(|step| &step.told);
         let told = paragraphs.flat_map(|it| it.lines.clone()).collect::<Vec<_>>().join("\n");
         assert!(told.contains(right) && !told.contains(wrong), "{right}, and not {wrong}:\n{told}");
+    }
+}
+
+#[test]
+fn a_repeat_says_whether_it_has_called_for_a_new_leader() {
+    for (script, calls) in [
+        ("protocol paxos\nrepeat 0", true),
+        ("protocol fast-paxos\nrepeat 0", true),
+        ("protocol pbft\nsubmit A to 1\nrepeat 1", true),
+        ("protocol bpcon\nsubmit A to 1\nrepeat 1", true),
+        ("protocol zab\nrun\nrepeat 0", true),
+        ("protocol paxos\ntimeout 0\nrun\nsubmit A to 0\ndrop ACCEPT\nrepeat 0", false),
+        ("protocol paxos\ntimeout 0", false),
+    ] {
+        let (story, _) = play("", script, false);
+        let events = &story.acts[0].steps.last().unwrap().events;
+        assert_eq!(events.iter().any(|event| event.text.contains("new leader")), calls, "{script}");
     }
 }
 

@@ -14,6 +14,16 @@ fn of_ballot(name: &'static str, ballot: Ballot) -> Words {
     Words::new(name, format!("ballot {ballot}"))
 }
 
+fn probe(ballot: Ballot) -> Words {
+    of_ballot("PROBE", ballot).because("a candidate first asks whether a majority would follow it")
+}
+
+fn willing(ballot: Ballot) -> Words {
+    of_ballot("WILLING", ballot).because(
+        "a candidate first asks who would follow it; WILLING says yes, but unlike PROMISE it binds nobody",
+    )
+}
+
 fn prepare(ballot: Ballot) -> Words {
     of_ballot("PREPARE", ballot).because("a new leader must first learn what earlier ballots may have chosen")
 }
@@ -40,8 +50,8 @@ impl Spoken for paxos::Message {
             Words::new(name, format!("ballot {}, slot {}, {payload}", vote.ballot, vote.slot))
         };
         match self {
-            Self::Probe { ballot } => of_ballot("PROBE", *ballot),
-            Self::Willing { ballot } => of_ballot("WILLING", *ballot),
+            Self::Probe { ballot } => probe(*ballot),
+            Self::Willing { ballot } => willing(*ballot),
             Self::Prepare { ballot, .. } => prepare(*ballot),
             Self::Promise(it) => promise(
                 it.ballot,
@@ -92,8 +102,8 @@ impl Spoken for fast_paxos::Message {
             Words::new(name, format!("{}, slot {}, {}", vote.round, vote.slot, names.payload(vote.digest)))
         };
         match self {
-            Self::Probe { ballot } => of_ballot("PROBE", *ballot),
-            Self::Willing { ballot } => of_ballot("WILLING", *ballot),
+            Self::Probe { ballot } => probe(*ballot),
+            Self::Willing { ballot } => willing(*ballot),
             Self::Prepare { ballot, .. } => prepare(*ballot),
             Self::Promise(it) => promise(
                 it.ballot,

@@ -47,6 +47,11 @@ pub fn is_housekeeping(name: &str) -> bool {
     HOUSEKEEPING.contains(&name)
 }
 
+/// True if a member sends messages with this name only because it has waited too long for a leader.
+pub(crate) fn calls_for_new_leader(name: &str) -> bool {
+    ["COMPLAINT", "LOOKING", "PROBE", "RECOVER"].contains(&name)
+}
+
 /// A readable description of a message, such as `ACCEPT(ballot 1.0, slot 1, A)`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Words {

@@ -16,16 +16,20 @@ use synod_consensus_core::{Durable, Effect, Input, Peer, Protocol, Replica, Stat
 use synod_types::UnixMillis;
 
 use self::reasons::Reasons;
+use super::decisions::Decision;
 use super::moves::Move;
 use super::stage::Stage;
-use super::story::{Kind, Log, State, Ticket};
+use super::story::{Kind, Log, Ticket};
 use crate::journal::ModelJournal;
 use crate::pow::EPOCH_MS;
-use crate::words::{Fact, Names, Spoken, Vertex, Written, is_housekeeping};
+use crate::words::{Fact, Names, Spoken, Vertex, Written, calls_for_new_leader, is_housekeeping};
 
 /// The maximum number of messages and timer events that the replicas may process in one step of a scripted
 /// scenario. The limit stops replicas that keep responding to each other for ever.
 const INPUTS: usize = 20_000;
+
+/// Tells the reader that a `repeat` line has done more than its name says.
+const TIMED_OUT: &str = "waits so long that its timeout fires, and calls for a new leader";
 
 type MessageOf<H> = <<H as Host>::Ordering as Protocol>::Message;
 
@@ -50,9 +54,8 @@ pub(super) trait Host: Sized {
     fn moves(&self, at: usize) -> Vec<Move>;
     /// Erases the blocks of replica `at`.
     fn wipe(&mut self, at: usize);
-    /// Completes the displayed state of replica `at` with details that its journal on disk does not contain,
-    /// such as its chain of blocks.
-    fn describe(&self, at: usize, state: &mut State);
+    /// Returns the values that replica `at` has decided, or its chain of blocks.
+    fn decisions(&self, at: usize) -> Vec<Decision>;
     fn graph(&self) -> Vec<Vertex> {
         Vec::new()
     }
@@ -287,6 +290,10 @@ impl<H: Host> Network<H> {
         if !self.host.lies(from) {
             let words = message.words(&mut self.names);
             self.reasons[from].note_made(&words, self.members.len());
+            let is_repeating = self.lost_repeats == Lost::None;
+            if is_repeating && calls_for_new_leader(words.name) && !log.has_noted(from, TIMED_OUT) {
+                log.note(Kind::Know, from, TIMED_OUT);
+            }
         }
         if self.peers(from).contains(&to) {
             for message in self.host.alter(from, to, message) {
@@ -337,6 +344,7 @@ impl<H: Host> Network<H> {
         let before = log.events().len();
         let mut has_new_status = false;
         let Some((_, config)) = &self.members[to].running else { return };
+        let why = if ticket.is_none() { message.words(&mut self.names).why } else { "" };
         let echoes = self.host.echo(to, &message);
         let peer = Peer(from as u64);
         if H::Ordering::awaits(config, &message) {
@@ -352,7 +360,7 @@ impl<H: Host> Network<H> {
             self.post(to, from, echo, log);
         }
         if ticket.is_none() && (has_new_status || log.events().len() > before) {
-            log.reveal(before, from, to, text);
+            log.reveal(before, from, to, text, why);
         }
     }
 }

@@ -7,10 +7,11 @@ use synod_consensus_core::{Input, Peer};
 
 use super::{Host, INPUTS, InFlight, Lost, Member, MessageOf, Network, Work, leads, possible};
 use crate::journal::ModelJournal;
+use crate::scene::decisions::HeldDecisions;
 use crate::scene::filter::{MessageFilter, WaitingMessage};
 use crate::scene::moves::{Links, Move};
 use crate::scene::stage::Stage;
-use crate::scene::story::{Kind, Log, State};
+use crate::scene::story::{Kind, Log, MISSING_VALUE, State};
 use crate::words::{Vertex, list};
 
 /// The maximum simulated time, in seconds, that a script's `timeout` or `repeat` line waits for a validator
@@ -62,6 +63,10 @@ impl<H: Host> Network<H> {
 
     fn waits_for(&self, at: usize) -> Option<String> {
         let cause = self.members[at].running.as_ref()?.0.status().waits_for;
+        if cause.starts_with("payloads") {
+            // No waiting message helps this member, so a student would otherwise think that the game is stuck.
+            return Some(MISSING_VALUE.to_owned());
+        }
         // A leader that has stepped down still names itself.
         let is_plain = cause != "transactions" && !cause.starts_with(&format!("member {at} "));
         (is_plain && H::TELLS_WAITS).then_some(cause)
@@ -182,6 +187,10 @@ impl<H: Host> Stage for Network<H> {
         (0..self.count()).map(|at| format!("{} {at}", H::MEMBER)).collect()
     }
 
+    fn is_receiver(&self, member: usize) -> bool {
+        !self.host.is_traitor(member)
+    }
+
     fn perform(&mut self, action: &Move, log: &mut Log) -> Result<bool, String> {
         self.has_news = false;
         self.lost_repeats = Lost::Needless;
@@ -263,7 +272,7 @@ impl<H: Host> Stage for Network<H> {
             let facts = member.facts.iter().map(|fact| (fact.subject.clone(), fact.value.clone()));
             let mut state = State { facts: facts.collect(), ..State::default() };
             state.facts.extend(self.waits_for(at).map(|cause| ("waits for".to_owned(), cause)));
-            self.host.describe(at, &mut state);
+            state.decided = Some(self.host.decisions(at).iter().map(ToString::to_string).collect());
             state.role =
                 member.running.as_ref().map_or("down", |it| if leads(&it.0.status()) { "leads" } else { "" });
             if self.host.lies(at) {
@@ -277,6 +286,11 @@ impl<H: Host> Stage for Network<H> {
             state
         };
         self.members.iter().enumerate().map(state).collect()
+    }
+
+    fn decisions(&self) -> Vec<HeldDecisions> {
+        let held = |at| HeldDecisions { decisions: self.host.decisions(at), is_honest: !self.host.lies(at) };
+        (0..self.count()).map(held).collect()
     }
 
     /// Returns the graph shown with a scenario: the block tree under proof of work, or the dependency graph

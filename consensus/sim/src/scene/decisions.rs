@@ -1,0 +1,117 @@
+//! Remembers what the members have decided, for conditions and verdicts.
+//!
+//! The displayed states are not enough for that: they hide a Byzantine member's decisions, and a member that loses
+//! its disk forgets decisions on which clients may have acted.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// A decided value, or a block on a miner's chain.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Decision {
+    /// The name of the value or block, such as `A` or `2a`.
+    pub(super) name: String,
+    /// The name of the payment in a mined block. A scene's blocks contain at most one.
+    pub(super) payment: Option<String>,
+}
+
+impl Decision {
+    pub(super) fn named(name: &str) -> Self {
+        Self { name: name.to_owned(), payment: None }
+    }
+}
+
+impl fmt::Display for Decision {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.name)?;
+        self.payment.iter().try_for_each(|payment| write!(formatter, " with {payment}"))
+    }
+}
+
+/// The decisions that one member holds now.
+#[derive(Debug)]
+pub(super) struct HeldDecisions {
+    pub(super) decisions: Vec<Decision>,
+    pub(super) is_honest: bool,
+}
+
+/// The decisions of all members during one act.
+#[derive(Debug, Default)]
+pub(super) struct DecisionHistory {
+    members: Vec<MemberHistory>,
+    /// The longest sequence that an honest committee member has decided.
+    longest: Vec<Decision>,
+    has_disagreement: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct MemberHistory {
+    /// The member's latest decision for each slot, or a miner's current chain.
+    pub(super) decisions: Vec<Decision>,
+    /// The number of leading decisions that the member made while it was honest.
+    pub(super) honest_count: usize,
+    /// The highest number of confirmations that each payment has had on this miner's chain.
+    pub(super) confirmations: BTreeMap<String, usize>,
+}
+
+impl DecisionHistory {
+    /// Adds the members' decisions after a step. `is_mined` is true if they are chains, which are never final.
+    pub(super) fn record(&mut self, members: Vec<HeldDecisions>, is_mined: bool) {
+        self.members.resize_with(members.len(), MemberHistory::default);
+        for (index, held) in members.into_iter().enumerate() {
+            if is_mined {
+                self.members[index].follow_chain(held.decisions);
+                continue;
+            }
+            if held.is_honest {
+                self.check_agreement(&held.decisions);
+            }
+            self.members[index].keep_decisions(held);
+        }
+    }
+
+    pub(super) fn member(&self, member: usize) -> &MemberHistory {
+        &self.members[member]
+    }
+
+    /// True if honest members have ever decided different values for one slot. A miner's fork does not count.
+    pub(super) fn has_disagreement(&self) -> bool {
+        self.has_disagreement
+    }
+
+    fn check_agreement(&mut self, decisions: &[Decision]) {
+        if decisions.starts_with(&self.longest) {
+            self.longest = decisions.to_vec();
+        } else if !self.longest.starts_with(decisions) {
+            self.has_disagreement = true;
+        }
+    }
+}
+
+impl MemberHistory {
+    fn keep_decisions(&mut self, HeldDecisions { mut decisions, is_honest }: HeldDecisions) {
+        let forgotten = self.decisions.get(decisions.len()..).unwrap_or_default();
+        decisions.extend_from_slice(forgotten);
+        if is_honest {
+            self.honest_count = decisions.len();
+        } else {
+            let unchanged = self.decisions.iter().zip(&decisions).take_while(|(old, new)| old == new).count();
+            self.honest_count = self.honest_count.min(unchanged);
+        }
+        self.decisions = decisions;
+    }
+
+    fn follow_chain(&mut self, chain: Vec<Decision>) {
+        // Only a wiped disk empties a chain. No branch has replaced its payments, so they are not reversed.
+        if chain.is_empty() {
+            self.confirmations.clear();
+        }
+        for (index, block) in chain.iter().enumerate() {
+            let Some(payment) = &block.payment else { continue };
+            let highest = self.confirmations.entry(payment.clone()).or_default();
+            *highest = (*highest).max(chain.len() - index);
+        }
+        self.honest_count = chain.len();
+        self.decisions = chain;
+    }
+}
