@@ -68,6 +68,67 @@ fn a_solution_is_marked_with_an_exit_code_and_json() {
 }
 
 #[test]
+fn many_solutions_are_marked_in_one_call_with_a_row_for_each() {
+    let home = Home::new();
+    let puzzle = save(&home, "own.puzzle", OWN_PUZZLE);
+    let right = save(&home, "right.txt", "crash 3\nrun");
+    let wrong = save(&home, "wrong\n.txt", "run");
+    let illegal = save(&home, "illegal.txt", "cut 3");
+    let arguments = ["sim", "play", &puzzle, "--check", &wrong, "missing.txt", &illegal, &right];
+
+    let ran = home.run(&arguments);
+    assert_eq!(ran.code, 1);
+    let rows: Vec<&str> = ran.stdout.lines().collect();
+    let endings = ["not met: 3 decided nothing", "unreadable", "illegal move  line 1", "solved", "1 of 4"];
+    assert_eq!(rows.len(), endings.len(), "{ran:?}");
+    for (row, ending) in rows.iter().zip(endings) {
+        assert!(row.contains(ending), "{row}");
+    }
+
+    let ran = home.run(&[&arguments[..], &["--json"]].concat());
+    let sheet: Value = serde_json::from_str(&ran.stdout).unwrap();
+    let solved: Vec<&Value> =
+        sheet["solutions"].as_array().unwrap().iter().map(|row| &row["solved"]).collect();
+    assert_eq!(solved, [false, false, false, true]);
+    assert_eq!(sheet["solutions"][3]["file"], right);
+
+    for arguments in [
+        &["--check", &right, &puzzle][..],
+        &["--check", &right, &puzzle, &right],
+        &[&puzzle, &right, &right, "--check"],
+    ] {
+        assert_eq!(home.run(&[&["sim", "play"], arguments].concat()).code, 0, "{arguments:?}");
+    }
+}
+
+#[test]
+fn a_mistyped_message_rejects_a_puzzle_and_is_a_warning_in_a_scene() {
+    let home = Home::new();
+    let puzzle = save(&home, "own.puzzle", &format!("{OWN_PUZZLE}\ngoal 3 never sent “COMMIT”"));
+    let ran = home.run(&["sim", "play", &puzzle, "--check", &save(&home, "moves.txt", "crash 3\nrun")]);
+    assert!(ran.code == 2 && ran.stderr.contains("did you mean COMMIT?"), "{ran:?}");
+    let ran =
+        home.run(&["sim", "show", &save(&home, "own.scene", "protocol pbft\nexpect 0 never sent COMIT")]);
+    assert!(ran.code == 0 && ran.stderr.contains("did you mean COMMIT?"), "{ran:?}");
+}
+
+#[test]
+fn the_terminal_says_when_a_leader_needs_another_timeout() {
+    let home = Home::new();
+    let setup =
+        "protocol paxos\nsubmit A to 0\ntimeout 0\ndeliver\ndeliver\ndeliver ACCEPT to 1\ndrop\ncrash 0";
+    let puzzle = save(&home, "own.puzzle", &format!("{setup}\ngoal 2 decided A"));
+    let stuck = "timeout 2\nrun";
+    let marked = home.run(&["sim", "play", &puzzle, "--check", &save(&home, "moves.txt", stuck)]);
+    let shown = home.run(&["sim", "show", &save(&home, "own.scene", &format!("{setup}\n{stuck}"))]);
+    for ran in [marked, shown] {
+        assert!(ran.stdout.contains("needs another timeout") && ran.stdout.contains("`timeout"), "{ran:?}");
+    }
+    let moves = save(&home, "moves.txt", &format!("{stuck}\ntimeout 2\nrun"));
+    assert_eq!(home.run(&["sim", "play", &puzzle, "--check", &moves]).code, 0);
+}
+
+#[test]
 fn an_exported_puzzle_checks_its_own_solution_and_companion() {
     let home = Home::new();
     let text = home.run(&["sim", "play", "lost-disk", "--script"]).stdout;
@@ -240,5 +301,82 @@ fn a_browser_plays_by_keyboard_continues_a_scene_and_keeps_text_as_text() {
     browser.look(&format!("void (location.hash = new URLSearchParams({{ script: {script} }}))"));
     browser.until_text(markup);
     assert_eq!(browser.look("document.querySelectorAll('img').length"), 0);
+    assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
+}
+
+/// Opens an address of the playground, and waits until its position is drawn.
+fn open_address(browser: &mut Browser, address: &Value) {
+    browser.look("void (document.querySelector('main').ariaBusy = 'true')");
+    browser.look(&format!("void (location.hash = new URLSearchParams({address}))"));
+    browser.until("document.querySelector('main').ariaBusy === 'false'");
+}
+
+#[test]
+fn a_browser_remembers_the_puzzles_that_the_student_has_solved_without_the_solution() {
+    let home = Home::new();
+    let server = PlaygroundProcess::start(&home, &["three-generals"]);
+    let Some(mut browser) = Browser::open(&server.url) else { return };
+    let browser = &mut browser;
+    browser.until_text("○ Goal");
+    for (button, text) in [("#hint", "Hint"), ("#hint", "Hint"), ("#solution", "Show"), ("#undo", "Undo")] {
+        click(browser, button, text);
+    }
+    click(browser, "#moves button", "Play the round");
+    browser.until_text("This is the author's solution.");
+    assert_eq!(browser.look("localStorage.length"), 0);
+
+    browser.click("#briefing a", "Solve it yourself");
+    browser.until_text("○ Goal");
+    for text in ["Play the round", "retreat", "Play the round"] {
+        click(browser, "#moves button", text);
+    }
+    browser.click("#briefing a", "Next puzzle: Paxos: the leader lies");
+    browser.until_text("○ Goal: Members 1 and 2");
+    browser.click("#home", "All puzzles");
+    browser.until("document.querySelector('#list').innerText.includes('You have solved 1 of')");
+    assert_eq!(browser.look("document.querySelector('#list .solved + a').hash"), "#puzzle=three-generals");
+    assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
+}
+
+/// Counts the arrows that pass through a member's dot or card.
+const CROSSING_ARROWS: &str = "Array.from(document.querySelectorAll('#wires path:not(.tip)')).filter((path) => {
+    const stage = document.querySelector('#stage').getBoundingClientRect();
+    const members = Array.from(document.querySelectorAll('.dot, .card'), (part) => [part, part.getBoundingClientRect()]);
+    return Array.from({ length: 50 }, (_, index) => path.getPointAtLength((path.getTotalLength() * index) / 50))
+        .map(({ x, y }) => ({ x: x + stage.x, y: y + stage.y }))
+        .some(({ x, y }) => members.some(([part, box]) => part.matches('.dot')
+            ? Math.hypot(x - box.x - box.width / 2, y - box.y - box.height / 2) < box.width / 2
+            : x > box.left && x < box.right && y > box.top && y < box.bottom));
+}).length";
+
+#[test]
+fn a_browser_groups_equal_messages_and_draws_arrows_around_other_members() {
+    let home = Home::new();
+    let server = PlaygroundProcess::start(&home, &["three-of-five"]);
+    let Some(mut browser) = Browser::open(&server.url) else { return };
+    let browser = &mut browser;
+    browser.until_text("○ Goal");
+    let count = |browser: &mut Browser, selector: &str| {
+        browser.look(&format!("document.querySelectorAll('{selector}').length")).as_u64().unwrap()
+    };
+
+    open_address(browser, &json!({"puzzle": "three-of-five", "script": "deliver PROPOSE A"}));
+    assert_eq!(count(browser, "#singles-4 .deliver"), 4);
+    click(browser, "#inbox-4 .group .deliver", "from 0, 1, 2 and 3");
+    assert_eq!(count(browser, "#inbox-4 .deliver"), 0);
+
+    for width in [1280, 380] {
+        browser.shrink(width);
+        for member in 0..7 {
+            let script = format!("protocol paxos with 7\ntimeout {member}");
+            open_address(browser, &json!({ "script": script }));
+            assert_eq!(count(browser, "#wires .tip.send"), 6);
+            assert_eq!(browser.look(CROSSING_ARROWS), 0, "{script} at {width} pixels");
+        }
+    }
+
+    open_address(browser, &json!({"puzzle": "double-spend"}));
+    let is_on_first_screen = "document.querySelector('#stage').getBoundingClientRect().bottom < innerHeight";
+    assert_eq!(browser.look(is_on_first_screen), true);
     assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
 }

@@ -111,7 +111,7 @@ fn a_student_steps_through_the_player_and_text_stays_text() {
     browser.press("ArrowRight", 39, "");
     browser.until_text("sends PRE-PREPARE(view 0, slot 1, A) to 1 and 2");
     let chips = "[...document.querySelectorAll('.chip')].map((chip) => chip.textContent)";
-    assert_eq!(browser.look(chips), json!(["PRE-PREPARE A", "PRE-PREPARE A"]));
+    assert_eq!(browser.look(chips), json!(["PRE-PREPARE A →1", "PRE-PREPARE A →2"]));
     browser.press("ArrowLeft", 37, "");
     assert_eq!(browser.look(chips), json!([]));
     browser.press(" ", 32, " ");

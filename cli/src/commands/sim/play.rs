@@ -1,6 +1,7 @@
 //! `synod sim play`: serves the playground, or marks a puzzle's solution without a browser.
 
 mod catalogue;
+mod mark_sheet;
 mod marking;
 mod routes;
 mod server;
@@ -26,12 +27,15 @@ use crate::output::briefly;
 /// puzzle, print a built-in one with --script, edit it, and pass the file instead of a name.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod sim play\n  synod sim play lost-disk\n  synod sim play lost-disk --check moves.txt\n  synod sim play lost-disk --script > mine.puzzle\n  synod sim play mine.puzzle --check"
+    after_help = "Examples:\n  synod sim play\n  synod sim play lost-disk\n  synod sim play lost-disk --check moves.txt\n  synod sim play lost-disk --script > mine.puzzle\n  synod sim play mine.puzzle --check\n  synod sim play mine.puzzle --check homework/*.txt"
 )]
 pub(super) struct Play {
     /// Puzzle or scene to open: a built-in name, or a file [default: the list of all]
     #[arg(value_name = "NAME|FILE")]
     puzzle: Option<String>,
+    /// Further files of moves to mark with --check. The result has one row for each file
+    #[arg(value_name = "SOLUTION", requires = "check")]
+    solutions: Vec<PathBuf>,
     /// Port to listen on; 0 picks a free port [default: 8700, or a free port if that is taken]
     #[arg(long, conflicts_with_all = ["check", "script"])]
     port: Option<u16>,
@@ -47,24 +51,28 @@ pub(super) struct Play {
 impl Play {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let Some(name) = &self.puzzle else { return self.serve(Catalogue::built_in()?, "", context) };
-        if name == "-" && self.check == Some(Some(PathBuf::from("-"))) {
-            return Err(Failure::usage(
-                codes::SCENE,
-                "the puzzle and the solution cannot both come from standard input",
-            )
-            .hint("save one of them in a file"));
+        let mut solutions: Vec<&Path> = self.check.iter().flatten().map(PathBuf::as_path).collect();
+        solutions.extend(self.solutions.iter().map(PathBuf::as_path));
+        let inputs = solutions.iter().copied().chain([Path::new(name)]);
+        if inputs.filter(|path| *path == Path::new("-")).count() > 1 {
+            return Err(Failure::usage(codes::SCENE, "two files cannot both come from standard input")
+                .hint("save one of them in a file"));
         }
         let script = find_script(name)?;
         if self.script {
             context.output.result(&Script { name, script });
             return Ok(());
         }
-        if let Some(solution) = &self.check {
+        if self.check.is_some() {
             let puzzle = parse_puzzle(name, &script)?;
-            return marking::mark(&puzzle, solution.as_deref(), context);
+            return match solutions[..] {
+                [] => marking::mark(&puzzle, None, context),
+                [solution] => marking::mark(&puzzle, Some(solution), context),
+                _ => mark_sheet::mark_all(&puzzle, &solutions, context),
+            };
         }
         let mut catalogue = Catalogue::built_in()?;
-        let fragment = catalogue.include(name, script)?;
+        let fragment = catalogue.include(name, script, context)?;
         self.serve(catalogue, &fragment, context)
     }
 

@@ -67,6 +67,7 @@ impl Show {
         let file_name = Path::new(name).file_name().map_or(name.into(), |name| name.to_string_lossy());
         let (story, refusal) =
             with_mutant(self.mutant.as_deref(), || scene::play(&file_name, &script, self.pictures.all));
+        warn_about_expectations(name, &story, context);
         if let Some(refusal) = refusal {
             // Print the steps before the failing line, so that the script's author sees the state at that
             // point.
@@ -131,6 +132,14 @@ pub(super) fn refused(name: &str, refusal: &Refusal) -> Failure {
     let failure = Failure::usage(codes::SCENE, format!("{name}, line {}: {reason}", refusal.line))
         .details(serde_json::json!({"line": refusal.line, "possible": refusal.possible}));
     with_possible_moves(failure, refusal)
+}
+
+/// Warns about the `expect` lines that test nothing.
+pub(super) fn warn_about_expectations(name: &str, story: &Story, context: &Context) {
+    for warning in &story.warnings {
+        let warning: String = warning.chars().take(3 * WIDTH).collect();
+        context.output.warning(format!("{name}, {warning}"));
+    }
 }
 
 /// Adds a hint that lists the moves which could replace a rejected line.
@@ -233,6 +242,7 @@ impl fmt::Display for Told<'_> {
                 }
             }
             hang(formatter, if *is_whole { "\nresult  " } else { "\nso far  " }, 8, &act.result)?;
+            act.advice.iter().try_for_each(|advice| hang(formatter, "note    ", 8, advice))?;
         }
         story.unmet.iter().try_for_each(|unmet| hang(formatter, "OTHER   ", 8, unmet))?;
         if *is_whole && story.unmet.is_empty() {

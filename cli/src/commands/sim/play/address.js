@@ -1,9 +1,11 @@
 // Keeps the page's whole state in the URL fragment, so that a game can be reloaded, bookmarked and shared:
 //
 //   #puzzle=NAME&script=MOVES   #script=SCRIPT   #scene=NAME&step=3   #companion=NAME&script=MOVES&step=3
+//
+// `shown=1` marks moves that began as the author's solution.
 
 /** @import { Frame } from "../show/frames.js" */
-/** @typedef {Partial<Record<"puzzle" | "scene" | "companion" | "script" | "step", string>>} PageAddress */
+/** @typedef {Partial<Record<"puzzle" | "scene" | "companion" | "script" | "shown" | "step", string>>} PageAddress */
 
 /** @returns {PageAddress} */
 export const currentAddress = () => Object.fromEntries(new URLSearchParams(location.hash.slice(1)));

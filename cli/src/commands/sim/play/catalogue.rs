@@ -6,7 +6,8 @@ use std::path::Path;
 use serde_json::{Value, json};
 use synod_consensus::sim::scene::{self, PUZZLES, Puzzle, SCENES};
 
-use crate::commands::sim::show::refused;
+use crate::commands::sim::show::{refused, warn_about_expectations};
+use crate::context::Context;
 use crate::failure::Outcome;
 
 /// The subject under which a file from the command line is listed.
@@ -43,7 +44,7 @@ impl Catalogue {
     }
 
     /// Adds a puzzle or a scene unless it is built in, and returns the URL fragment that opens it.
-    pub(super) fn include(&mut self, path: &str, script: String) -> Outcome<String> {
+    pub(super) fn include(&mut self, path: &str, script: String, context: &Context) -> Outcome<String> {
         let kind = if Puzzle::is_puzzle(&script) { "puzzle" } else { "scene" };
         if let Some(built_in) = PUZZLES.iter().chain(SCENES).find(|known| known.script == script) {
             return Ok(format!("#{kind}={}", built_in.name));
@@ -60,6 +61,7 @@ impl Catalogue {
             if let Some(refusal) = &position.refusal {
                 return Err(refused(path, refusal));
             }
+            warn_about_expectations(path, &position.story, context);
             self.scenes
                 .insert(0, ListedScene { subject: OWN_SUBJECT, name, title: position.story.title, script });
         }

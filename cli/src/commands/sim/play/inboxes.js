@@ -11,10 +11,12 @@ import { marked, summarise, valueIn } from "../show/values.js";
 const FOLDED_VERBS = ["repeat", "wipe", "cut", "traitor", "lie"];
 /** The traitors' messages that are folded away, so that their proposals and votes stand out. */
 const FOLDED_MESSAGES = /^(VIEW-CHANGE|NEW-VIEW|NEW-BALLOT|PROMISE|COMPLAINT)|(signed|echoed) by/;
+/** With more waiting messages than this, the moves that delay, drop or alter a message are folded away. */
+const CROWDED_WAITING = 12;
 /** @type {Record<string, string | undefined>} The tooltips of the moves whose labels do not explain them. */
 const EXPLANATIONS = {
   delay: 'Makes "Deliver everything" skip this message. You can still click the message later.',
-  repeat: "The member sends its unanswered messages again.",
+  repeat: "The member sends its unanswered messages again. If it has none, its timeout may start an election.",
   run: "Delivers all messages that are not delayed, and the responses to them.",
   timeout: "Time passes for this member until it sends something new.",
   wipe: "The member restarts with an empty disk. Heartbeats may then tell it the current leader.",
@@ -113,7 +115,7 @@ function inbox({ story, states, waiting, moves: allMoves, verdict }, member) {
     make("div", "row", heading, actionButtons),
     waitingNote(facts),
     decided?.length ? make("p", "", decisionLabels(decided, protocol)) : null,
-    waiting.filter(({ to }) => to === member).map((message) => messageRow(message, moves)),
+    waitingRows(waiting, member, moves),
     cast.flatMap((_, traitor) => traitorRow(traitor, votes)),
     fold(`proofs-${member}`, "Proofs and leader changes", cast.flatMap((_, traitor) => traitorRow(traitor, proofs))),
     fold(`more-${member}`, "More moves", folded.map((move) => moveButton(move))),
@@ -126,10 +128,7 @@ function inbox({ story, states, waiting, moves: allMoves, verdict }, member) {
 /** @param {[string, string][]} facts */
 function waitingNote(facts) {
   const cause = facts.find(([subject]) => subject === "waits for")?.[1];
-  if (!cause) return null;
-  // No waiting message helps such a member, so a student would otherwise think that the game is stuck.
-  const advice = cause.startsWith("payloads") && ". Fire its timeout to let it request them.";
-  return make("p", "quiet", `Waits for ${cause}`, advice);
+  return cause ? make("p", "quiet", `Waits for ${cause}`) : null;
 }
 
 /**
@@ -140,6 +139,54 @@ function waitingNote(facts) {
 function fold(id, title, content) {
   if (content.length === 0) return null;
   return Object.assign(make("details", "", make("summary", "", title), make("div", "row", content)), { id });
+}
+
+/**
+ * Lists the messages that wait for a member. Equal messages share a button, and their own moves are folded away.
+ * @param {WaitingMessage[]} waiting
+ * @param {number} member
+ * @param {OfferedMove[]} moves the member's moves
+ */
+function waitingRows(waiting, member, moves) {
+  const rows = [];
+  const singles = [];
+  for (const group of equalMessages(waiting, member)) {
+    const ownRows = group.map((message) => messageRow(message, moves));
+    if (group.length > 1 || waiting.length > CROWDED_WAITING) {
+      rows.push(make("div", "row group", groupButton(group)));
+      singles.push(...ownRows);
+    } else {
+      rows.push(...ownRows);
+    }
+  }
+  return [...rows, fold(`singles-${member}`, "Single messages, and other moves for them", singles)];
+}
+
+/**
+ * Groups the messages that wait for a member and differ only in their senders.
+ * @param {WaitingMessage[]} waiting
+ * @param {number} member
+ */
+function equalMessages(waiting, member) {
+  /** @type {Map<string, WaitingMessage[]>} */
+  const groups = new Map();
+  for (const message of waiting.filter(({ to }) => to === member)) {
+    const key = `${message.is_delayed} ${message.text}`;
+    groups.set(key, [...(groups.get(key) ?? []), message]);
+  }
+  return [...groups.values()];
+}
+
+/**
+ * Returns a button that delivers one of the equal messages from each of their senders.
+ * @param {WaitingMessage[]} group
+ */
+function groupButton(group) {
+  const { to, text, is_delayed } = group[0];
+  const senders = [...new Set(group.map(({ from }) => String(from)))].sort();
+  const label = `${text} from ${new Intl.ListFormat("en-GB").format(senders)}`;
+  const move = { line: `deliver ${label} to ${to}`, verb: "deliver", member: to, sender: null, label };
+  return marked(moveButton(move, is_delayed ? `${label} (delayed)` : label), summarise(text).value);
 }
 
 /**

@@ -8,6 +8,7 @@ import { fetchCatalogue, fetchPosition } from "./api.js";
 import { companionBriefing, freePlayBriefing, puzzleBriefing } from "./briefing.js";
 import { contents } from "./contents.js";
 import { moveButtons, showMoves } from "./inboxes.js";
+import { nextPuzzle, rememberSolved } from "./progress.js";
 
 /** @import { Frame } from "../show/frames.js" */
 /** @import { PageAddress } from "./address.js" */
@@ -37,14 +38,17 @@ async function load() {
   byId("board").ariaBusy = "true";
   try {
     const { script, puzzle } = await resolve(address);
+    const { puzzles } = await catalogue;
     const position = script === undefined ? undefined : await fetchPosition(script, puzzle);
     if (request !== latestRequest) return;
     const refusal = position?.refusal;
-    showProblem(refusal ? `Line ${refusal.line} of the script cannot be played: ${refusal.reason}.` : "");
+    const warning = position?.story.warnings?.[0];
+    if (refusal) showProblem(`Line ${refusal.line} of the script cannot be played: ${refusal.reason}.`);
+    else showProblem(warning ? `An expectation tests nothing, in ${warning}` : "");
     editor.value = script ?? "";
     if (position?.story.acts.length) {
       const lines = linesOf(script ?? "").slice(0, refusal ? refusal.line - 1 : Infinity);
-      showScript({ address, puzzle, lines, position });
+      showScript({ address, puzzle, lines, position }, puzzles);
     } else if (!position || !current || current.puzzle || !player.isGame) {
       // Only free play stays open after a rejected `protocol` line, so that the line can be corrected.
       await showContents();
@@ -95,12 +99,17 @@ async function showContents() {
   showPage("Synod playground");
 }
 
-/** @param {OpenScript} opened */
-function showScript(opened) {
+/**
+ * @param {OpenScript} opened
+ * @param {Puzzle[]} puzzles
+ */
+function showScript(opened, puzzles) {
   const { address, puzzle, lines, position } = opened;
   const isOtherPuzzle = puzzle !== current?.puzzle;
   const isNewWin = position.verdict.solved && !current?.position.verdict.solved;
   if (isOtherPuzzle) hintsShown = 0;
+  if (puzzle && position.verdict.solved && !address.shown) rememberSolved(puzzle);
+  const next = nextPuzzle(puzzles, puzzle ?? puzzles.find(({ name }) => name === address.companion));
   current = opened;
   showPage(position.story.title);
   player.isGame = !address.scene && !address.companion;
@@ -108,13 +117,13 @@ function showScript(opened) {
   byId("panel").hidden = !player.isGame;
   if (player.isGame) {
     const { verdict } = position;
-    fill(byId("briefing"), puzzle ? puzzleBriefing(puzzle, verdict, address.script) : freePlayBriefing(verdict));
+    fill(byId("briefing"), puzzle ? puzzleBriefing(puzzle, verdict, address, next) : freePlayBriefing(verdict));
     const isAtStart = lines.length <= openingLength(opened) && !position.refusal;
     byId("undo").ariaDisabled = byId("reset").ariaDisabled = String(isAtStart);
     showHints();
     player.show(Infinity);
   } else {
-    fill(byId("briefing"), address.companion && companionBriefing(address.companion, player.frames, address.script));
+    fill(byId("briefing"), address.companion && companionBriefing(address.companion, player.frames, address, next));
     player.showAddress(address.step ?? "");
   }
   if (isOtherPuzzle || isNewWin) byId("board").scrollTop = 0;
@@ -146,10 +155,14 @@ function openingLength({ puzzle, position }) {
  * Plays a changed copy of the current script. Nothing happens while a move is under way, because the buttons then
  * still belong to the previous position.
  * @param {(opened: OpenScript) => string[]} change
+ * @param {boolean} isAuthorsSolution
  */
-function changeScript(change) {
+function changeScript(change, isAuthorsSolution = false) {
   if (!current || byId("board").ariaBusy === "true") return;
-  const fragment = fragmentOf({ puzzle: current.puzzle?.name, script: change(current).join("\n") });
+  const script = change(current).join("\n");
+  // A shown solution stays marked while any of its moves remain, so that undoing and repeating one solves nothing.
+  const isShown = isAuthorsSolution || Boolean(current.address.shown && script);
+  const fragment = fragmentOf({ puzzle: current.puzzle?.name, script, shown: isShown ? "1" : undefined });
   if (fragment !== location.hash) history.pushState(null, "", fragment);
   load();
 }
@@ -187,20 +200,20 @@ function moveFocus(offset) {
 
 /** @param {string | undefined} line */
 function playMove(line) {
-  const move = current?.position.moves.find((offered) => offered.line === line);
-  if (move && player.isGame && player.isAtEnd) changeScript(({ lines }) => [...lines, move.line]);
+  if (line && player.isGame && player.isAtEnd) changeScript(({ lines }) => [...lines, line]);
 }
 
 byId("moves").onclick = ({ target }) => {
   if (target instanceof HTMLElement) playMove(target.dataset.line);
 };
 byId("chips").onclick = ({ target }) => {
-  if (target instanceof HTMLElement) playMove(`deliver ${target.title}`);
+  if (!(target instanceof HTMLElement)) return;
+  playMove(current?.position.moves.find(({ line }) => line === `deliver ${target.title}`)?.line);
 };
 byId("undo").onclick = undo;
 byId("hint").onclick = revealHint;
 byId("reset").onclick = () => changeScript((opened) => opened.lines.slice(0, openingLength(opened)));
-byId("solution").onclick = () => changeScript(({ puzzle }) => linesOf(puzzle?.solution ?? ""));
+byId("solution").onclick = () => changeScript(({ puzzle }) => linesOf(puzzle?.solution ?? ""), true);
 byId("apply").onclick = () => changeScript(() => linesOf(editor.value));
 byId("continue").onclick = () =>
   changeScript(({ lines, position }) => linesUpTo(lines, player.frames[player.index], position.setup_steps));

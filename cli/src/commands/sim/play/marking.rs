@@ -16,23 +16,20 @@ use crate::failure::{Failure, Outcome};
 /// # Errors
 /// Fails with exit code 1 if the moves do not solve the puzzle, and with 2 if the puzzle is faulty.
 pub(super) fn mark(puzzle: &Puzzle, solution: Option<&Path>, context: &Context) -> Outcome<()> {
-    let GamePosition { verdict, refusal, .. } = match solution {
+    let position = match solution {
         Some(path) => puzzle.position(&read_script_file(path)?),
         None => play_own_sections(puzzle)?,
     };
-    context.output.result_and_stay(&MarkedSolution {
-        puzzle: &puzzle.name,
-        verdict: &verdict,
-        refusal: &refusal,
-    })?;
+    let mark = Mark::of(position);
+    context.output.result_and_stay(&MarkedSolution { puzzle: &puzzle.name, mark: &mark })?;
     let path = solution.unwrap_or(Path::new(&puzzle.name));
     let source = if path == Path::new("-") { "standard input".into() } else { path.to_string_lossy() };
-    match refusal {
+    match mark.refusal {
         Some(refusal) => Err(with_possible_moves(
             Failure::failed(codes::ILLEGAL_MOVE, format!("{source}, {refusal}")),
             &refusal,
         )),
-        None if verdict.solved => Ok(()),
+        None if mark.verdict.solved => Ok(()),
         None => {
             Err(Failure::failed(codes::NOT_SOLVED, format!("the moves in {source} do not reach the goal"))
                 .hint("to watch the moves, paste them into the playground's Script box"))
@@ -67,17 +64,37 @@ fn play_own_sections(puzzle: &Puzzle) -> Outcome<GamePosition> {
     Ok(position)
 }
 
+/// The result of one solution.
+#[derive(Serialize)]
+pub(super) struct Mark {
+    #[serde(flatten)]
+    pub(super) verdict: Verdict,
+    pub(super) refusal: Option<Refusal>,
+    /// Why an unsolved game may look stuck.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) advice: Vec<String>,
+}
+
+impl Mark {
+    pub(super) fn of(GamePosition { verdict, refusal, mut story, .. }: GamePosition) -> Self {
+        let advice = match story.acts.pop() {
+            Some(act) if !verdict.solved => act.advice,
+            _ => Vec::new(),
+        };
+        Self { verdict, refusal, advice }
+    }
+}
+
 #[derive(Serialize)]
 struct MarkedSolution<'a> {
     puzzle: &'a str,
     #[serde(flatten)]
-    verdict: &'a Verdict,
-    refusal: &'a Option<Refusal>,
+    mark: &'a Mark,
 }
 
 impl fmt::Display for MarkedSolution<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Verdict { solved, goals, budget, .. } = self.verdict;
+        let Verdict { solved, goals, budget, .. } = &self.mark.verdict;
         write!(formatter, "{}: {}", self.puzzle, if *solved { "solved" } else { "not solved" })?;
         for goal in goals {
             write!(formatter, "\n  {:<9}{}", if goal.met { "met" } else { "not met" }, goal.text)?;
@@ -89,6 +106,6 @@ impl fmt::Display for MarkedSolution<'_> {
                 allowance.verb, allowance.used, allowance.limit
             )?;
         }
-        Ok(())
+        self.mark.advice.iter().try_for_each(|advice| write!(formatter, "\n  note     {advice}"))
     }
 }

@@ -26,7 +26,7 @@ const JSON: &str = "application/json";
 const TEXT: &str = "text/plain; charset=utf-8";
 
 /// The embedded files besides the player's modules, each with its URL path and content type.
-const FILES: [(&str, &str, &str); 9] = [
+const FILES: [(&str, &str, &str); 10] = [
     ("/", HTML, include_str!("playground.html")),
     ("/show/player.css", CSS, player::STYLE),
     ("/play/playground.css", CSS, include_str!("playground.css")),
@@ -36,6 +36,7 @@ const FILES: [(&str, &str, &str); 9] = [
     ("/play/contents.js", JAVASCRIPT, include_str!("contents.js")),
     ("/play/inboxes.js", JAVASCRIPT, include_str!("inboxes.js")),
     ("/play/main.js", JAVASCRIPT, include_str!("main.js")),
+    ("/play/progress.js", JAVASCRIPT, include_str!("progress.js")),
 ];
 
 /// The content security policy. A link can carry any script, so the page must never create markup from strings.

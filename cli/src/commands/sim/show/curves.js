@@ -39,13 +39,12 @@ export function beside(from, to, distance) {
 /**
  * @param {Curve} point
  * @param {string} className
- * @param {boolean} hasTip
  */
-export function arrow(point, className, hasTip) {
+export function arrow(point, className) {
   const [start, middle, near, end] = [0, 0.5, 0.95, 1].map(point);
   const bend = `${2 * middle.x - (start.x + end.x) / 2} ${2 * middle.y - (start.y + end.y) / 2}`;
   const angle = (Math.atan2(end.y - near.y, end.x - near.x) * 180) / Math.PI;
   const line = draw("path", { class: className, d: `M${start.x} ${start.y}Q${bend} ${end.x} ${end.y}` });
   const transform = `translate(${end.x} ${end.y}) rotate(${angle})`;
-  return hasTip ? [line, draw("path", { class: "tip", d: "M0 0l-11 -5v10z", transform })] : [line];
+  return [line, draw("path", { class: `tip ${className}`, d: "M0 0l-11 -5v10z", transform })];
 }

@@ -2,14 +2,16 @@
 // The story's types mirror those in consensus/sim/src/scene/story.rs.
 
 /**
- * @typedef {{kind: string, member: number, text: string, peer?: number, message?: number}} StoryEvent
+ * @typedef {{kind: string, member: number, text: string, peer?: number, message?: number,
+ *   why?: string}} StoryEvent
  * @typedef {{role: string, facts: [string, string][], decided: string[] | null}} MemberState
  * @typedef {{id: string, label: string, column: number, row: number, after: string[], is_firm: boolean,
  *   work?: number}} Vertex
  * @typedef {{line: number, note: string, told: {head: string, lines: string[]}[], events: StoryEvent[],
  *   states: MemberState[], graph?: Vertex[], background?: StoryEvent[], is_defence?: boolean}} Step
- * @typedef {{protocol: string, cast: string[], steps: Step[], result: string}} Act
- * @typedef {{name: string, title: string, subject?: string, acts: Act[], shows: string, unmet: string[]}} Story
+ * @typedef {{protocol: string, cast: string[], steps: Step[], result: string, advice?: string[]}} Act
+ * @typedef {{name: string, title: string, subject?: string, acts: Act[], shows: string, unmet: string[],
+ *   warnings?: string[]}} Story
  * @typedef {{id?: number, text: string, from: number, to: number, isNew: boolean, outcome: string}} DrawnMessage
  * @typedef {{act: Act, step: Step, before?: Step, number: number, address: string, messages: DrawnMessage[]}} Frame
  */

@@ -15,6 +15,8 @@ import { marked, summarise } from "./values.js";
 /** Where labels prefer to be, as fractions of their arrow's length. */
 const WAITING_SHARE = 0.36;
 const DELIVERED_SHARE = 0.7;
+/** The distance that an arrow keeps from the members that it does not connect. */
+const CLEARANCE_PIXELS = 6;
 const MOVE_MS = matchMedia("(prefers-reduced-motion: reduce)").matches ? 0 : 650;
 /** The number of messages beyond which the picture would be unreadable, and slow to lay out. */
 const DRAWN_LIMIT = 120;
@@ -42,18 +44,18 @@ export function showMessages(all, isAnimated) {
   const stage = byId("stage").getBoundingClientRect();
   const dots = boxesOf(".dot", stage).map((dot) => ({ ...dot, radius: dot.width / 2 + 2 }));
   const sizes = boxesOf(".chip", stage);
-  const [card] = boxesOf(".card", stage);
+  const cards = boxesOf(".card", stage);
   const taken = boxesOf(".dot", stage);
   const responseDelayMs = delivered.some(({ isNew }) => !isNew) ? MOVE_MS : 0;
   const previousSpots = labelSpots;
   const wires = [];
   labelSpots = new Map();
   for (const [index, message] of messages.entries()) {
-    const point = routeOf(message, dots, stage);
+    const point = routeOf(message, dots, cards, stage);
     const { value } = summarise(message.text);
-    wires.unshift(...arrow(point, message.outcome, isDelivered(message)).map((path) => marked(path, value)));
+    wires.unshift(...arrow(point, message.outcome).map((path) => marked(path, value)));
     // Keep the label between the members' cards, even where its arrow runs close to them.
-    const edge = card.width + sizes[index].width / 2 + 2;
+    const edge = cards[0].width + sizes[index].width / 2 + 2;
     /** @type {Curve} */
     const track = (share) => ({ ...point(share), x: Math.max(edge, Math.min(stage.width - edge, point(share).x)) });
     const end = freeSpot(track, isDelivered(message) ? DELIVERED_SHARE : WAITING_SHARE, sizes[index], taken, stage);
@@ -72,22 +74,53 @@ export function showMessages(all, isAnimated) {
 /** @param {DrawnMessage} message */
 function chipOf({ text, outcome, from, to }) {
   const { name, value } = summarise(text);
-  const chip = marked(make("div", `chip ${outcome}`, name, value && ` ${value}`), value);
+  // A crowded label may lie beside its arrow, so a waiting message names its receiver.
+  const receiver = (outcome === "send" || outcome === "delay") && ` →${to}`;
+  const chip = marked(make("div", `chip ${outcome}`, name, value && ` ${value}`, receiver), value);
   chip.title = `${text} from ${from} to ${to}`;
   return chip;
 }
 
 /**
+ * Returns a message's curve. It bends towards the middle of the stage until it passes all other members.
  * @param {DrawnMessage} message
  * @param {Circle[]} dots
+ * @param {Box[]} cards
  * @param {DOMRect} stage
  */
-function routeOf(message, dots, stage) {
+function routeOf(message, dots, cards, stage) {
   const from = dots[message.from];
   const to = dots[message.to];
-  const bend = beside(from, to, stage.width / (isDelivered(message) ? 36 : 11));
-  if (Math.abs(from.x - to.x) < 1) bend.x += (stage.width / 2 - from.x) * 0.55;
-  return curve(from, to, bend);
+  const preferred = beside(from, to, stage.width / (isDelivered(message) ? 36 : 11));
+  const inward = stage.width / 2 - (from.x + to.x) / 2;
+  if (Math.abs(from.x - to.x) < 1) {
+    // Within a column, all curves bend inwards, each direction by a different amount.
+    const share = (from.y < to.y ? 0.3 : 0.55) + (isDelivered(message) ? 0 : 0.5);
+    preferred.x = from.x + inward * share;
+  }
+  const otherDots = dots.filter((dot) => dot !== from && dot !== to);
+  const middle = { x: stage.width / 2 + inward, y: (from.y + to.y) / 2 };
+  const routes = Array.from({ length: 11 }, (_, tenth) => {
+    const x = preferred.x + ((middle.x - preferred.x) * tenth) / 10;
+    const y = preferred.y + ((middle.y - preferred.y) * tenth) / 10;
+    return curve(from, to, { x, y });
+  });
+  return routes.find((route) => isClear(route, otherDots, cards)) ?? routes[routes.length - 1];
+}
+
+/**
+ * True if a curve touches none of the dots and cards.
+ * @param {Curve} route
+ * @param {Circle[]} dots
+ * @param {Box[]} cards
+ */
+function isClear(route, dots, cards) {
+  const points = Array.from({ length: 39 }, (_, index) => route((index + 1) / 40));
+  return points.every(
+    ({ x, y }) =>
+      dots.every((dot) => Math.hypot(dot.x - x, dot.y - y) > dot.radius + CLEARANCE_PIXELS) &&
+      cards.every((card) => !overlap(card, { x, y, width: 0, height: 0 })),
+  );
 }
 
 /**

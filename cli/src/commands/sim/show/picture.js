@@ -62,7 +62,7 @@ function graphOf({ act, step: { graph: vertices = [] } }) {
       .flatMap((other) => {
         const [from, to] = [one, other].map((vertex) => ({ ...centre(vertex), radius: 47 }));
         if (from.x === to.x) from.radius = to.radius = 18;
-        return arrow(curve(from, to, beside(from, to, isTree ? 0 : 34)), "", true);
+        return arrow(curve(from, to, beside(from, to, isTree ? 0 : 34)), "");
       }),
   );
   const boxes = vertices.flatMap((one) => {

@@ -110,7 +110,10 @@ export class Player {
       const keys = "Use Next or the arrow keys to continue. Space plays and pauses.";
       paragraphs.push(make("p", "quiet", `${act.protocol}: ${act.cast.join(", ")}. ${keys}`));
     }
-    if (step === act.steps.at(-1)) paragraphs.push(make("p", "note", make("b", "", "Result: "), act.result));
+    if (step === act.steps.at(-1)) {
+      paragraphs.push(make("p", "note", make("b", "", "Result: "), act.result));
+      paragraphs.push(...(act.advice ?? []).map((advice) => make("p", "quiet", advice)));
+    }
     if (this.isAtEnd) paragraphs.push(...unmet.map((text) => make("p", "unmet", text)));
     if (this.isAtEnd && unmet.length === 0 && shows) paragraphs.push(make("p", "note", shows));
     return paragraphs;
@@ -172,6 +175,8 @@ function narration({ act, step }) {
   const background = (step.background ?? []).map(({ member, text, peer }) =>
     make("li", "", `In the background, ${act.cast[member]} gets ${text} from ${peer}`),
   );
+  const reasons = new Set((step.background ?? []).flatMap(({ why }) => why ?? []));
+  background.push(...Array.from(reasons, (why) => make("li", "why", `because ${why}`)));
   const note = step.is_defence
     ? make("p", "note defence", make("b", "", "The attack fails here. "), step.note)
     : step.note && make("p", "note", step.note);
