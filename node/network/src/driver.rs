@@ -368,7 +368,7 @@ impl Driver {
             self.turned_away.spawn(async move { drop(request::turn_away(stream, time_limit).await) });
         }
         // Honest members of release 0.6.0 exceed their slots, and a ban would cut off their votes.
-        if reason == NoSlot::OwnLimit && !link.is_trusted() {
+        if reason == NoSlot::OwnLimit && !link.is_trusted() && !link.tolerates_excess() {
             self.charge(link.name, Demerit::Eager.points(), Demerit::Eager.label());
         }
     }

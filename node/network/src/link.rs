@@ -2,7 +2,7 @@
 //! configured peer has one `Link`.
 
 use super::bucket::Bucket;
-use super::config::{BYTES_PER_TOKEN, NetworkLimits};
+use super::config::{BYTES_PER_TOKEN, NetworkLimits, REQUEST_SLOTS};
 use super::event::Waiting;
 use super::health::{Health, LinkHealth};
 use super::kind::Topic;
@@ -82,6 +82,8 @@ pub(super) struct Link {
     pub(super) dial_problem: watch::Sender<String>,
     receiving_bytes: AtomicUsize,
     bucket: Mutex<Bucket>,
+    /// Counts the requests beyond the peer's limits that cost no penalty.
+    tolerated_excess: Mutex<Bucket>,
     live: Mutex<Option<Live>>,
     went_down: Notify,
     scores: Mutex<Scores>,
@@ -130,6 +132,7 @@ impl Link {
             dial_problem: watch::Sender::new("no answer".to_owned()),
             receiving_bytes: AtomicUsize::new(0),
             bucket: Mutex::new(Bucket::new(limits.request_burst, limits.requests_per_second, Instant::now())),
+            tolerated_excess: Mutex::new(Bucket::new(2 * REQUEST_SLOTS as u32, 1, Instant::now())),
             live: Mutex::default(),
             went_down: Notify::new(),
             scores: Mutex::default(),
@@ -252,6 +255,14 @@ impl Link {
     /// Takes a token from the peer's rate limiter. Returns false if the peer has exceeded its request rate.
     pub(super) fn may_ask(&self) -> bool {
         lock(&self.bucket).take(Instant::now())
+    }
+
+    /// Counts a request beyond the peer's limits. Returns false if the peer sends too many to be honest.
+    ///
+    /// During a long pause of this node or of the link, an honest peer's requests time out, and it sends new ones.
+    /// All of them then arrive together, and exceed its slots.
+    pub(super) fn tolerates_excess(&self) -> bool {
+        lock(&self.tolerated_excess).take(Instant::now())
     }
 
     /// Returns how long to pause reading from the peer until it is back within its rate limit.

@@ -161,6 +161,22 @@ async fn p2p_5_a_member_that_exceeds_its_limits_is_turned_away_without_a_penalty
     assert!(!has_penalised(&registry));
 }
 
+#[tokio::test]
+async fn p2p_5_the_requests_that_pile_up_during_a_pause_cost_no_penalty_but_a_flood_does() {
+    let limits = NetworkLimits { serving: (0, 32), ..NetworkLimits::default() };
+    let (server, registry, client) = server_and_client(limits).await;
+    for _ in 0..REQUEST_SLOTS {
+        assert_eq!(client.start_query(&server, b"height").await.unwrap(), Err(RequestError::Busy));
+    }
+    assert!(!has_penalised(&registry));
+    let flood = async {
+        while !has_penalised(&registry) {
+            assert_eq!(client.start_query(&server, b"height").await.unwrap(), Err(RequestError::Busy));
+        }
+    };
+    timeout(DEADLINE, flood).await.unwrap();
+}
+
 #[test]
 fn p2p_2_an_advertisement_fits_into_the_control_limit_of_release_0_6_0() {
     let topic = Topic::Transactions.topic(&GENESIS).hash().into_string();
