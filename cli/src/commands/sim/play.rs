@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
-use synod_consensus::sim::scene::{PUZZLES, SCENES};
+use synod_consensus::sim::scene::{PUZZLES, Puzzle, SCENES};
 
 use self::catalogue::{Catalogue, parse_puzzle};
 use super::show::{Script, read_script_file};
@@ -34,7 +34,7 @@ pub(super) struct Play {
     #[arg(value_name = "NAME|FILE")]
     puzzle: Option<String>,
     /// Further files of moves to mark with --check. The result has one row for each file
-    #[arg(value_name = "SOLUTION", requires = "check")]
+    #[arg(value_name = "SOLUTION", requires = "check", conflicts_with_all = ["port", "script"])]
     solutions: Vec<PathBuf>,
     /// Port to listen on; 0 picks a free port [default: 8700, or a free port if that is taken]
     #[arg(long, conflicts_with_all = ["check", "script"])]
@@ -64,6 +64,13 @@ impl Play {
             return Ok(());
         }
         if self.check.is_some() {
+            if !solutions.is_empty() && !Puzzle::is_puzzle(&script) {
+                return Err(Failure::usage(
+                    codes::SCENE,
+                    format!("{} is not a puzzle: it has no goal", briefly(name)),
+                )
+                .hint("name the puzzle first, as in `synod sim play mine.puzzle --check moves.txt`"));
+            }
             let puzzle = parse_puzzle(name, &script)?;
             return match solutions[..] {
                 [] => marking::mark(&puzzle, None, context),

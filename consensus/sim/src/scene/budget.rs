@@ -50,9 +50,9 @@ impl FaultBudget {
         Ok(())
     }
 
-    /// True if the budget has an allowance for this verb.
-    pub(super) fn names(&self, verb: &str) -> bool {
-        self.allowances.iter().any(|allowance| allowance.verb == verb)
+    /// True if the budget allows a limited move at least once.
+    pub(super) fn allows(&self, verb: &str) -> bool {
+        self.allowances.iter().any(|allowance| allowance.verb == verb && allowance.limit > 0)
     }
 
     /// True if the budget covers a move that affects a single message, member, link or block.

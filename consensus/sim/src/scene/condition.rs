@@ -11,6 +11,8 @@ use crate::words::list;
 
 const USAGE: &str =
     "write a condition such as `0 1 decided A`, `any sent ACCEPT A`, `0 never sent COMMIT` or `disagreement`";
+/// The words that may stand between `never` and `sent`.
+const FILLER_WORDS: [&str; 5] = ["ever", "had", "has", "have", "once"];
 
 /// A statement about what has happened in a scene so far.
 #[derive(Debug, Clone)]
@@ -32,7 +34,11 @@ pub(super) enum MemberClaim {
     /// The member's decisions begin with these, and are empty if these are.
     FirstDecided(Vec<Decision>),
     HasSent(MessageFilter),
-    NeverSent(MessageFilter),
+    NeverSent {
+        filter: MessageFilter,
+        /// The words between `never` and `sent`, which have no effect.
+        remark: Vec<String>,
+    },
     /// The member has written a journal record with these words.
     Wrote(String),
     /// The payment had this many confirmations on the miner's chain, and is no longer on that chain.
@@ -91,7 +97,7 @@ impl Condition {
                 ));
             }
         }
-        claim.check_meaning(members, vocabulary)
+        claim.check_meaning(members, *needed, vocabulary)
     }
 
     /// Returns what has happened instead, or `None` if the condition holds.
@@ -122,12 +128,15 @@ impl MemberClaim {
                 Self::FirstDecided(parse_decisions(value))
             }
             ["sent", "never", filter @ ..] | ["sent", filter @ .., "never"] => {
-                Self::NeverSent(MessageFilter::parse(filter, false, count)?)
+                Self::NeverSent { filter: MessageFilter::parse(filter, false, count)?, remark: Vec::new() }
             }
             ["sent", filter @ ..] => Self::HasSent(MessageFilter::parse(filter, false, count)?),
             ["never", rest @ ..] => {
                 let sent = rest.iter().position(|word| *word == "sent").ok_or(USAGE)?;
-                Self::NeverSent(MessageFilter::parse(&rest[sent + 1..], false, count)?)
+                Self::NeverSent {
+                    filter: MessageFilter::parse(&rest[sent + 1..], false, count)?,
+                    remark: rest[..sent].iter().map(|word| (*word).to_owned()).collect(),
+                }
             }
             ["wrote", record @ ..] => Self::Wrote(filter::pattern(record)?),
             ["reversed", payment, "after", number, "confirmation" | "confirmations"] => Self::Reversed {
@@ -144,18 +153,28 @@ impl MemberClaim {
         matches!(self, Self::Decided(_) | Self::FirstDecided(_))
     }
 
-    fn check_meaning(&self, members: &[usize], vocabulary: &Vocabulary) -> Result<(), String> {
+    fn check_meaning(&self, members: &[usize], needed: usize, vocabulary: &Vocabulary) -> Result<(), String> {
         match self {
             Self::Decided(decisions) | Self::FirstDecided(decisions) => {
-                for Decision { name, payment } in decisions {
-                    vocabulary.check_decision(name)?;
+                for (index, Decision { name, payment }) in decisions.iter().enumerate() {
+                    vocabulary.check_decision(name, index)?;
                     payment.iter().try_for_each(|payment| vocabulary.check_payment(payment))?;
                 }
                 Ok(())
             }
-            Self::HasSent(filter) | Self::NeverSent(filter) => {
+            Self::HasSent(filter) => {
                 vocabulary.check_message(&filter.pattern)?;
-                check_link(members, filter)
+                check_senders(members, needed, filter)
+            }
+            Self::NeverSent { filter, remark } => {
+                if let Some(word) = remark.iter().find(|word| !FILLER_WORDS.contains(&word.as_str())) {
+                    return Err(format!(
+                        "\"{word}\" cannot follow `never`; write one line for each condition"
+                    ));
+                }
+                vocabulary.check_message(&filter.pattern)?;
+                // The condition can fail only if this many members can send the message.
+                check_senders(members, members.len() + 1 - needed.min(members.len()), filter)
             }
             Self::Wrote(record) => vocabulary.check_record(record),
             Self::Reversed { payment, .. } => vocabulary.check_payment(&payment.to_lowercase().to_string()),
@@ -173,13 +192,18 @@ impl MemberClaim {
                 .find(|event| event.peer.is_some_and(|to| filter.matches(member, to, &event.text)))
         };
         match self {
-            Self::Decided(expected) => unmet_decisions(expected, history.decisions.len(), history),
-            Self::FirstDecided(expected) => {
+            Self::FirstDecided(expected) if !expected.is_empty() => {
                 unmet_decisions(expected, history.decisions.len().min(1), history)
+            }
+            Self::Decided(_) | Self::FirstDecided(_) if !history.forgotten.is_empty() => {
+                Some(format!("had decided {} before its disk was wiped", list(&history.forgotten)))
+            }
+            Self::Decided(expected) | Self::FirstDecided(expected) => {
+                unmet_decisions(expected, history.decisions.len(), history)
             }
             Self::HasSent(filter) if find_sent(filter).is_some() => None,
             Self::HasSent(_) => Some("sent no such message".to_owned()),
-            Self::NeverSent(filter) => find_sent(filter).map(|event| format!("sent {}", event.text)),
+            Self::NeverSent { filter, .. } => find_sent(filter).map(|event| format!("sent {}", event.text)),
             Self::Wrote(record)
                 if events(Kind::Write).any(|event| filter::contains_words(&event.text, record)) =>
             {
@@ -214,14 +238,16 @@ fn parse_decisions(mut words: &[&str]) -> Vec<Decision> {
     decisions
 }
 
-/// Checks that one of the members can send a message on a link that the filter selects.
-fn check_link(members: &[usize], filter: &MessageFilter) -> Result<(), String> {
-    let senders: Vec<usize> = members.iter().copied().filter(|member| filter.from.contains(member)).collect();
-    if senders.is_empty() {
-        return Err("the condition already begins with the sender; remove `from`".to_owned());
+/// Checks that at least `needed` of the members can send a message on a link that the filter selects.
+fn check_senders(members: &[usize], needed: usize, filter: &MessageFilter) -> Result<(), String> {
+    let mut senders = members.to_vec();
+    senders.retain(|member| filter.from.contains(member));
+    if senders.len() < needed {
+        return Err("the condition already begins with the senders; remove `from`".to_owned());
     }
-    if senders.len() == 1 && filter.to == senders {
-        return Err("a member sends no messages to itself; name another receiver after `to`".to_owned());
+    senders.retain(|member| filter.to != [*member]);
+    if senders.len() < needed {
+        return Err("a member sends no messages to itself; name senders other than the receiver".to_owned());
     }
     Ok(())
 }
@@ -237,7 +263,7 @@ fn unmet_decisions(expected: &[Decision], count: usize, history: &MemberHistory)
     let decided = format!("has decided {}", list(&history.decisions));
     if count > history.honest_count {
         // A Byzantine member can claim anything, so its decisions reach no goal. They are not "nothing" either.
-        return Some(format!("{decided} as a Byzantine member"));
+        return Some(format!("{decided}, but not as an honest member throughout"));
     }
     if expected.len() == count && expected.iter().zip(&history.decisions).all(matches) {
         return None;

@@ -46,10 +46,12 @@ pub(super) struct DecisionHistory {
 
 #[derive(Debug, Default)]
 pub(super) struct MemberHistory {
-    /// The member's latest decision for each slot, or a miner's current chain.
+    /// The decisions that the member holds now, or a miner's current chain.
     pub(super) decisions: Vec<Decision>,
     /// The number of leading decisions that the member made while it was honest.
     pub(super) honest_count: usize,
+    /// The decisions before a wiped disk, until the member has caught up or has decided something else.
+    pub(super) forgotten: Vec<Decision>,
     /// The highest number of confirmations that each payment has had on this miner's chain.
     pub(super) confirmations: BTreeMap<String, usize>,
 }
@@ -68,6 +70,12 @@ impl DecisionHistory {
             }
             self.members[index].keep_decisions(held);
         }
+    }
+
+    /// Accepts the loss of the decisions on wiped disks. An author may wipe a disk to set up a member that knows
+    /// nothing, but a student may not wipe one to undo a decision.
+    pub(super) fn accept_losses(&mut self) {
+        self.members.iter_mut().for_each(|member| member.forgotten.clear());
     }
 
     pub(super) fn member(&self, member: usize) -> &MemberHistory {
@@ -89,9 +97,15 @@ impl DecisionHistory {
 }
 
 impl MemberHistory {
-    fn keep_decisions(&mut self, HeldDecisions { mut decisions, is_honest }: HeldDecisions) {
-        let forgotten = self.decisions.get(decisions.len()..).unwrap_or_default();
-        decisions.extend_from_slice(forgotten);
+    fn keep_decisions(&mut self, HeldDecisions { decisions, is_honest }: HeldDecisions) {
+        let goes_beyond =
+            |earlier: &[Decision]| earlier.len() > decisions.len() && earlier.starts_with(&decisions);
+        if !goes_beyond(&self.forgotten) {
+            self.forgotten.clear();
+            if goes_beyond(&self.decisions) {
+                self.forgotten.clone_from(&self.decisions);
+            }
+        }
         if is_honest {
             self.honest_count = decisions.len();
         } else {

@@ -8,6 +8,7 @@ use synod_types::{Epoch, Height};
 
 use super::{GamePosition, Kind, OfferedMove, SCENES, play, position, protocol_names};
 use crate::committee::known_committee_with_model;
+use crate::words::list;
 
 /// Plays a script that must be valid.
 fn played(script: &str) -> GamePosition {
@@ -74,10 +75,12 @@ fn check_vocabulary(script: &str) {
         };
     }
     for decided in steps.iter().flat_map(|step| &step.states).filter_map(|state| state.decided.as_ref()) {
-        expectations.extend(decided.iter().map(|value| format!("\nexpect any decided {value}")));
+        expectations.insert(format!("\nexpect any decided {}", list(decided)));
     }
     let script = script.to_owned() + &String::from_iter(expectations);
-    let (story, refusal) = play("", &script, false);
+    let (mut story, refusal) = play("", &script, false);
+    // Seven members can shorten a list of signers, so a condition may not name the later ones even in a short list.
+    story.warnings.retain(|warning| !warning.contains("is shortened"));
     assert_eq!((story.warnings, refusal), (Vec::new(), None), "in\n{script}");
 }
 

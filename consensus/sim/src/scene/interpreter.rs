@@ -189,6 +189,8 @@ impl Interpreter {
         if let Some(referee) = &mut self.referee {
             self.log.spend_work(self.events / CHECKED_EVENTS_PER_WORK)?;
             referee.check_goals(act, &self.history);
+        } else {
+            self.history.accept_losses();
         }
         Ok(())
     }

@@ -163,9 +163,9 @@ impl Puzzle {
     /// Returns the lower-case letters of all values that can appear in a game, or `None` if any letter can.
     fn possible_letters(&self, vocabulary: &Vocabulary) -> Option<BTreeSet<u8>> {
         let budget = &self.referee.budget;
-        let is_used = |verb| budget.names(verb) || self.setup.iter().any(|line| line.verb == verb);
+        let is_used = |verb| budget.allows(verb) || self.setup.iter().any(|line| line.verb == verb);
         // A liar derives further values from those that it sees.
-        if budget.names("submit") || is_used("lie") {
+        if budget.allows("submit") || is_used("lie") {
             return None;
         }
         let mut letters = BTreeSet::new();

@@ -122,6 +122,17 @@ fn a_goal_that_names_something_impossible_is_rejected_with_a_suggestion() {
         ("pbft", "0 never sent COMMIT C", "this puzzle submits A"),
         ("pbft", "0 never sent COMMIT to 0", "to itself"),
         ("pbft", "0 never sent COMMIT from 1", "remove `from`"),
+        ("pbft", "any never sent COMMIT from 1", "remove `from`"),
+        ("pbft", "any never sent COMMIT to 1", "to itself"),
+        ("pbft", "all sent COMMIT to 1", "to itself"),
+        ("pbft", "0 never sent COMMIT A and B", "has A and B at once"),
+        ("pbft", "0 never sent COMMIT 1 2 3", "has 1, 2 and 3 at once"),
+        ("pbft", "0 never sent COMMIT view 0 view 1", "has 0 and 1 at once"),
+        ("pbft", "0 never sent COMMIT AAA", "\"aaa\""),
+        ("pbft", "0 never decided A and never sent COMMIT", "\"decided\" cannot follow `never`"),
+        ("bpcon with 7", "0 never sent COMMITTED signed by 3", "is shortened"),
+        ("epaxos", "0 never sent COMMIT B depends on A", "has A and B at once"),
+        ("pow", "0 first decided 2a", "cannot be block 1"),
         ("pbft", "0 decided nothng", "did you mean nothing?"),
         ("pbft", "0 decided A.", "remove the punctuation"),
         ("pbft", "0 decided", "such as A"),
@@ -174,6 +185,13 @@ fn a_decision_that_is_hidden_or_forgotten_has_still_been_made() {
     {
         assert!(!solves(&format!("{setup}\nbudget cut 3"), &goals, moves), "{moves}");
     }
+}
+
+#[test]
+fn a_member_that_the_setup_has_wiped_must_decide_again() {
+    let setup = "protocol paxos\ntimeout 0\nrun\nsubmit A to 0\nrun\ncut 2\nwipe 2\nexpect 2 decided nothing";
+    assert!(!solves(setup, &["2 decided A"], "timeout 0\nrun"));
+    assert!(solves(setup, &["2 decided A"], "heal\ntimeout 0\nrun\ntimeout 2\nrun"));
 }
 
 #[test]

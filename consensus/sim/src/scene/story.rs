@@ -9,7 +9,7 @@ use crate::words::Vertex;
 
 /// What a member waits for if it must fetch a value before it can continue.
 pub(super) const MISSING_VALUE: &str =
-    "a value that it knows only by its hash; it requests that at its next timeout";
+    "a value that it knows only by its hash; its next timeout fetches the value";
 
 /// The step-by-step record of a scripted protocol scenario or a simulation, from which the text output and
 /// the diagrams are rendered.

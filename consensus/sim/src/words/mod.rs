@@ -42,6 +42,9 @@ const HOUSEKEEPING: [&str; 19] = [
     "WILLING",
 ];
 
+/// The maximum number of items in a list of a message. In a longer list, the last item counts those omitted.
+pub(crate) const LISTED_ITEMS: usize = 4;
+
 /// True if messages with this name are housekeeping, such as heartbeats, and are hidden by default.
 pub fn is_housekeeping(name: &str) -> bool {
     HOUSEKEEPING.contains(&name)
@@ -214,8 +217,8 @@ pub(crate) fn list<T: fmt::Display>(items: impl IntoIterator<Item = T>) -> Strin
 /// Joins items into an English list, truncating a long list so that it fits on one line.
 fn few(items: impl IntoIterator<Item = String>) -> String {
     let mut items: Vec<String> = items.into_iter().collect();
-    if items.len() > 4 {
-        let rest = items.split_off(3).len();
+    if items.len() > LISTED_ITEMS {
+        let rest = items.split_off(LISTED_ITEMS - 1).len();
         items.push(format!("{rest} more"));
     }
     list(items)

@@ -1,6 +1,6 @@
 //! Lists the messages and journal records of each protocol, as `crate::words` and the teaching stages print them.
 //!
-//! A word in angle brackets stands for a value, and `|` separates alternative words. A list appears with one item.
+//! A word in angle brackets stands for a value, and `|` separates alternative words. A list appears with one item, whose values end with `*`.
 //! Background messages are omitted. A test compares these forms with the events of random games.
 
 /// The words in which a protocol's behaviour is recorded.
@@ -15,7 +15,7 @@ pub(in crate::scene) struct ProtocolForms {
 pub(in crate::scene) const PAXOS: ProtocolForms = ProtocolForms {
     messages: &[
         "PREPARE(ballot <ballot>)",
-        "PROMISE(ballot <ballot>, accepted <value> for slot <slot> in <ballot>)",
+        "PROMISE(ballot <ballot>, accepted <value>* for slot <slot>* in <ballot>*)",
         "PROMISE(ballot <ballot>, accepted nothing)",
         "REFUSED(ballot <ballot>, promised <ballot>)",
         "ACCEPT(ballot <ballot>, slot <slot>, <value>)",
@@ -30,7 +30,7 @@ pub(in crate::scene) const PAXOS: ProtocolForms = ProtocolForms {
 pub(in crate::scene) const FAST_PAXOS: ProtocolForms = ProtocolForms {
     messages: &[
         "PREPARE(ballot <ballot>)",
-        "PROMISE(ballot <ballot>, accepted <value> for slot <slot> in fast|classic round <ballot>)",
+        "PROMISE(ballot <ballot>, accepted <value>* for slot <slot>* in fast|classic* round <ballot>*)",
         "PROMISE(ballot <ballot>, accepted nothing)",
         "REFUSED(ballot <ballot>, promised <ballot>)",
         "ANY(ballot <ballot>, from slot <slot> on)",
@@ -48,19 +48,19 @@ pub(in crate::scene) const FAST_PAXOS: ProtocolForms = ProtocolForms {
 
 pub(in crate::scene) const EPAXOS: ProtocolForms = ProtocolForms {
     messages: &[
-        "PRE-ACCEPT(instance <instance>, <value>, depends on <instance>|nothing)",
-        "PRE-ACCEPTED(instance <instance>, depends on <instance>|nothing)",
-        "ACCEPT(instance <instance>, <value>, depends on <instance>|nothing)",
+        "PRE-ACCEPT(instance <instance>, <value>, depends on <instance>|nothing*)",
+        "PRE-ACCEPTED(instance <instance>, depends on <instance>|nothing*)",
+        "ACCEPT(instance <instance>, <value>, depends on <instance>|nothing*)",
         "ACCEPTED(instance <instance>, ballot <number>)",
-        "COMMIT(instance <instance>, <value>, depends on <instance>|nothing)",
+        "COMMIT(instance <instance>, <value>, depends on <instance>|nothing*)",
         "RECOVER(instance <instance>, ballot <ballot>)",
-        "REPORT(instance <instance>, pre-accepted|accepted|committed <value>, depends on <instance>|nothing)",
+        "REPORT(instance <instance>, pre-accepted|accepted|committed <value>, depends on <instance>|nothing*)",
         "REPORT(instance <instance>, unknown)",
         "REFUSED(instance <instance>, promised <ballot>)",
     ],
     records: &[
-        "instance <instance> = pre-accepted|accepted|committed <value>, depends on <instance>|nothing",
-        "agreed cut = <value>, then <value>",
+        "instance <instance> = pre-accepted|accepted|committed <value>, depends on <instance>|nothing*",
+        "agreed cut = <value>, then <value>*",
     ],
     decision: "<value>",
 };
@@ -70,9 +70,9 @@ pub(in crate::scene) const ZAB: ProtocolForms = ProtocolForms {
         "CEPOCH(promised epoch <number>)",
         "NEWEPOCH(epoch <number>)",
         "ACK-E(epoch <number>, last zxid <zxid>)",
-        "NEWLEADER(epoch <number>, DIFF, add <value>|nothing as zxid <zxid>)",
-        "NEWLEADER(epoch <number>, TRUNC after zxid <zxid>, add <value>|nothing as zxid <zxid>)",
-        "NEWLEADER(epoch <number>, SNAP up to zxid <zxid>, add <value>|nothing as zxid <zxid>)",
+        "NEWLEADER(epoch <number>, DIFF, add <value>|nothing* as zxid <zxid>*)",
+        "NEWLEADER(epoch <number>, TRUNC after zxid <zxid>, add <value>|nothing* as zxid <zxid>*)",
+        "NEWLEADER(epoch <number>, SNAP up to zxid <zxid>, add <value>|nothing* as zxid <zxid>*)",
         "ACK-LD(epoch <number>, up to slot <slot>)",
         "COMMIT-LD(epoch <number>, up to slot <slot>)",
         "PROPOSE(<value> as zxid <zxid>)",
@@ -95,11 +95,11 @@ pub(in crate::scene) const PBFT: ProtocolForms = ProtocolForms {
         "PREPARE(view <number>, slot <slot>, <value>)",
         "COMMIT(view <number>, slot <slot>, <value>)",
         "COMPLAINT(view <number>)",
-        "VIEW-CHANGE(view <number>, prepared <value> for slot <slot>)",
+        "VIEW-CHANGE(view <number>, prepared <value>* for slot <slot>*)",
         "VIEW-CHANGE(view <number>, prepared nothing)",
-        "NEW-VIEW(view <number>, proposes <value> for slot <slot>)",
+        "NEW-VIEW(view <number>, proposes <value>* for slot <slot>*)",
         "NEW-VIEW(view <number>, proposes nothing)",
-        "DECIDED(view <number>, slot <slot>, <value>, signed by <member>)",
+        "DECIDED(view <number>, slot <slot>, <value>, signed by <member>*)",
     ],
     records: &[
         "accepted|prepared for slot <slot> = <value> in view <number>",
@@ -112,13 +112,13 @@ pub(in crate::scene) const BPCON: ProtocolForms = ProtocolForms {
     messages: &[
         "PRE-PREPARE(ballot <number>, slot <slot>, <value>)",
         "ECHO(ballot <number>, slot <slot>, <value>)",
-        "PREPARE(ballot <number>, slot <slot>, <value>, echoed by <member>)",
+        "PREPARE(ballot <number>, slot <slot>, <value>, echoed by <member>*)",
         "ACCEPTED(ballot <number>, slot <slot>, <value>)",
-        "COMMITTED(ballot <number>, slot <slot>, <value>, signed by <member>)",
+        "COMMITTED(ballot <number>, slot <slot>, <value>, signed by <member>*)",
         "COMPLAINT(ballot <number>)",
-        "PROMISE(ballot <number>, accepted <value> for slot <slot>)",
+        "PROMISE(ballot <number>, accepted <value>* for slot <slot>*)",
         "PROMISE(ballot <number>, accepted nothing)",
-        "NEW-BALLOT(ballot <number>, proposes <value> for slot <slot>)",
+        "NEW-BALLOT(ballot <number>, proposes <value>* for slot <slot>*)",
         "NEW-BALLOT(ballot <number>, proposes nothing)",
     ],
     records: &[
@@ -132,8 +132,8 @@ pub(in crate::scene) const PROOF_OF_WORK: ProtocolForms = ProtocolForms {
     messages: &[
         "NEW-BLOCK(<block> on <block>)",
         "NEW-HEADER(<block>)",
-        "ASK-HEADERS(has <block>)",
-        "HEADERS(<block>|nothing)",
+        "ASK-HEADERS(has <block>*)",
+        "HEADERS(<block>|nothing*)",
         "ASK-BLOCK(<block>)",
         "BLOCK(<block> on <block>)",
         "NO-BLOCK(<block>)",
@@ -146,13 +146,13 @@ pub(in crate::scene) const SHARED_MEMORY: ProtocolForms =
     ProtocolForms { messages: &[], records: &[], decision: "<value>" };
 
 pub(in crate::scene) const ORAL_GENERALS: ProtocolForms = ProtocolForms {
-    messages: &["ORDER(<member> said attack|retreat)"],
+    messages: &["ORDER(<member>* said attack|retreat)"],
     records: &[],
     decision: "attack|retreat",
 };
 
 pub(in crate::scene) const SIGNED_GENERALS: ProtocolForms = ProtocolForms {
-    messages: &["ORDER(attack|retreat, signed by <member>)"],
+    messages: &["ORDER(attack|retreat, signed by <member>*)"],
     records: &[],
     decision: "attack|retreat",
 };

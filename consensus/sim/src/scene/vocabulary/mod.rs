@@ -11,7 +11,7 @@ use std::ops::Range;
 use self::forms::ProtocolForms;
 use super::filter::{self, first_unmatched_word};
 use super::script;
-use crate::words::{is_housekeeping, list};
+use crate::words::{LISTED_ITEMS, is_housekeeping, list};
 
 /// An example of each kind of value in a form, for error messages.
 const EXAMPLES: [(&str, &str); 8] = [
@@ -24,6 +24,8 @@ const EXAMPLES: [(&str, &str); 8] = [
     ("<value>", "A"),
     ("<block>", "1a"),
 ];
+/// The end of a form's word that a list can repeat.
+const LIST_MARK: char = '*';
 /// The maximum length of a word that gets a suggestion. An edit distance takes quadratic time.
 const SUGGESTED_WORD_LIMIT: usize = 40;
 
@@ -44,7 +46,7 @@ pub(super) struct Vocabulary {
 impl Vocabulary {
     /// True if the members are miners, whose decisions are blocks that a heavier branch can replace.
     pub(super) fn is_mined(&self) -> bool {
-        self.protocol == "pow"
+        self.forms.decision == "<block>"
     }
 
     /// Checks the lower-case pattern of a `sent` condition.
@@ -58,11 +60,14 @@ impl Vocabulary {
         let mut forms = self.forms.messages.to_vec();
         forms.retain(|form| filter::message_type(form).eq_ignore_ascii_case(name));
         if !forms.is_empty() {
-            return self.check_words(&words, &forms, "message");
+            self.check_words(&words, &forms, &format!("{} message", name.to_uppercase()))?;
+            return self.check_signers(&words);
         }
         let upper_name = name.to_uppercase();
         if is_housekeeping(&upper_name) {
-            return Err(format!("{upper_name} is a background message, which only `sim show --all` records"));
+            return Err(format!(
+                "conditions do not see background messages such as {upper_name}, except in `sim show --all`"
+            ));
         }
         let mut names: Vec<&str> =
             self.forms.messages.iter().map(|form| filter::message_type(form)).collect();
@@ -79,9 +84,16 @@ impl Vocabulary {
         self.check_words(&script::words(pattern), self.forms.records, "record")
     }
 
-    /// Checks the lower-case name of a decided value or block.
-    pub(super) fn check_decision(&self, name: &str) -> Result<(), String> {
+    /// Checks the lower-case name of a decided value or block, which follows `index` earlier ones.
+    pub(super) fn check_decision(&self, name: &str, index: usize) -> Result<(), String> {
         let form = self.forms.decision;
+        if name == "nothing" {
+            return Err("`nothing` cannot be combined with other decisions".to_owned());
+        }
+        let height = index + 1;
+        if self.is_mined() && is_block_name(name) && !name.starts_with(&height.to_string()) {
+            return Err(format!("{name} cannot be block {height} of a chain; list the chain from height 1"));
+        }
         if self.fits(&form.to_lowercase(), name) {
             return self.check_submitted(name);
         }
@@ -113,8 +125,16 @@ impl Vocabulary {
         let mut closest: Option<(usize, &str)> = None;
         for &form in forms {
             let lowered = form.to_lowercase();
+            let form_words = script::words(&lowered);
             let fits = |form_word: &str, word: &str| self.fits(form_word, word);
-            let Some(index) = first_unmatched_word(&script::words(&lowered), words, &fits) else {
+            let Some(index) = first_unmatched_word(&form_words, words, &fits) else {
+                if let Some(rivals) = self.find_rivals(&form_words, words) {
+                    let rivals = list(rivals.iter().map(|word| word.to_uppercase()));
+                    return Err(format!(
+                        "no {noun} has {rivals} at once; one looks like `{}`",
+                        example(form)
+                    ));
+                }
                 return words.iter().try_for_each(|word| self.check_submitted(word));
             };
             if closest.is_none_or(|(closest_index, _)| index > closest_index) {
@@ -125,13 +145,50 @@ impl Vocabulary {
         let word = words[index];
         let known: Vec<&str> =
             forms.iter().flat_map(|form| script::words(form)).flat_map(alternatives).collect();
-        let model = format!("such a {noun} looks like `{}`", example(form));
-        if known.iter().any(|known| known.eq_ignore_ascii_case(word)) {
-            let phrase = words[index..].join(" ");
-            return Err(format!("no {noun} matches \"{phrase}\" here; {model}"));
+        let model = format!("one looks like `{}`", example(form));
+        if known.iter().any(|known| self.fits(&known.to_lowercase(), word)) {
+            return Err(format!("no {noun} matches \"{}\"; {model}", words[index..].join(" ")));
         }
         let advice = suggestion(word, &known).unwrap_or(model);
-        Err(format!("no such {noun} contains \"{word}\"; {advice}"))
+        Err(format!("no {noun} contains \"{word}\"; {advice}"))
+    }
+
+    /// Returns different words that compete for one place of a form, as in `COMMIT A B` or `view 0 view 1`.
+    fn find_rivals<'a>(&self, form: &[&str], words: &[&'a str]) -> Option<BTreeSet<&'a str>> {
+        for (index, place) in form.iter().enumerate() {
+            let fitting: BTreeSet<&str> =
+                words.iter().copied().filter(|word| self.fits(place, word)).collect();
+            let mut places = form.to_vec();
+            places.retain(|other| fitting.iter().any(|word| self.fits(other, word)));
+            if places.iter().any(|place| place.ends_with(LIST_MARK)) {
+                continue;
+            }
+            if fitting.len() > places.len() {
+                return Some(fitting);
+            }
+            let field = form[index.saturating_sub(1)];
+            let named = words.windows(2).filter(|pair| pair[0] == field && fitting.contains(pair[1]));
+            let values: BTreeSet<&str> = named.map(|pair| pair[1]).collect();
+            if values.len() > form.iter().filter(|word| **word == field).count() {
+                return Some(values);
+            }
+        }
+        None
+    }
+
+    /// Rejects a signer that a message's text may omit, as in "signed by 0, 1, 2 and 2 more".
+    fn check_signers(&self, words: &[&str]) -> Result<(), String> {
+        if self.member_count <= LISTED_ITEMS || words[0] == "order" {
+            return Ok(());
+        }
+        let mut signers =
+            words.iter().skip_while(|word| **word != "by").skip(1).map_while(|word| number(word));
+        match signers.find(|signer| *signer >= LISTED_ITEMS as u64 - 1) {
+            Some(signer) => {
+                Err(format!("a long list of signers is shortened, so a condition cannot find {signer} in it"))
+            }
+            None => Ok(()),
+        }
     }
 
     /// Rejects the name of a value that nobody can submit or invent. Other words pass.
@@ -156,10 +213,10 @@ impl Vocabulary {
             "<number>" => is_number(word),
             "<slot>" => is_positive(word),
             "<member>" => is_member(word),
-            "<ballot>" => is_pair('.', &is_number, &is_member),
+            "<ballot>" => is_pair('.', &is_positive, &is_member),
             "<instance>" => is_pair('.', &is_member, &is_positive),
             "<zxid>" => is_pair(':', &is_number, &is_number),
-            "<value>" => word == "no-op" || value_letter(word).is_some(),
+            "<value>" => word == "no-op" || (word.len() <= 2 && value_letter(word).is_some()),
             "<block>" => is_block_name(word),
             literal => literal == word,
         })
@@ -167,7 +224,7 @@ impl Vocabulary {
 }
 
 fn alternatives(form_word: &str) -> impl Iterator<Item = &str> {
-    form_word.split('|')
+    form_word.trim_end_matches(LIST_MARK).split('|')
 }
 
 /// Parses a number that is written as the output writes it, so without a sign or leading zeros.
@@ -215,7 +272,7 @@ fn suggestion(typed: &str, known: &[&str]) -> Option<String> {
 
 /// Fills a form with example values.
 fn example(form: &str) -> String {
-    let mut text = form.replace('|', " or ");
+    let mut text = form.replace('|', " or ").replace(LIST_MARK, "").replace("on <block>", "on genesis");
     for (placeholder, value) in EXAMPLES {
         text = text.replace(placeholder, value);
     }
