@@ -216,6 +216,12 @@ impl Network {
         self.0.links.find(&peer).is_some_and(|link| link.is_up())
     }
 
+    /// Returns true if a download has been running for a while, and therefore probably fills this node's link.
+    #[doc(hidden)]
+    pub fn has_long_download(&self) -> bool {
+        self.0.links.has_long_download()
+    }
+
     /// Returns true if the peer is connected over loopback, and therefore runs on this machine.
     pub fn is_near(&self, peer: PeerName) -> bool {
         self.0.links.find(&peer).is_some_and(|link| link.is_near())

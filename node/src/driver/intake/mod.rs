@@ -74,6 +74,7 @@ pub(super) struct Intake {
     pub(super) pool: Arc<SharedPool>,
     pub(super) demand: Arc<DemandReport>,
     pub(super) route: Arc<ProposerRoute>,
+    network: Network,
     /// The input queue of the [`submissions`] thread.
     submissions: Sender<QueuedSubmission>,
     /// A channel that closes when the `submissions` thread exits.
@@ -128,7 +129,16 @@ impl Intake {
         let signatures =
             Arc::new(SignatureCheck::new(verifier, Arc::clone(&pool), Arc::clone(&demand), network.clone()));
         let (runs, running) = watch::channel(());
-        let intake = Self { signatures, pool, demand, route: Arc::default(), submissions, running, outgoing };
+        let intake = Self {
+            signatures,
+            pool,
+            demand,
+            route: Arc::default(),
+            network: network.clone(),
+            submissions,
+            running,
+            outgoing,
+        };
 
         let batches = BatchForwarder {
             encode,
@@ -198,7 +208,7 @@ impl TransactionHandler for Intake {
     }
 
     fn on_mempool_request(&self, query: &[u8]) -> Option<Bytes> {
-        pool_sync::answer(&self.pool.lock(), query, self.pool.clock.wall())
+        pool_sync::answer(&self.pool.lock(), query, self.pool.clock.wall(), self.network.has_long_download())
     }
 
     fn on_direct_batch(&self, from: PeerName, batch: Vec<Bytes>) {

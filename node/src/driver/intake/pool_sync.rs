@@ -42,6 +42,9 @@ const PIECE_BYTES: usize = 1024 * 1024;
 /// maximum number of transactions that can be requested at once.
 const LISTED: usize = 4_096;
 const ASKED: usize = 1_024;
+/// The size of a page while this node has a long download. On a slow link, full pages for several peers would delay
+/// this node's own request for so long that its receiver seems silent, and a second peer then sends the same piece.
+const LISTED_WHILE_DOWNLOADING: usize = 32;
 /// The maximum size of a response: `PIECE_BYTES` of transactions, plus framing and one more transaction.
 pub(super) const ANSWER_LIMIT: usize = 2 * PIECE_BYTES;
 /// The minimum age of a transaction before it is listed to peers, in milliseconds. The delay gives gossip
@@ -105,17 +108,18 @@ pub(super) struct TransactionPiece {
 }
 
 /// Responds to a peer's mempool synchronisation request. Returns `None` if the request is malformed.
-pub(super) fn answer(pool: &Pool, query: &[u8], now: UnixMillis) -> Option<Bytes> {
+pub(super) fn answer(pool: &Pool, query: &[u8], now: UnixMillis, is_downloading: bool) -> Option<Bytes> {
+    let page_size = if is_downloading { LISTED_WHILE_DOWNLOADING } else { LISTED };
     match codec::decode::<MempoolRequest, REQUEST_LIMIT>(query).ok()? {
-        MempoolRequest::List { after } => Some(codec::encode(&list(pool, after, now)).into()),
+        MempoolRequest::List { after } => Some(codec::encode(&list(pool, after, now, page_size)).into()),
         MempoolRequest::Give(ids) => Some(codec::encode(&requested_transactions(pool, &ids)).into()),
     }
 }
 
-fn list(pool: &Pool, after: u64, now: UnixMillis) -> IdPage {
+fn list(pool: &Pool, after: u64, now: UnixMillis, page_size: usize) -> IdPage {
     let mut old = pool.arrivals(after).take_while(|(_, listed)| has_waited(listed, now));
     let entries: Vec<_> =
-        old.by_ref().take(LISTED).map(|(place, listed)| (place, listed.transaction.id())).collect();
+        old.by_ref().take(page_size).map(|(place, listed)| (place, listed.transaction.id())).collect();
     IdPage { entries, more: old.next().is_some() }
 }
 
@@ -604,7 +608,7 @@ mod tests {
     }
 
     fn asked<T: Serialize + DeserializeOwned>(there: &Pool, query: &MempoolRequest) -> T {
-        let answer = answer(there, &codec::encode(query), LATER).unwrap();
+        let answer = answer(there, &codec::encode(query), LATER, false).unwrap();
         codec::decode::<T, ANSWER_LIMIT>(&answer).unwrap()
     }
 
@@ -656,7 +660,7 @@ mod tests {
     fn what_one_peer_was_asked_for_is_asked_of_no_other_meanwhile() {
         let there = full(5, 0);
         let under_way = RequestedIds::default();
-        let lacking = list(&there, 0, LATER).entries;
+        let lacking = list(&there, 0, LATER, LISTED).entries;
         let first = under_way.claim(&lacking[2..4]);
         assert_eq!(first.ids.len(), 2);
         let second = under_way.claim(&lacking);
@@ -670,12 +674,16 @@ mod tests {
     #[test]
     fn a_page_of_ids_is_kept_until_it_is_used_up() {
         let there = full(5, 0);
-        let places: Vec<u64> = list(&there, 0, LATER).entries.iter().map(|(cursor, _)| *cursor).collect();
+        let places: Vec<u64> =
+            list(&there, 0, LATER, LISTED).entries.iter().map(|(cursor, _)| *cursor).collect();
         let unread_after = |cursor, reached_end| {
             let mut sync = PeerSync::new(Duration::ZERO, Instant::now());
             finish_step(
                 &mut sync,
-                Ok((SyncStepResult { cursor, fetched: 0, admitted: 0, reached_end }, list(&there, 0, LATER))),
+                Ok((
+                    SyncStepResult { cursor, fetched: 0, admitted: 0, reached_end },
+                    list(&there, 0, LATER, LISTED),
+                )),
             );
             sync.unread.map(|listing| listing.entries.len())
         };
@@ -686,18 +694,29 @@ mod tests {
     }
 
     #[test]
+    fn a_node_with_a_long_download_lists_its_mempool_in_short_pages() {
+        let there = full(100, 0);
+        let query = codec::encode(&MempoolRequest::List { after: 0 });
+        for (is_downloading, length, more) in [(false, 100, false), (true, LISTED_WHILE_DOWNLOADING, true)] {
+            let response = answer(&there, &query, LATER, is_downloading).unwrap();
+            let page = codec::decode::<IdPage, ANSWER_LIMIT>(&response).unwrap();
+            assert_eq!((page.entries.len(), page.more), (length, more));
+        }
+    }
+
+    #[test]
     fn gossip_has_its_time_before_a_transaction_is_listed() {
         let there = full(1, 0);
-        assert_eq!(list(&there, 0, NOW).entries, []);
-        assert_eq!(list(&there, 0, LATER).entries.len(), 1);
+        assert_eq!(list(&there, 0, NOW, LISTED).entries, []);
+        assert_eq!(list(&there, 0, LATER, LISTED).entries.len(), 1);
         assert!(batches(&there, 0, NOW, 60_000).is_empty());
-        assert!(answer(&there, b"no question", LATER).is_none());
+        assert!(answer(&there, b"no question", LATER, false).is_none());
     }
 
     #[test]
     fn answers_that_do_not_fit_the_question_are_found_out() {
         let there = full(3, 0);
-        let listing = list(&there, 0, LATER);
+        let listing = list(&there, 0, LATER, LISTED);
         let lacking = &listing.entries[1..];
         let of_piece = |transactions: usize, done| {
             let piece = TransactionPiece { transactions: vec![Bytes::new(); transactions], done };
