@@ -1,6 +1,6 @@
 // Runs in the page. Returns where it differs from the table of typed texts, or shows a value wrongly.
 async ({ names, amounts, arguments: typed }) => {
-  const modules = ["numbers", "encode", "decode", "shape", "text", "names", "mining"].map(
+  const modules = ["numbers", "encode", "decode", "shape", "text", "values", "mining"].map(
     (name) => import(`/page/${name}.js`),
   );
   const { amount, encode, decode, shapeOf, plain, shown, colour } = Object.assign(

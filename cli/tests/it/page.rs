@@ -2,9 +2,12 @@
 //! through it in a browser.
 
 mod catalogue;
+mod decoding;
 mod effects;
 mod explanations;
 mod fixture;
+mod overview;
+mod tree;
 
 use serde_json::{Value, json};
 use synod_testnet::accounts;
@@ -199,6 +202,7 @@ fn text_stays_text(net: &Net, browser: &mut Browser) {
     browser.until_text("<b>G</b>");
     browser.until_text("<img src=x>");
 
+    browser.click("[role=tab]", "Functions");
     browser.click("summary", "Add an ABI");
     browser.click("textarea", "");
     browser.write("function balanceOf(address owner) view returns (uint256 balance)");
@@ -237,6 +241,7 @@ fn books_are_kept(net: &Net, browser: &mut Browser) {
     browser.until("document.querySelector('.tokens')?.innerText === '12 GLD of gold'");
     browser.until_text("payer → bob");
     browser.until_text("+50 SYN");
+    browser.until_text("internal transfer (unverified)");
 
     // A token that changes balances without events, and a stranger's transfer of nothing.
     let send = |token, amount| {

@@ -53,7 +53,7 @@ fn an_imported_contract_is_recognised_directly_and_behind_proxies() {
     {
         let hash = call_open(&fixture, address);
         fixture.both_show(&hash, &[address, label, "open()", "Closed(until"]);
-        fixture.explorer_shows("account", address, &["Code matches", "open()"]);
+        fixture.tab_shows(address, "Functions", &["Code matches", "open()"]);
         fixture.net.refuses(&["contract", "call", address, "open"], "Closed(until: 7)");
     }
     // A failed constructor leaves no code to recognise.
@@ -66,17 +66,11 @@ fn an_imported_contract_is_recognised_directly_and_behind_proxies() {
 
 #[test]
 fn a_proxys_events_are_decoded_with_the_implementation_that_emitted_them() {
-    let fixture = Fixture::new();
+    let mut fixture = Fixture::new();
     let [first, second] = [(1, "price"), (2, "count")].map(|(version, field)| {
         let source = format!("{version} 0 MSTORE  {} 32 0 LOG1", keccak256("Opened(uint256)"));
-        let artifact = json!({
-            "abi": JsonAbi::parse(["function open()", &format!("event Opened(uint256 {field})")]).unwrap(),
-            "deployedBytecode": { "object": assemble(&source) },
-        });
-        let file = fixture.net.0.path().join(format!("V{version}.json"));
-        std::fs::write(&file, artifact.to_string()).unwrap();
-        fixture.net.json(&["contract", "import", file.to_str().unwrap()]);
-        fixture.deploy(&source)
+        let event = format!("event Opened(uint256 {field})");
+        fixture.deploy_known(&format!("V{version}"), &["function open()", &event], &source)
     });
     let admin = WELL_KNOWN[0].to_string();
     let [proxy, _] = fixture.deploy_example("Proxy", &[&first, &admin]);
@@ -90,6 +84,7 @@ fn a_proxys_events_are_decoded_with_the_implementation_that_emitted_them() {
     for event in ["Opened(price: 1)", "Opened(count: 2)"] {
         assert!(printed.contains(event), "{event}: {printed}");
     }
+    fixture.tab_shows(&proxy, "Events", &["Opened(price 1)", "Opened(count 2)"]);
 }
 
 #[test]
@@ -152,7 +147,7 @@ fn an_abi_in_the_browser_names_only_the_code_for_which_it_was_confirmed() {
         let Some(browser) = &mut fixture.browser else { return };
         browser.look(&format!("localStorage.setItem('synod.interfaces', JSON.stringify({stored}))"));
         fixture.explorer_shows("tx", &hash, &["open()"]);
-        fixture.explorer_shows("account", &contract, &["Confirm the ABI"]);
+        fixture.tab_shows(&contract, "Functions", &["Confirm the ABI"]);
         let browser = fixture.browser.as_mut().unwrap();
         assert_eq!(browser.look("document.querySelector('h1').innerText"), "Contract");
         assert_eq!(browser.look("document.querySelectorAll('.function').length"), 0);

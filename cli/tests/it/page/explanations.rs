@@ -70,7 +70,7 @@ fn token_events_are_summarised() {
         .deploy(&format!("27 again: {recipient} CALLER {topic} 32 0 LOG3  1 SWAP1 SUB DUP1 @again JUMPI"));
     let hash = fixture.send(json!({ "to": airdrop }));
     fixture.both_show(&hash, &["and 7 more transfers", &format!("to {}", &recipient[..6])]);
-    fixture.explorer_shows("account", &airdrop, &["Show older"]);
+    fixture.tab_shows(&airdrop, "Events", &["Show older"]);
     if let Some(browser) = &mut fixture.browser {
         browser.click("button", "Show older");
         browser.until(&format!("document.querySelectorAll('.events a[href$=\"{hash}\"]').length === 27"));
@@ -79,10 +79,12 @@ fn token_events_are_summarised() {
     let texts = ["“Gold” (claimed by the token)", "898.5 GLD", "1.5 GLD of token burnt from dev0"];
     fixture.explorer_shows("account", &token, &texts);
     let Some(browser) = &mut fixture.browser else { return };
+    browser.click("[role=tab]", "Functions");
     browser.click("summary", "totalSupply");
     browser.click(".function[open] button", "Read");
     browser.until_text("(898.5 GLD)");
     fixture.net.json(&["contract", "send", "token", "burn", "2e18", "--from", "dev0"]);
+    browser.click("[role=tab]", "Transfers");
     browser.until_text("2 GLD of token burnt");
     browser.until_text("896.5 GLD");
 }
@@ -171,6 +173,7 @@ fn a_proxy_shows_its_origin_and_uses_the_abi_of_its_implementation() {
     fixture.explorer_shows("account", &implementation, &["Contract", "hardhat0 in transaction"]);
     let Some(browser) = &mut fixture.browser else { return };
     assert_eq!(browser.look("document.querySelectorAll('main details[open]').length"), 0);
+    browser.click("[role=tab]", "Functions");
     browser.click("summary", "Add an ABI");
     browser.click("textarea", "");
     browser.write("function answer() view returns (uint256 result)");
@@ -178,7 +181,7 @@ fn a_proxy_shows_its_origin_and_uses_the_abi_of_its_implementation() {
     browser.until_text("answer()");
 
     let origin = format!("dev0 in transaction {}", short(&creation));
-    fixture.explorer_shows("account", &proxy, &[&origin, &implementation]);
+    fixture.tab_shows(&proxy, "Functions", &[&origin, &implementation]);
     let browser = fixture.browser.as_mut().unwrap();
     browser.click("summary", "answer");
     browser.click(".function button", "Read");

@@ -1,5 +1,6 @@
 //! A test network whose transactions are viewed in the terminal and in the explorer.
 
+use alloy_json_abi::JsonAbi;
 use serde_json::{Value, json};
 use synod_testnet::accounts::WELL_KNOWN;
 use synod_vm::bench::assembler::assemble;
@@ -18,9 +19,14 @@ pub(super) struct Fixture {
 
 impl Fixture {
     pub(super) fn new() -> Self {
+        Self::with_flags(&[])
+    }
+
+    /// Starts the network with more flags of `testnet up`.
+    pub(super) fn with_flags(flags: &[&str]) -> Self {
         let chain_id = CHAIN_ID.to_string();
-        let (net, _) =
-            Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync", "--chain-id", &chain_id]);
+        let basics = ["--ordering", "paxos", "--nodes", "1", "--no-sync", "--chain-id", &chain_id];
+        let (net, _) = Net::up(&[&basics[..], flags].concat());
         Self { browser: Browser::open(&super::web(&net, 0)), net }
     }
 
@@ -52,6 +58,18 @@ impl Fixture {
         ["contract", "id"].map(|field| deployed[field].as_str().unwrap().to_owned())
     }
 
+    /// Imports a contract with this assembly and ABI into the catalogue, and deploys it.
+    pub(super) fn deploy_known(&self, name: &str, declarations: &[&str], source: &str) -> String {
+        let artifact = json!({
+            "abi": JsonAbi::parse(declarations.iter().copied()).unwrap(),
+            "deployedBytecode": { "object": assemble(source) },
+        });
+        let file = self.net.0.path().join(format!("{name}.json"));
+        std::fs::write(&file, artifact.to_string()).unwrap();
+        self.net.json(&["contract", "import", file.to_str().unwrap()]);
+        self.deploy(source)
+    }
+
     pub(super) fn stdout(&self, command: &[&str]) -> String {
         String::from_utf8(self.net.synod(command).stdout).unwrap()
     }
@@ -65,6 +83,17 @@ impl Fixture {
         }
         self.explorer_shows("tx", hash, texts);
         printed
+    }
+
+    /// Opens a tab of a contract's page, and waits for each text.
+    #[track_caller]
+    pub(super) fn tab_shows(&mut self, address: &str, tab: &str, texts: &[&str]) {
+        self.explorer_shows("account", address, &[]);
+        let Some(browser) = &mut self.browser else { return };
+        browser.click("[role=tab]", tab);
+        for text in texts {
+            browser.until_text(text);
+        }
     }
 
     #[track_caller]

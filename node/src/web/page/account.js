@@ -1,6 +1,6 @@
 // The view of an address: an ordinary account, a delegated account, a contract or a token.
 
-import { codeAt, codeSections, contractSummary, transferSection } from "./contract.js";
+import { codeAt, codeTabs, contractSummary, transferTab } from "./contract.js";
 import { copyable, download, facts, make, problem, refill, write } from "./dom.js";
 import { earnings } from "./earnings.js";
 import { counted, exact, grouped } from "./format.js";
@@ -9,6 +9,7 @@ import { chain, node } from "./live.js";
 import { codeMatch, money, nameOf, wholeAccount } from "./names.js";
 import { nameForm } from "./naming.js";
 import { balanceIn, check } from "./proof.js";
+import { tabs } from "./tabs.js";
 import { plain, quoted } from "./text.js";
 import { describeToken, tokenSummary } from "./token.js";
 import { inTurns } from "./turns.js";
@@ -31,6 +32,7 @@ export async function show(view, typedAddress, signal) {
 
 async function accountLayout(address, target, balance, signal) {
   const { delegate } = target;
+  const [holdings, history] = await historyParts(address, signal);
   return [
     heading(address, "Account", [delegate && "delegated (EIP-7702)"]),
     delegate && facts([["Delegate", wholeAccount(delegate)]]),
@@ -38,8 +40,8 @@ async function accountLayout(address, target, balance, signal) {
     balance,
     earnings(address, signal),
     proofPart(address),
-    await historyParts(address, signal),
-    delegate && codeSections(address, target, null, signal),
+    holdings,
+    delegate ? tabs("Account", [["History", history], ...codeTabs(address, target, null, signal)]) : history,
   ];
 }
 
@@ -53,7 +55,7 @@ async function contractLayout(address, target, balance, signal) {
   return [
     heading(address, title, [
       nameOf(address) ? kind.toLowerCase() : claimedName && "unverified name",
-      { proxy: "proxy (EIP-1967)", clone: "clone (EIP-1167)" }[target.forwarding],
+      target.forwarding,
     ]),
     facts([
       ...(token ? tokenSummary(token, signal) : []),
@@ -61,10 +63,11 @@ async function contractLayout(address, target, balance, signal) {
       ["Balance", balance],
     ]),
     earnings(address, signal),
-    token && transferSection(address, signal),
-    history,
-    holdings,
-    codeSections(address, target, token, signal),
+    tabs(kind, [
+      ...(token ? [transferTab(address, signal)] : []),
+      ["History", history, holdings],
+      ...codeTabs(address, target, token, signal),
+    ]),
     nameForm(address),
     proofPart(address),
   ];

@@ -1,30 +1,30 @@
 // The call tree of a transaction. Its contracts are looked up when the user opens the tree.
+//
+// The tree is a flat list of indented rows, because calls can nest deeper than a browser can nest elements.
 
 import { prepareDecoding } from "./catalogue.js";
-import { make, problem, refill } from "./dom.js";
+import { expandable, make, problem, rawBytes, refill } from "./dom.js";
 import { consoleMessage } from "./effects.js";
+import { event } from "./events.js";
 import { callTarget, failureReason } from "./failure.js";
-import { counted, grouped } from "./format.js";
-import { readCall } from "./interfaces.js";
-import { account, money, reading } from "./names.js";
+import { byteLength, counted, grouped } from "./format.js";
+import { readCall, readResults } from "./interfaces.js";
+import { account, money } from "./names.js";
+import { codeOf, stepsOf } from "./trace.js";
+import { inlineBytes, reading, returned, valueTable } from "./values.js";
 
 /** `trace` is an error if the node could not trace the transaction. */
 export function callTree(trace) {
   const tree = make("div");
   async function load({ target }) {
-    if (!target.open || tree.querySelector("ol")) return;
+    if (!target.open || tree.hasChildNodes()) return;
     if (trace instanceof Error) return refill(tree, problem(trace));
-    const { calls, omitted, height } = trace;
-    const inputs = calls.map(({ code_address: address, input }) => ({ address, data: input }));
-    const errors = calls.filter((call) => !call.succeeded).map(({ output }) => ({ data: output }));
-    await prepareDecoding([...errors, ...inputs], height);
-    const messages = new Map(trace.console_logs.map((logged) => [logged.call, logged]));
-    const rows = calls.map((call, index) => {
-      const row = messages.has(index) && !movesValue(call) ? consoleRow(messages.get(index)) : callRow(call);
-      row.style.marginInlineStart = `${Math.min(call.depth, 12) * 1.2}em`;
-      return row;
-    });
-    refill(tree, make("ol", { class: "calls" }, rows), omitted > 0 && `and ${counted(omitted, "more call")}`);
+    refill(tree, make("p", { class: "loading" }, "Loading…"));
+    refill(
+      tree,
+      foldingList(await rowsOf(trace)),
+      trace.omitted > 0 && `and ${counted(trace.omitted, "more call")}`,
+    );
   }
   return make(
     "section",
@@ -34,43 +34,159 @@ export function callTree(trace) {
   );
 }
 
-function callRow(call) {
-  const { depth, kind, caller, code_address: code, value, input, gas_used: gas, succeeded } = call;
-  const hasSelector = !kind.startsWith("create") && input !== "0x";
-  const decoded = hasSelector && readCall(code, input);
-  return make(
-    "li",
-    { class: call.undone && "undone" },
-    make("span", { class: "quiet" }, kind.replaceAll("_", " "), " "),
-    depth === 0 && [account(caller), " → "],
-    callTarget(call),
-    " ",
-    decoded ? reading(decoded) : hasSelector && make("span", { class: "code" }, input.slice(0, 10)),
-    movesValue(call) && [" with ", money(value)],
-    call.self_destructed_to && [
-      "; self-destruct, sending ",
-      money(call.self_destructed_value),
-      " to ",
-      account(call.self_destructed_to),
-    ],
-    call.undone && make("span", { class: "bad" }, " (undone)"),
-    make("span", { class: "quiet" }, ` ${grouped(gas)} gas`),
-    call.no_code && noCodeWarning(),
-    !succeeded && make("div", { class: "bad" }, "✗ ", reasonOrRevert(call)),
-  );
-}
-
-function consoleRow(message) {
-  return make(
-    "li",
-    null,
-    make("span", { class: "quiet" }, "console.log (unverified): "),
-    consoleMessage(message),
-  );
-}
-
 export function noCodeWarning() {
   return make("div", { class: "bad" }, "the address has no code, so no function ran");
+}
+
+/** A row `{ depth, content, isStatic, isUndone }` for each step of a trace. */
+async function rowsOf(trace) {
+  const { calls, height } = trace;
+  const inputs = calls.map((call) => ({ ...codeOf(call), data: hasSelector(call) ? call.input : null }));
+  const errors = calls.filter((call) => !call.succeeded).map(({ output }) => ({ data: output }));
+  const topics = calls.flatMap((call) => call.logs).map((log) => ({ topics: log.topics }));
+  const [contracts] = await Promise.all(
+    [inputs, errors, topics].map((items) => prepareDecoding(items, height)),
+  );
+  const messages = new Map(trace.console_logs.map((logged) => [logged.call, logged]));
+  const isStatic = hideableCalls(calls, messages);
+  const lastSubcalls = new Map(calls.map((call) => [call.parent, call]));
+
+  function content({ kind, index, log }) {
+    const call = calls[index];
+    if (kind === "log")
+      return [make("span", { class: "event" }, "event "), event(log, contracts[index], undone(call))];
+    if (kind === "self-destruct") return selfDestruct(call);
+    if (messages.has(index) && !movesValue(call)) return consoleLine(messages.get(index));
+    return [
+      callLine(call, contracts[index]),
+      call.no_code && noCodeWarning(),
+      !call.succeeded &&
+        make("div", { class: "bad" }, "✗\u00a0", failure(call, contracts[index], lastSubcalls.get(index))),
+    ];
+  }
+  return stepsOf(trace).map((step) => ({
+    depth: calls[step.index].depth + (step.kind === "call" ? 0 : 1),
+    content: content(step),
+    isStatic: isStatic[step.index],
+    isUndone: calls[step.index].undone,
+  }));
+}
+
+/** Marks the static calls and their subcalls, except those that lead to a failure or to a `console.log`. */
+function hideableCalls(calls, messages) {
+  const isStatic = [];
+  for (const call of calls) isStatic.push(call.kind === "static_call" || isStatic[call.parent] === true);
+  for (let index = calls.length - 1; index > 0; index -= 1) {
+    const { succeeded, no_code: hasNoCode, parent } = calls[index];
+    if (!succeeded || hasNoCode || messages.has(index)) isStatic[index] = false;
+    if (!isStatic[index]) isStatic[parent] = false;
+  }
+  return isStatic;
+}
+
+/** The list of rows, with the controls that fold calls and hide static calls. */
+function foldingList(rows) {
+  const hideStatic = make("input", { type: "checkbox", onchange: update });
+  const foldedRows = new Set();
+  const items = rows.map(({ depth, content, isUndone }, index) => {
+    const hasSteps = rows[index + 1]?.depth > depth;
+    const properties = { class: isUndone && "undone", "aria-level": depth + 1 };
+    const item = make("li", properties, hasSteps && foldButton(index), content);
+    item.style.setProperty("--depth", depth);
+    return item;
+  });
+
+  function foldButton(index) {
+    const label = "Subcalls and events";
+    const button = make("button", {
+      type: "button",
+      class: "fold",
+      "aria-label": label,
+      "aria-expanded": "true",
+    });
+    button.addEventListener("click", () => {
+      const wasFolded = foldedRows.delete(index);
+      if (!wasFolded) foldedRows.add(index);
+      button.setAttribute("aria-expanded", wasFolded);
+      update();
+    });
+    return button;
+  }
+
+  function update() {
+    let deepestShown = Infinity;
+    rows.forEach(({ depth, isStatic }, index) => {
+      items[index].hidden = depth > deepestShown || (isStatic && hideStatic.checked);
+      if (depth <= deepestShown) deepestShown = foldedRows.has(index) ? depth : Infinity;
+    });
+  }
+
+  const staticCount = rows.filter((row) => row.isStatic).length;
+  const option = make(
+    "label",
+    { class: "option" },
+    hideStatic,
+    `Hide static calls (${grouped(staticCount)})`,
+  );
+  return [staticCount > 0 && option, make("ol", { class: "calls" }, items)];
+}
+
+function callLine(call, contract) {
+  const { depth, kind, caller, code_address: code, value, input, output, gas_used: gas, succeeded } = call;
+  const decoded = hasSelector(call) ? readCall(code, input, contract) : null;
+  const results = succeeded && decoded ? readResults(decoded, output) : null;
+  // A creation returns the new contract's code.
+  const hasResult = succeeded && output !== "0x" && !isCreation(call);
+  const line = [
+    make("span", { class: "quiet" }, kind.replaceAll("_", " "), " "),
+    depth === 0 && [account(caller), " → "],
+    callTarget(call, contract),
+    " ",
+    decoded ? reading(decoded) : !isCreation(call) && input !== "0x" && inlineBytes(input),
+    movesValue(call) && [" with ", money(value)],
+    hasResult && [
+      make("span", { class: "quiet" }, " returns "),
+      results?.length > 0 ? returned(results) : inlineBytes(output),
+    ],
+    undone(call),
+    " ",
+    make("span", { class: "quiet gas" }, `· ${grouped(gas)} gas`),
+  ];
+  return input === "0x" && output === "0x"
+    ? line
+    : expandable(line, () => callDetails(call, decoded, results));
+}
+
+function callDetails(call, decoded, results) {
+  const titled = (title, values) =>
+    values?.length > 0 && [make("h3", null, title), valueTable(title, values)];
+  return [
+    titled("Arguments", decoded?.values),
+    titled("Return values", results),
+    call.input !== "0x" && rawBytes(isCreation(call) ? "Init code" : "Raw input", call.input),
+    call.output !== "0x" && rawBytes(call.succeeded ? "Raw output" : "Revert data", call.output),
+  ];
+}
+
+function selfDestruct(call) {
+  const { self_destructed_value: value, self_destructed_to: beneficiary } = call;
+  return ["self-destruct, sending ", money(value), " to ", account(beneficiary), undone(call)];
+}
+
+function consoleLine(message) {
+  return [make("span", { class: "quiet" }, "console.log (unverified): "), consoleMessage(message)];
+}
+
+function undone(call) {
+  return call.undone && make("span", { class: "bad" }, " (undone)");
+}
+
+function isCreation({ kind }) {
+  return kind.startsWith("create");
+}
+
+function hasSelector(call) {
+  return !isCreation(call) && !call.precompile && byteLength(call.input) >= 4;
 }
 
 /** A delegate call only repeats the value that its caller received. */
@@ -78,6 +194,11 @@ function movesValue({ kind, value }) {
   return value !== "0" && ["call", "create", "create2"].includes(kind);
 }
 
-function reasonOrRevert(call) {
-  return call.reason || call.output !== "0x" ? failureReason(call.code_address, call) : "reverted";
+function failure(call, contract, lastSubcall) {
+  if (!call.reason && call.output === "0x") return "reverted";
+  const passesOn =
+    call.output !== "0x" && lastSubcall?.succeeded === false && lastSubcall.output === call.output;
+  return passesOn
+    ? "reverted with the error of its last subcall"
+    : failureReason(call.code_address, call, contract);
 }

@@ -13,8 +13,10 @@ import { node } from "./live.js";
  * @property {?string} code_hash
  * @property {?("proxy" | "clone" | "delegation")} forwarding
  * @property {?string} beacon
+ * @property {boolean} [may_forward] True if the code makes delegate calls, but is not a recognised proxy.
  * @property {{ name: string, abi: object[], entries: Declarations }[]} matches
- * @typedef {{ label: ?string, layers: CodeLayer[] }} Contract
+ * @typedef {{ label: ?string, layers: CodeLayer[], precompile?: string }} Contract
+ * @typedef {{ done: Promise<any>, result?: any }} Lookup
  */
 
 /** The maximum number of lookups that a view keeps. */
@@ -23,8 +25,9 @@ const MAX_CACHED_LOOKUPS = 2000;
 const MAX_PER_LIST = 200;
 
 /**
- * The lookups of the current view, oldest first, by lowercase address or by selector.
- * @type {Map<string, { done: Promise<void>, result?: any }>}
+ * The lookups of the current view, oldest first, by selector or by the parameters of `identify`. The key of a
+ * lowercase address holds the contract as which the view shows that address.
+ * @type {Map<string, Lookup>}
  */
 const lookups = new Map();
 
@@ -36,44 +39,63 @@ export function forgetLookups() {
  * Looks up the code at an address after a block. The latest code stands in if that block's state is pruned.
  * @param {string} address
  * @param {number | string} block
+ * @param {string[]} [implementations] The code to which a traced call was forwarded, which overrides the state.
  * @returns {Promise<Contract | undefined>}
  */
-export async function identify(address, block = "latest") {
-  await lookUpOnce(address.toLowerCase(), async () => {
+export async function identify(address, block = "latest", implementations) {
+  const request = (/** @type {number | string} */ at) =>
+    node.call("synod_contract", address, at, ...(implementations ? [implementations] : []));
+  const found = await lookUpOnce([address.toLowerCase(), block, implementations].join(), async () => {
     /** @type {Contract} */
-    const contract = await node
-      .call("synod_contract", address, block)
-      .catch(() => node.call("synod_contract", address));
+    const contract = await request(block).catch(() => request("latest"));
     for (const match of contract.layers.flatMap((layer) => layer.matches)) match.entries = parse(match.abi);
     return contract;
   });
-  return contractAt(address);
+  if (!contractAt(address)) showAs(address, found);
+  return found;
 }
 
 /**
- * Looks up what is needed to decode some calls, errors or logs. A log has `topics`, and the others have `data`.
- * @param {{ address: ?string, data?: string, topics?: string[] }[]} items
+ * Looks up what is needed to decode some calls, errors or logs, and returns the contract of each. A log has `topics`,
+ * and the others have `data`.
+ * @param {{ address?: ?string, implementations?: string[], data?: ?string, topics?: string[] }[]} items
  * @param {number | string} block
  */
 export async function prepareDecoding(items, block = "latest") {
-  const addresses = distinct(items.map(({ address }) => address));
+  /** @type {Map<string, Promise<Contract | undefined>>} */
+  const requested = new Map();
+  const contracts = items.map(({ address, implementations }) => {
+    const key = [address, implementations].join();
+    if (address && !requested.has(key) && requested.size < MAX_PER_LIST)
+      requested.set(key, identify(address, block, implementations));
+    return requested.get(key);
+  });
   const selectors = distinct(
     items.map(({ data, topics }) => (topics ? topics[0] : data?.match(/^0x.{8}/)?.[0])),
   );
-  await Promise.all([
-    ...addresses.map((address) => identify(address, block)),
-    ...selectors.map((selector) =>
+  await Promise.all(
+    selectors.map((selector) =>
       lookUpOnce(selector, async () => parse(await node.call("synod_declarations", selector))),
     ),
-  ]);
+  );
+  return Promise.all(contracts);
 }
 
 /**
  * @param {string} address
- * @returns {Contract | undefined} The result of an earlier lookup.
+ * @returns {Contract | undefined} The view's first lookup of the address, unless `showAs` replaced it.
  */
 export function contractAt(address) {
   return lookups.get(address.toLowerCase())?.result;
+}
+
+/**
+ * Selects the contract that labels an address wherever the view names no other.
+ * @param {string} address
+ * @param {Contract | undefined} contract
+ */
+export function showAs(address, contract) {
+  remember(address.toLowerCase(), { done: Promise.resolve(contract), result: contract });
 }
 
 /**
@@ -91,18 +113,26 @@ export function declarationsOf(selector) {
 function lookUpOnce(key, request) {
   const known = lookups.get(key);
   if (known) return known.done;
-  /** @type {{ done: Promise<void>, result?: unknown }} */
+  /** @type {Lookup} */
   const lookup = {
     done: request().then(
-      (result) => void (lookup.result = result),
+      (result) => (lookup.result = result),
       // A failed lookup only leaves data undecoded.
       () => undefined,
     ),
   };
-  const [oldest] = lookups.keys();
-  if (lookups.size === MAX_CACHED_LOOKUPS) lookups.delete(oldest);
-  lookups.set(key, lookup);
+  remember(key, lookup);
   return lookup.done;
+}
+
+/**
+ * @param {string} key
+ * @param {Lookup} lookup
+ */
+function remember(key, lookup) {
+  lookups.set(key, lookup);
+  const [oldest] = lookups.keys();
+  if (lookups.size > MAX_CACHED_LOOKUPS) lookups.delete(oldest);
 }
 
 /** @param {(string | null | undefined)[]} keys */

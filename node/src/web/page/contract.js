@@ -3,7 +3,7 @@
 // The creator is unknown if the node has pruned the state from the time of the creation.
 
 import { identify } from "./catalogue.js";
-import { folded, make, rawBytes, refill } from "./dom.js";
+import { copyable, facts, make, rawBytes, refill } from "./dom.js";
 import { event, eventList } from "./events.js";
 import { functions } from "./functions.js";
 import { entriesOf, signature } from "./interfaces.js";
@@ -16,6 +16,10 @@ import { standardReads } from "./token.js";
 import { TRANSFER } from "./tokens.js";
 import { isTransfer, transfer } from "./transfers.js";
 
+const FORWARDING_HINT =
+  "This code makes delegate calls. If it is a proxy or a diamond, add the ABI of its implementation or facets below. " +
+  "The call tree of a transaction shows which code it runs.";
+
 /** An address's code, its match in the catalogue, and the contract to which it forwards calls. */
 export async function codeAt(address) {
   const [{ code, code_hash: codeHash }, contract] = await Promise.all([
@@ -25,7 +29,8 @@ export async function codeAt(address) {
   const [{ forwarding, beacon } = {}, next] = contract?.layers ?? [];
   if (next) await identify(next.address);
   const target = forwarding === "delegation" ? { delegate: next.address } : { implementation: next?.address };
-  return { code, codeHash, label: contract?.label, forwarding, beacon, ...target };
+  const mayForward = contract?.layers.at(-1).may_forward;
+  return { code, codeHash, label: contract?.label, forwarding, mayForward, beacon, ...target };
 }
 
 /** The summary rows that name a contract's creator and, for a proxy, its implementation. */
@@ -56,36 +61,30 @@ async function creator(address) {
   }
 }
 
-/** The section that lists a token's transfers between all of its holders. */
-export function transferSection(address, signal) {
+/** The tab that lists a token's transfers between all of its holders. */
+export function transferTab(address, signal) {
   const filter = { addresses: [address], topics: [[TRANSFER]] };
-  const describe = (log) => (isTransfer(log) ? transfer(log) : event(log));
-  const list = eventList({ filter, describe, empty: "This token has no transfers yet." }, signal);
-  return make("section", { class: "transfers" }, make("h2", null, "Transfers"), list);
+  const describe = (log, contract) => (isTransfer(log) ? transfer(log) : event(log, contract));
+  return ["Transfers", eventList({ filter, describe, empty: "This token has no transfers yet." }, signal)];
 }
 
-/** The sections that follow the history. `token` is `null` for other contracts. */
-export function codeSections(address, { code, codeHash, delegate, implementation }, token, signal) {
+/** The tabs that every address with code has. `token` is `null` for other contracts. */
+export function codeTabs(address, target, token, signal) {
   const filter = { addresses: [address], topics: [] };
-  const events = eventList(
-    { filter, describe: event, empty: "This address has not emitted any events yet." },
-    signal,
-  );
+  const empty = "This address has not emitted any events yet.";
   return [
-    functionSection(address, implementation ?? delegate, token, signal),
-    // Most of a token's events are already listed as transfers.
-    make("section", null, make("h2", null, "Events"), token ? folded("Show all events", events) : events),
-    make(
-      "section",
-      null,
-      make("h2", null, "Code"),
-      interfaceForm(address, codeHash),
-      !delegate && rawBytes("Bytecode", code),
-    ),
+    ["Functions", functionList(address, target, token, signal), interfaceForm(address, target.codeHash)],
+    ["Events", eventList({ filter, describe: event, empty }, signal)],
+    [
+      "Code",
+      facts([["Code hash", copyable(target.codeHash, "the code hash")]]),
+      rawBytes("Bytecode", target.code),
+    ],
   ];
 }
 
-function functionSection(address, implementation, token, signal) {
+function functionList(address, target, token, signal) {
+  const implementation = target.implementation ?? target.delegate;
   const bySignature = new Map();
   for (const entry of [...entriesOf(address), ...(token ? standardReads(token) : [])]) {
     if (entry.kind === "function" && !bySignature.has(signature(entry)))
@@ -98,13 +97,11 @@ function functionSection(address, implementation, token, signal) {
   } else if (implementation && entriesOf(implementation).length > 0) {
     note = ["This address uses the ABI of ", account(implementation), "."];
   }
-  return make(
-    "section",
-    null,
-    make("h2", null, "Functions"),
+  return [
     note && make("p", { class: "quiet" }, note),
+    target.mayForward && make("p", { class: "quiet" }, FORWARDING_HINT),
     functions(address, [...bySignature.values()], token, signal),
-  );
+  ];
 }
 
 function importAdvice() {

@@ -1,6 +1,6 @@
 // Parses a pasted JSON ABI, compiler artifact, or list of Solidity declarations.
 //
-// An entry is `{ kind, name, inputs, outputs, reads, pays }`. `kind` is function, event or error. `reads` marks a
+// An entry is `{ kind, name, inputs, outputs, reads, pays, anonymous }`. `kind` is function, event or error. `reads` marks a
 // view or pure function, and `pays` marks a payable function.
 
 import { shapeOf } from "./shape.js";
@@ -39,14 +39,16 @@ function fromJson(text) {
       outputs: parameters(entry.outputs),
       reads: ["view", "pure"].includes(entry.stateMutability) || entry.constant === true,
       pays: entry.stateMutability === "payable" || entry.payable === true,
+      anonymous: entry.anonymous === true,
     }));
 }
 
 function parameters(list) {
   if (!Array.isArray(list)) return [];
-  return list.map(({ name, type, components, indexed }) => ({
+  return list.map(({ name, type, internalType, components, indexed }) => ({
     name: String(name ?? ""),
     type: String(type ?? ""),
+    internalType: String(internalType ?? ""),
     components: parameters(components),
     indexed: indexed === true,
   }));
@@ -72,6 +74,7 @@ function fromSource(text) {
       outputs: split(outputs).map(declared),
       reads: /\b(view|pure)\b/.test(rest),
       pays: /\bpayable\b/.test(rest),
+      anonymous: /\banonymous\b/.test(rest),
     };
   });
 }
@@ -105,6 +108,8 @@ function declared(text) {
     return { ...named(words), type: `tuple${suffix}`, components: split(parts).map(declared) };
   }
   const [type, ...words] = text.split(/\s+/);
+  // A declaration does not say whether such a name is an enum or a struct.
+  if (type.includes(".")) throw new Error(`${type} is not a valid ABI type`);
   return { ...named(words), type: type.replace(/^(u?int)(?!\d)/, "$1256"), components: [] };
 }
 

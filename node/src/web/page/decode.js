@@ -41,7 +41,7 @@ class Reader {
       case "array":
         return this.#array(shape, at);
       case "string":
-        return new TextDecoder().decode(this.#counted(at));
+        return new TextDecoder("utf-8", { ignoreBOM: true }).decode(this.#counted(at));
       case "bytes":
         return toHex(this.#counted(at));
       case "fixed":

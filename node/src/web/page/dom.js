@@ -1,7 +1,7 @@
 // Builds DOM elements. Any child that is not an element becomes a text node, so untrusted text is never parsed as
 // markup.
 
-import { bytes } from "./format.js";
+import { byteLength, bytes } from "./format.js";
 import { plain } from "./text.js";
 
 const SVG = "http://www.w3.org/2000/svg";
@@ -114,10 +114,26 @@ export function folded(summary, ...content) {
   return make("details", null, make("summary", null, summary), content);
 }
 
+/** A line with a button that shows more below it. `build` creates that content when it is first shown. */
+export function expandable(line, build) {
+  const expansion = make("div", { class: "expansion", hidden: true });
+  const button = make(
+    "button",
+    { type: "button", class: "more", "aria-expanded": "false", onclick },
+    "details",
+  );
+  function onclick() {
+    if (!expansion.hasChildNodes()) refill(expansion, build());
+    expansion.hidden = !expansion.hidden;
+    button.setAttribute("aria-expanded", !expansion.hidden);
+  }
+  return [line, button, expansion];
+}
+
 /** A collapsed hex string with its size and a copy button. The button also copies digits that are cut off. */
 export function rawBytes(label, hex) {
   const content = make("div", { class: "raw" }, copyable(hex, "the bytes", plain(hex, 20_000)));
-  return folded(`${label} (${bytes((hex.length - 2) / 2)})`, content);
+  return folded(`${label} (${bytes(byteLength(hex))})`, content);
 }
 
 /** Rows of a name and a value. */

@@ -1,12 +1,13 @@
 // Displays contract events: a single event, and a contract's paged list that follows the chain.
 
 import { prepareDecoding } from "./catalogue.js";
-import { folded, make, problem, refill } from "./dom.js";
-import { grouped, short } from "./format.js";
+import { expandable, make, problem, refill } from "./dom.js";
+import { grouped, shortBytes } from "./format.js";
 import { readEvent } from "./interfaces.js";
 import { chain, node } from "./live.js";
-import { block, reading, transaction } from "./names.js";
-import { plain } from "./text.js";
+import { block, transaction } from "./names.js";
+import { contractDuring } from "./trace.js";
+import { reading, valueTable } from "./values.js";
 
 /** How many blocks one `synod_logs` request may cover. */
 const BLOCKS_PER_REQUEST = 1000;
@@ -16,16 +17,22 @@ const PAGE = 25;
 /** After this many new events, a list starts again from the newest page. */
 const MAX_NEW_ROWS = 500;
 
-/** A decoded event, or its folded topics and data if no known ABI declares it. */
-export function event(log) {
-  const decoded = readEvent(log);
-  if (decoded) return reading(decoded);
-  const lines = [
-    ...log.topics.map((topic, index) => `topic ${index}: ${topic}`),
-    `data: ${plain(log.data, 20_000)}`,
-  ];
-  const rows = lines.map((line) => make("div", null, line));
-  return folded(`Unknown event ${short(log.topics[0] ?? "")}`, make("div", { class: "code raw" }, rows));
+/** An event on one line, which expands to a table. `contract` is the code that emitted it, and `mark` ends the line. */
+export function event(log, contract, mark) {
+  const decoded = readEvent(log, contract);
+  const [topic] = log.topics;
+  const line = decoded
+    ? reading(decoded)
+    : ["Unknown event ", topic && make("span", { class: "code" }, shortBytes(topic, 8))];
+  const values = decoded?.values ?? rawValues(log);
+  if (values.length === 0) return [line, mark];
+  return expandable([line, mark], () => valueTable("The event's arguments", values));
+}
+
+function rawValues({ topics, data }) {
+  const word = { kind: "fixed", length: 32 };
+  const words = topics.map((value, index) => ({ name: `topic ${index}`, shape: word, value }));
+  return [...words, { name: "data", shape: { kind: "bytes" }, value: data }];
 }
 
 /** The logs that match `filter`, newest first. `describe` renders one log, and `empty` is shown if there are none. */
@@ -49,7 +56,10 @@ export function eventList({ filter, describe, empty }, signal) {
   }
 
   async function row(log) {
-    await prepareDecoding([log]);
+    const [contract] = await Promise.all([
+      contractDuring(log.address, { id: log.transaction, height: log.height, log }),
+      prepareDecoding([log]),
+    ]);
     const place = make(
       "div",
       { class: "quiet place" },
@@ -57,7 +67,7 @@ export function eventList({ filter, describe, empty }, signal) {
       " · block ",
       block(log.height),
     );
-    return make("li", null, await describe(log), place);
+    return make("li", null, await describe(log, contract), place);
   }
 
   async function older() {

@@ -9,8 +9,10 @@
 import { prepareDecoding } from "./catalogue.js";
 import { make } from "./dom.js";
 import { readError } from "./interfaces.js";
-import { account, reading } from "./names.js";
+import { account } from "./names.js";
 import { plain } from "./text.js";
+import { codeOf } from "./trace.js";
+import { reading } from "./values.js";
 
 /** How many hex digits of an unknown error's data are shown. A receipt holds no more. */
 const MAX_DIGITS = 2048;
@@ -32,22 +34,22 @@ export async function failureFacts({ transaction, receipt, height }, trace) {
   // A call that used none of its gas never started, for example because its caller lacked the funds.
   const neverStarted = Number(cause.gas) > 0 && Number(cause.gas_used) === 0;
   const origin = neverStarted ? trace.calls[cause.parent] : cause;
-  await prepareDecoding([{ address: origin.code_address, data: cause.output }], height);
-  const innerReason = failureReason(cause.code_address, cause);
+  const [contract] = await prepareDecoding([{ ...codeOf(origin), data: cause.output }], height);
+  const innerReason = failureReason(origin.code_address, cause, contract);
   // A receipt holds only the beginning of long revert data.
   if (cause.output.startsWith(receipt.output))
-    return [reasonRow(innerReason), ["Failed in", callTarget(origin)]];
+    return [reasonRow(innerReason), ["Failed in", callTarget(origin, contract)]];
   return [
     reasonRow(failureReason(transaction.to, receipt)),
-    ["Inner failure", callTarget(origin), ": ", make("span", { class: "bad" }, innerReason)],
+    ["Inner failure", callTarget(origin, contract), ": ", make("span", { class: "bad" }, innerReason)],
   ];
 }
 
 /** Describes the failure of a call to `address`, given the node's reason and the revert data. */
-export function failureReason(address, { reason, output }) {
+export function failureReason(address, { reason, output }, contract) {
   if (reason) return make("bdi", null, plain(reason));
   if (output === "0x") return "the contract gives no reason";
-  const decoded = readError(address, output);
+  const decoded = readError(address, output, contract);
   if (decoded) return reading(decoded);
   const data = output.slice(10);
   return make(
@@ -60,7 +62,8 @@ export function failureReason(address, { reason, output }) {
 }
 
 /** The contract whose code a call ran and, for a delegate call, the account whose storage it used. */
-export function callTarget({ address, code_address: code }) {
-  if (code === address) return account(address);
-  return [account(code), make("span", { class: "quiet" }, " (for ", account(address), ")")];
+export function callTarget({ address, code_address: code }, contract) {
+  if (code === address) return account(address, contract);
+  // A label for the storage's account would only repeat the code's name.
+  return [account(code, contract), make("span", { class: "quiet" }, " (for ", account(address, null), ")")];
 }

@@ -64,6 +64,17 @@ export function short(hex) {
   return hex.length > 14 ? `${hex.slice(0, 6)}…${hex.slice(-4)}` : hex;
 }
 
+/** The number of bytes in a hex string. */
+export function byteLength(hex) {
+  return (hex.length - 2) / 2;
+}
+
+/** Shortens more than `limit` bytes to the first eight and the length, so that they never resemble an address. */
+export function shortBytes(hex, limit) {
+  const length = byteLength(hex);
+  return length > limit ? `${hex.slice(0, 18)}… (${counted(length, "byte")})` : hex;
+}
+
 const ORDERINGS = {
   pow: "Proof of work",
   pbft: "PBFT",

@@ -8,13 +8,14 @@ import { prepareDecoding } from "./catalogue.js";
 import { failureReason } from "./failure.js";
 import { readOutput, selector, signature } from "./interfaces.js";
 import { node } from "./live.js";
-import { accountNamed, shown, transaction } from "./names.js";
+import { accountNamed, transaction } from "./names.js";
 import { amount } from "./numbers.js";
 import { included, mayPay, pay } from "./pay.js";
 import { payer } from "./send.js";
 import { shapeOf, typeName } from "./shape.js";
 import { plain } from "./text.js";
 import { shortfall, wholeTokens } from "./tokens.js";
+import { shown } from "./values.js";
 
 /** The ERC-20 functions that return an amount of tokens. */
 const AMOUNT_FUNCTIONS = ["totalSupply()", "balanceOf(address)", "allowance(address,address)"];
@@ -34,12 +35,18 @@ export function functions(address, entries, token, signal) {
   );
 }
 
+/** What a field expects. A struct's members are named, because their order matters. */
+function placeholder(shape) {
+  if (shape.kind !== "tuple") return typeName(shape);
+  return `(${shape.parts.map((part) => part.name || placeholder(part)).join(", ")})`;
+}
+
 function form(address, entry, token, signal) {
   const answer = make("div", { class: "answer", role: "status" });
   const shapes = entry.inputs.map(shapeOf);
   const inputs = shapes.map((shape) =>
     make("input", {
-      placeholder: typeName(shape),
+      placeholder: plain(placeholder(shape), 400),
       spellcheck: "false",
       autocapitalize: "off",
       autocomplete: "off",
@@ -69,7 +76,12 @@ function form(address, entry, token, signal) {
       "summary",
       null,
       make("b", null, plain(entry.name, 80)),
-      make("span", { class: "quiet" }, plain(signature(entry).slice(entry.name.length), 200)),
+      make("wbr"),
+      make(
+        "span",
+        { class: "quiet" },
+        plain(signature(entry).slice(entry.name.length).replaceAll(",", ", "), 200),
+      ),
     ),
     call,
   );

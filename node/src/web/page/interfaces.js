@@ -57,14 +57,23 @@ export function interfaceOf(address) {
   return stored?.codeHash && stored.codeHash === codeHashes.get(address.toLowerCase()) ? stored : undefined;
 }
 
-/** The entries of an address's own ABI, followed by those of its implementation. Ambiguous matches add none. */
-export function entriesOf(address) {
-  const layers = contractAt(address)?.layers ?? [{ address, matches: [] }];
-  return layers.flatMap((layer) => {
-    const abis = new Set(layer.matches.map(({ abi }) => JSON.stringify(abi)));
-    const matched = abis.size === 1 ? layer.matches[0].entries : [];
-    return [...(interfaceOf(layer.address)?.entries ?? []), ...matched];
-  });
+/** The entries of the ABIs that were pasted for an address and its implementations, and then those of the catalogue. */
+export function entriesOf(address, contract = contractAt(address)) {
+  const layers = contract?.layers ?? [{ address, matches: [] }];
+  const pasted = layers.flatMap((layer) => interfaceOf(layer.address)?.entries ?? []);
+  return [...pasted, ...layers.toReversed().flatMap(matchedEntries)];
+}
+
+/** An ambiguous match has entries only if all of its contracts have the same functions. */
+function matchedEntries({ matches }) {
+  if (matches.length > 1 && new Set(matches.map(functionTypes)).size > 1) return [];
+  return matches[0]?.entries ?? [];
+}
+
+function functionTypes({ entries }) {
+  const functions = entries.filter(({ kind }) => kind === "function");
+  const types = functions.map((entry) => `${selector(entry)}(${typeList(entry.outputs)})`);
+  return types.sort().join();
 }
 
 /** The built-in declarations of the functions with these names. */
@@ -104,7 +113,11 @@ export function contractNamed(name) {
 }
 
 export function signature(entry) {
-  return `${entry.name}(${entry.inputs.map((input) => typeName(shapeOf(input))).join(",")})`;
+  return `${entry.name}(${typeList(entry.inputs)})`;
+}
+
+function typeList(parameters) {
+  return parameters.map((parameter) => typeName(shapeOf(parameter))).join(",");
 }
 
 /** An event's topic, or the 4-byte selector of a function or an error. */
@@ -114,7 +127,9 @@ export function selector(entry) {
   return entry.kind === "event" ? hash : hash.slice(0, 10);
 }
 
-function candidates(kind, name, address) {
+function candidates(kind, name, address, contract = address && contractAt(address)) {
+  // The input and the output of a precompile have no selector.
+  if (contract?.precompile) return [];
   if (!index) {
     index = new Map();
     const all = [...Object.values(kept).flatMap(({ entries }) => entries), ...common];
@@ -124,18 +139,18 @@ function candidates(kind, name, address) {
     }
   }
   const found = index.get(`${kind} ${name}`) ?? [];
-  const own = address ? entriesOf(address) : [];
+  const own = address ? entriesOf(address, contract) : [];
   return [...own, ...found, ...declarationsOf(name)].filter(
     (entry) => entry.kind === kind && selector(entry) === name,
   );
 }
 
-/** Decodes with the first matching entry. Returns `{ name, values: [{ name, shape, value }] }` or `null`. */
+/** Decodes with the first matching entry. Returns `{ name, entry, values: [{ name, shape, value }] }` or `null`. */
 function firstThatFits(entries, read) {
   for (const entry of entries) {
     try {
       const values = read(entry);
-      return { name: entry.name, values };
+      return { name: entry.name, entry, values };
     } catch {
       // Another declaration may have the same selector.
     }
@@ -143,18 +158,18 @@ function firstThatFits(entries, read) {
   return null;
 }
 
-/** Decodes call data, or returns `null` if no known function matches. */
-export function readCall(address, data) {
+/** Decodes call data, or returns `null` if no known function matches. `contract` is the code that the call met. */
+export function readCall(address, data, contract) {
   if (data.length < 10) return null;
-  return firstThatFits(candidates("function", data.slice(0, 10), address), (entry) =>
+  return firstThatFits(candidates("function", data.slice(0, 10), address, contract), (entry) =>
     readArguments(entry.inputs, data),
   );
 }
 
 /** Decodes a custom error, or returns `null` if no known error matches. */
-export function readError(address, output) {
+export function readError(address, output, contract) {
   if (output.length < 10) return null;
-  return firstThatFits(candidates("error", output.slice(0, 10), address), (entry) =>
+  return firstThatFits(candidates("error", output.slice(0, 10), address, contract), (entry) =>
     readArguments(entry.inputs, output),
   );
 }
@@ -168,11 +183,16 @@ export function readOutput(entry, output) {
   return together(entry.outputs, decode(entry.outputs.map(shapeOf), fromHex(output)));
 }
 
+/** Decodes the return values of a call that `readCall` decoded, or returns `null` if they do not fit its ABI. */
+export function readResults({ entry }, output) {
+  return firstThatFits([entry], () => readOutput(entry, output))?.values ?? null;
+}
+
 /** Decodes a log, or returns `null` if no known event matches. */
-export function readEvent({ address, topics, data }) {
-  const entries = candidates("event", topics[0], address);
+export function readEvent({ address, topics, data }, contract) {
+  const entries = candidates("event", topics[0], address, contract);
   const fitting = entries.filter(
-    (entry) => entry.inputs.filter((input) => input.indexed).length === topics.length - 1,
+    (entry) => !entry.anonymous && entry.inputs.filter((input) => input.indexed).length === topics.length - 1,
   );
   return firstThatFits(fitting, (entry) => {
     const plain = decode(entry.inputs.filter((input) => !input.indexed).map(shapeOf), fromHex(data));

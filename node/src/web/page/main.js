@@ -8,6 +8,7 @@ import { refreshInterfaces } from "./interfaces.js";
 import { chain, node } from "./live.js";
 import { mayPay } from "./pay.js";
 import { find } from "./search.js";
+import { viewHash } from "./tabs.js";
 import { plain } from "./text.js";
 import { forgetTokens } from "./tokens.js";
 import { wallets } from "./wallets.js";
@@ -38,7 +39,7 @@ async function go() {
   leaving.abort();
   leaving = new AbortController();
   const { signal } = leaving;
-  const here = location.hash;
+  const here = viewHash();
   const place = isLink ? 0 : (places.get(here) ?? 0);
   const isFirst = shown === null;
   [shown, isLink] = [here, false];
@@ -161,7 +162,7 @@ addEventListener("click", (event) => {
   places.set(shown, scrollY);
   isLink = Boolean(event.target.closest?.("a"));
 });
-addEventListener("scroll", () => shown === location.hash && places.set(shown, scrollY), { passive: true });
+addEventListener("scroll", () => shown === viewHash() && places.set(shown, scrollY), { passive: true });
 addEventListener("hashchange", go);
 chain.addEventListener("status", header);
 chain.addEventListener("status", notices);

@@ -1,4 +1,4 @@
-// Names of accounts, and how accounts, blocks, transactions and values are shown.
+// Names of accounts, and how accounts, blocks, transactions and amounts are shown.
 
 import { DEV, HARDHAT } from "./accounts.js";
 import { contractAt } from "./catalogue.js";
@@ -8,8 +8,6 @@ import { brief, exact, grouped, short } from "./format.js";
 import { contractNamed, interfaceOf } from "./interfaces.js";
 import { chain } from "./live.js";
 import { plain } from "./text.js";
-
-const MAX_UINT256 = (1n << 256n) - 1n;
 
 /** Every name that the network knows, with its address. */
 function known() {
@@ -34,18 +32,25 @@ export function accountNamed(name) {
   return names.find(([other]) => other.toLowerCase() === name.toLowerCase())?.[1] ?? contractNamed(name);
 }
 
-/** A link to an account, by its name if it has one. */
-export function account(address) {
+/** A link to an account, by its name if it has one. `contract` is the code that the address had at the time. */
+export function account(address, contract) {
   const name = nameOf(address);
   const text = name
     ? make("bdi", { class: "name" }, plain(name, 40))
     : make("span", { class: "code" }, short(address));
-  return make("a", { href: `#/account/${address}`, title: address }, text, !name && codeMatch(address));
+  return make(
+    "a",
+    { href: `#/account/${address}`, title: address },
+    text,
+    !name && codeMatch(address, contract),
+  );
 }
 
 /** The match of an address's code in the node's catalogue. A match is not a name, and always follows the address. */
-export function codeMatch(address) {
-  const label = contractAt(address)?.label;
+export function codeMatch(address, contract = contractAt(address)) {
+  if (contract?.precompile)
+    return make("span", { class: "quiet match" }, ` [precompile ${contract.precompile}]`);
+  const label = contract?.label;
   if (!label) return null;
   const title =
     "The code matches the node's catalogue. Anyone can deploy the same code, so check the address.";
@@ -75,68 +80,4 @@ export function block(height) {
 /** An amount of SYN. The tooltip shows the exact value. */
 export function money(wei, write = brief) {
   return make("span", { class: "money", title: `${exact(wei)} = ${grouped(wei)} wei` }, write(wei));
-}
-
-/**
- * Displays a decoded ABI value. Numbers inside brackets have no thousands separators, because commas separate the
- * values.
- */
-export function shown(shape, value, digits = grouped) {
-  if (value?.hash)
-    return make("span", { class: "code", title: "the hash of the value" }, `hash ${short(value.hash)}`);
-  switch (shape.kind) {
-    case "tuple":
-      return bracketed(
-        "(",
-        value.map((part, at) => shown(shape.parts[at], part, String)),
-        ")",
-      );
-    case "array":
-      return bracketed(
-        "[",
-        value.map((item) => shown(shape.of, item, String)),
-        "]",
-      );
-    case "address":
-      return account(value);
-    case "string":
-      return make("bdi", { class: "text" }, `“${plain(value)}”`);
-    case "uint":
-    case "int":
-      return make("span", { class: "number", title: String(value) }, digits(value));
-    case "bool":
-      return String(value);
-    default:
-      return make(
-        "span",
-        { class: "code", title: value.length < 2000 ? value : null },
-        value.length > 74 ? short(value) : value,
-      );
-  }
-}
-
-function bracketed(open, items, close) {
-  return make(
-    "span",
-    null,
-    open,
-    items.flatMap((item, at) => (at ? [", ", item] : [item])),
-    close,
-  );
-}
-
-/** A call, an event or an error with its arguments: `transfer(to dev1, value 5)`. */
-export function reading({ name, values }) {
-  const isApproval = ["approve", "Approval"].includes(name);
-  const parts = values.map(({ name: label, shape, value }) =>
-    make(
-      "span",
-      { class: "argument" },
-      label && make("span", { class: "quiet" }, `${plain(label, 40)} `),
-      isApproval && value === MAX_UINT256
-        ? make("span", { title: String(value) }, "unlimited")
-        : shown(shape, value),
-    ),
-  );
-  return make("span", { class: "reading" }, make("b", null, plain(name, 80)), bracketed("(", parts, ")"));
 }

@@ -2,19 +2,18 @@
 
 import { facts, isHeld, make, refill, sync, write } from "./dom.js";
 import { counted, grouped, gwei, rate } from "./format.js";
-import { chain, node } from "./live.js";
+import { chain } from "./live.js";
 import { leadership } from "./chain.js";
-import { account } from "./names.js";
+import { latestBlocks, latestTransactions } from "./latest.js";
+import { account, block as blockLink } from "./names.js";
 import { STATE_LABELS, assembly, memberState } from "./seats.js";
 import { finality } from "./states.js";
 import { plain } from "./text.js";
 import { since } from "./time.js";
-import { look, record, row } from "./transactions.js";
+import { row } from "./transactions.js";
+import { inTurns } from "./turns.js";
 
 const TAPE = 60;
-/** A block's row has one line, and a transaction's has two. */
-const BLOCKS = 15;
-const ROWS = 10;
 const FEED_PAUSE_MS = 700;
 
 export async function show(view, _, signal) {
@@ -27,6 +26,7 @@ export async function show(view, _, signal) {
   const transactions = make("ul", { class: "rows" });
   const held = [make("span", { class: "held quiet" }), make("span", { class: "held quiet" })];
   const none = make("p", { class: "empty" });
+  const feedNote = make("p", { class: "empty" });
   view.append(
     make("section", { class: "now", "aria-label": "Now" }, headline, figure),
     tape,
@@ -36,10 +36,11 @@ export async function show(view, _, signal) {
       "div",
       { class: "columns" },
       make("section", null, make("h2", null, "Blocks", held[0]), heads(), blocks),
-      make("section", null, make("h2", null, "Transactions", held[1]), transactions),
+      make("section", null, make("h2", null, "Transactions", held[1]), transactions, feedNote),
     ),
   );
 
+  let blockRows = [];
   let feed = [];
   const update = () => {
     head(headline);
@@ -47,12 +48,12 @@ export async function show(view, _, signal) {
     refill(figure, ...picture());
     sync(tape, chain.blocks.slice(0, TAPE).reverse(), (block) => block.hash, bar);
     none.replaceChildren(...nothing());
-    renew(blocks, held[0], chain.blocks.slice(0, BLOCKS), (block) => block.hash, blockRow);
+    renew(blocks, held[0], blockRows, (one) => one.hash ?? `${one.lowest}-${one.highest}`, blockRow);
     renew(
       transactions,
       held[1],
       feed,
-      ({ id }) => id,
+      ({ id, height }) => `${id} ${height}`,
       (one) => row(one),
     );
   };
@@ -62,9 +63,17 @@ export async function show(view, _, signal) {
     for (const event of ["pointerleave", "focusout"])
       list.addEventListener(event, () => setTimeout(update), { signal });
   }
-  followFeed(signal, (latest) => {
-    feed = latest;
-    update();
+  followLatest(signal, {
+    onBlocks({ rows, active, prunedBelow }) {
+      blockRows = rows;
+      const emptyText = active.length === 0 && rows.length > 0 ? "No transactions yet." : "";
+      write(feedNote, prunedBelow ? `This node has no blocks before ${grouped(prunedBelow)}.` : emptyText);
+      update();
+    },
+    onTransactions(records) {
+      feed = records;
+      update();
+    },
   });
   update();
 }
@@ -76,7 +85,8 @@ function renew(list, note, items, key, build) {
   const missing = isWaiting
     ? items.findIndex((item) => String(key(item)) === list.firstElementChild.dataset.key)
     : 0;
-  write(note, missing === 0 ? "" : `paused; ${missing < 0 ? `more than ${items.length}` : missing} newer`);
+  // The first row may have been folded into a run of empty blocks, which leaves nothing to count from.
+  write(note, missing === 0 ? "" : missing < 0 ? "paused" : `paused; ${missing} newer`);
 }
 
 function head(element) {
@@ -172,6 +182,7 @@ function heads() {
 }
 
 function blockRow(block) {
+  if (!block.hash) return emptyRunRow(block);
   const { height, transactions, fee_recipient: recipient, time } = block;
   return make(
     "li",
@@ -183,49 +194,38 @@ function blockRow(block) {
   );
 }
 
-/** Calls `tell` with the latest transactions until `signal` aborts. A busy chain is sampled. */
-async function followFeed(signal, tell) {
-  const known = new Map();
-  let seen = null;
-  while (!signal.aborted) {
-    const newest = chain.blocks[0]?.hash;
-    if (newest !== seen) {
-      try {
-        const latest = await latestTransactions(known);
-        if (!signal.aborted) tell(latest);
-        seen = newest;
-      } catch {
-        // A reorganisation removed a block during the requests. The next poll tries again.
-      }
-    }
+function emptyRunRow({ lowest, highest }) {
+  const range = lowest === highest ? blockLink(lowest) : [blockLink(lowest), " to ", blockLink(highest)];
+  return make(
+    "li",
+    { class: "row run quiet" },
+    make("span", null, counted(highest - lowest + 1, "empty block"), ": ", range),
+  );
+}
+
+/** Reports the latest blocks and transactions until `signal` aborts. The transactions of a busy chain are sampled. */
+function followLatest(signal, { onBlocks, onTransactions }) {
+  let shownTip = null;
+  let active = [];
+  let records = new Map();
+  const refreshTransactions = inTurns(async () => {
+    if (signal.aborted) return;
+    records = await latestTransactions(active, records);
+    onTransactions([...records.values()].flat());
     await new Promise((done) => setTimeout(done, FEED_PAUSE_MS));
-  }
-}
-
-/** The records of the latest transactions. `known` caches the records of the previous poll. */
-async function latestTransactions(known) {
-  const ids = await latestIds();
-  const missing = ids.filter(({ id }) => !known.has(id));
-  const found = await look(missing.map(({ id }) => id));
-  found.forEach((view, at) => known.set(view.id, record(view, missing[at].time)));
-  const latest = ids.map(({ id }) => known.get(id));
-  known.clear();
-  latest.forEach((one) => known.set(one.id, one));
-  return latest;
-}
-
-async function latestIds() {
-  const ids = [];
-  for (const { hash, time, transactions } of chain.blocks) {
-    if (ids.length >= ROWS) break;
-    if (transactions === 0) continue;
-    const block = await node.call("synod_block", hash, false);
-    ids.push(
-      ...block.transactions
-        .slice(-ROWS)
-        .reverse()
-        .map((id) => ({ id, time })),
-    );
-  }
-  return ids.slice(0, ROWS);
+  });
+  const refresh = inTurns(async () => {
+    const tip = chain.blocks[0]?.hash;
+    if (tip !== shownTip) {
+      const latest = await latestBlocks();
+      shownTip = tip;
+      active = latest.active;
+      onBlocks(latest);
+    }
+    refreshTransactions();
+  });
+  chain.addEventListener("blocks", refresh, { signal });
+  // A reorganisation can make a request fail, and no further block may arrive. Each status therefore retries.
+  chain.addEventListener("status", refresh, { signal });
+  refresh();
 }

@@ -1,13 +1,13 @@
 // ABI types, such as `uint256`, `address[2][]` and tuples.
 //
-// A parameter is `{ name, type, components }`, as in a JSON ABI. A shape is the parsed type that the encoder and
+// A parameter is `{ name, type, internalType, components }`, as in a JSON ABI. A shape is the parsed type that the encoder and
 // decoder use.
 
 /** The shape of a parameter's type. */
-export function shapeOf({ name = "", type, components = [] }) {
+export function shapeOf({ name = "", type, internalType = "", components = [] }) {
   const array = /^(.*)\[(\d*)\]$/s.exec(type);
   if (array) {
-    const of = shapeOf({ type: array[1], components });
+    const of = shapeOf({ type: array[1], internalType, components });
     return { kind: "array", name, of, length: array[2] === "" ? null : Number(array[2]) };
   }
   if (type === "tuple") return { kind: "tuple", name, parts: components.map(shapeOf) };
@@ -15,8 +15,12 @@ export function shapeOf({ name = "", type, components = [] }) {
   if (number) return { kind: number[1], name, bits: checked(Number(number[2] || 256), 8, 256) };
   const fixed = /^bytes(\d+)$/.exec(type);
   if (fixed) return { kind: "fixed", name, length: checked(Number(fixed[1]), 1, 32) };
-  if (type === "function") return { kind: "fixed", name, length: 24 };
+  if (type === "function") return { kind: "fixed", name, length: 24, alias: type };
   if (["address", "bool", "string", "bytes"].includes(type)) return { kind: type, name };
+  // A library's functions name their enums and contracts, and their selectors are computed from those names.
+  if (internalType.startsWith("contract ")) return { kind: "address", name, alias: type };
+  if (internalType.startsWith("enum ") || type.includes("."))
+    return { kind: "uint", name, bits: 8, alias: type };
   throw new Error(`${type || "an empty string"} is not a valid ABI type`);
 }
 
@@ -27,6 +31,7 @@ function checked(number, least, most) {
 
 /** The canonical type name, as used in signatures. */
 export function typeName(shape) {
+  if (shape.alias) return shape.alias;
   switch (shape.kind) {
     case "array":
       return `${typeName(shape.of)}[${shape.length ?? ""}]`;

@@ -1,7 +1,7 @@
 // The transaction view: the outcome first, then the parties, token movements, fees, input, events and calls.
 
 import { callTree, noCodeWarning } from "./calls.js";
-import { contractAt, forgetLookups, prepareDecoding } from "./catalogue.js";
+import { contractAt, forgetLookups, identify, prepareDecoding, showAs } from "./catalogue.js";
 import { copyable, facts, make, rawBytes, refill } from "./dom.js";
 import { effectFacts } from "./effects.js";
 import { event } from "./events.js";
@@ -9,12 +9,14 @@ import { failureFacts } from "./failure.js";
 import { exact, grouped, gwei } from "./format.js";
 import { readCall } from "./interfaces.js";
 import { chain, node } from "./live.js";
-import { account, block, money, reading, transaction, wholeAccount } from "./names.js";
+import { account, block, money, transaction, wholeAccount } from "./names.js";
 import { hasLeftChain, stateOf } from "./states.js";
 import { date, since } from "./time.js";
 import { shortfall } from "./tokens.js";
+import { emittersOf } from "./trace.js";
 import { tokenFacts } from "./transfers.js";
 import { inTurns } from "./turns.js";
+import { outline, valueTable } from "./values.js";
 
 export async function show(view, id, signal) {
   await chain.known();
@@ -74,10 +76,15 @@ async function content(found) {
   // The transaction may have just entered a block, and created or upgraded contracts.
   forgetLookups();
   const call = { address: to ?? receipt?.created, data: to && data };
-  await prepareDecoding([call, ...(receipt?.logs ?? [])], height ?? "latest");
+  await prepareDecoding([call], height ?? "latest");
   const [target, next] = (to && contractAt(to)?.layers) ?? [];
   const hasRunCode = receipt && (data !== "0x" || target?.code_hash || !receipt.succeeded);
   const trace = hasRunCode ? await node.call("synod_trace", id).catch((error) => error) : null;
+  // The state after the block may already name a later implementation.
+  const implementations = trace?.calls?.[0]?.implementations;
+  if (to && implementations) showAs(to, await identify(to, height, implementations));
+  const logs = receipt?.logs ?? [];
+  const emitters = await emittersOf(logs, trace, height);
   const hasFailed = receipt?.succeeded === false;
   const warning = receipt && (await shortfall(sent, receipt));
   const rows = [
@@ -103,7 +110,7 @@ async function content(found) {
       hasFailed && value !== "0" && make("span", { class: "quiet" }, ", not transferred"),
     ],
     ...(trace ? effectFacts(trace) : []),
-    ...(await tokenFacts(receipt?.logs ?? [])),
+    ...(await tokenFacts(logs)),
     kind === "ethereum" && (await authorizations(id)),
     ...costs(sent, receipt),
     [
@@ -115,7 +122,7 @@ async function content(found) {
   return [
     facts(rows),
     data !== "0x" && input(to, data),
-    receipt?.logs.length > 0 && events(receipt.logs),
+    logs.length > 0 && events(logs, emitters),
     trace && callTree(trace),
   ];
 }
@@ -163,6 +170,7 @@ function authorization({ authority, delegate, nonce, chain_id: chainId, in_effec
 
 function input(to, data) {
   const decoded = to && readCall(to, data);
+  const precompile = to && contractAt(to)?.precompile;
   const advice = [
     "To decode this call, add the ABI on ",
     make("a", { href: `#/account/${to}` }, "the contract's page"),
@@ -172,14 +180,22 @@ function input(to, data) {
     "section",
     null,
     make("h2", null, to ? "Input" : "Init code"),
-    decoded ? make("p", null, reading(decoded)) : to && make("p", { class: "quiet" }, advice),
+    decoded && [make("p", null, outline(decoded)), valueTable("The call's arguments", decoded.values)],
+    to && !decoded && !precompile && make("p", { class: "quiet" }, advice),
     rawBytes("Raw data", data),
   );
 }
 
-function events(logs) {
-  const rows = logs.map((log) =>
-    make("li", null, account(log.address), make("span", { class: "quiet" }, ": "), event(log)),
-  );
+function events(logs, emitters) {
+  const rows = logs.map((log, index) => {
+    const { owner, code } = emitters[index];
+    return make(
+      "li",
+      null,
+      account(log.address, owner),
+      make("span", { class: "quiet" }, ": "),
+      event(log, code),
+    );
+  });
   return make("section", null, make("h2", null, "Events"), make("ol", { class: "events" }, rows));
 }

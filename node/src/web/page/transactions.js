@@ -9,6 +9,7 @@ import { account, block, money } from "./names.js";
 import { plain } from "./text.js";
 import { since } from "./time.js";
 import { tokenAmount } from "./tokens.js";
+import { contractDuring } from "./trace.js";
 
 /** The label shown in place of the sender, for history items that have none. */
 const SOURCES = {
@@ -19,7 +20,7 @@ const SOURCES = {
   opening: "opening balance",
 };
 
-/** Fetches the transactions and their receipts, in the order of `ids`. */
+/** Fetches the transactions and their receipts and the contracts that they call, in the order of `ids`. */
 export async function look(ids) {
   const found = await Promise.all(ids.map(lookUp));
   const calls = found.filter(({ transaction }) => transaction?.data.length > 2);
@@ -29,11 +30,15 @@ export async function look(ids) {
       data: to && data,
     })),
   );
-  return found;
+  const withContract = async (view) => {
+    const to = calls.includes(view) && view.transaction.to;
+    return to ? { ...view, contract: await contractDuring(to, view) } : view;
+  };
+  return Promise.all(found.map(withContract));
 }
 
-/** Converts a result of `synod_transaction` to the record that `row` displays. */
-export function record({ id, status, transaction, receipt, height }, time) {
+/** Converts a result of `look` to the record that `row` displays. */
+export function record({ id, status, transaction, receipt, height, contract }, time) {
   const { sender, to, value, data } = transaction ?? {};
   return {
     id,
@@ -43,6 +48,7 @@ export function record({ id, status, transaction, receipt, height }, time) {
     data,
     time,
     height,
+    contract,
     created: receipt?.created,
     failed: receipt?.succeeded === false,
     waits: status === "pending",
@@ -50,16 +56,17 @@ export function record({ id, status, transaction, receipt, height }, time) {
 }
 
 /** The name of the function that a transaction calls, "new contract", or `null` for a plain payment. */
-export function deed({ to, data }) {
+export function deed({ to, data, contract }) {
   if (to === null) return "new contract";
   if (!data || data === "0x") return null;
-  return plain(readCall(to, data)?.name ?? `call ${data.slice(0, 10)}`, 40);
+  if (contract?.precompile) return contract.precompile;
+  return plain(readCall(to, data, contract)?.name ?? `call ${data.slice(0, 10)}`, 40);
 }
 
 /** One row of a list. In an account's history, `of` is that account, and amounts are signed from its point of view. */
 export function row(transaction, of) {
   const { id, sender, to, created, value, failed, waits, reason, height, time } = transaction;
-  const { kind, token, mark } = transaction;
+  const { kind, token, mark, contract } = transaction;
   if (value === undefined) {
     const named = make("span", { class: "code", title: id }, short(id));
     return make("li", { class: "row" }, named, make("span", { class: "quiet" }, "details unavailable"));
@@ -68,7 +75,7 @@ export function row(transaction, of) {
   const isNothing = kind !== "nft" && BigInt(value) === 0n;
   const sign = !of || isNothing || (isOut && to && isSame(to, of)) ? "" : isOut ? "−" : "+";
   const target = to ?? created;
-  const doing = kind === "contract" ? "internal transfer" : !kind && deed(transaction);
+  const doing = kind === "contract" ? "internal transfer (unverified)" : !kind && deed(transaction);
   // For a call without value, the function name is more useful than "0 SYN".
   const isCall = doing && value === "0";
   return make(
@@ -79,7 +86,7 @@ export function row(transaction, of) {
       { class: "parties" },
       sender ? party(sender, token && "minted") : (SOURCES[kind] ?? "unknown"),
       make("span", { class: "quiet", "aria-label": "to" }, " → "),
-      target ? party(target, token && "burnt") : kind ? "unknown" : "new contract",
+      target ? party(target, token && "burnt", contract) : kind ? "unknown" : "new contract",
     ),
     make(
       "span",
@@ -105,8 +112,8 @@ export function row(transaction, of) {
 }
 
 /** A link to a sender or recipient. For tokens, the zero address is shown as "minted" or "burnt". */
-function party(address, instead) {
-  return instead && BigInt(address) === 0n ? instead : account(address);
+function party(address, instead, contract) {
+  return instead && BigInt(address) === 0n ? instead : account(address, contract);
 }
 
 function amount({ kind, token, value }) {

@@ -1,0 +1,76 @@
+//! The explorer's call tree: the order of its rows, return values, folding, and hidden static calls.
+
+use alloy_primitives::keccak256;
+use serde_json::json;
+
+use super::fixture::{Fixture, store_selector};
+use crate::support::browser::Browser;
+
+/// Asserts that the visible rows have these depths, and contain these texts.
+#[track_caller]
+fn assert_rows(browser: &mut Browser, expected: &[(u64, &str)]) {
+    let rows = browser.look(
+        "[...document.querySelectorAll('.calls > li')].filter((row) => row.offsetHeight > 0)\
+         .map((row) => [row.ariaLevel - 1, row.innerText])",
+    );
+    assert_eq!(rows.as_array().unwrap().len(), expected.len(), "{rows}");
+    for (index, (depth, text)) in expected.iter().enumerate() {
+        assert_eq!(rows[index][0], *depth, "{rows}");
+        assert!(rows[index][1].as_str().unwrap().contains(*text), "{text}: {rows}");
+    }
+}
+
+#[test]
+fn the_tree_keeps_the_order_of_events_and_folds() {
+    let mut fixture = Fixture::new();
+    let emit = |name: &str| format!("{} 0 0 LOG1", keccak256(format!("{name}()")));
+    let oracle = fixture.deploy_known(
+        "Oracle",
+        &["function price() returns (uint256 cents)"],
+        "42 0 MSTORE 32 0 RETURN",
+    );
+    let broken = fixture.deploy("0 0 REVERT");
+    let inner = fixture.deploy(&emit("Inner"));
+    let source = format!(
+        "{}  0 0 0 0 0 {inner} GAS CALL  {}  {}  0 0 4 0 {oracle} GAS STATICCALL  0 0 0 0 {broken} GAS STATICCALL  {}",
+        emit("First"),
+        emit("Second"),
+        store_selector("price()"),
+        emit("Last"),
+    );
+    let events = ["event First()", "event Inner()", "event Second()", "event Last()"];
+    let outer = fixture.deploy_known("Outer", &events, &source);
+    let hash = fixture.send(json!({ "to": outer }));
+    fixture.explorer_shows("tx", &hash, &[]);
+    let Some(browser) = &mut fixture.browser else { return };
+    browser.click("summary", "Show the call tree");
+    browser.until("!!document.querySelector('.calls')");
+    let mut rows = vec![
+        (0, "[Outer]"),
+        (1, "event First()"),
+        (1, "call"),
+        (2, "event Inner()"),
+        (1, "event Second()"),
+        (1, "price() returns cents 42"),
+        (1, "reverted"),
+        (1, "event Last()"),
+    ];
+    assert_rows(browser, &rows);
+
+    browser.click(".calls .more", "details");
+    assert_eq!(browser.look("document.querySelector('.calls tbody').innerText.trim()"), "cents\tuint256\t42");
+
+    // The static call that failed stays.
+    browser.click(".option input", "");
+    rows.remove(5);
+    assert_rows(browser, &rows);
+
+    browser.click(".calls > li:nth-child(3) .fold", "");
+    rows.remove(3);
+    assert_rows(browser, &rows);
+    browser.click(".fold", "");
+    assert_rows(browser, &rows[..1]);
+    // The inner call is still folded.
+    browser.click(".fold", "");
+    assert_rows(browser, &rows);
+}
