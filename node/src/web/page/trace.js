@@ -21,6 +21,12 @@ import { node } from "./live.js";
  */
 
 /**
+ * The last result of `traceOf`. A list of events can have hundreds of rows from one transaction.
+ * @type {{ key: string, trace: Promise<Trace> } | undefined}
+ */
+let lastTrace;
+
+/**
  * Lists the calls, events and self-destructs of a trace in the order in which they happened.
  * @param {Trace} trace
  */
@@ -107,12 +113,23 @@ export async function contractDuring(address, { id, height, log }) {
   if (!height || !latest?.layers[0].forwarding) return latest;
   const [before, after] = await Promise.all([identify(address, height - 1), identify(address, height)]);
   if (targetsOf(before) === targetsOf(after)) return after;
-  /** @type {Trace} */
-  const { calls } = await node.call("synod_trace", id).catch(() => ({ calls: [] }));
+  const { calls } = await traceOf(id, height);
   const call = log
     ? calls.find(({ undone, logs }) => !undone && logs.some((one) => isSameLog(one, log)))
     : calls[0];
   return call ? identify(call.code_address, height, call.implementations) : after;
+}
+
+/**
+ * A transaction's trace, which is empty if the node cannot trace it.
+ * @param {string} id
+ * @param {number} height
+ */
+function traceOf(id, height) {
+  const key = `${id} ${height}`;
+  if (lastTrace?.key !== key)
+    lastTrace = { key, trace: node.call("synod_trace", id).catch(() => ({ calls: [] })) };
+  return lastTrace.trace;
 }
 
 /**
