@@ -10,8 +10,7 @@ use crate::support::browser::Browser;
 #[track_caller]
 fn assert_rows(browser: &mut Browser, expected: &[(u64, &str)]) {
     let rows = browser.look(
-        "[...document.querySelectorAll('.calls > li')].filter((row) => row.offsetHeight > 0)\
-         .map((row) => [row.ariaLevel - 1, row.innerText])",
+        "[...document.querySelectorAll('.calls > li')].map((row) => [row.ariaLevel - 1, row.innerText])",
     );
     assert_eq!(rows.as_array().unwrap().len(), expected.len(), "{rows}");
     for (index, (depth, text)) in expected.iter().enumerate() {
@@ -73,4 +72,18 @@ fn the_tree_keeps_the_order_of_events_and_folds() {
     // The inner call is still folded.
     browser.click(".fold", "");
     assert_rows(browser, &rows);
+}
+
+#[test]
+fn a_long_trace_is_shown_one_page_at_a_time() {
+    let mut fixture = Fixture::new();
+    let contract = fixture.deploy("600 again: 0 0 LOG0  1 SWAP1 SUB DUP1 @again JUMPI");
+    let hash = fixture.send(json!({ "to": contract }));
+    fixture.explorer_shows("tx", &hash, &[]);
+    let Some(browser) = &mut fixture.browser else { return };
+    browser.click("button", "Show more (500 events left)");
+    assert_eq!(browser.look("document.querySelectorAll('.events > li').length"), 200);
+    browser.click("summary", "Show the call tree");
+    browser.click("button", "Show more (101 rows left)");
+    assert_eq!(browser.look("document.querySelectorAll('.calls > li').length"), 601);
 }

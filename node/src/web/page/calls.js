@@ -3,7 +3,7 @@
 // The tree is a flat list of indented rows, because calls can nest deeper than a browser can nest elements.
 
 import { prepareDecoding } from "./catalogue.js";
-import { expandable, make, problem, rawBytes, refill } from "./dom.js";
+import { expandable, make, problem, rawBytes, refill, sync, write } from "./dom.js";
 import { consoleMessage } from "./effects.js";
 import { event } from "./events.js";
 import { callTarget, failureReason } from "./failure.js";
@@ -12,6 +12,11 @@ import { readCall, readResults } from "./interfaces.js";
 import { account, money } from "./names.js";
 import { codeOf, stepsOf } from "./trace.js";
 import { inlineBytes, reading, returned, valueTable } from "./values.js";
+
+/** How many rows are added at a time. A browser would take minutes to lay out the largest traces. */
+const PAGE = 500;
+/** The depth beyond which a phone has no room to indent. Deeper rows state their depth. */
+const MAX_INDENTED = 8;
 
 /** `trace` is an error if the node could not trace the transaction. */
 export function callTree(trace) {
@@ -23,7 +28,8 @@ export function callTree(trace) {
     refill(
       tree,
       foldingList(await rowsOf(trace)),
-      trace.omitted > 0 && `and ${counted(trace.omitted, "more call")}`,
+      trace.omitted > 0 &&
+        make("p", { class: "quiet" }, `The trace omits ${counted(trace.omitted, "more call")}.`),
     );
   }
   return make(
@@ -38,7 +44,7 @@ export function noCodeWarning() {
   return make("div", { class: "bad" }, "the address has no code, so no function ran");
 }
 
-/** A row `{ depth, content, isStatic, isUndone }` for each step of a trace. */
+/** A row `{ depth, content, isStatic, isUndone }` for each step of a trace. `content` builds its elements. */
 async function rowsOf(trace) {
   const { calls, height } = trace;
   const inputs = calls.map((call) => ({ ...codeOf(call), data: hasSelector(call) ? call.input : null }));
@@ -66,7 +72,7 @@ async function rowsOf(trace) {
   }
   return stepsOf(trace).map((step) => ({
     depth: calls[step.index].depth + (step.kind === "call" ? 0 : 1),
-    content: content(step),
+    content: () => content(step),
     isStatic: isStatic[step.index],
     isUndone: calls[step.index].undone,
   }));
@@ -87,14 +93,23 @@ function hideableCalls(calls, messages) {
 /** The list of rows, with the controls that fold calls and hide static calls. */
 function foldingList(rows) {
   const hideStatic = make("input", { type: "checkbox", onchange: update });
+  const more = make("button", { type: "button", onclick: extend });
+  const list = make("ol", { class: "calls" });
   const foldedRows = new Set();
-  const items = rows.map(({ depth, content, isUndone }, index) => {
-    const hasSteps = rows[index + 1]?.depth > depth;
-    const properties = { class: isUndone && "undone", "aria-level": depth + 1 };
-    const item = make("li", properties, hasSteps && foldButton(index), content);
-    item.style.setProperty("--depth", depth);
-    return item;
-  });
+  let limit = PAGE;
+
+  function item(index) {
+    const { depth, content, isUndone } = rows[index];
+    const element = make(
+      "li",
+      { class: isUndone && "undone", "aria-level": depth + 1 },
+      rows[index + 1]?.depth > depth && foldButton(index),
+      depth > MAX_INDENTED && make("span", { class: "quiet" }, `depth ${depth}: `),
+      content(),
+    );
+    element.style.setProperty("--depth", depth);
+    return element;
+  }
 
   function foldButton(index) {
     const label = "Subcalls and events";
@@ -102,7 +117,7 @@ function foldingList(rows) {
       type: "button",
       class: "fold",
       "aria-label": label,
-      "aria-expanded": "true",
+      "aria-expanded": String(!foldedRows.has(index)),
     });
     button.addEventListener("click", () => {
       const wasFolded = foldedRows.delete(index);
@@ -114,13 +129,24 @@ function foldingList(rows) {
   }
 
   function update() {
+    const visible = [];
     let deepestShown = Infinity;
     rows.forEach(({ depth, isStatic }, index) => {
-      items[index].hidden = depth > deepestShown || (isStatic && hideStatic.checked);
-      if (depth <= deepestShown) deepestShown = foldedRows.has(index) ? depth : Infinity;
+      if (depth > deepestShown) return;
+      deepestShown = foldedRows.has(index) ? depth : Infinity;
+      if (!(isStatic && hideStatic.checked)) visible.push(index);
     });
+    sync(list, visible.slice(0, limit), (index) => index, item);
+    more.hidden = visible.length <= limit;
+    write(more, `Show more (${counted(visible.length - limit, "row")} left)`);
   }
 
+  function extend() {
+    limit += PAGE;
+    update();
+  }
+
+  update();
   const staticCount = rows.filter((row) => row.isStatic).length;
   const option = make(
     "label",
@@ -128,7 +154,7 @@ function foldingList(rows) {
     hideStatic,
     `Hide static calls (${grouped(staticCount)})`,
   );
-  return [staticCount > 0 && option, make("ol", { class: "calls" }, items)];
+  return [staticCount > 0 && option, list, more];
 }
 
 function callLine(call, contract) {

@@ -6,7 +6,7 @@ import { copyable, facts, make, rawBytes, refill } from "./dom.js";
 import { effectFacts } from "./effects.js";
 import { event } from "./events.js";
 import { failureFacts } from "./failure.js";
-import { exact, grouped, gwei } from "./format.js";
+import { counted, exact, grouped, gwei } from "./format.js";
 import { readCall } from "./interfaces.js";
 import { chain, node } from "./live.js";
 import { account, block, money, transaction, wholeAccount } from "./names.js";
@@ -17,6 +17,9 @@ import { emittersOf } from "./trace.js";
 import { tokenFacts } from "./transfers.js";
 import { inTurns } from "./turns.js";
 import { outline, valueTable } from "./values.js";
+
+/** How many events are added to the list at a time. */
+const EVENT_PAGE = 100;
 
 export async function show(view, id, signal) {
   await chain.known();
@@ -187,15 +190,25 @@ function input(to, data) {
 }
 
 function events(logs, emitters) {
-  const rows = logs.map((log, index) => {
-    const { owner, code } = emitters[index];
-    return make(
-      "li",
-      null,
-      account(log.address, owner),
-      make("span", { class: "quiet" }, ": "),
-      event(log, code),
-    );
-  });
-  return make("section", null, make("h2", null, "Events"), make("ol", { class: "events" }, rows));
+  const list = make("ol", { class: "events" });
+  const more = make("button", { type: "button", onclick: extend });
+  function extend() {
+    const start = list.children.length;
+    const rows = logs.slice(start, start + EVENT_PAGE).map((log, offset) => {
+      const { owner, code } = emitters[start + offset];
+      return make(
+        "li",
+        null,
+        account(log.address, owner),
+        make("span", { class: "quiet" }, ": "),
+        event(log, code),
+      );
+    });
+    list.append(...rows);
+    const left = logs.length - list.children.length;
+    more.textContent = `Show more (${counted(left, "event")} left)`;
+    more.hidden = left === 0;
+  }
+  extend();
+  return make("section", null, make("h2", null, "Events"), list, more);
 }
