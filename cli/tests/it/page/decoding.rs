@@ -74,7 +74,14 @@ fn a_call_before_an_upgrade_in_its_block_keeps_the_earlier_implementation() {
     });
     // The admin upgrades the proxy whose address it receives.
     let admin = fixture.deploy(&format!("{second} 0 MSTORE  0 0 32 0 0 0 CALLDATALOAD GAS CALL"));
-    let [proxy, _] = fixture.deploy_example("Proxy", &[&first, &admin]);
+    // The CLI would give the proxy a name, which the explorer shows instead of a label.
+    let artifact: Value =
+        serde_json::from_str(include_str!("../../../../vm/contracts/out/Proxy.json")).unwrap();
+    let init_code = artifact["bytecode"]["object"].as_str().unwrap();
+    let data = format!("{init_code}{:0>64}{:0>64}", &first[2..], &admin[2..]);
+    let creation = fixture.send(json!({ "data": data }));
+    let created = fixture.rpc("synod_transaction", json!([creation]))["receipt"]["created"].take();
+    let proxy = created.as_str().unwrap().to_owned();
 
     // The upgrade waits for the call's nonce, so that both enter one block.
     let nonce = fixture.rpc("eth_getTransactionCount", json!([WELL_KNOWN[0], "latest"]));
@@ -125,10 +132,11 @@ fn the_input_of_a_precompile_is_not_a_function_call() {
 #[test]
 fn an_unrecognised_proxy_gets_a_hint_and_its_calls_are_decoded() {
     let mut fixture = Fixture::new();
-    let facet = fixture.deploy_known("Facet", &["function cut(uint256 depth)"], "1 POP");
-    let diamond = fixture
-        .deploy(&format!("CALLDATASIZE 0 0 CALLDATACOPY  0 0 CALLDATASIZE 0 {facet} GAS DELEGATECALL"));
-    let hash = fixture.send(json!({ "to": diamond, "data": call_data("cut(uint256)", &["3"]) }));
-    fixture.explorer_shows("tx", &hash, &["[proxy of Facet]", "cut(depth 3)"]);
+    let facet = fixture.deploy_known("Facet", &["function cut(address facet)"], "1 POP");
+    // The call's argument selects the code, so neither the code nor the storage names an implementation.
+    let diamond =
+        fixture.deploy("CALLDATASIZE 0 0 CALLDATACOPY  0 0 CALLDATASIZE 0 4 CALLDATALOAD GAS DELEGATECALL");
+    let hash = fixture.send(json!({ "to": diamond, "data": call_data("cut(address)", &[&facet[2..]]) }));
+    fixture.explorer_shows("tx", &hash, &["[proxy of Facet]", "cut(facet"]);
     fixture.tab_shows(&diamond, "Functions", &["If it is a proxy or a diamond, add the ABI"]);
 }
