@@ -180,6 +180,9 @@ impl<T: Tracer> Machine<'_, '_, T> {
             self.tracer.no_code();
             return Some(End { status: Status::Success, gas_left: request.gas });
         }
+        if !T::DISABLED && self.journal.address(request.code_account) != request.code_address {
+            self.tracer.delegated(&self.journal.address(request.code_account));
+        }
         let code = match self.journal.code(request.code_account) {
             Ok(code) => code,
             Err(halt) => {

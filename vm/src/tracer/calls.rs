@@ -46,6 +46,8 @@ pub struct CallRecord {
     pub self_destruct: Option<(Address, U256)>,
     /// True if the called account had no code, and is not a precompile.
     pub no_code: bool,
+    /// The contract whose code ran, if the account at `code_address` delegates its code (EIP-7702).
+    pub delegate: Option<Address>,
 }
 
 /// The position of a log relative to its frame's calls and to the transaction's other logs.
@@ -169,6 +171,7 @@ impl Tracer for CallTracer {
             deployed: Bytes::new(),
             self_destruct: None,
             no_code: false,
+            delegate: None,
         };
         if let Some(caller) = self.open.last_mut() {
             caller.calls += 1;
@@ -180,6 +183,12 @@ impl Tracer for CallTracer {
     fn no_code(&mut self) {
         if let Some(index) = self.current() {
             self.records[index].no_code = true;
+        }
+    }
+
+    fn delegated(&mut self, delegate: &Address) {
+        if let Some(index) = self.current() {
+            self.records[index].delegate = Some(*delegate);
         }
     }
 

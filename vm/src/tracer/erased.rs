@@ -10,6 +10,7 @@ trait Hooks {
     fn on_step(&mut self, step: &Step<'_>);
     fn on_enter(&mut self, start: &CallStart<'_>);
     fn on_no_code(&mut self);
+    fn on_delegated(&mut self, delegate: &Address);
     fn on_deployed(&mut self, code: &[u8]);
     fn on_leave(&mut self, end: &CallEnd<'_>);
     fn on_log(&mut self, log: &Log);
@@ -32,6 +33,10 @@ impl<T: Tracer> Hooks for T {
 
     fn on_no_code(&mut self) {
         self.no_code();
+    }
+
+    fn on_delegated(&mut self, delegate: &Address) {
+        self.delegated(delegate);
     }
 
     fn on_deployed(&mut self, code: &[u8]) {
@@ -85,6 +90,10 @@ impl<const WITH_STEPS: bool> Tracer for Erased<'_, WITH_STEPS> {
 
     fn no_code(&mut self) {
         self.hooks.on_no_code();
+    }
+
+    fn delegated(&mut self, delegate: &Address) {
+        self.hooks.on_delegated(delegate);
     }
 
     fn deployed(&mut self, code: &[u8]) {

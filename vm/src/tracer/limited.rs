@@ -61,6 +61,10 @@ impl<T: Tracer> Tracer for Limited<'_, T> {
         self.tracer.no_code();
     }
 
+    fn delegated(&mut self, delegate: &Address) {
+        self.tracer.delegated(delegate);
+    }
+
     fn deployed(&mut self, code: &[u8]) {
         self.tracer.deployed(code);
     }

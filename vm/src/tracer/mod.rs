@@ -122,6 +122,9 @@ pub trait Tracer {
     /// Called if the call that has just started finds neither code nor a precompile to run.
     fn no_code(&mut self) {}
 
+    /// Called if the call that has just started runs the code of its account's EIP-7702 delegate.
+    fn delegated(&mut self, _delegate: &Address) {}
+
     /// Called with the deployed code, just before a successful creation ends.
     fn deployed(&mut self, _code: &[u8]) {}
 
