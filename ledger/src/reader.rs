@@ -360,6 +360,28 @@ impl<H: BlockHistory> Reader<H> {
         }
     }
 
+    /// Returns the height of the last unpruned block at or below `to` that has a transaction. The cost grows
+    /// only with the logarithm of the chain's height.
+    ///
+    /// # Errors
+    /// Fails if the index cannot be read.
+    pub fn last_active_block(&self, mut to: Height) -> Result<Option<Height>, StoreError> {
+        for block in self.recent_blocks() {
+            if block.height() > to {
+                continue;
+            }
+            if !block.has_receipts() {
+                break;
+            }
+            if !block.receipts.is_empty() {
+                return Ok(Some(block.height()).filter(|height| !self.is_pruned(*height)));
+            }
+            to = Height(block.height().0.saturating_sub(1));
+        }
+        let indexed = self.index.as_ref().map_or(Ok(None), |index| index.last_active_block(to))?;
+        Ok(indexed.filter(|height| !self.is_pruned(*height)))
+    }
+
     fn kept_with_receipts(&self, height: Height) -> Option<Arc<Executed>> {
         self.recent_block_at(height).filter(|block| block.has_receipts())
     }

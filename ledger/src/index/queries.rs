@@ -51,6 +51,27 @@ fn between(parts: &Parts, from: Height, to: Height) -> impl DoubleEndedIterator<
     parts.iter().filter(move |part| part.last >= from.0 && part.first <= to.0)
 }
 
+/// Finds a table's last block with receipts at or below `high`. Tables are read only forwards, so this is a
+/// binary search over heights.
+fn last_with_receipts(part: &Part, mut high: u64) -> Result<Option<u64>, StoreError> {
+    let mut last = None;
+    let mut low = part.first;
+    let mut probe = low;
+    while low <= high {
+        let next = collect([part].into_iter(), &[RECEIPT], &six(probe), 1, |key, _| height_of(key))?.pop();
+        match next {
+            Some(height) if height <= high => {
+                last = Some(height);
+                low = height + 1;
+            }
+            _ if probe == low => break,
+            _ => high = probe - 1,
+        }
+        probe = low.midpoint(high).max(low);
+    }
+    Ok(last)
+}
+
 fn key(kind: u8, parts: &[&[u8]]) -> Vec<u8> {
     [&[kind][..], &parts.concat()].concat()
 }
@@ -85,6 +106,17 @@ impl Index {
 
     pub(crate) fn receipts(&self, height: Height) -> Result<Vec<Receipt>, StoreError> {
         self.of_block(height, &key(RECEIPT, &[&six(height.0)]), read_receipt)
+    }
+
+    /// Returns the height of the last block at or below `to` that has a transaction.
+    pub(crate) fn last_active_block(&self, to: Height) -> Result<Option<Height>, StoreError> {
+        let parts = self.receipts.parts();
+        for part in between(&parts, Height(0), to).rev() {
+            if let Some(height) = last_with_receipts(part, to.0.min(part.last))? {
+                return Ok(Some(Height(height)));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns true if the indexed block at `height` matches `hash`. Only eight bytes of the hash are stored

@@ -8,15 +8,16 @@ mod hostile;
 mod receipts;
 mod story;
 
-use synod_types::{Height, U256};
+use synod_types::{Height, U256, UnixMillis};
 
 use self::story::{Machine, Story, people};
 use crate::account_history::{MovementKind, MovementPlace, Movements};
 use crate::disk::{Disk, SimDisk};
+use crate::execution::Proposal;
 use crate::logs::{LogFilter, LogPlace};
 use crate::state::{Record, StateRead};
-use crate::testing::{account, genesis, log_of};
-use crate::{IndexFound, Ledger, NoState, Options, RewindError};
+use crate::testing::{account, genesis, key, log_of, signed, unsigned};
+use crate::{IndexFound, Ledger, MemoryHistory, NoState, Options, RewindError};
 
 #[test]
 fn every_old_state_receipt_and_history_is_that_of_a_ledger_in_memory() {
@@ -34,6 +35,44 @@ fn every_old_state_receipt_and_history_is_that_of_a_ledger_in_memory() {
     assert!(!machine.ledger.state.cache().is_complete(), "the state does not fit into the cache");
     let tables = disk.folder("index").folder("past").list().unwrap();
     assert!(tables.len() <= 16, "44 checkpoints of two tables were merged: {tables:?}");
+}
+
+#[test]
+fn the_last_active_block_is_found_behind_empty_blocks_after_restarts_and_rewinds() {
+    let chain_with = |active: &[u64]| {
+        let mut ledger = Ledger::open(genesis(), MemoryHistory::default(), Options::new([1; 32])).unwrap().0;
+        let rules = ledger.rules().clone();
+        let block_at = |height| {
+            let nonce = active.iter().position(|active| *active == height);
+            let payment = |nonce| {
+                signed(&rules, &key(0), unsigned(&rules, key(0).public(), nonce as u64, account(1), 1))
+            };
+            let proposal = Proposal {
+                time: UnixMillis(ledger.head().time().0 + 2_000),
+                proposer: account(9),
+                fee_recipient: account(9),
+                transactions: nonce.map(payment).into_iter().collect(),
+            };
+            let block = ledger.build(proposal, 0).block;
+            ledger.append(&block, &()).unwrap();
+            block
+        };
+        (1..=70).map(block_at).collect::<Vec<_>>()
+    };
+    let check = |machine: &Machine, active: &[u64]| {
+        for to in 0..75 {
+            let expected = active.iter().copied().rfind(|height| *height <= to).map(Height);
+            assert_eq!(machine.ledger.reader().last_active_block(Height(to)).unwrap(), expected, "{to}");
+        }
+    };
+    let disk = SimDisk::new(0);
+    for active in [&[2, 3, 17, 40, 41, 69][..], &[2, 3, 17, 20]] {
+        let mut machine = Machine::start(&disk).unwrap();
+        machine.follow(&chain_with(active)).unwrap();
+        check(&machine, active);
+        drop(machine);
+        check(&Machine::start(&disk).unwrap(), active);
+    }
 }
 
 /// Over random chains with rewards, tips, failed calls, contracts that pay, and money that is burnt.
