@@ -1,6 +1,7 @@
 //! File utilities shared by the node, the test network and the CLI.
 //!
 //! - [`read`] reads user-supplied files in any common text encoding.
+//! - `version` tells whether a file has changed.
 //! - `write` writes files atomically.
 //! - [`keyfile`] stores keys encrypted with a password.
 //! - [`password`] normalises passwords.
@@ -17,5 +18,7 @@ pub mod keyfile;
 pub mod listing;
 pub mod password;
 pub mod read;
+#[doc(hidden)]
+pub mod version;
 #[doc(hidden)]
 pub mod write;

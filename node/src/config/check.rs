@@ -163,8 +163,8 @@ impl Config {
         }
         warnings.extend(self.storage.warnings());
         warnings.extend(self.rpc.tokens_file.as_deref().and_then(Tokens::warning));
-        warnings
-            .extend(self.rpc.catalogue.as_deref().and_then(|path| crate::catalogue_file::read(path).err()));
+        let catalogue = self.rpc.catalogue.as_deref().map(crate::catalogue_file::read);
+        warnings.extend(catalogue.and_then(Result::err).map(|problem| problem.warning));
         warnings
     }
 }

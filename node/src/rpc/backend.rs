@@ -18,7 +18,7 @@
 use std::future::Future;
 use std::sync::Arc;
 
-use synod_api::catalogue::Catalogue;
+use synod_api::catalogue::{Catalogue, CatalogueStatus};
 use synod_ledger::logs::FoundLog;
 use synod_ledger::overrides::Overrides;
 use synod_ledger::simulated_blocks::{Plan, SimulatedBlock};
@@ -34,10 +34,10 @@ use synod_vm::tracer::Tracer;
 use tokio::sync::{broadcast, watch};
 
 use super::types::{
-    AccessView, AccountView, BlockReference, BlockView, CallRequest, CallView, CertificateView, CodeView,
-    CommitteeView, Cursor, ErrorCode, EstimateView, Event, EvidenceView, FeesView, HistoryPage, LogsFilter,
-    LogsPage, LogsRequest, PeerView, PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal,
-    RulesView, SolveView, StatusView, StorageView, SubmitView, TemplateView, TraceView,
+    AccessView, AccountView, ActiveBlocks, BlockReference, BlockView, CallRequest, CallView, CertificateView,
+    CodeView, CommitteeView, Cursor, ErrorCode, EstimateView, Event, EvidenceView, FeesView, HistoryPage,
+    LogsFilter, LogsPage, LogsRequest, PeerView, PoolView, ProofView, ReadIndexView, ReadinessView,
+    RecentView, Refusal, RulesView, SolveView, StatusView, StorageView, SubmitView, TemplateView, TraceView,
     TransactionStatusView,
 };
 
@@ -110,6 +110,8 @@ pub struct Trial {
     /// True if a revert without data is explained by the inner call that halted, which takes a second
     /// execution. The `eth_*` methods leave this off, because Ethereum tools expect a plain revert.
     pub explains_inner_halt: bool,
+    /// True if a failed estimate returns its `console.log` messages, which takes a further execution.
+    pub explains_failed_estimate: bool,
 }
 
 impl Trial {
@@ -316,6 +318,14 @@ pub trait Backend: Send + Sync + 'static {
     /// Fails with `pruned` if the node no longer has these blocks.
     fn headers(&self, from: Height, count: u32) -> Result<Vec<[u8; HEADER_LENGTH]>, Refusal>;
 
+    /// Returns up to `count` of the newest blocks that have transactions. With `below`, returns only lower blocks.
+    ///
+    /// # Errors
+    /// Fails with `busy` if the chain is reorganised meanwhile.
+    fn active_blocks(&self, _count: u32, _below: Option<Height>) -> Result<ActiveBlocks, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot search its blocks at the moment"))
+    }
+
     /// Returns up to `limit` items of an account's history, newest first. `cursor` is the `next_cursor` of
     /// the previous page, whose format the backend defines.
     ///
@@ -504,6 +514,11 @@ pub trait Backend: Send + Sync + 'static {
     /// Returns the node's catalogue of ABIs, which is empty by default.
     fn catalogue(&self) -> Arc<Catalogue> {
         Arc::default()
+    }
+
+    /// Returns what the node's catalogue holds, and why its file is not loaded.
+    fn catalogue_status(&self) -> CatalogueStatus {
+        CatalogueStatus::default()
     }
 
     /// Returns a storage slot at the given block, or at the chain tip by default.

@@ -1,17 +1,42 @@
 //! The handlers that read the node's catalogue of ABIs. No method changes it.
 
 use synod_api::catalogue::ContractState;
-use synod_types::{Address, B256, Bytes};
+use synod_types::{Address, B256, Bytes, ForkName};
+use synod_vm::fork::Fork;
 
 use super::backend::{Backend, Trial};
 use super::context::{Answer, Call};
-use super::types::{BlockReference, CallRequest, CallView, ErrorCode, Refusal};
+use super::types::{
+    BlockReference, CallRequest, CallView, ErrorCode, MAX_IMPLEMENTATIONS, Refusal, precompile_name,
+};
 
 /// Handles `synod_contract`. It runs on the thread pool for contract execution, because it may call a beacon.
 pub(super) async fn contract<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let address = call.arguments.address()?;
     let at = call.arguments.optional()?.unwrap_or(BlockReference::Latest);
-    call.execute(move |backend| backend.catalogue().identify(address, &StateAt { backend, at })).await
+    let implementations: Vec<Address> = call.arguments.optional()?.unwrap_or_default();
+    if implementations.len() > MAX_IMPLEMENTATIONS {
+        let sentence = format!("a call has at most {MAX_IMPLEMENTATIONS} implementations");
+        return Err(Refusal::new(ErrorCode::Malformed, sentence));
+    }
+    call.execute(move |backend| {
+        let mut view =
+            backend.catalogue().identify_via(address, &implementations, &StateAt { backend, at })?;
+        view.precompile = precompile_at(address, backend.fees().fork);
+        Ok(view)
+    })
+    .await
+}
+
+/// Returns the name of the precompile that `fork` has at `address`.
+pub(crate) fn precompile_at(address: Address, fork: ForkName) -> Option<String> {
+    Fork::named(fork).precompile(&address)?;
+    precompile_name(address).map(str::to_owned)
+}
+
+/// Handles `synod_catalogue`.
+pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
+    call.read(|backend| Ok(backend.catalogue_status())).await
 }
 
 /// Handles `synod_declarations`.
@@ -44,5 +69,19 @@ impl<B: Backend> ContractState for StateAt<'_, B> {
 
     fn call(&self, call: CallRequest) -> Result<CallView, Refusal> {
         self.backend.call(&Trial { call, at: Some(self.at), ..Trial::default() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn exactly_the_precompiles_of_the_newest_fork_have_names() {
+        for number in 0..=1_000_u16 {
+            let address = Address::left_padding_from(&number.to_be_bytes());
+            let is_precompile = Fork::named(ForkName::NEWEST).precompile(&address).is_some();
+            assert_eq!(precompile_name(address).is_some(), is_precompile, "{number}");
+        }
     }
 }

@@ -74,6 +74,12 @@ pub(super) async fn headers<B: Backend>(mut call: Call<'_, B>) -> Answer {
     .await
 }
 
+pub(super) async fn active_blocks<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let count = call.arguments.count()?;
+    let below = call.arguments.optional()?.map(Height);
+    call.read(move |backend| backend.active_blocks(count, below)).await
+}
+
 pub(super) async fn proof<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let address = call.arguments.address()?;
     let with_epochs = call.arguments.optional()?.unwrap_or(true);

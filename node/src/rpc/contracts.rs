@@ -26,6 +26,7 @@ pub(super) async fn estimate_gas<B: Backend>(mut call: Call<'_, B>) -> Answer {
         call: call.arguments.required()?,
         at: call.arguments.optional()?,
         explains_inner_halt: true,
+        explains_failed_estimate: true,
         ..Trial::default()
     };
     call.execute(move |backend| backend.estimate_gas(&trial)).await

@@ -105,6 +105,8 @@ methods! {
         "a block with its transaction ids, or with the full transactions if `full` is true";
     "synod_headers" [FROM_HEIGHT, COUNT] => chain::headers,
         "consecutive 80-byte block headers";
+    "synod_active_blocks" [BLOCK_COUNT, BELOW.optional()] => chain::active_blocks,
+        "the newest blocks that have transactions, however old";
     "synod_proof" [ADDRESS, EPOCHS.optional()] => chain::proof,
         "an account with its Merkle proof, for `synod chain verify`; if `epochs` is false, the \
          proofs of committee changes are omitted";
@@ -123,11 +125,13 @@ methods! {
         "the code of a contract";
     "synod_storage" [ADDRESS, SLOT, BLOCK.optional()] => contracts::storage,
         "the value of a storage slot";
-    "synod_contract" [ADDRESS, BLOCK.optional()] => catalogue::contract,
+    "synod_contract" [ADDRESS, BLOCK.optional(), IMPLEMENTATIONS.optional()] => catalogue::contract,
         "the proxies and the implementation behind an address, with the names and ABIs that match their code \
          in the node's catalogue";
     "synod_declarations" [SELECTOR] => catalogue::declarations,
         "the functions, errors or events with this selector in the node's catalogue, as an ABI";
+    "synod_catalogue" [] => catalogue::status,
+        "the size of the node's catalogue, and any problem with its file";
     "synod_logs" [LOGS] => contracts::logs,
         "one page of matching contract events";
     "synod_trace" [ID] => contracts::trace,
@@ -174,10 +178,12 @@ pub(super) const UNSUBSCRIBE: Method =
 const ADDRESS: Parameter = Parameter::new("address", AN_ADDRESS);
 const AN_ADDRESS: &str =
     "an address: 0x and 40 hex digits, with a valid EIP-55 checksum if the case is mixed";
+const BELOW: Parameter = Parameter::new("below", "a height");
 const BLOCK: Parameter = Parameter::new(
     "block",
     "latest, safe, settled, genesis, a height, or 0x and the 64 hex digits of a block's hash",
 );
+const BLOCK_COUNT: Parameter = Parameter::count("count", 50, Some(10));
 const CALL: Parameter = Parameter::new(
     "call",
     "an object with the optional fields from, to, data, value, gas_limit, max_fee, max_tip and nonce",
@@ -191,6 +197,7 @@ const FROM_EPOCH: Parameter = Parameter::new("from_epoch", "the number of an epo
 const FROM_HEIGHT: Parameter = Parameter::new("from_height", "a height");
 const FULL: Parameter = Parameter::new("full", "true or false");
 const ID: Parameter = Parameter::new("id", "a transaction's id: 0x and 64 hex digits");
+const IMPLEMENTATIONS: Parameter = Parameter::new("implementations", "the implementations of a traced call");
 const INDEXES: Parameter = Parameter::new("indexes", "a list of zero-based transaction indexes in the block");
 const KINDS: Parameter = Parameter::new("kinds", "transactions, balance, tokens or all");
 const LIMIT: Parameter = Parameter::count("limit", HISTORY_LIMIT, Some(50));

@@ -13,7 +13,7 @@ mod arguments;
 pub mod backend;
 mod caller;
 mod calls;
-mod catalogue;
+pub(crate) mod catalogue;
 mod chain;
 pub mod changes;
 mod committee;

@@ -1,15 +1,19 @@
 //! Names and ABIs whose size is checked, because they may come from an untrusted file or node.
 
 use std::ops::Deref;
+use std::sync::{Arc, OnceLock};
 
-use alloy_json_abi::JsonAbi;
-use serde::{Deserialize, Serialize};
+use alloy_json_abi::{AbiItem, JsonAbi};
+use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 use super::nesting::{self, DEEPEST};
 
 const MAX_NAME_CHARS: usize = 64;
 const MAX_ABI_BYTES: usize = 256 << 10;
+/// The maximum size of an ABI or a code pattern in a file, without white space. Unknown fields count too.
+const MAX_UNPARSED_BYTES: usize = 2 * MAX_ABI_BYTES;
 
 /// A contract's name of at most 64 characters. It may contain any text, so escape it before displaying it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,27 +38,74 @@ impl Deref for ContractName {
 }
 
 /// An ABI of limited size and depth, whose names are printable ASCII.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+///
+/// A parsed ABI takes several times the memory of its text, so only the text is kept until the first
+/// dereference. A clone shares the text and starts unparsed.
+#[derive(Debug, Deserialize)]
 #[serde(try_from = "Value")]
-pub struct BoundedAbi(JsonAbi);
+pub struct BoundedAbi {
+    text: Arc<str>,
+    parsed: OnceLock<Box<JsonAbi>>,
+}
+
+impl BoundedAbi {
+    /// Checks an ABI from a file. At most one of its items is a tree of JSON values at a time.
+    pub(super) fn from_json(abi: &RawValue) -> Result<Self, String> {
+        if !is_small_enough_to_parse(abi) {
+            return Err(too_large());
+        }
+        let mut items = Vec::new();
+        for item in serde_json::from_str::<Vec<&RawValue>>(abi.get()).map_err(|error| error.to_string())? {
+            let item: Value = serde_json::from_str(item.get()).map_err(|error| error.to_string())?;
+            check_depth(&item)?;
+            items.push(AbiItem::deserialize(item).map_err(|error| error.to_string())?);
+        }
+        Self::new(&items.into_iter().collect())
+    }
+
+    /// The limits apply to the ABI as it is written again, without any unknown fields.
+    fn new(abi: &JsonAbi) -> Result<Self, String> {
+        let text = serde_json::to_string(abi).map_err(|error| error.to_string())?;
+        if text.len() > MAX_ABI_BYTES {
+            return Err(too_large());
+        }
+        if text.bytes().any(|byte| !matches!(byte, b' '..=b'~') || byte == b'\\') {
+            return Err("the ABI has a name that is not an identifier".to_owned());
+        }
+        Ok(Self { text: text.into(), parsed: OnceLock::new() })
+    }
+
+    /// Parses the ABI without keeping the result.
+    pub(super) fn parse(&self) -> JsonAbi {
+        // The text was written from a valid ABI. It can only exceed the JSON parser's own limit on depth.
+        serde_json::from_str(&self.text).unwrap_or_default()
+    }
+}
+
+/// Returns true if parsing `json` takes a bounded amount of memory.
+pub(super) fn is_small_enough_to_parse(json: &RawValue) -> bool {
+    let text = json.get();
+    let mut significant = text.bytes().filter(|byte| !byte.is_ascii_whitespace());
+    text.len() <= MAX_UNPARSED_BYTES || significant.nth(MAX_UNPARSED_BYTES).is_none()
+}
+
+fn check_depth(abi: &Value) -> Result<(), String> {
+    if nesting::of_json(abi) > DEEPEST {
+        return Err(format!("a type has more than {DEEPEST} arrays and structs within each other"));
+    }
+    Ok(())
+}
+
+fn too_large() -> String {
+    format!("the ABI is larger than {} KiB", MAX_ABI_BYTES >> 10)
+}
 
 impl TryFrom<Value> for BoundedAbi {
     type Error = String;
 
     fn try_from(abi: Value) -> Result<Self, String> {
-        if nesting::of_json(&abi) > DEEPEST {
-            return Err(format!("a type has more than {DEEPEST} arrays and structs within each other"));
-        }
-        // The limits apply to the ABI as it is written again, without any unknown fields.
-        let abi: JsonAbi = serde_json::from_value(abi).map_err(|error| error.to_string())?;
-        let text = serde_json::to_string(&abi).map_err(|error| error.to_string())?;
-        if text.len() > MAX_ABI_BYTES {
-            return Err(format!("the ABI is larger than {} KiB", MAX_ABI_BYTES >> 10));
-        }
-        if text.bytes().any(|byte| byte == b'\\' || !(b' '..=b'~').contains(&byte)) {
-            return Err("the ABI has a name that is not an identifier".to_owned());
-        }
-        Ok(Self(abi))
+        check_depth(&abi)?;
+        Self::new(&serde_json::from_value(abi).map_err(|error| error.to_string())?)
     }
 }
 
@@ -62,7 +113,25 @@ impl Deref for BoundedAbi {
     type Target = JsonAbi;
 
     fn deref(&self) -> &JsonAbi {
-        &self.0
+        self.parsed.get_or_init(|| Box::new(self.parse()))
+    }
+}
+
+impl Clone for BoundedAbi {
+    fn clone(&self) -> Self {
+        Self { text: Arc::clone(&self.text), parsed: OnceLock::new() }
+    }
+}
+
+impl PartialEq for BoundedAbi {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
+    }
+}
+
+impl Serialize for BoundedAbi {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.parse().serialize(serializer)
     }
 }
 

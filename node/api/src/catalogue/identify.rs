@@ -1,18 +1,23 @@
 //! Finds the code that runs at an address, through proxies, and looks it up in a catalogue.
 //!
-//! An EIP-1967 proxy or its beacon is shown as `proxy of`, an EIP-1167 clone as `clone of`, and an EIP-7702
-//! account as `delegates to`. If several contracts have the code, the match is `ambiguous`, and calls need
-//! `--abi` if their ABIs differ. If a node has pruned a transaction's state, its contracts are recognised by
-//! their current code.
+//! An EIP-1967 proxy, its beacon variant and Safe's proxy are shown as `proxy of`, a clone as `clone of`, and an
+//! EIP-7702 account as `delegates to`. A trace shows the code that a call really ran, also behind a diamond or
+//! before an upgrade in the same block, so it takes precedence over the state.
+//!
+//! If contracts with different names have the code, the match is `ambiguous`, and calls need `--abi` if their
+//! functions differ. If a node has pruned a transaction's state, its contracts are recognised by their current code.
 
+use std::collections::BTreeSet;
+
+use alloy_json_abi::Function;
 use alloy_primitives::{Address, B256, Bytes, b256, hex, keccak256};
 use serde::{Deserialize, Serialize};
 
-use super::{BoundedAbi, Catalogue, ContractName};
-use crate::types::{CallRequest, CallView, text};
+use super::{BoundedAbi, Catalogue, ContractName, forwarders};
+use crate::types::{CallRequest, CallView, MAX_IMPLEMENTATIONS, text};
 
 /// The maximum length of a chain of proxies, including the implementation at its end.
-const MAX_LAYERS: usize = 4;
+const MAX_LAYERS: usize = MAX_IMPLEMENTATIONS + 1;
 /// The maximum number of matches that are listed for one code.
 const MAX_MATCHES: usize = 3;
 
@@ -22,12 +27,6 @@ const BEACON_SLOT: B256 = b256!("a3f0ad74e5423aebfd80d3ef4346578335a9a72aeaee59f
 const IMPLEMENTATION: &[u8] = &hex!("5c60da1b");
 /// The gas limit for calling a beacon, which is an untrusted contract.
 const BEACON_GAS: u64 = 300_000;
-
-/// The code before and after the target's address, for each kind of contract that has its target in its code.
-const FIXED_FORWARDERS: [(Forwarding, &[u8], &[u8]); 2] = [
-    (Forwarding::Clone, &hex!("363d3d373d3d3d363d73"), &hex!("5af43d82803e903d91602b57fd5bf3")),
-    (Forwarding::Delegation, &hex!("ef0100"), &[]),
-];
 
 /// The state of the contracts after one block.
 pub trait ContractState {
@@ -47,6 +46,9 @@ pub trait ContractState {
 pub struct ContractView {
     /// The address itself, followed by each contract to which calls are forwarded.
     pub layers: Vec<CodeLayer>,
+    /// The name of the precompile at the address. Only a node fills this in, because it depends on the fork.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub precompile: Option<String>,
     /// The result of [`Self::describe`], for the explorer.
     #[serde(skip_deserializing)]
     label: Option<String>,
@@ -65,7 +67,11 @@ pub struct CodeLayer {
     /// The beacon that names the next layer, for a beacon proxy.
     #[serde(with = "text::checksummed::option")]
     pub beacon: Option<Address>,
-    /// Up to three contracts of the catalogue that have this code. With more than one, the match is ambiguous.
+    /// True if the code makes delegate calls but is no recognised proxy. It may be a diamond, for example.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_forward: bool,
+    /// The newest build of up to three contracts of the catalogue that have this code. With more than one, the
+    /// match is ambiguous.
     pub matches: Vec<NamedAbi>,
 }
 
@@ -73,15 +79,15 @@ pub struct CodeLayer {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Forwarding {
-    /// An EIP-1967 proxy, with or without a beacon.
+    /// A proxy whose target can change, such as an EIP-1967 proxy or Safe's proxy.
     Proxy,
-    /// An EIP-1167 clone.
+    /// A clone, such as an EIP-1167 clone, which has its target in its code.
     Clone,
     /// An account with an EIP-7702 delegation.
     Delegation,
 }
 
-/// A contract of a catalogue whose code matches.
+/// A contract of a catalogue whose code matches, or an interface.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct NamedAbi {
     /// The contract's name in its source code.
@@ -96,6 +102,20 @@ impl Catalogue {
     /// # Errors
     /// Fails if the state cannot be read.
     pub fn identify<S: ContractState>(&self, address: Address, state: &S) -> Result<ContractView, S::Error> {
+        self.identify_via(address, &[], state)
+    }
+
+    /// Looks up the code that a traced call ran. Unless the call's `implementations` are empty, they replace the
+    /// targets that the state names.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn identify_via<S: ContractState>(
+        &self,
+        address: Address,
+        implementations: &[Address],
+        state: &S,
+    ) -> Result<ContractView, S::Error> {
         let mut view = ContractView::default();
         let mut next = Some(address);
         while let Some(address) = next.take()
@@ -104,14 +124,18 @@ impl Catalogue {
             let code = state.code(address)?;
             let mut layer = CodeLayer {
                 address,
-                code_hash: None,
+                code_hash: (!code.is_empty()).then(|| keccak256(&code)),
                 forwarding: None,
                 beacon: None,
+                may_forward: false,
                 matches: self.matches(&code),
             };
-            if !code.is_empty() {
-                layer.code_hash = Some(keccak256(&code));
+            if let Some(target) = implementations.get(view.layers.len()) {
+                layer.forwarding = Some(observed_forwarding(&code));
+                next = Some(*target);
+            } else if implementations.is_empty() && !code.is_empty() {
                 next = find_target(&mut layer, &code, &view.layers, state)?;
+                layer.may_forward = next.is_none() && forwarders::has_delegate_call(&code);
             }
             view.layers.push(layer);
         }
@@ -120,17 +144,28 @@ impl Catalogue {
     }
 
     fn matches(&self, code: &[u8]) -> Vec<NamedAbi> {
-        let mut matches = Vec::new();
+        let mut matches: Vec<NamedAbi> = Vec::new();
         for contract in self.contracts.iter().rev().filter(|contract| contract.code.matches(code)) {
-            let found = NamedAbi { name: contract.name.clone(), abi: contract.abi.clone() };
-            if !matches.contains(&found) {
-                matches.push(found);
+            if matches.iter().all(|newer| newer.name != contract.name) {
+                matches.push(NamedAbi { name: contract.name.clone(), abi: contract.abi.clone() });
             }
             if matches.len() == MAX_MATCHES {
                 break;
             }
         }
         matches
+    }
+}
+
+/// Returns the kind of an account that is known to have forwarded a call.
+fn observed_forwarding(code: &[u8]) -> Forwarding {
+    // An account without code has removed its delegation since the call.
+    if code.is_empty() || forwarders::delegate(code).is_some() {
+        Forwarding::Delegation
+    } else if forwarders::clone_target(code).is_some() {
+        Forwarding::Clone
+    } else {
+        Forwarding::Proxy
     }
 }
 
@@ -141,21 +176,17 @@ fn find_target<S: ContractState>(
     outer_layers: &[CodeLayer],
     state: &S,
 ) -> Result<Option<Address>, S::Error> {
-    for (forwarding, prefix, suffix) in FIXED_FORWARDERS {
-        // A clone may be followed by constant arguments.
-        if let Some((target, rest)) = code.strip_prefix(prefix).and_then(<[u8]>::split_first_chunk::<20>)
-            && rest.starts_with(suffix)
-        {
-            layer.forwarding = Some(forwarding);
-            return Ok(Some(Address::from(*target)));
-        }
+    if let Some(target) = forwarders::delegate(code).or_else(|| forwarders::clone_target(code)) {
+        layer.forwarding = Some(observed_forwarding(code));
+        return Ok(Some(target));
     }
     // All layers run on the storage of the outermost account, whose slots can serve only one proxy.
     if outer_layers.iter().any(|outer| outer.forwarding == Some(Forwarding::Proxy)) {
         return Ok(None);
     }
     let account = outer_layers.first().unwrap_or(layer).address;
-    let mut target = address_in(&state.storage(account, IMPLEMENTATION_SLOT)?.0);
+    let slot = if forwarders::is_safe_proxy(code) { B256::ZERO } else { IMPLEMENTATION_SLOT };
+    let mut target = address_in(&state.storage(account, slot)?.0);
     if target.is_none()
         && let Some(beacon) = address_in(&state.storage(account, BEACON_SLOT)?.0)
     {
@@ -180,6 +211,18 @@ fn find_target<S: ContractState>(
 /// Returns the address in a 32-byte word, unless the word is zero or holds something else.
 fn address_in(word: &[u8]) -> Option<Address> {
     Address::try_from(word.strip_prefix(&[0; 12])?).ok().filter(|address| !address.is_zero())
+}
+
+impl CodeLayer {
+    /// Returns the ABI with which calls can be encoded: that of the newest match, if all matches have the same
+    /// functions.
+    pub fn agreed_abi(&self) -> Option<&BoundedAbi> {
+        let functions = |found: &NamedAbi| -> BTreeSet<String> {
+            found.abi.functions().map(Function::signature_with_outputs).collect()
+        };
+        let (newest, others) = self.matches.split_first()?;
+        others.iter().all(|other| functions(other) == functions(newest)).then_some(&newest.abi)
+    }
 }
 
 impl ContractView {

@@ -3,31 +3,37 @@
 //! A catalogue recognises a contract by its code, so its entries hold on every network and after every reset. Anyone
 //! can deploy the same code, however. A match is therefore only a hint for display, and says nothing about who
 //! controls a contract. An entry has a name, an ABI and a [`CodePattern`], and no source, path or bytecode.
+//!
+//! An *interface* is an ABI without code: that of a Solidity interface, an abstract contract or an internal library.
+//! It decodes by selector only.
 
 mod bounded;
+mod file;
+mod forwarders;
 mod identify;
 #[doc(hidden)]
 pub mod nesting;
 mod pattern;
+mod selectors;
+#[cfg(test)]
+mod tests;
 
-use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
 
-use alloy_json_abi::{AbiItem, JsonAbi};
+use alloy_json_abi::JsonAbi;
 use serde::{Deserialize, Serialize};
 
 pub use self::bounded::{BoundedAbi, ContractName};
 pub use self::identify::{CodeLayer, ContractState, ContractView, Forwarding, NamedAbi};
 pub use self::pattern::CodePattern;
+use self::selectors::SelectorIndex;
 
 /// The name of the catalogue's file in the CLI's home directory.
 pub const FILE: &str = "catalogue.json";
 /// The maximum size of a catalogue's file.
 pub const MAX_FILE_BYTES: usize = 32 << 20;
-/// The maximum number of contracts in a catalogue.
+/// The maximum number of contracts in a catalogue. The same limit applies separately to its interfaces.
 pub const MAX_CONTRACTS: usize = 5_000;
-/// The maximum number of different declarations that are kept for one selector.
-const MAX_DECLARATIONS: usize = 4;
 const VERSION: u32 = 1;
 
 /// The declarations that need no catalogue, one per line: the token standards and their errors (ERC-6093),
@@ -47,7 +53,9 @@ pub fn standard_abi() -> &'static JsonAbi {
 pub struct Catalogue {
     /// The contracts, oldest first.
     contracts: Vec<CatalogueEntry>,
-    by_selector: OnceLock<BTreeMap<Vec<u8>, Vec<AbiItem<'static>>>>,
+    /// The interfaces, oldest first.
+    interfaces: Vec<NamedAbi>,
+    by_selector: OnceLock<SelectorIndex>,
 }
 
 /// One compiled contract in a [`Catalogue`].
@@ -61,10 +69,15 @@ pub struct CatalogueEntry {
     pub abi: BoundedAbi,
 }
 
-#[derive(Serialize, Deserialize)]
-struct CatalogueFile<T> {
-    version: u32,
-    contracts: T,
+/// The result of `synod_catalogue`: what a node's catalogue holds, and whether its file is loaded.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CatalogueStatus {
+    /// The number of contracts that the node serves.
+    pub contracts: usize,
+    /// The number of interfaces that the node serves.
+    pub interfaces: usize,
+    /// The reason why the file's current content is not loaded, or `null`.
+    pub problem: Option<String>,
 }
 
 /// The reason why a catalogue cannot be read or written.
@@ -77,81 +90,56 @@ pub enum CatalogueError {
     #[error("the catalogue has version {0}, but this synod reads only version {VERSION}, so upgrade it")]
     Version(u32),
     /// The catalogue exceeds a limit.
-    #[error("a catalogue holds at most {MAX_CONTRACTS} contracts and {} MiB", MAX_FILE_BYTES >> 20)]
+    #[error("a catalogue holds at most {MAX_CONTRACTS} contracts, as many interfaces, and {} MiB", MAX_FILE_BYTES >> 20)]
     TooLarge,
 }
 
 impl Catalogue {
-    /// Parses the text of a catalogue's file.
-    pub fn from_json(text: &str) -> Result<Self, CatalogueError> {
-        let CatalogueFile::<Vec<_>> { version, contracts } = serde_json::from_str(text)?;
-        if version != VERSION {
-            return Err(CatalogueError::Version(version));
-        }
-        if contracts.len() > MAX_CONTRACTS {
-            return Err(CatalogueError::TooLarge);
-        }
-        Ok(Self { contracts, by_selector: OnceLock::new() })
-    }
-
-    /// Returns the text of the catalogue's file.
-    pub fn to_json(&self) -> Result<String, CatalogueError> {
-        let text =
-            serde_json::to_string(&CatalogueFile { version: VERSION, contracts: &self.contracts })? + "\n";
-        if self.contracts.len() > MAX_CONTRACTS || text.len() > MAX_FILE_BYTES {
-            return Err(CatalogueError::TooLarge);
-        }
-        Ok(text)
-    }
-
     /// Returns the contracts, oldest first.
     pub fn contracts(&self) -> &[CatalogueEntry] {
         &self.contracts
     }
 
+    /// Returns the interfaces, oldest first.
+    pub fn interfaces(&self) -> &[NamedAbi] {
+        &self.interfaces
+    }
+
     /// Adds a contract, and returns true if it is new. Earlier builds of the contract stay, because they may be
-    /// deployed.
+    /// deployed. An earlier build with the same code is replaced, because no deployment could tell them apart.
     pub fn insert(&mut self, contract: CatalogueEntry) -> bool {
-        if self.contracts.contains(&contract) {
+        let is_same_build =
+            |known: &CatalogueEntry| known.name == contract.name && known.code == contract.code;
+        if self.contracts.iter().rfind(|known| is_same_build(known)) == Some(&contract) {
             return false;
         }
+        self.contracts.retain(|known| !is_same_build(known));
         self.contracts.push(contract);
         self.by_selector.take();
         true
     }
 
-    /// Returns the functions and errors with a 4-byte selector, or the events with a 32-byte topic, from all
-    /// contracts. These decode what no contract's code explains, such as the error of a failed constructor.
-    pub fn declarations(&self, selector: &[u8]) -> JsonAbi {
-        self.by_selector.get_or_init(|| self.index()).get(selector).into_iter().flatten().cloned().collect()
-    }
-
-    fn index(&self) -> BTreeMap<Vec<u8>, Vec<AbiItem<'static>>> {
-        let mut index = BTreeMap::<_, Vec<_>>::new();
-        for item in
-            self.contracts.iter().rev().flat_map(|contract| JsonAbi::clone(&contract.abi).into_items())
-        {
-            let selector = match &item {
-                AbiItem::Function(function) => function.selector().to_vec(),
-                AbiItem::Error(error) => error.selector().to_vec(),
-                AbiItem::Event(event) => event.selector().to_vec(),
-                _ => continue,
-            };
-            let known = index.entry(selector).or_default();
-            if known.len() < MAX_DECLARATIONS && !known.contains(&item) {
-                known.push(item);
-            }
+    /// Adds an interface, and returns true if it is new.
+    pub fn insert_interface(&mut self, interface: NamedAbi) -> bool {
+        if self.interfaces.contains(&interface) {
+            return false;
         }
-        index
+        self.interfaces.push(interface);
+        self.by_selector.take();
+        true
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+    /// Returns the functions and errors with a 4-byte selector, or the events with a 32-byte topic, from all
+    /// contracts and interfaces. These decode what no contract's code explains, such as the error of a failed
+    /// constructor, or an error that a library raises in assembly.
+    pub fn declarations(&self, selector: &[u8]) -> JsonAbi {
+        let index = self.by_selector.get_or_init(|| SelectorIndex::new(self.abis()));
+        index.find(selector, |position| self.abis().nth(position))
+    }
 
-    #[test]
-    fn all_token_errors_of_erc_6093_are_built_in() {
-        assert_eq!(standard_abi().errors().filter(|error| error.name.starts_with("ERC")).count(), 21);
+    /// Returns all ABIs in their order of preference: the contracts and then the interfaces, each newest first.
+    pub fn abis(&self) -> impl Iterator<Item = &BoundedAbi> {
+        let contracts = self.contracts.iter().rev().map(|contract| &contract.abi);
+        contracts.chain(self.interfaces.iter().rev().map(|interface| &interface.abi))
     }
 }

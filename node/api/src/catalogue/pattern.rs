@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub struct CodePattern {
     length: usize,
     /// The ranges that may hold any bytes, in ascending order and without overlaps.
-    variable: Vec<Range<usize>>,
+    variable: Box<[Range<usize>]>,
     /// The Keccak-256 hash of the other bytes.
     hash: B256,
 }
@@ -20,7 +20,11 @@ impl CodePattern {
     pub fn new(code: &[u8], mut variable: Vec<Range<usize>>) -> Option<Self> {
         variable.sort_by_key(|range| range.start);
         variable.dedup();
-        Some(Self { length: code.len(), hash: hash_of_fixed_bytes(code, &variable)?, variable })
+        Some(Self {
+            length: code.len(),
+            hash: hash_of_fixed_bytes(code, &variable)?,
+            variable: variable.into(),
+        })
     }
 
     /// Returns true if `code` can be a deployment of this contract. Empty code matches nothing.

@@ -119,6 +119,20 @@ pub struct BlockSummary {
     pub fee_recipient: Address,
 }
 
+/// The result of `synod_active_blocks`: the newest blocks that have transactions. The blocks between them are
+/// empty.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ActiveBlocks {
+    /// The blocks, newest first.
+    pub blocks: Vec<BlockSummary>,
+    /// The parameter `below` for the next page, or `null` if the node has no older block with transactions.
+    pub next_below: Option<Height>,
+    /// The chain height at which the page was read.
+    pub height: Height,
+    /// The lowest block that the node stores. Nothing is known about earlier blocks.
+    pub oldest_height: Height,
+}
+
 /// The decoded fields of the 80-byte block header.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HeaderView {

@@ -98,10 +98,14 @@ mod tests {
             succeeded: end == Success,
             reason: (end == OutOfGas).then(|| "out of gas".to_owned()),
             logs: Vec::new(),
+            log_positions: Vec::new(),
             self_destructed_to: None,
             self_destructed_value: None,
             undone: false,
             no_code: false,
+            precompile: None,
+            delegate: None,
+            implementations: Vec::new(),
         }
     }
 

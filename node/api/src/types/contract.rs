@@ -7,7 +7,7 @@ use alloy_primitives::keccak256;
 use serde::{Deserialize, Serialize};
 use synod_types::{Address, B256, BlockHash, Bytes, Height, TransactionId, U256, UnixMillis};
 
-use super::effects::TraceEffects;
+use super::effects::{ConsoleOutput, TraceEffects};
 use super::text;
 use super::transaction::{AccessView, LogView};
 
@@ -68,6 +68,9 @@ pub struct CallView {
     pub created: Option<Address>,
     /// The events that the call would emit.
     pub logs: Vec<LogView>,
+    /// The call's `console.log` messages.
+    #[serde(flatten)]
+    pub console: ConsoleOutput,
     /// The height of the block on whose state the call was simulated.
     pub height: Height,
     /// The hash of the block on whose state the call was simulated.
@@ -103,6 +106,9 @@ pub struct EstimateView {
     /// The kind of exceptional halt, if the call itself ended with one. Nodes before 0.6.0 do not send it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub halt: Option<HaltKind>,
+    /// The call's `console.log` messages, if it fails.
+    #[serde(flatten)]
+    pub console: ConsoleOutput,
     /// The height of the block on whose state the call was simulated.
     pub height: Height,
     /// The hash of the block on whose state the call was simulated.
@@ -243,6 +249,10 @@ pub struct TracedCall {
     /// The events that this call emitted, excluding those of subcalls. They are discarded from the chain if
     /// the call is reverted.
     pub logs: Vec<LogView>,
+    /// For each of `logs`, the number of direct subcalls that had started before it. Nodes up to 0.6.0 do not
+    /// send it.
+    #[serde(default)]
+    pub log_positions: Vec<u32>,
     /// The account that received the contract's balance, if the contract self-destructed.
     #[serde(with = "text::checksummed::option")]
     pub self_destructed_to: Option<Address>,
@@ -255,6 +265,16 @@ pub struct TracedCall {
     /// True for a function call to an address without code. Such a call succeeds without doing anything.
     #[serde(default)]
     pub no_code: bool,
+    /// The name of the called precompile, whose input and output are not ABI-encoded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub precompile: Option<String>,
+    /// The contract whose code ran, if the account at `code_address` delegates its code (EIP-7702).
+    #[serde(default, with = "text::checksummed::option", skip_serializing_if = "Option::is_none")]
+    pub delegate: Option<Address>,
+    /// The contracts to which the call was forwarded, outermost first: the `delegate`, and the targets of the
+    /// delegate calls that passed the input on.
+    #[serde(default, with = "text::checksummed::list", skip_serializing_if = "Vec::is_empty")]
+    pub implementations: Vec<Address>,
 }
 
 /// The result of `synod_trace`: the call trace from re-executing a transaction on its original state.

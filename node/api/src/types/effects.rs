@@ -12,6 +12,9 @@ use super::console::{self, CONSOLE_ADDRESS};
 use super::contract::{TraceView, TracedCall};
 use super::text;
 
+/// The maximum number of `implementations` of a call.
+pub const MAX_IMPLEMENTATIONS: usize = 3;
+
 /// The inner payments and the `console.log` messages of a transaction.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -53,9 +56,30 @@ pub struct ConsoleMessage {
     pub verified: bool,
 }
 
+/// The `console.log` messages of a simulated call. Nodes up to 0.6.0 send none.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ConsoleOutput {
+    /// The messages in the order in which they were logged, including those of calls that were undone.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub console_logs: Vec<ConsoleMessage>,
+    /// True if later messages were omitted because of a size limit.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub console_truncated: bool,
+}
+
+impl ConsoleMessage {
+    /// Decodes the input of a call to [`CONSOLE_ADDRESS`]. Returns `None` if it is not a valid call of `log`.
+    pub fn decode(call: usize, input: &[u8], undone: bool) -> Option<Self> {
+        Some(Self { call, message: console::message(input)?, undone, verified: false })
+    }
+}
+
 impl TraceView {
-    /// Computes `effects`, and `undone` for each call. Clients call this too, because older nodes send neither.
+    /// Computes `effects`, and each call's `undone` and `implementations`. Clients call this too, because older
+    /// nodes do not send them.
     pub fn derive_effects(&mut self) {
+        self.derive_implementations();
         for index in 0..self.calls.len() {
             let call = &self.calls[index];
             let parent = call.parent.and_then(|parent| self.calls[..index].get(parent as usize));
@@ -66,14 +90,8 @@ impl TraceView {
             .filter_map(sent_value)
             .chain(effective_calls().filter_map(self_destructed_balance));
         let messages = self.calls.iter().enumerate().filter(|(_, call)| call.code_address == CONSOLE_ADDRESS);
-        let messages = messages.filter_map(|(index, call)| {
-            Some(ConsoleMessage {
-                call: index,
-                message: console::message(&call.input)?,
-                undone: call.undone,
-                verified: false,
-            })
-        });
+        let messages =
+            messages.filter_map(|(index, call)| ConsoleMessage::decode(index, &call.input, call.undone));
         self.effects = TraceEffects {
             inner_payments: payments
                 .filter(|payment| !payment.value.is_zero() && payment.from != payment.to)
@@ -81,12 +99,36 @@ impl TraceView {
             console_logs: messages.collect(),
         };
     }
+
+    fn derive_implementations(&mut self) {
+        // Each call follows its parent, so a backward pass completes a call's list before its parent needs it.
+        let mut forwarded_to = vec![Vec::new(); self.calls.len()];
+        for index in (0..self.calls.len()).rev() {
+            let (earlier, rest) = self.calls.split_at_mut(index);
+            let call = &mut rest[0];
+            let targets = call.delegate.into_iter().chain(std::mem::take(&mut forwarded_to[index]));
+            call.implementations = targets.take(MAX_IMPLEMENTATIONS).collect();
+            if let Some(parent) = call.parent.map(|parent| parent as usize)
+                && earlier.get(parent).is_some_and(|caller| caller.forwards_with(call))
+            {
+                forwarded_to[parent] = [&[call.code_address], &call.implementations[..]].concat();
+            }
+        }
+    }
 }
 
 impl TracedCall {
     /// Returns true if the call moves its `value` to another account. A delegate call only repeats its caller's.
     pub fn transfers_value(&self) -> bool {
         !self.value.is_zero() && matches!(self.kind.as_str(), "call" | "create" | "create2")
+    }
+
+    /// Returns true if `subcall` runs other code on this call's input. Some clones append constant arguments.
+    fn forwards_with(&self, subcall: &Self) -> bool {
+        let has_selector = self.input.len() >= 4;
+        let has_same_input =
+            subcall.input == self.input || has_selector && subcall.input.starts_with(&self.input);
+        subcall.kind == "delegate_call" && subcall.code_address != self.code_address && has_same_input
     }
 }
 

@@ -23,16 +23,20 @@ mod no_vote;
 mod node;
 mod peer;
 mod pool;
+mod precompile;
 mod recent;
 mod refusal;
 mod reorganisation;
 mod rules;
+mod steps;
 pub mod text;
 mod transaction;
 
 pub use account::{AccountView, HistoryItem, HistoryKind, HistoryKinds, HistoryPage, ProofView};
 pub use authorization::AuthorizationView;
-pub use block::{BlockReference, BlockSummary, BlockTransactions, BlockView, CommitmentView, HeaderView};
+pub use block::{
+    ActiveBlocks, BlockReference, BlockSummary, BlockTransactions, BlockView, CommitmentView, HeaderView,
+};
 pub use committee::{
     CandidateView, CaughtView, CertificateView, CommitteeView, ContradictionView, DivergenceView,
     EvidenceView, FollowerView, MemberAnswer, MemberView, ReadIndexView, ReadinessView, ReadyMemberView,
@@ -43,7 +47,7 @@ pub use contract::{
     CallRequest, CallView, CodeView, EstimateView, HaltKind, LogItem, LogsFilter, LogsPage, LogsRequest,
     StorageView, TraceView, TracedCall, revert_reason,
 };
-pub use effects::{ConsoleMessage, InnerPayment, TraceEffects};
+pub use effects::{ConsoleMessage, ConsoleOutput, InnerPayment, MAX_IMPLEMENTATIONS, TraceEffects};
 pub use event::{Cursor, Event, EventKind, SubscribeOptions, Topic, TransactionOutcome};
 pub use inclusion::InclusionView;
 pub use mining::{SolveOutcome, SolveView, TemplateView};
@@ -51,10 +55,12 @@ pub use no_vote::{NoVote, Remedy};
 pub use node::{Concern, FeesView, MempoolSummary, MiningView, StatusView, SyncView, TestTimeView};
 pub use peer::{LinkView, NatView, PeerView, ReachView, ReachedFrom};
 pub use pool::{PoolEntry, PoolView, SubmitOutcome, SubmitView};
+pub use precompile::precompile_name;
 pub use recent::{LeaderChange, LeaderReason, LostBlock, RecentView};
 pub use refusal::{ErrorCode, Refusal};
 pub use reorganisation::{LostReward, ReorganisationView};
 pub use rules::{ListedAccountView, ListedNodeView, RulesView};
+pub use steps::TraceStep;
 pub use transaction::{
     AccessView, LogView, ReceiptView, TransactionStatus, TransactionStatusView, TransactionView,
 };

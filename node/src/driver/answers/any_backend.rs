@@ -6,7 +6,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use synod_api::catalogue::Catalogue;
+use synod_api::catalogue::{Catalogue, CatalogueStatus};
 use synod_ledger::logs::FoundLog;
 use synod_ledger::simulated_blocks::{Plan, SimulatedBlock};
 use synod_types::block::HEADER_LENGTH;
@@ -24,9 +24,9 @@ use crate::rpc::backend::{
     Backend, ChangesQuery, Pending, PendingAccount, TemplateBase, Tips, Traced, Trial,
 };
 use crate::rpc::types::{
-    AccountView, BlockReference, BlockView, CallView, CertificateView, CodeView, CommitteeView, EstimateView,
-    Event, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage, LogsRequest, PeerView, PoolView,
-    ProofView, ReadIndexView, ReadinessView, RecentView, Refusal, RulesView, SolveView, StatusView,
+    AccountView, ActiveBlocks, BlockReference, BlockView, CallView, CertificateView, CodeView, CommitteeView,
+    EstimateView, Event, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage, LogsRequest, PeerView,
+    PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal, RulesView, SolveView, StatusView,
     StorageView, SubmitView, TemplateView, TraceView, TransactionStatusView,
 };
 
@@ -121,6 +121,8 @@ impl Backend for AnyBackend {
         ) -> Result<StorageView, Refusal>;
         fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, Refusal>;
         fn catalogue(&self) -> Arc<Catalogue>;
+        fn catalogue_status(&self) -> CatalogueStatus;
+        fn active_blocks(&self, count: u32, below: Option<Height>) -> Result<ActiveBlocks, Refusal>;
         fn abandoned_branches(&self) -> u64;
         fn reverted_logs(&self, block: BlockHash) -> Option<Arc<[FoundLog]>>;
         fn changes_via_abandoned(&self, query: ChangesQuery, visited_branches: &mut u64) -> Result<Vec<Event>, Refusal>;

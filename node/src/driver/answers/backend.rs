@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use alloy_primitives::U256;
 use crossbeam_channel::{Sender, bounded};
-use synod_api::catalogue::Catalogue;
+use synod_api::catalogue::{Catalogue, CatalogueStatus};
 use synod_consensus_core::Status;
 use synod_consensus_core::committee::Certificate;
 use synod_ledger::AccountProof;
@@ -44,10 +44,10 @@ use crate::rpc::backend::{
 use crate::rpc::changes;
 use crate::rpc::query_limits::POOL_PAGE;
 use crate::rpc::types::{
-    AccountView, BlockReference, BlockView, CallView, CertificateView, CodeView, CommitteeView, ErrorCode,
-    EstimateView, Event, EventKind, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage, LogsRequest,
-    PeerView, PoolEntry, PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal, RulesView,
-    SolveView, StatusView, StorageView, SubmitOutcome, SubmitView, TemplateView, TraceView,
+    AccountView, ActiveBlocks, BlockReference, BlockView, CallView, CertificateView, CodeView, CommitteeView,
+    ErrorCode, EstimateView, Event, EventKind, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage,
+    LogsRequest, PeerView, PoolEntry, PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal,
+    RulesView, SolveView, StatusView, StorageView, SubmitOutcome, SubmitView, TemplateView, TraceView,
     TransactionStatus, TransactionStatusView,
 };
 
@@ -568,6 +568,14 @@ impl Backend for NodeBackend {
 
     fn catalogue(&self) -> Arc<Catalogue> {
         self.catalogue.current()
+    }
+
+    fn catalogue_status(&self) -> CatalogueStatus {
+        self.catalogue.status()
+    }
+
+    fn active_blocks(&self, count: u32, below: Option<Height>) -> Result<ActiveBlocks, Refusal> {
+        self.find_active_blocks(count, below)
     }
 
     fn abandoned_branches(&self) -> u64 {

@@ -9,16 +9,17 @@ use synod_ledger::overrides::CallQuery;
 use synod_ledger::simulated_blocks::{Base, Plan, SimulatedBlock};
 use synod_ledger::state::StateRead;
 use synod_types::{Address, B256, Block, BlockHash, Height, Log, U256};
-use synod_vm::tracer::{NoTracer, Tracer};
+use synod_vm::tracer::Tracer;
 use synod_vm::{Estimate, Execution, Halt, Host, Refusal as Refused, Status, Transaction, gas};
 
 use super::backend::NodeBackend;
+use super::console::ConsoleTracer;
 use super::refusals;
 use crate::rpc::Trial;
 use crate::rpc::query_limits::{EVENT_BYTES, EVENT_LOGS, MEMORY_BYTES, TIME};
 use crate::rpc::types::{
-    BlockReference, CallView, CodeView, ErrorCode, EstimateView, HaltKind, LogItem, LogView, LogsFilter,
-    LogsPage, LogsRequest, Refusal, StorageView, revert_reason,
+    BlockReference, CallView, CodeView, ConsoleOutput, ErrorCode, EstimateView, HaltKind, LogItem, LogView,
+    LogsFilter, LogsPage, LogsRequest, Refusal, StorageView, revert_reason,
 };
 
 /// The hint shown when a contract exceeds the size limit.
@@ -30,7 +31,7 @@ const LOGS: u32 = 1_000;
 impl NodeBackend {
     /// Simulates a call without changing the state, and returns its result.
     pub(super) fn try_call(&self, trial: &Trial) -> Result<CallView, Refusal> {
-        let (tried, NoTracer) = self.run(trial, NoTracer)?;
+        let (tried, console) = self.run(trial, ConsoleTracer::default())?;
         let execution = tried.answer;
         Ok(CallView {
             succeeded: execution.status == Status::Success,
@@ -39,6 +40,7 @@ impl NodeBackend {
             gas_used: execution.gas_used,
             created: execution.created,
             logs: execution.logs.iter().map(log).collect(),
+            console: console.output,
             output: execution.output,
             height: tried.height,
             block_hash: tried.block_hash,
@@ -89,8 +91,23 @@ impl NodeBackend {
         };
         let reason = failed.as_ref().and_then(|failed| self.simulation_failure(failed, trial));
         let halt = failed.as_ref().and_then(|failed| halt_kind(failed.status));
+        let mut console = ConsoleOutput::default();
+        if failed.is_some()
+            && trial.explains_failed_estimate
+            && let Ok((_, tracer)) = self.run(trial, ConsoleTracer::default())
+        {
+            console = tracer.output;
+        }
         let output = failed.map(|failed| failed.output).unwrap_or_default();
-        Ok(EstimateView { gas, output, reason, halt, height: tried.height, block_hash: tried.block_hash })
+        Ok(EstimateView {
+            gas,
+            output,
+            reason,
+            halt,
+            console,
+            height: tried.height,
+            block_hash: tried.block_hash,
+        })
     }
 
     /// Simulates the blocks in `plan` on top of block `at`, or on top of the pending block if `at` is `None`.

@@ -6,6 +6,8 @@
 //! - [`backend`] serves accounts, blocks, transactions and the mempool.
 //! - [`status`], [`history`] and [`rules`] implement `synod_status`, `synod_history` and `synod_rules`.
 //! - [`contracts`] serves calls, gas estimates, logs and storage, and [`traces`] runs calls under a tracer.
+//! - [`active_blocks`] finds the newest blocks with transactions.
+//! - [`console`] records the `console.log` messages of a simulated call.
 //! - [`code_size`] finds the size of a contract that exceeds the limit.
 //! - [`not_ready`] is the backend of a node that cannot start yet.
 //! - [`any_backend`] combines both backends in one type for the RPC server.
@@ -14,9 +16,11 @@
 //! - [`probes`] decides `/ready` and the probes below it.
 //! - [`peer_history`] records whether the node has ever had a peer.
 
+mod active_blocks;
 mod any_backend;
 mod backend;
 mod code_size;
+mod console;
 mod contracts;
 mod health;
 mod history;

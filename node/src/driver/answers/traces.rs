@@ -7,6 +7,7 @@ use synod_vm::{Execution, Halt, Status};
 
 use super::backend::NodeBackend;
 use super::contracts::{count, log, reason};
+use crate::rpc::catalogue::precompile_at;
 use crate::rpc::types::{CONSOLE_ADDRESS, ErrorCode, Refusal, TraceEffects, TraceView, TracedCall};
 use crate::rpc::{Traced, Trial};
 
@@ -36,6 +37,10 @@ impl NodeBackend {
             lacks_data: watched.tracer.lacks_data(),
             effects: TraceEffects::default(),
         };
+        let fork = self.intake.pool.rules().forks.at(watched.height);
+        for call in &mut trace.calls {
+            call.precompile = precompile_at(call.code_address, fork);
+        }
         trace.derive_effects();
         if let Some(index) = trace.find_cause() {
             trace.cause = Some(count(index));
@@ -130,10 +135,14 @@ fn traced(call: &CallRecord) -> TracedCall {
         succeeded: status == Status::Success,
         reason: reason(status, &call.output),
         logs: call.logs.iter().map(log).collect(),
+        log_positions: call.log_order.iter().map(|order| count(order.calls_before)).collect(),
         self_destructed_to: call.self_destruct.map(|(beneficiary, _)| beneficiary),
         self_destructed_value: call.self_destruct.map(|(_, balance)| balance),
         undone: false,
         no_code: call.no_code && call.input.len() >= 4 && call.code_address != CONSOLE_ADDRESS,
+        precompile: None,
+        delegate: call.delegate,
+        implementations: Vec::new(),
     }
 }
 

@@ -17,6 +17,7 @@
 //! | `snapshots` | always | creates snapshots, and prunes older data |
 //! | `scrubber` | always | seals, checks and repairs old segments |
 //! | `tables` | always | checks the index's tables, and rebuilds damaged ones |
+//! | `catalogue` | once the RPC needs a catalogue's file | reads the catalogue of ABIs |
 //! | `twin` | a Byzantine test member | runs a second node with the member's key |
 //!
 //! The network and the RPC, web and `getwork` servers run as tokio tasks. Further tasks synchronise the

@@ -204,6 +204,10 @@ impl Unsigned {
         }
         let fee = |fee: Option<U128>| fee.map(|fee| fee.to::<u128>());
         let price = fee(self.gas_price);
+        let max_fee = fee(self.max_fee_per_gas).filter(|fee| *fee > 0).or(price).unwrap_or_default();
+        // A call without a fee cap is simulated free of charge. Its tip would exceed the cap of 0.
+        let max_tip =
+            if max_fee == 0 { 0 } else { fee(self.max_priority_fee_per_gas).or(price).unwrap_or_default() };
         let access = |access: Access| AccessView { address: access.address, slots: access.storage_keys };
         Ok(CallRequest {
             from: self.from,
@@ -211,8 +215,8 @@ impl Unsigned {
             data: self.input.filter(|input| !input.is_empty()).or(self.data).unwrap_or_default(),
             value: self.value.unwrap_or_default(),
             gas_limit: self.gas.map(|gas| gas.to()).filter(|gas| *gas > 0),
-            max_fee: fee(self.max_fee_per_gas).filter(|fee| *fee > 0).or(price).unwrap_or_default(),
-            max_tip: fee(self.max_priority_fee_per_gas).or(price).unwrap_or_default(),
+            max_fee,
+            max_tip,
             nonce: self.nonce.map(|nonce| nonce.to()),
             access_list: self.access_list.unwrap_or_default().into_iter().map(access).collect(),
         })

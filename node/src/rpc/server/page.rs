@@ -22,13 +22,14 @@ use crate::serving::budget::Budget;
 use crate::serving::slots::Slot;
 
 /// The read-only RPC methods that the explorer may call.
-const READING: [&str; 24] = [
+const READING: [&str; 25] = [
     "synod_status",
     "synod_fees",
     "synod_account",
     "synod_history",
     "synod_transaction",
     "synod_block",
+    "synod_active_blocks",
     "synod_proof",
     "synod_pool",
     "synod_call",

@@ -63,7 +63,10 @@ async fn every_method_takes_the_parameters_of_its_row() {
         "address" | "reward_to" => json!(WHO),
         "block" => json!("latest"),
         "call" | "logs" | "options" => json!({}),
-        "count" | "from_epoch" | "from_height" | "limit" | "extra_nonce" | "time" | "nonce" => json!(1),
+        "implementations" => json!([WHO]),
+        "below" | "count" | "from_epoch" | "from_height" | "limit" | "extra_nonce" | "time" | "nonce" => {
+            json!(1)
+        }
         "full" | "epochs" => json!(true),
         "indexes" => json!([0]),
         "kinds" => json!("all"),

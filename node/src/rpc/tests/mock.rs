@@ -418,6 +418,7 @@ impl Backend for Mock {
         let head = self.tips.borrow().head;
         Ok(CallView {
             halt: None,
+            console: Default::default(),
             succeeded: true,
             output: trial.call.data.clone(),
             reason: None,
@@ -435,7 +436,15 @@ impl Backend for Mock {
         let gas = Some(21_000);
         let output = Default::default();
         let reason = None;
-        Ok(EstimateView { gas, output, reason, halt: None, height: head.height, block_hash: head.hash })
+        Ok(EstimateView {
+            gas,
+            output,
+            reason,
+            halt: None,
+            console: Default::default(),
+            height: head.height,
+            block_hash: head.hash,
+        })
     }
 
     fn watch<T: Tracer>(&self, _: &Traced, _: T) -> Result<(Execution, T), Refusal> {

@@ -66,6 +66,8 @@ impl FullChain {
             ("hash", _) if method.contains("Block") => return of_blocks("blockHash"),
             ("hash" | "id", _) => return of_blocks("hash"),
             ("address", _) if method.contains("sign") => json!(UNLOCKED),
+            ("below", _) => json!(u64::MAX),
+            ("implementations", _) => json!(contracts()[..3]),
             ("address" | "reward_to", _) => json!(key(0).address()),
             ("call", _) => {
                 let light = json!({ "from": UNLOCKED, "to": UNLOCKED });
