@@ -79,7 +79,7 @@ impl Node {
                 };
                 answers.push(view.map(|view| {
                     let output = view.output.iter().take(OUTPUT_LIMIT).collect();
-                    CallView { output, logs: Vec::new(), ..view }
+                    CallView { output, logs: Vec::new(), console: Default::default(), ..view }
                 }));
             }
         }

@@ -1,8 +1,10 @@
 //! Looks up contracts in a catalogue of ABIs: either in the caller's own, or in the node's.
 
+use std::time::Duration;
+
 use serde_json::json;
-use synod_api::catalogue::{BoundedAbi, Catalogue, ContractState, ContractView};
-use synod_api::types::{BlockReference, CallRequest, CallView, StorageView};
+use synod_api::catalogue::{BoundedAbi, Catalogue, CatalogueStatus, ContractState, ContractView};
+use synod_api::types::{BlockReference, CallRequest, CallView, ErrorCode, StorageView};
 use synod_types::{Address, B256, Bytes};
 
 use super::{CallError, Node};
@@ -21,6 +23,41 @@ impl Node {
     /// Looks an address up in the node's catalogue (`synod_contract`). Use the result only for display.
     pub fn contract(&self, address: Address, at: BlockReference) -> Result<ContractView, CallError> {
         self.call("synod_contract", json!([address, at]))
+    }
+
+    /// Looks up the code that a traced call ran, in `catalogue`.
+    pub fn identify_via(
+        &self,
+        catalogue: &Catalogue,
+        address: Address,
+        implementations: &[Address],
+        at: BlockReference,
+    ) -> Result<ContractView, CallError> {
+        catalogue.identify_via(address, implementations, &RemoteState { node: self, at })
+    }
+
+    /// Looks up the code that a traced call ran, in the node's catalogue. A node of release 0.6.0 ignores the
+    /// `implementations`.
+    pub fn contract_via(
+        &self,
+        address: Address,
+        implementations: &[Address],
+        at: BlockReference,
+    ) -> Result<ContractView, CallError> {
+        if implementations.is_empty() {
+            return self.contract(address, at);
+        }
+        match self.call("synod_contract", json!([address, at, implementations])) {
+            Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Malformed => {
+                self.contract(address, at)
+            }
+            result => result,
+        }
+    }
+
+    /// Calls `synod_catalogue`, with a timeout for a node that may hang.
+    pub fn catalogue_status(&self, time_limit: Duration) -> Result<CatalogueStatus, CallError> {
+        self.call_within("synod_catalogue", json!([]), time_limit)
     }
 
     /// Looks a selector up in the node's catalogue (`synod_declarations`). Use the result only for display.

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+use alloy_primitives::FixedBytes;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use synod_api::client::{self, HttpError, Pool, RequestTimeout, Url, http};
@@ -27,7 +28,8 @@ use synod_api::types::{
 };
 use synod_files::escape::shown;
 use synod_types::address::format_address;
-use synod_types::{Address, Bytes, TransactionId};
+use synod_types::block::HEADER_LENGTH;
+use synod_types::{Address, Bytes, Header, Height, TransactionId};
 
 use crate::check::Checks;
 use crate::failure::{Exit, Failure, Outcome, hint_for};
@@ -171,6 +173,12 @@ impl Node {
     /// Calls `synod_block`.
     pub fn block(&self, reference: BlockReference, full: bool) -> Result<BlockView, CallError> {
         self.call("synod_block", json!([reference, full]))
+    }
+
+    /// Calls `synod_headers`.
+    pub fn headers(&self, from: Height, count: u32) -> Result<Vec<Header>, CallError> {
+        let headers: Vec<FixedBytes<HEADER_LENGTH>> = self.call("synod_headers", json!([from, count]))?;
+        Ok(headers.iter().map(|bytes| Header::from_bytes(&bytes.0)).collect())
     }
 
     /// Calls `synod_fees`.

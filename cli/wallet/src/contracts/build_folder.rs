@@ -1,31 +1,39 @@
-//! Reads the compiled contracts in a build folder of Foundry or Hardhat.
+//! Reads the compiled contracts and interfaces of a Foundry or Hardhat project.
+//!
+//! Hardhat 3 needs more than its `artifacts`. Ignition deploys the production profile, and a later
+//! `hardhat compile` replaces those artifacts, so the deployed build remains only in Ignition's own folder. The
+//! libraries and interfaces of npm packages get no artifacts, and appear only in the compiler's whole output.
 
 use std::path::{Path, PathBuf};
 
-use synod_api::catalogue::{BoundedAbi, CatalogueEntry, MAX_CONTRACTS};
+use serde_json::Value;
+use synod_api::catalogue::{BoundedAbi, CatalogueEntry, MAX_CONTRACTS, NamedAbi};
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::read::{self as files, read_text};
 
 use super::artifact::LENGTH_LIMIT;
-use super::{catalogue_file, compiler};
+use super::catalogue_file;
+use super::compiler::{self, Found};
 use crate::home::directory_entries;
 
+const HARDHAT_FOLDER: &str = "artifacts";
 /// The build folders of Foundry and Hardhat inside a project.
-const BUILD_FOLDERS: [&str; 2] = ["out", "artifacts"];
-/// Folders that repeat the artifacts, or belong to other projects.
-const SKIPPED_FOLDERS: [&str; 2] = ["build-info", "node_modules"];
-/// The functions that mark Foundry's tests and scripts, which are never deployed.
-const TOOL_MARKERS: [&str; 2] = ["IS_TEST", "IS_SCRIPT"];
-/// The maximum number of files and folders that are visited.
+const BUILD_FOLDERS: [&str; 2] = ["out", HARDHAT_FOLDER];
+const IGNITION_FOLDER: &str = "ignition/deployments";
+/// The functions that mark Foundry's tests, scripts and cheat codes, which are never deployed.
+const TOOL_MARKERS: [&str; 3] = ["IS_TEST", "IS_SCRIPT", "startBroadcast"];
+/// The maximum number of files and folders that are visited in one build folder.
 const MAX_PATHS: usize = 50_000;
 
-/// The deployable contracts of a build.
+/// The ABIs of a build.
 #[derive(Debug, Default)]
 pub struct BuildFolder {
-    /// The contracts, ordered by their artifacts' paths.
+    /// The deployable contracts.
     pub contracts: Vec<CatalogueEntry>,
-    /// A message for each file that could not be read.
+    /// The ABIs without code: those of interfaces, abstract contracts and internal libraries.
+    pub interfaces: Vec<NamedAbi>,
+    /// A message for each file or contract that could not be read.
     pub problems: Vec<String>,
 }
 
@@ -40,13 +48,14 @@ impl BuildFolder {
             && let Ok(catalogue) = catalogue_file::read(path)
         {
             build.contracts = catalogue.contracts().to_vec();
+            build.interfaces = catalogue.interfaces().to_vec();
             return Ok(build);
         }
         for file in artifact_files(path)? {
             if let Err(problem) = build.read_artifact(&file) {
                 build.problems.push(problem);
             }
-            if build.contracts.len() > MAX_CONTRACTS {
+            if build.contracts.len().max(build.interfaces.len()) > MAX_CONTRACTS {
                 return Err(too_large(path, MAX_CONTRACTS, "contracts"));
             }
         }
@@ -61,17 +70,35 @@ impl BuildFolder {
         let stem = file_name.split('.').next().unwrap_or_default();
         let contracts = compiler::contracts(&files::json(&text), stem);
         for contract in contracts.map_err(|error| in_file(format!("its JSON is not valid: {error}")))? {
-            if contract.runtime.digits.is_empty() || contract.runtime.is_internal_library() {
-                continue;
+            if let Err(problem) = self.add(contract) {
+                self.problems.push(in_file(problem));
             }
-            let code = contract
-                .runtime
-                .pattern()
-                .ok_or_else(|| in_file("its runtime code is not valid".to_owned()))?;
-            let abi = BoundedAbi::try_from(contract.abi).map_err(in_file)?;
-            if !TOOL_MARKERS.iter().any(|marker| abi.functions.contains_key(*marker)) {
-                self.contracts.push(CatalogueEntry { name: contract.name.into(), code, abi });
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, found: Found) -> Result<(), String> {
+        let items = found.abi.as_array().map_or(&[][..], Vec::as_slice);
+        let is_marker = |item: &Value| item["name"].as_str().is_some_and(|name| TOOL_MARKERS.contains(&name));
+        let has_code = !found.runtime.digits.is_empty() && !found.runtime.is_internal_library();
+        // A list in another JSON file is no ABI.
+        let declares_anything = items.iter().any(|item| item["inputs"].is_array());
+        if items.iter().any(is_marker) || !has_code && !declares_anything {
+            return Ok(());
+        }
+        let abi = BoundedAbi::try_from(found.abi)?;
+        let name = found.name.into();
+        if !has_code {
+            let interface = NamedAbi { name, abi };
+            if !self.interfaces.contains(&interface) {
+                self.interfaces.push(interface);
             }
+            return Ok(());
+        }
+        let code = found.runtime.pattern().ok_or("its runtime code is not valid")?;
+        // The current build is read first, and so takes precedence over an earlier deployment of the same code.
+        if !self.contracts.iter().any(|known| known.name == name && known.code == code) {
+            self.contracts.push(CatalogueEntry { name, code, abi });
         }
         Ok(())
     }
@@ -83,25 +110,40 @@ fn artifact_files(path: &Path) -> Outcome<Vec<PathBuf>> {
     }
     let mut folders: Vec<_> =
         BUILD_FOLDERS.iter().map(|name| path.join(name)).filter(|folder| folder.is_dir()).collect();
-    if folders.is_empty() {
+    if !folders.is_empty() {
+        folders.push(path.join(IGNITION_FOLDER));
+    } else if path.canonicalize().is_ok_and(|path| path.ends_with(HARDHAT_FOLDER)) {
+        folders = vec![path.to_owned(), path.join("..").join(IGNITION_FOLDER)];
+    } else {
         folders.push(path.to_owned());
     }
     let mut files = Vec::new();
+    for folder in folders.iter().filter(|folder| folder.is_dir()) {
+        files.extend(json_files(folder)?);
+    }
+    Ok(files)
+}
+
+fn json_files(root: &Path) -> Outcome<Vec<PathBuf>> {
+    let mut folders = vec![root.to_owned()];
+    let mut files = Vec::new();
     let mut visited = 0;
     while let Some(folder) = folders.pop() {
+        // The other files of a build-info folder hold sources, or repeat the artifacts.
+        let suffix = if folder != root && folder.ends_with("build-info") { ".output.json" } else { ".json" };
         for entry in directory_entries(&folder)? {
             visited += 1;
             if visited > MAX_PATHS {
-                return Err(too_large(path, MAX_PATHS, "files"));
+                return Err(too_large(root, MAX_PATHS, "files"));
             }
             let name = entry.file_name().unwrap_or_default().to_string_lossy().into_owned();
-            if name.starts_with('.') || SKIPPED_FOLDERS.contains(&name.as_str()) {
+            if name.starts_with('.') || name == "node_modules" {
                 continue;
             }
             // A link to a folder could form a cycle.
             if entry.is_dir() && !entry.is_symlink() {
                 folders.push(entry);
-            } else if entry.is_file() && name.ends_with(".json") {
+            } else if entry.is_file() && name.ends_with(suffix) {
                 files.push(entry);
             }
         }
@@ -113,4 +155,57 @@ fn artifact_files(path: &Path) -> Outcome<Vec<PathBuf>> {
 fn too_large(path: &Path, limit: usize, things: &str) -> Failure {
     Failure::usage(codes::TOO_LARGE, format!("{} holds more than {limit} {things}", path.display()))
         .hint("name the build folder of one project: out for Foundry, or artifacts for Hardhat")
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use alloy_json_abi::JsonAbi;
+    use serde_json::json;
+
+    use super::*;
+
+    fn artifact(name: &str, declaration: &str, code: &str) -> Value {
+        json!({ "contractName": name, "abi": JsonAbi::parse([declaration]).unwrap(), "deployedBytecode": code })
+    }
+
+    #[test]
+    fn a_hardhat_project_has_its_deployed_builds_and_the_libraries_of_its_packages() {
+        let library =
+            artifact("Sums", "error Overdrawn()", &format!("73{}301460806040525f5ffd", "00".repeat(20)));
+        let project = tempfile::tempdir().unwrap();
+        for (path, content) in [
+            ("artifacts/contracts/Shop.json", artifact("Shop", "function buy(uint8 amount)", "0x6001")),
+            ("artifacts/contracts/IShop.json", artifact("IShop", "event Sold()", "0x")),
+            ("artifacts/contracts/Vm.json", artifact("Vm", "function startBroadcast()", "0x")),
+            ("artifacts/list.json", json!([1, { "name": "no ABI" }])),
+            (
+                "artifacts/build-info/1.output.json",
+                json!({ "output": { "contracts": { "a.sol": { "Sums": library } } } }),
+            ),
+            (
+                "ignition/deployments/a/artifacts/M#Shop.json",
+                artifact("Shop", "function buy(uint8 n)", "0x6001"),
+            ),
+            (
+                "ignition/deployments/b/artifacts/M#Shop.json",
+                artifact("Shop", "function buy(uint8 n)", "0x6002"),
+            ),
+        ] {
+            let path = project.path().join(path);
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(path, content.to_string()).unwrap();
+        }
+        for folder in ["", "artifacts"] {
+            let build = BuildFolder::read(&project.path().join(folder)).unwrap();
+            let parameter =
+                |contract: &CatalogueEntry| contract.abi.functions["buy"][0].inputs[0].name.clone();
+            assert_eq!(build.contracts.iter().map(parameter).collect::<Vec<_>>(), ["amount", "n"]);
+            assert_eq!(
+                build.interfaces.iter().map(|interface| &*interface.name).collect::<Vec<_>>(),
+                ["Sums", "IShop"]
+            );
+            assert_eq!(build.problems, Vec::<String>::new());
+        }
+    }
 }

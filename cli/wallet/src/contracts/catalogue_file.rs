@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::path::Path;
 
-use synod_api::catalogue::{Catalogue, CatalogueEntry, MAX_FILE_BYTES};
+use synod_api::catalogue::{Catalogue, CatalogueEntry, MAX_FILE_BYTES, NamedAbi};
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_files::read::read_text;
@@ -16,6 +16,8 @@ const REPLACE_HINT: &str = "to discard its content, import a build with --replac
 pub struct CatalogueUpdate {
     /// The names of the contracts that were not in the catalogue before.
     pub added: Vec<String>,
+    /// The number of interfaces that were not in the catalogue before.
+    pub added_interfaces: usize,
     /// The number of contracts in the catalogue now.
     pub total: usize,
 }
@@ -36,11 +38,16 @@ pub fn read(path: &Path) -> Outcome<Catalogue> {
     Catalogue::from_json(&text).map_err(|error| damaged(format!("{}: {error}", path.display())))
 }
 
-/// Adds contracts to a catalogue. `existing` decides what happens to the contracts that it already has.
+/// Adds contracts and interfaces to a catalogue. `existing` decides what happens to those that it already has.
 ///
 /// # Errors
 /// Fails, and leaves the file unchanged, if it cannot be read or written, or would exceed a limit.
-pub fn update(path: &Path, contracts: Vec<CatalogueEntry>, existing: Existing) -> Outcome<CatalogueUpdate> {
+pub fn update(
+    path: &Path,
+    contracts: Vec<CatalogueEntry>,
+    interfaces: Vec<NamedAbi>,
+    existing: Existing,
+) -> Outcome<CatalogueUpdate> {
     let file_error = |error| Failure::file(path, &error);
     // The file is replaced by a rename, so concurrent commands lock its folder instead. Some network file
     // systems cannot lock a folder; a lost update there only needs another import.
@@ -59,12 +66,16 @@ pub fn update(path: &Path, contracts: Vec<CatalogueEntry>, existing: Existing) -
             added.push(name);
         }
     }
-    if !added.is_empty() {
+    let mut added_interfaces = 0;
+    for interface in interfaces {
+        added_interfaces += usize::from(catalogue.insert_interface(interface));
+    }
+    if !added.is_empty() || added_interfaces > 0 {
         let text = catalogue.to_json().map_err(|error| {
             Failure::failed(codes::CATALOGUE_FULL, format!("{} is full: {error}", path.display()))
                 .hint(REPLACE_HINT)
         })?;
         write_public(&absolute, text.as_bytes(), Existing::Replace).map_err(file_error)?;
     }
-    Ok(CatalogueUpdate { added, total: catalogue.contracts().len() })
+    Ok(CatalogueUpdate { added, added_interfaces, total: catalogue.contracts().len() })
 }

@@ -1,14 +1,14 @@
 //! Decodes EVM logs into the events that a contract's ABI declares, with the arguments in declaration order.
 
-use alloy_dyn_abi::{DynSolValue, EventExt};
-use alloy_json_abi::{Event, JsonAbi};
+use alloy_dyn_abi::{DynSolType, DynSolValue};
+use alloy_json_abi::{Event, EventParam, JsonAbi, Param};
 use alloy_primitives::{B256, hex};
 use serde_json::Value;
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 
 use super::declaration::Declaration;
-use super::expansion::is_small;
+use super::decode::{self, Padding};
 use super::show::{self, Titles};
 use crate::text::suggest;
 
@@ -69,24 +69,34 @@ fn read(event: &Event, topics: &[B256], data: &[u8], titles: &dyn Titles) -> Opt
     if event.anonymous || topics.first() != Some(&event.selector()) || topics.len() != indexed + 1 {
         return None;
     }
-    if !is_small(event.inputs.iter().filter(|param| !param.indexed), data) {
-        return None;
+    let in_data: Vec<Param> = event.inputs.iter().filter(|input| !input.indexed).map(parameter).collect();
+    let mut data_values = decode::values(&in_data, data, Padding::Strict).ok()?.into_iter();
+    let mut topics = topics[1..].iter();
+    let mut values = Vec::new();
+    for input in &event.inputs {
+        values.push(if input.indexed { topic_value(input, *topics.next()?)? } else { data_values.next()? });
     }
-    let decoded = event.decode_log_parts(topics.iter().copied(), data).ok()?;
-    let mut indexed = decoded.indexed.into_iter();
-    let mut body = decoded.body.into_iter();
-    let mut next = |is_indexed: bool| if is_indexed { indexed.next() } else { body.next() };
-    let values: Option<Vec<DynSolValue>> = event.inputs.iter().map(|param| next(param.indexed)).collect();
-    let values = values?;
-    let names = || event.inputs.iter().map(|param| param.name.as_str());
-    let told = show::named_texts(names(), &values, titles).join(", ");
-    let pairs = event.inputs.iter().zip(&values);
-    let pairs = pairs.map(|(param, value)| (param.name.as_str(), show::json(value, &param.components)));
+    let parameters: Vec<Param> = event.inputs.iter().map(parameter).collect();
     Some(DecodedEvent {
         name: event.name.clone(),
-        text: format!("{}({told})", event.name),
-        arguments: show::keyed(pairs.collect()),
+        text: format!("{}({})", event.name, show::named_texts(&parameters, &values, titles).join(", ")),
+        arguments: show::object(&parameters, &values),
     })
+}
+
+/// Decodes an indexed argument. For a string, bytes, an array or a struct, the topic holds only a hash.
+fn topic_value(input: &EventParam, topic: B256) -> Option<DynSolValue> {
+    let parameter = parameter(input);
+    let of = decode::resolve(&parameter).ok()?;
+    if of.is_dynamic() || matches!(of, DynSolType::Tuple(_) | DynSolType::FixedArray(..)) {
+        return Some(DynSolValue::FixedBytes(topic, 32));
+    }
+    decode::values(&[parameter], topic.as_slice(), Padding::Strict).ok()?.pop()
+}
+
+fn parameter(input: &EventParam) -> Param {
+    let EventParam { ty, name, components, internal_type, .. } = input.clone();
+    Param { ty, name, components, internal_type }
 }
 
 #[cfg(test)]

@@ -4,14 +4,14 @@
 //! by the number of arguments, and then by the types as which the arguments can be parsed. If several
 //! overloads still match, the call is rejected, and the error lists their signatures.
 
-use alloy_dyn_abi::{DynSolType, DynSolValue, FunctionExt, JsonAbiExt, Specifier};
+use alloy_dyn_abi::{DynSolType, DynSolValue, JsonAbiExt};
 use alloy_json_abi::{Function, JsonAbi, Param, StateMutability};
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 
 use super::argument::{self, Addresses};
 use super::declaration::Declaration;
-use super::expansion::is_small;
+use super::decode::{self, Padding};
 use super::show::{self, Titles};
 use crate::text::amount;
 use crate::text::suggest;
@@ -63,15 +63,15 @@ impl Call {
             return Err(wrong_count(name, std::slice::from_ref(function), words.len()));
         }
         let arguments = read_all(&function.inputs, words, addresses)?;
-        let data = function.abi_encode_input(&arguments).map_err(|error| unencodable(&error))?;
+        let data =
+            [&function.selector()[..], &DynSolValue::Tuple(arguments.clone()).abi_encode_params()].concat();
         let doubts = doubts(&function.inputs, words, addresses);
         Ok(Self { function: function.clone(), arguments, data: data.into(), doubts })
     }
 
     /// Formats the call for display, such as `transfer(to: bob (0x…), value: 5)`.
     pub fn told(&self, titles: &dyn Titles) -> String {
-        let names = self.function.inputs.iter().map(|param| param.name.as_str());
-        let arguments = show::named_texts(names, &self.arguments, titles).join(", ");
+        let arguments = show::named_texts(&self.function.inputs, &self.arguments, titles).join(", ");
         format!("{}({arguments})", self.function.name)
     }
 
@@ -98,11 +98,7 @@ impl Call {
     /// # Errors
     /// Fails if the data does not match the ABI, or would need too much memory to decode.
     pub fn returned(&self, output: &[u8]) -> Outcome<Vec<DynSolValue>> {
-        let decoded = match is_small(&self.function.outputs, output) {
-            true => self.function.abi_decode_output(output).map_err(|error| error.to_string()),
-            false => Err("its offsets and lengths would expand to many times its bytes".to_owned()),
-        };
-        decoded.map_err(|error| {
+        decode::values(&self.function.outputs, output, Padding::Lenient).map_err(|error| {
             let message =
                 format!("the contract's return data does not fit {}: {error}", self.function.signature());
             let hint = if output.is_empty() {
@@ -172,7 +168,7 @@ fn doubts(inputs: &[Param], words: &[String], addresses: &dyn Addresses) -> Vec<
 /// # Errors
 /// Fails if the ABI names an unknown type.
 pub fn type_of(param: &Param) -> Outcome<DynSolType> {
-    param.resolve().map_err(|error| {
+    decode::resolve(param).map_err(|error| {
         Failure::failed(
             codes::BAD_INTERFACE,
             format!("the interface has a parameter of an unknown type: {error}"),

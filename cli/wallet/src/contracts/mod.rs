@@ -7,7 +7,7 @@
 //! - [`declaration`] parses Solidity declarations.
 //! - [`argument`], [`number`] and [`quotes`] parse a command-line argument into an ABI value.
 //! - [`show`] formats ABI values as text and as JSON.
-//! - [`reason`] decodes revert reasons, and [`event`] decodes logs.
+//! - [`call`] decodes calls, [`reason`] revert reasons, and [`event`] logs. All three use [`decode`].
 //!
 //! The signed transaction must be exactly what the user typed. Ambiguous input is rejected instead of
 //! guessed, and numbers are never rounded.
@@ -15,13 +15,14 @@
 pub mod argument;
 pub mod artifact;
 pub mod build_folder;
+pub mod call;
 pub mod catalogue_file;
 mod compiler;
 pub mod declaration;
+mod decode;
 pub mod event;
 #[cfg(test)]
 mod examples;
-pub mod expansion;
 pub mod interface;
 pub mod library;
 pub mod number;
@@ -29,5 +30,7 @@ mod quotes;
 pub mod reason;
 mod runtime_code;
 pub mod show;
+#[cfg(test)]
+mod vectors;
 
 pub(crate) use synod_api::catalogue::nesting;

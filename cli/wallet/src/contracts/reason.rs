@@ -5,14 +5,14 @@
 
 use std::fmt;
 
-use alloy_dyn_abi::{DynSolType, DynSolValue, JsonAbiExt};
+use alloy_dyn_abi::{DynSolType, DynSolValue};
 use alloy_json_abi::JsonAbi;
 use alloy_primitives::{U256, hex};
 use serde::Serialize;
 use serde_json::{Value, json};
 use synod_api::catalogue::standard_abi;
 
-use super::expansion::is_small;
+use super::call;
 use super::show::{self, Titles};
 use crate::text::{in_quotes, shown};
 
@@ -155,18 +155,13 @@ fn panic_words(code: U256) -> &'static str {
 /// Decodes revert data as one of the custom errors of `abi`.
 pub fn declared(output: &[u8], abi: &JsonAbi, titles: &dyn Titles) -> Option<Reason> {
     let (selector, data) = output.split_first_chunk::<4>()?;
-    let fitting = abi.errors().find_map(|error| {
-        (error.selector() == *selector && is_small(&error.inputs, data))
-            .then(|| Some((error, error.abi_decode_input(data).ok()?)))?
-    });
-    let (error, values) = fitting?;
-    let names = error.inputs.iter().map(|param| param.name.as_str());
-    let told = show::named_texts(names, &values, titles).join(", ");
-    let arguments = show::object(&error.inputs, &values);
+    let mut candidates = abi.errors().filter(|error| error.selector() == selector);
+    let (error, values) =
+        candidates.find_map(|error| Some((error, call::values(&error.inputs, data, titles)?)))?;
     Some(Reason {
         name: Some(error.name.clone()),
-        arguments,
-        text: format!("{}({told})", error.name),
+        arguments: values.json,
+        text: format!("{}({})", error.name, values.text),
         abi_from_node: false,
     })
 }
@@ -182,6 +177,7 @@ fn unknown(output: &[u8]) -> Reason {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+    use alloy_dyn_abi::JsonAbiExt;
     use alloy_primitives::Address;
 
     struct Nobody;

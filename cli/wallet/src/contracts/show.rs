@@ -21,20 +21,27 @@ pub trait Titles {
     fn title(&self, address: Address) -> Option<String>;
 }
 
-/// Formats an ABI value for display.
-pub fn text(value: &DynSolValue, titles: &dyn Titles) -> String {
+/// Formats an ABI value for display. `components` provides the member names if the value is a struct.
+pub fn text(value: &DynSolValue, components: &[Param], titles: &dyn Titles) -> String {
     match value {
+        DynSolValue::Bool(truth) => truth.to_string(),
+        DynSolValue::Int(number, _) => number.to_string(),
         DynSolValue::Uint(number, _) => match number::shortly(*number) {
             Some(short) => format!("{number} ({short})"),
             None => number.to_string(),
         },
+        DynSolValue::FixedBytes(word, length) => hex::encode_prefixed(&word[..*length]),
         DynSolValue::Address(address) => address_text(*address, titles),
+        DynSolValue::Function(function) => hex::encode_prefixed(function),
+        DynSolValue::Bytes(bytes) => hex::encode_prefixed(bytes),
         DynSolValue::String(text) => in_quotes(text),
         DynSolValue::Array(items) | DynSolValue::FixedArray(items) => {
-            format!("[{}]", texts(items, titles).join(", "))
+            let items: Vec<String> = items.iter().map(|item| text(item, components, titles)).collect();
+            format!("[{}]", items.join(", "))
         }
-        DynSolValue::Tuple(members) => format!("({})", texts(members, titles).join(", ")),
-        plain => json(plain, &[]).as_str().map_or_else(|| json(plain, &[]).to_string(), str::to_owned),
+        DynSolValue::Tuple(members) | DynSolValue::CustomStruct { tuple: members, .. } => {
+            format!("({})", named_texts(components, members, titles).join(", "))
+        }
     }
 }
 
@@ -47,20 +54,13 @@ pub fn address_text(address: Address, titles: &dyn Titles) -> String {
 }
 
 /// Formats each value with its parameter name, as in `to: alice (0x…)` or `value: 5`.
-pub fn named_texts<'a>(
-    names: impl IntoIterator<Item = &'a str>,
-    values: &[DynSolValue],
-    titles: &dyn Titles,
-) -> Vec<String> {
-    let name = |(name, value): (&str, &DynSolValue)| match name {
-        "" => text(value, titles),
-        name => format!("{name}: {}", text(value, titles)),
+pub fn named_texts(params: &[Param], values: &[DynSolValue], titles: &dyn Titles) -> Vec<String> {
+    let named = |(index, value): (usize, &DynSolValue)| match params.get(index) {
+        None => text(value, &[], titles),
+        Some(param) if param.name.is_empty() => text(value, &param.components, titles),
+        Some(param) => format!("{}: {}", param.name, text(value, &param.components, titles)),
     };
-    names.into_iter().zip(values).map(name).collect()
-}
-
-fn texts(values: &[DynSolValue], titles: &dyn Titles) -> Vec<String> {
-    values.iter().map(|value| text(value, titles)).collect()
+    values.iter().enumerate().map(named).collect()
 }
 
 /// Converts an ABI value to JSON. `components` provides the member names if the value is a struct.
@@ -96,7 +96,7 @@ pub fn object(params: &[Param], values: &[DynSolValue]) -> Value {
 
 /// Builds a JSON object from name and value pairs, or an array of the values if any name is empty or
 /// repeated.
-pub fn keyed(pairs: Vec<(&str, Value)>) -> Value {
+fn keyed(pairs: Vec<(&str, Value)>) -> Value {
     let mut object = Map::new();
     for (name, value) in &pairs {
         let is_new = !name.is_empty() && object.insert((*name).to_owned(), value.clone()).is_none();
@@ -145,8 +145,23 @@ pub(super) mod tests {
                 "(1, [2, 3])".to_owned(),
             ),
         ] {
-            assert_eq!(text(&value, &Alice), told);
+            assert_eq!(text(&value, &[], &Alice), told);
         }
+    }
+
+    #[test]
+    fn nested_structs_keep_their_member_names_and_escape_their_strings() {
+        let notes = json!([{ "name": "notes", "type": "tuple[]", "components": [
+            { "name": "key", "type": "tuple", "components": [{ "name": "id", "type": "uint256" }] },
+            { "name": "text", "type": "string" },
+        ] }]);
+        let params: Vec<Param> = serde_json::from_value(notes).unwrap();
+        let note = vec![DynSolValue::Tuple(vec![uint(1)]), DynSolValue::String("a\u{9b}\u{202e}".to_owned())];
+        let values = [DynSolValue::Array(vec![DynSolValue::Tuple(note)])];
+        assert_eq!(
+            named_texts(&params, &values, &Alice),
+            [r#"notes: [(key: (id: 1), text: "a\u{9b}\u{202e}")]"#]
+        );
     }
 
     #[test]
