@@ -6,6 +6,7 @@ mod chart;
 mod choice;
 mod client;
 mod commands;
+mod console;
 mod context;
 mod decoder;
 mod dropped_payments;

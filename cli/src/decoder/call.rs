@@ -1,14 +1,11 @@
 //! Decodes a function call and its return values.
 
-use alloy_dyn_abi::{DynSolValue, FunctionExt, JsonAbiExt};
-use alloy_json_abi::{Function, Param};
+use alloy_json_abi::JsonAbi;
 use serde::Serialize;
 use serde_json::Value;
-use synod_types::Address;
 
-use super::{AbiSource, Decoder};
-use crate::contract::expansion::is_small;
-use crate::contract::show;
+use super::{AbiSource, Callee, Decoder};
+use crate::contract::{call, show};
 
 /// The maximum number of undecoded bytes shown for a call's input or output. `--json` prints all bytes.
 const SHOWN_BYTES: usize = 36;
@@ -19,7 +16,7 @@ pub(crate) struct DecodedCall {
     /// The signature of the called function, or `null` if no known ABI declares it.
     pub(crate) function: Option<String>,
     arguments: Option<Value>,
-    values: Option<Value>,
+    pub(crate) values: Option<Value>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     abi_from_node: bool,
     /// The call as text, such as `transfer(to: bob, value: 5)`.
@@ -39,40 +36,46 @@ impl DecodedCall {
 
 impl Decoder<'_> {
     /// Decodes a call to `contract`. `output` is given only if the call is known to have succeeded.
-    pub(crate) fn call(&self, contract: Address, input: &[u8], output: Option<&[u8]>) -> DecodedCall {
+    pub(crate) fn call(&self, contract: &Callee, input: &[u8], output: Option<&[u8]>) -> DecodedCall {
         let mut decoded = DecodedCall {
             text: abbreviate(input),
             returned: abbreviate(output.unwrap_or_default()),
             ..DecodedCall::default()
         };
         let Some((selector, data)) = input.split_first_chunk::<4>() else { return decoded };
-        let has_selector = |function: &&Function| function.selector() == selector;
-        let found = self.decode(Some(contract), selector, |abi| abi.functions().find(has_selector).cloned());
-        let Some((function, source)) = found else { return decoded };
-        decoded.function = Some(function.signature());
-        if is_small(&function.inputs, data)
-            && let Ok(arguments) = function.abi_decode_input(data)
-        {
-            decoded.text = format!("{}({})", function.name, self.named_values(&function.inputs, &arguments));
-            decoded.arguments = Some(show::object(&function.inputs, &arguments));
+        if self.is_precompile(contract.address) {
+            return decoded;
         }
-        if let Some(output) = output
-            && is_small(&function.outputs, output)
-            && let Ok(values) = function.abi_decode_output(output)
+        let with_arguments = |abi: &JsonAbi| {
+            call::arguments(input, abi, &self.directory)
+                .map(|(function, arguments)| (function, Some(arguments)))
+        };
+        let by_selector_alone = |abi: &JsonAbi| {
+            abi.functions()
+                .find(|function| function.selector() == selector)
+                .map(|function| (function.clone(), None))
+        };
+        let found = self.decode(&[contract], selector, with_arguments);
+        let found = found.or_else(|| self.decode(&[contract], selector, by_selector_alone));
+        let Some(((function, arguments), source)) = found else { return decoded };
+        decoded.function = Some(function.signature());
+        decoded.text = match &arguments {
+            Some(arguments) => format!("{}({})", function.name, arguments.text),
+            None if data.is_empty() => format!("{} without its arguments", function.name),
+            None => format!("{} with invalid arguments {}", function.name, abbreviate(data)),
+        };
+        decoded.arguments = arguments.map(|arguments| arguments.json);
+        if let Some(values) =
+            output.and_then(|output| call::values(&function.outputs, output, &self.directory))
         {
-            decoded.returned = self.named_values(&function.outputs, &values);
-            decoded.values = Some(show::object(&function.outputs, &values));
+            decoded.returned = values.text;
+            decoded.values = Some(values.json);
         }
         if source == AbiSource::Node {
             decoded.abi_from_node = true;
             decoded.text.push_str(show::ABI_FROM_NODE);
         }
         decoded
-    }
-
-    fn named_values(&self, parameters: &[Param], values: &[DynSolValue]) -> String {
-        let names = parameters.iter().map(|parameter| parameter.name.as_str());
-        show::named_texts(names, values, &self.directory).join(", ")
     }
 }
 

@@ -8,7 +8,7 @@ use synod_api::types::LogView;
 use synod_types::address::format_address;
 use synod_types::{B256, Bytes};
 
-use super::{AbiSource, Decoder};
+use super::{AbiSource, Callee, Decoder, Emitter};
 use crate::contract::{event, show};
 
 /// A contract event, decoded for display where possible.
@@ -28,11 +28,12 @@ pub(crate) struct EventLine {
 
 impl Decoder<'_> {
     /// Decodes a log with the first ABI that declares its event.
-    pub(crate) fn event(&self, log: &LogView) -> EventLine {
+    pub(crate) fn event(&self, log: &LogView, emitter: &Emitter) -> EventLine {
         let LogView { address, topics, data } = log;
         let attempt = |abi: &_| event::tell(topics, data, [abi], &self.directory);
+        let contracts: Vec<&Callee> = emitter.delegated_code.iter().chain([&emitter.contract]).collect();
         let (decoded, source) =
-            topics.first().and_then(|topic| self.decode(Some(*address), &topic.0, attempt)).unzip();
+            topics.first().and_then(|topic| self.decode(&contracts, &topic.0, attempt)).unzip();
         let text = decoded.as_ref().map_or_else(|| event::raw_text(topics, data), |event| event.text.clone());
         let abi_from_node = source == Some(AbiSource::Node);
         let label = if abi_from_node { show::ABI_FROM_NODE } else { "" };
@@ -44,7 +45,7 @@ impl Decoder<'_> {
             topics: topics.clone(),
             data: data.clone(),
             abi_from_node,
-            text: format!("{} {text}{label}", self.title(*address)),
+            text: format!("{} {text}{label}", self.title(&emitter.contract)),
         }
     }
 }

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use alloy_json_abi::JsonAbi;
 use synod_api::catalogue::{Catalogue, ContractView};
 use synod_api::types::{BlockReference, ErrorCode};
-use synod_types::Address;
 
+use super::callee::Callee;
 use crate::client::{CallError, Node};
 use crate::context::Context;
 use crate::contract::catalogue_file;
@@ -31,8 +31,11 @@ pub(super) struct CatalogueLookups<'a> {
     context: &'a Context,
     node: &'a Node,
     at: BlockReference,
-    own: OnceCell<Catalogue>,
-    contracts: RefCell<BTreeMap<(Address, AbiSource), Rc<ContractView>>>,
+    own: OnceCell<Rc<Catalogue>>,
+    contracts: RefCell<BTreeMap<(Callee, AbiSource), Rc<ContractView>>>,
+    /// The contracts that have been looked up since [`Self::take_used`] was last called.
+    used: RefCell<BTreeSet<Callee>>,
+    own_declarations: RefCell<BTreeMap<Vec<u8>, JsonAbi>>,
     node_declarations: RefCell<BTreeMap<Vec<u8>, JsonAbi>>,
     queries: Cell<usize>,
     query_time: Cell<Duration>,
@@ -59,10 +62,17 @@ impl<'a> CatalogueLookups<'a> {
             at,
             own: OnceCell::new(),
             contracts: RefCell::default(),
+            used: RefCell::default(),
+            own_declarations: RefCell::default(),
             node_declarations: RefCell::default(),
             queries: Cell::default(),
             query_time: Cell::default(),
         }
+    }
+
+    /// Uses a catalogue that has already been read, instead of the file in the home directory.
+    pub(super) fn use_own(&mut self, catalogue: Rc<Catalogue>) {
+        self.own = catalogue.into();
     }
 
     /// Makes later lookups use another block. A contract's code is the same in all blocks of a branch, but a proxy's
@@ -72,6 +82,7 @@ impl<'a> CatalogueLookups<'a> {
             self.at = at;
             self.contracts.get_mut().retain(|_, contract| contract.layers.len() <= 1);
             self.queries.set(self.contracts.get_mut().len() + self.node_declarations.get_mut().len());
+            self.used.get_mut().clear();
             self.query_time.take();
         }
     }
@@ -80,16 +91,18 @@ impl<'a> CatalogueLookups<'a> {
         self.contracts.get_mut().clear();
     }
 
-    /// Looks up the code at an address.
-    pub(super) fn contract(&self, source: AbiSource, address: Address) -> Rc<ContractView> {
-        if source == AbiSource::Local && self.own().contracts().is_empty() {
+    /// Looks up the code of a contract.
+    pub(super) fn contract(&self, source: AbiSource, contract: &Callee) -> Rc<ContractView> {
+        if contract.had_no_code || source == AbiSource::Local && self.own().contracts().is_empty() {
             return Rc::default();
         }
+        self.used.borrow_mut().insert(contract.clone());
+        let Callee { address, implementations, .. } = contract;
         let look_up = |at| match source {
-            AbiSource::Local => self.node.identify(self.own(), address, at),
-            AbiSource::Node => self.node.contract(address, at),
+            AbiSource::Local => self.node.identify_via(self.own(), *address, implementations, at),
+            AbiSource::Node => self.node.contract_via(*address, implementations, at),
         };
-        self.cached(&self.contracts, (address, source), || match look_up(self.at) {
+        self.cached(&self.contracts, (contract.clone(), source), || match look_up(self.at) {
             Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Pruned => {
                 look_up(BlockReference::Latest).map(Rc::new)
             }
@@ -100,20 +113,26 @@ impl<'a> CatalogueLookups<'a> {
     /// Looks up a selector or an event's topic.
     pub(super) fn declarations(&self, source: AbiSource, selector: &[u8]) -> JsonAbi {
         match source {
-            AbiSource::Local => self.own().declarations(selector),
+            AbiSource::Local => {
+                let mut known = self.own_declarations.borrow_mut();
+                if known.len() == MAX_QUERIES {
+                    known.clear();
+                }
+                known.entry(selector.to_vec()).or_insert_with(|| self.own().declarations(selector)).clone()
+            }
             AbiSource::Node => self.cached(&self.node_declarations, selector.to_vec(), || {
                 self.node.declarations(selector).map(|abi| JsonAbi::clone(&abi))
             }),
         }
     }
 
-    /// Returns the addresses that have been looked up.
-    pub(super) fn addresses(&self) -> BTreeSet<Address> {
-        self.contracts.borrow().keys().map(|(address, _)| *address).collect()
+    /// Returns the contracts that have been looked up since the last call.
+    pub(super) fn take_used(&self) -> BTreeSet<Callee> {
+        self.used.take()
     }
 
     fn own(&self) -> &Catalogue {
-        self.own.get_or_init(|| own_catalogue(self.context))
+        self.own.get_or_init(|| Rc::new(own_catalogue(self.context)))
     }
 
     fn cached<K: Ord, V: Clone + Default>(

@@ -7,20 +7,26 @@
 //! selector alone covers the errors of failed constructors, for example.
 
 mod call;
+mod callee;
 mod event;
 mod lookups;
+mod upgrades;
+
+use std::rc::Rc;
 
 use alloy_json_abi::JsonAbi;
 use serde::Serialize;
-use synod_api::catalogue::standard_abi;
-use synod_api::types::{BlockReference, text};
+use synod_api::catalogue::{Catalogue, standard_abi};
+use synod_api::types::{BlockReference, precompile_name, text};
 use synod_types::address::format_address;
 use synod_types::{Address, Height};
 
 pub(crate) use self::call::DecodedCall;
+pub(crate) use self::callee::{Callee, Emitter};
 pub(crate) use self::event::EventLine;
 pub(crate) use self::lookups::own_catalogue;
 use self::lookups::{AbiSource, CatalogueLookups};
+pub(crate) use self::upgrades::UpgradeTracker;
 use crate::client::Node;
 use crate::context::Context;
 use crate::contract::reason::{self, Reason};
@@ -36,7 +42,7 @@ pub(crate) struct Decoder<'a> {
 }
 
 /// A contract whose code matches an entry of a catalogue.
-#[derive(Debug, Serialize)]
+#[derive(Debug, PartialEq, Serialize)]
 pub(crate) struct CodeMatch {
     #[serde(with = "text::checksummed")]
     address: Address,
@@ -62,6 +68,12 @@ impl<'a> Decoder<'a> {
         Self { explicit: abis.into_iter().collect(), ..self }
     }
 
+    /// Uses the user's catalogue as it has already been read.
+    pub(crate) fn with_catalogue(mut self, catalogue: Rc<Catalogue>) -> Self {
+        self.lookups.use_own(catalogue);
+        self
+    }
+
     /// Switches to the contracts as they are after another block of the same branch.
     pub(crate) fn move_to(&mut self, height: Height) {
         self.lookups.move_to(BlockReference::Height(height));
@@ -73,14 +85,16 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes why a call to `contract` failed. Without revert data, the reason is the VM's `halt`.
-    pub(crate) fn reason(&self, output: &[u8], halt: Option<&str>, contract: Option<Address>) -> Reason {
-        let fallback = || self.directory.reason(output, halt, contract, None);
+    pub(crate) fn reason(&self, output: &[u8], halt: Option<&str>, contract: Option<&Callee>) -> Reason {
+        let fallback =
+            || self.directory.reason(output, halt, contract.map(|contract| contract.address), None);
         let Some(selector) = output.get(..4) else { return fallback() };
         // No ABI may reinterpret Solidity's own `Error` and `Panic`.
         if !Reason::of_ledger(output).is_undecoded() {
             return fallback();
         }
-        match self.decode(contract, selector, |abi| reason::declared(output, abi, &self.directory)) {
+        match self.decode(contract.as_slice(), selector, |abi| reason::declared(output, abi, &self.directory))
+        {
             Some((reason, AbiSource::Node)) => reason.with_abi_from_node(),
             Some((reason, AbiSource::Local)) => reason,
             None => fallback(),
@@ -88,15 +102,20 @@ impl<'a> Decoder<'a> {
     }
 
     /// Returns the wallet's name for an address, or else [`Self::labelled_address`].
-    pub(crate) fn title(&self, address: Address) -> String {
-        self.directory.title(address).unwrap_or_else(|| self.labelled_address(address))
+    pub(crate) fn title(&self, contract: &Callee) -> String {
+        self.directory.title(contract.address).unwrap_or_else(|| self.labelled_address(contract))
     }
 
     /// Formats an address with the match of its code, as in `0x… [Vault]`. The square brackets set a match, which
     /// anyone can cause, apart from a name that the user has assigned.
-    pub(crate) fn labelled_address(&self, address: Address) -> String {
-        let text = format_address(&address);
-        match self.code_match(address) {
+    pub(crate) fn labelled_address(&self, contract: &Callee) -> String {
+        let text = format_address(&contract.address);
+        if let Some(name) = precompile_name(contract.address)
+            && self.lookups.contract(AbiSource::Node, contract).precompile.is_some()
+        {
+            return format!("{text} [precompile {name}]");
+        }
+        match self.code_match(contract) {
             Some(found) if found.abi_from_node => {
                 format!("{text} [node's catalogue: {}]", shown(&found.label))
             }
@@ -105,17 +124,22 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// Returns the matches among all addresses that have been looked up.
+    /// Returns the matches among the contracts that have been looked up since the last call.
     pub(crate) fn code_matches(&self) -> Vec<CodeMatch> {
-        self.lookups.addresses().into_iter().filter_map(|address| self.code_match(address)).collect()
+        let used = self.lookups.take_used();
+        let mut matches: Vec<_> = used.iter().filter_map(|contract| self.code_match(contract)).collect();
+        matches.dedup();
+        // Finding the matches has looked the contracts up again.
+        self.lookups.take_used();
+        matches
     }
 
-    fn code_match(&self, address: Address) -> Option<CodeMatch> {
+    fn code_match(&self, callee: &Callee) -> Option<CodeMatch> {
         [AbiSource::Local, AbiSource::Node].into_iter().find_map(|source| {
-            let contract = self.lookups.contract(source, address);
+            let contract = self.lookups.contract(source, callee);
             let ambiguous = contract.layers.iter().any(|layer| layer.matches.len() > 1);
             Some(CodeMatch {
-                address,
+                address: callee.address,
                 label: contract.describe()?,
                 ambiguous,
                 abi_from_node: source == AbiSource::Node,
@@ -123,25 +147,41 @@ impl<'a> Decoder<'a> {
         })
     }
 
-    /// Returns the result of the first ABI with which `attempt` succeeds.
+    /// Returns true if `address` is reserved for a precompile. Only a genesis can put code there.
+    fn is_precompile(&self, address: Address) -> bool {
+        let layers = || self.lookups.contract(AbiSource::Node, &address.into());
+        precompile_name(address).is_some() && layers().layers.iter().all(|layer| layer.code_hash.is_none())
+    }
+
+    /// Returns the contracts to which `address` forwards its calls.
+    fn targets(&self, address: Address) -> Vec<Address> {
+        let contract = self.lookups.contract(AbiSource::Node, &address.into());
+        contract.layers.iter().skip(1).map(|layer| layer.address).collect()
+    }
+
+    /// Returns the result of the first ABI with which `attempt` succeeds. The last of `contracts` is the one that
+    /// was called, and any others are code that it ran.
     fn decode<T>(
         &self,
-        contract: Option<Address>,
+        contracts: &[&Callee],
         selector: &[u8],
         attempt: impl Fn(&JsonAbi) -> Option<T>,
     ) -> Option<(T, AbiSource)> {
         let book = self.directory.book;
-        let saved = contract.and_then(|address| book.at(address)?.abi.as_ref());
+        let address = contracts.last().map(|contract| contract.address);
+        let saved = address.and_then(|address| book.at(address)?.abi.as_ref());
         let local = |abi| Some((attempt(abi)?, AbiSource::Local));
         let by_code = |source| {
-            let contract = self.lookups.contract(source, contract?);
-            contract.matches().find_map(|found| Some((attempt(&found.abi)?, source)))
+            contracts.iter().find_map(|contract| {
+                let contract = self.lookups.contract(source, contract);
+                contract.matches().find_map(|found| Some((attempt(&found.abi)?, source)))
+            })
         };
         let by_selector = |source| Some((attempt(&self.lookups.declarations(source, selector))?, source));
         let chosen = self.explicit.iter().copied().chain(saved).find_map(local);
         chosen
             .or_else(|| by_code(AbiSource::Local))
-            .or_else(|| book.interfaces(contract).find_map(local))
+            .or_else(|| book.interfaces(address).find_map(local))
             .or_else(|| by_code(AbiSource::Node))
             .or_else(|| local(standard_abi()))
             .or_else(|| by_selector(AbiSource::Local))

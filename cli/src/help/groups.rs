@@ -29,7 +29,7 @@ pub(super) fn of(path: &str) -> &'static [Group] {
             ("Recovery", &["reconcile", "salvage"]),
         ],
         "chain" => &[
-            ("Everyday use", &["status", "block", "tx", "validators", "rules", "peers"]),
+            ("Everyday use", &["status", "block", "tx", "watch", "validators", "rules", "peers"]),
             ("Proofs", &["proof", "verify", "certificate"]),
             ("Forks and misbehaviour", &["evidence", "audit", "diff"]),
             ("Backup and recovery", &["check", "export", "import"]),

@@ -11,3 +11,4 @@ mod reorg;
 #[path = "../support/mod.rs"]
 mod support;
 mod testnet;
+mod upgrades;

@@ -9,6 +9,7 @@ use synod_testnet::accounts::WELL_KNOWN;
 use crate::support::ask;
 use crate::support::deadline::DEADLINE;
 use crate::support::net::Net;
+use crate::support::watch::Watcher;
 
 /// Init code that emits one event.
 const EMITTER: &str = "0x5f5fa0";
@@ -97,4 +98,29 @@ fn a_lone_node_does_not_miss_the_temporary_peer() {
     net.json(&["testnet", "stop", "0"]);
     net.json(&["testnet", "start", "0"]);
     net.json(&["doctor"]);
+}
+
+#[test]
+fn chain_watch_reports_what_a_reorganisation_dropped_even_from_before_its_start() {
+    let (net, _) = Net::up(&["--ordering", "pow", "--nodes", "1", "--mine", "0", "--no-sync"]);
+    let mined = || {
+        let id = net.submit(json!({ "to": WELL_KNOWN[1], "value": "0x1" }));
+        net.json(&["testnet", "mine"]);
+        id
+    };
+    let earlier = mined();
+    let watcher = Watcher::start(&net, &["--json"]);
+    let later = mined();
+    assert_eq!(watcher.next("transaction")["id"], later);
+
+    watcher.while_suspended(|| net.json(&["testnet", "reorg", "--depth", "2"]));
+    let reorganisation = watcher.next("reorganisation");
+    let dropped = reorganisation["dropped_transactions"].as_array().unwrap();
+    assert_eq!(dropped.iter().map(|one| &one["id"]).collect::<Vec<_>>(), [&json!(earlier), &json!(later)]);
+    assert_eq!((&reorganisation["fork_height"], &reorganisation["complete"]), (&json!(0), &json!(true)));
+
+    net.json(&["testnet", "mine"]);
+    for id in [earlier, later] {
+        assert_eq!(watcher.next("transaction")["id"], id);
+    }
 }

@@ -4,6 +4,7 @@
 #![allow(dead_code, missing_docs, unreachable_pub)]
 
 pub mod browser;
+pub mod contracts;
 pub mod deadline;
 pub mod liar;
 pub mod majority;
@@ -17,6 +18,7 @@ pub mod socket;
 pub mod terminal;
 pub mod tls;
 pub mod token;
+pub mod watch;
 
 use std::io::Write;
 use std::os::fd::OwnedFd;

@@ -14,6 +14,7 @@ mod stored;
 mod transaction;
 mod validators;
 mod verify;
+mod watch;
 
 use clap::Subcommand;
 
@@ -28,6 +29,7 @@ pub(crate) enum Chain {
     Status(status::Status),
     Block(block::Block),
     Tx(transaction::Tx),
+    Watch(watch::Watch),
     Proof(proof::Proof),
     Verify(verify::Verify),
     Certificate(certificate::Certificate),
@@ -49,6 +51,7 @@ impl Chain {
             Self::Status(command) => command.run(context),
             Self::Block(command) => context.at_any_node(|context| command.run(context)),
             Self::Tx(command) => context.at_any_node(|context| command.run(context)),
+            Self::Watch(command) => command.run(context),
             Self::Proof(command) => context.at_any_node(|context| command.run(context)),
             Self::Verify(command) => command.run(context),
             Self::Certificate(command) => context.at_any_node(|context| command.run(context)),

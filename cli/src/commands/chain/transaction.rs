@@ -3,33 +3,23 @@
 mod activity;
 mod cause;
 mod delegations;
+pub(super) mod report;
 mod token_events;
 
-use std::fmt;
-
 use clap::Args;
-use serde::Serialize;
 use serde_json::json;
 use synod_api::codes;
 use synod_api::types::{StatusView, TransactionStatus, TransactionStatusView};
 use synod_client::{Check, Checked};
-use synod_types::address::format_address;
-use synod_types::amount::{format_gwei, format_syn};
-use synod_types::{TransactionId, U256};
+use synod_types::TransactionId;
 
-use self::activity::ContractActivity;
-use self::cause::Explanation;
-use self::delegations::Delegations;
-use self::token_events::TokenEvents;
-use crate::client::checks::{CheckFlags, or_not_checked, remark};
-use crate::client::{Node, Settle};
+use self::report::Reporter;
+use crate::client::Node;
+use crate::client::checks::CheckFlags;
 use crate::commands::wallet::payment::{finality_words, parse_id};
 use crate::context::{Context, Reading, has_committee};
-use crate::date;
-use crate::decoder::{CodeMatch, Decoder};
+use crate::decoder::Decoder;
 use crate::failure::{Failure, Outcome};
-use crate::output::row;
-use crate::wallet::fees::TRANSFER_GAS;
 use crate::wallet::names::Names;
 use crate::wallet::names::directory::Directory;
 use crate::wallet::network::Network;
@@ -49,31 +39,6 @@ pub(crate) struct Tx {
     checks: CheckFlags,
 }
 
-/// The output of `synod chain tx`: the node's response, its verification result, and any failure reason.
-#[derive(Debug, Serialize)]
-struct Shown {
-    #[serde(flatten)]
-    view: TransactionStatusView,
-    #[serde(flatten)]
-    check: Check,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    warnings: Vec<String>,
-    #[serde(flatten)]
-    failure: Option<Explanation>,
-    #[serde(flatten)]
-    delegations: Delegations,
-    #[serde(flatten)]
-    activity: ContractActivity,
-    code_matches: Vec<CodeMatch>,
-    /// The recipient or the created contract, with the match of its code.
-    #[serde(skip)]
-    target: Option<String>,
-    #[serde(skip)]
-    token_events: TokenEvents,
-    #[serde(skip)]
-    has_committee: bool,
-}
-
 impl Tx {
     pub(super) fn run(&self, context: &Context) -> Outcome<()> {
         let Reading { node, status, unpinned } = context.reading_newest()?;
@@ -83,36 +48,18 @@ impl Tx {
         }
         let check = unpinned.unwrap_or(check);
         context.checking.admit(&check)?;
-        let warnings = node.take_warnings();
         let names = Names::on(context.home()?, &Network::from(&status));
         let decoder =
             Decoder::new(context, &node, Directory { names: &names, book: names.book() }, view.height);
-        let may_have_run_code = view
-            .receipt
-            .as_ref()
-            .is_some_and(|receipt| !receipt.succeeded || receipt.gas_used.0 != TRANSFER_GAS);
-        let trace = may_have_run_code.then(|| node.trace(view.id).settle());
-        let failure = trace.as_ref().and_then(|trace| Explanation::of(&view, trace, &decoder));
-        let activity = ContractActivity::of(&view, trace, &decoder);
-        let target = view.transaction.as_ref().and_then(|transaction| {
-            transaction.to.or(view.receipt.as_ref().and_then(|receipt| receipt.created))
-        });
-        let target = target.map(|address| decoder.labelled_address(address));
-        let delegations = Delegations::of(&view, &node);
-        let logs = view.receipt.as_ref().map_or(&[][..], |receipt| &receipt.logs);
-        let token_events = TokenEvents::of(logs, &node, &names, &context.home()?);
-        context.output.result(&Shown {
-            view,
-            check,
-            warnings,
-            failure,
-            delegations,
-            activity,
-            code_matches: decoder.code_matches(),
-            target,
-            token_events,
+        let reporter = Reporter {
+            node: &node,
+            names: &names,
+            home: &context.home()?,
+            decoder,
             has_committee: has_committee(&status),
-        });
+        };
+        let trace = report::trace(&view, &node);
+        context.output.result(&reporter.report(view, check, trace));
         Ok(())
     }
 
@@ -171,57 +118,5 @@ impl Tx {
         Failure::failed(codes::REPLACED, message)
             .hint(format!("`synod chain tx {}` shows the one that replaced it", by.id))
             .details(json!({ "replaced_by": by.id.to_string() }))
-    }
-}
-
-impl fmt::Display for Shown {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { view, check, failure, has_committee, .. } = self;
-        match (view.status, view.height, view.depth) {
-            (TransactionStatus::Included, Some(height), Some(depth)) => {
-                let how_deep = or_not_checked(finality_words(depth, view.settled, *has_committee), check);
-                let outcome = match &view.receipt {
-                    Some(receipt) if receipt.succeeded => "✓ succeeded",
-                    Some(_) => "✗ FAILED",
-                    None => "included",
-                };
-                row!(formatter, "{outcome} in block {height}, {how_deep}")?;
-            }
-            _ => row!(formatter, "pending: {}", view.reason.as_deref().unwrap_or("in the mempool"))?,
-        }
-        if let Some(explanation) = failure {
-            write!(formatter, "{explanation}")?;
-        }
-        if let Some(time) = view.block_time {
-            row!(formatter, "  time     {}", date::exact(time))?;
-        }
-        if let Some(transaction) = &view.transaction {
-            let to = transaction.to.and(self.target.as_deref()).unwrap_or("a new contract");
-            row!(formatter, "  amount   {} SYN", format_syn(transaction.value))?;
-            row!(formatter, "  from     {}", format_address(&transaction.sender))?;
-            row!(formatter, "  to       {to}")?;
-            if let (None, Some(contract)) = (transaction.to, &self.target) {
-                row!(formatter, "  created  {contract}")?;
-            }
-            write!(formatter, "{}{}{}", self.delegations, self.activity, self.token_events)?;
-            row!(formatter, "  nonce    {}", transaction.nonce)?;
-            let limit = transaction.gas_limit;
-            match &view.receipt {
-                Some(receipt) => {
-                    row!(formatter, "  gas      {} used of a limit of {limit}", receipt.gas_used)?;
-                }
-                None => row!(formatter, "  gas      a limit of {limit}")?,
-            }
-        }
-        if let Some(receipt) = &view.receipt {
-            let price = format_gwei(U256::from(receipt.effective_fee));
-            let note = if receipt.succeeded { "" } else { ", paid despite the failure" };
-            row!(formatter, "  fee      {} SYN at {price} gwei per gas{note}", format_syn(receipt.fee))?;
-        }
-        if let Some(hash) = &view.block_hash {
-            row!(formatter, "  block    {hash}")?;
-        }
-        let remark = if view.status == TransactionStatus::Included { remark(check) } else { String::new() };
-        write!(formatter, "  id       {}{remark}", view.id)
     }
 }

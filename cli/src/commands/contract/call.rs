@@ -6,13 +6,14 @@ use clap::Args;
 use serde::Serialize;
 use serde_json::Value;
 use synod_api::codes;
-use synod_api::types::{CallRequest, CallView};
+use synod_api::types::{CallRequest, CallView, ConsoleOutput};
 use synod_types::amount::parse_amount;
 use synod_types::{Bytes, U256};
 
-use super::{Asked, ContractSession, Found, Target};
+use super::{Asked, ContractSession, Found, Target, proxy};
 use crate::client::Settle;
 use crate::commands::wallet::dry_run::{no_code, runs_code};
+use crate::console;
 use crate::context::Context;
 use crate::contract::interface::functions;
 use crate::contract::show;
@@ -21,8 +22,8 @@ use crate::failure::{Exit, Failure, Outcome};
 
 /// Call a contract function without sending a transaction
 ///
-/// Simulates the call on the latest state and prints the result. The call is free and does not change the
-/// chain.
+/// Simulates the call on the latest state and prints the result, and any console.log messages on stderr. The
+/// call is free and does not change the chain.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod contract call TOKEN balanceOf alice\n  synod contract call TOKEN transfer bob 12e18 --from alice\n  synod contract call 0x5FbDB2315678afecb367f032d93F642f64180aa3 'decimals() returns (uint8)'\n  synod contract call EXCHANGE quote TOKEN 5e18 --json"
@@ -54,6 +55,8 @@ struct Answer {
     output: Bytes,
     gas_used: u64,
     height: u64,
+    #[serde(flatten)]
+    console: ConsoleOutput,
     #[serde(skip)]
     texts: Vec<String>,
 }
@@ -65,10 +68,13 @@ impl CallCommand {
         let from = self.from.as_deref().map(|from| contracts.session.names.account(from)).transpose()?;
         let Some(function) = &self.function else {
             let name = found.account.short();
+            let abi = found
+                .interface()
+                .map_err(|failure| proxy::advise(failure, &found, None, context, &contracts))?;
             return Err(Failure::usage(codes::USAGE, format!("specify which function of {name} to call"))
-                .hint(format!("its functions:{}", functions(found.interface()?))));
+                .hint(format!("its functions:{}", functions(abi))));
         };
-        let asked = found.asked(Some(function), &self.arguments, &contracts)?;
+        let asked = found.asked(Some(function), &self.arguments, context, &contracts)?;
         asked.warn(context);
         asked.demand_payable(self.value)?;
         let request = CallRequest {
@@ -79,6 +85,7 @@ impl CallCommand {
             ..CallRequest::default()
         };
         let view = contracts.session.node.call_contract(&request).settle()?;
+        console::print_simulated(&context.output, &view.console);
         if !view.succeeded {
             return Err(undone(&view, &found, contracts.decoder(context, None)));
         }
@@ -97,10 +104,10 @@ impl CallCommand {
 
 fn undone(view: &CallView, found: &Found, decoder: Decoder<'_>) -> Failure {
     let stopped = view.reason.as_deref();
-    let address = Some(found.account.address);
-    let reason = decoder.with_abis(&found.abi).reason(&view.output, stopped, address);
+    let reason =
+        decoder.with_abis(&found.abi).reason(&view.output, stopped, Some(&found.account.address.into()));
     Failure::new(Exit::Refused, codes::CALL_FAILED, format!("the contract reverted the call: {reason}"))
-        .details(serde_json::json!({"reason": reason, "output": view.output}))
+        .details(serde_json::json!({"reason": reason, "output": view.output, "console_logs": view.console.console_logs}))
 }
 
 /// Fails if the called account has no code. Every call to such an account succeeds with empty output.
@@ -118,8 +125,7 @@ impl Answer {
         if let Some(call) = &asked.call {
             let returned = call.returned(&view.output)?;
             let outputs = &call.function.outputs;
-            let names = outputs.iter().map(|output| output.name.as_str());
-            texts = show::named_texts(names, &returned, &contracts.directory());
+            texts = show::named_texts(outputs, &returned, &contracts.directory());
             values = Some(show::object(outputs, &returned));
         }
         Ok(Self {
@@ -128,6 +134,7 @@ impl Answer {
             gas_used: view.gas_used,
             height: view.height.0,
             output: view.output,
+            console: view.console,
             texts,
         })
     }

@@ -9,14 +9,12 @@ use synod_types::Address;
 use synod_types::address::format_address;
 
 use super::ContractSession;
-use super::transact::{Transact, TransactOptions};
+use super::transact::{Effects, Transact, TransactOptions};
 use crate::commands::wallet::payment::Paid;
 use crate::context::Context;
 use crate::contract::artifact::Artifact;
 use crate::contract::interface::creation;
 use crate::contract::library::Library;
-use crate::contract::reason::Reason;
-use crate::decoder::EventLine;
 use crate::failure::{Failure, Outcome};
 use crate::output::briefly;
 use crate::wallet::names::book::{Book, Entry};
@@ -58,8 +56,8 @@ struct Deployed {
     /// failed.
     contract: Option<String>,
     name: Option<String>,
-    events: Vec<EventLine>,
-    reason: Option<Reason>,
+    #[serde(flatten)]
+    effects: Effects,
 }
 
 impl Deploy {
@@ -113,18 +111,17 @@ impl Deploy {
             book.remember(Entry { name: known.clone(), address, abi, transaction })
         })?;
         // A failed deployment creates no contract, so release the name.
-        if done.reason.is_some() {
+        if done.effects.reason.is_some() {
             Book::open(&home, &network)?.forget(&known)?;
         }
         let deployed_code = || Some(contracts.session.node.code(address).ok()?.code);
         super::import::add_to_own_catalogue(context, artifact.catalogue_entry(deployed_code));
         let verdict = done.verdict();
         done.reporter.report(&Deployed {
-            contract: done.reason.is_none().then(|| format_address(&address)),
-            name: done.reason.is_none().then(|| known.to_string()),
+            contract: done.effects.reason.is_none().then(|| format_address(&address)),
+            name: done.effects.reason.is_none().then(|| known.to_string()),
             paid: done.paid,
-            events: done.events,
-            reason: done.reason,
+            effects: done.effects,
         })?;
         verdict
     }
@@ -191,12 +188,6 @@ impl fmt::Display for Deployed {
         if let Some(name) = &self.name {
             write!(formatter, ", called {name}")?;
         }
-        for event in &self.events {
-            write!(formatter, "\n  event    {event}")?;
-        }
-        match &self.reason {
-            Some(reason) => write!(formatter, "\n  reason   {reason}"),
-            None => Ok(()),
-        }
+        write!(formatter, "{}", self.effects)
     }
 }

@@ -13,11 +13,11 @@ use synod_api::codes;
 use synod_api::types::{BlockReference, Cursor, ErrorCode, LogItem, LogsFilter, LogsRequest, StatusView};
 use synod_types::{B256, Height};
 
-use super::{ContractSession, Found, Target};
+use super::{ContractSession, Found, Target, proxy};
 use crate::client::{CallError, Settle, interrupt};
 use crate::context::{Context, Session};
 use crate::contract::event::selectors;
-use crate::decoder::{Decoder, EventLine};
+use crate::decoder::{Decoder, EventLine, UpgradeTracker};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::reader::end_with_reader;
 
@@ -80,7 +80,10 @@ impl Events {
             context,
             session: &contracts.session,
             decoder: contracts.decoder(context, None).with_abis(&found.chosen_abi),
-            filter: self.filter(&found)?,
+            upgrades: UpgradeTracker::default(),
+            filter: self
+                .filter(&found)
+                .map_err(|failure| proxy::advise(failure, &found, None, context, &contracts))?,
             first_height: Height(from),
             read_up_to: None,
             printed: VecDeque::new(),
@@ -106,6 +109,7 @@ struct EventPrinter<'a> {
     context: &'a Context,
     session: &'a Session,
     decoder: Decoder<'a>,
+    upgrades: UpgradeTracker,
     filter: LogsFilter,
     first_height: Height,
     /// The block up to which all events have been printed.
@@ -243,16 +247,19 @@ impl EventPrinter<'_> {
     }
 
     fn print(&mut self, item: &LogItem, removed: bool) {
-        if !removed {
+        let emitter = if removed {
+            item.log.address.into()
+        } else {
             self.decoder.move_to(item.height);
-        }
+            self.upgrades.emitter(item, &self.session.node, &self.decoder)
+        };
         let line = Line {
             height: item.height.0,
             block_hash: item.block_hash.to_string(),
             transaction: item.transaction.to_string(),
             index: item.index,
             removed,
-            event: self.decoder.event(&item.log),
+            event: self.decoder.event(&item.log, &emitter),
         };
         self.context.output.result(&line);
     }

@@ -1,8 +1,8 @@
 //! `synod contract import` adds the contracts of a Foundry or Hardhat build to a catalogue of ABIs.
 //!
 //! Earlier builds stay in the catalogue unless `--replace` is given, because they may still be deployed.
-//! Interfaces have no code and are skipped, as are libraries without external functions and Foundry's tests
-//! and scripts. `contract deploy` and `contract add` also put their artifacts into the catalogue.
+//! Interfaces, abstract contracts and internal libraries are kept for decoding by selector. Foundry's tests and
+//! scripts are skipped. `contract deploy` and `contract add` also put their artifacts into the catalogue.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -52,6 +52,9 @@ struct ImportReport {
     /// The number of contracts in the build.
     found: usize,
     added: Vec<String>,
+    /// The number of ABIs without code in the build.
+    interfaces: usize,
+    added_interfaces: usize,
     /// The number of contracts in the catalogue.
     total: usize,
     skipped: Vec<String>,
@@ -60,12 +63,12 @@ struct ImportReport {
 impl Import {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let progress = context.output.progress("reading the artifacts");
-        let BuildFolder { contracts, problems } = BuildFolder::read(&self.folder)?;
+        let BuildFolder { contracts, interfaces, problems } = BuildFolder::read(&self.folder)?;
         drop(progress);
         for problem in &problems {
             context.output.warning(format_args!("skipped {}", shown(problem)));
         }
-        if contracts.is_empty() {
+        if contracts.is_empty() && interfaces.is_empty() {
             let message = format!(
                 "{} has no artifact with runtime code",
                 std::path::absolute(&self.folder).unwrap_or(self.folder).display()
@@ -73,18 +76,26 @@ impl Import {
             return Err(Failure::usage(codes::NO_CONTRACT, message)
                 .hint("build the project with `forge build` or `npx hardhat compile`, and name its folder"));
         }
+        if contracts.is_empty() {
+            context.output.warning(
+                "no artifact has runtime code, so these ABIs decode by selector but name no contract",
+            );
+        }
         let found = contracts.len();
+        let interface_count = interfaces.len();
         if let Some(output) = &self.output {
             // A mistyped name must not let --replace destroy an unrelated file.
             catalogue_file::read(output).map_err(|failure| failure.hint("choose another file with --out"))?;
         }
         let path = self.output.map_or_else(|| own_file(context), Ok)?;
         let existing = if self.replace { Existing::Replace } else { Existing::Keep };
-        let update = catalogue_file::update(&path, contracts, existing)?;
+        let update = catalogue_file::update(&path, contracts, interfaces, existing)?;
         context.output.result(&ImportReport {
             catalogue: path.display().to_string(),
             found,
             added: update.added,
+            interfaces: interface_count,
+            added_interfaces: update.added_interfaces,
             total: update.total,
             skipped: problems,
         });
@@ -104,8 +115,8 @@ pub(super) fn add_to_own_catalogue(context: &Context, contract: Option<Catalogue
     {
         return;
     }
-    if let Err(failure) =
-        own_file(context).and_then(|path| catalogue_file::update(&path, vec![contract], Existing::Keep))
+    if let Err(failure) = own_file(context)
+        .and_then(|path| catalogue_file::update(&path, vec![contract], Vec::new(), Existing::Keep))
     {
         context.output.warning(format_args!("the ABI was not added to the catalogue: {failure}"));
     }
@@ -125,6 +136,14 @@ impl fmt::Display for ImportReport {
             let names: Vec<_> = self.added.iter().take(MAX_LISTED).map(|name| shown(name)).collect();
             let more = if self.added.len() > MAX_LISTED { ", …" } else { "" };
             row!(formatter, "  new        {}{more}", names.join(", "))?;
+        }
+        if self.interfaces > 0 {
+            let interfaces = count(self.interfaces as u64, "ABI");
+            row!(
+                formatter,
+                "  also       {interfaces} of interfaces and libraries, {} new",
+                self.added_interfaces
+            )?;
         }
         write!(
             formatter,

@@ -6,6 +6,7 @@ mod deploy;
 mod events;
 mod import;
 mod list;
+mod proxy;
 mod remove;
 mod send;
 mod trace;
@@ -15,7 +16,7 @@ use std::path::Path;
 
 use alloy_json_abi::JsonAbi;
 use clap::{Args, Subcommand};
-use synod_api::catalogue::ContractView;
+use synod_api::catalogue::{CodeLayer, ContractView};
 use synod_api::codes;
 use synod_api::types::BlockReference;
 use synod_types::{Address, Bytes, Height};
@@ -136,12 +137,8 @@ impl Target {
         let mut abi = entry.and_then(|entry| entry.abi.clone());
         let chosen_abi = abi.clone();
         let contract = contracts.identify(context, address);
-        for layer in &contract.layers {
-            if let [first, others @ ..] = &layer.matches[..]
-                && others.iter().all(|other| other.abi == first.abi)
-            {
-                add_missing_names(abi.get_or_insert_default(), &first.abi);
-            }
+        for matched in contract.layers.iter().filter_map(CodeLayer::agreed_abi) {
+            add_missing_names(abi.get_or_insert_default(), matched);
         }
         Ok(Found { account, abi, chosen_abi, code_match: contract.describe() })
     }
@@ -173,7 +170,13 @@ impl Found {
 
     /// Parses a call from the command line: a function with arguments, raw call data, or nothing for a plain
     /// transfer.
-    fn asked(&self, function: Option<&str>, words: &[String], contracts: &ContractSession) -> Outcome<Asked> {
+    fn asked(
+        &self,
+        function: Option<&str>,
+        words: &[String],
+        context: &Context,
+        contracts: &ContractSession,
+    ) -> Outcome<Asked> {
         let Some(function) = function else { return Ok(Asked::plain(Bytes::new(), "a plain payment")) };
         if function.starts_with("0x") {
             let data = alloy_primitives::hex::decode(function).map_err(|_| {
@@ -189,11 +192,14 @@ impl Found {
             };
         }
         // Unless the user has chosen an ABI, a full declaration on the command line is enough to encode the call.
-        let written = if self.chosen_abi.is_some() {
-            None
-        } else {
-            Declaration::read(function).and_then(|declared| declared.function())
-        };
+        // The ABI of a proxy lacks the functions that it forwards.
+        let written =
+            Declaration::read(function).and_then(|declared| declared.function()).filter(|written| {
+                let is_forwarded = |abi: &JsonAbi| {
+                    abi.function(&written.name).is_none() && proxy::may_forward(self, contracts)
+                };
+                self.chosen_abi.as_ref().is_none_or(is_forwarded)
+            });
         let call = match written {
             Some(written) => {
                 let name = written.name.clone();
@@ -201,7 +207,10 @@ impl Found {
                 let abi = JsonAbi { functions: [(name.clone(), functions)].into(), ..JsonAbi::default() };
                 Call::read(&abi, &name, words, &contracts.directory())?
             }
-            None => Call::read(self.interface()?, function, words, &contracts.directory())?,
+            None => self
+                .interface()
+                .and_then(|abi| Call::read(abi, function, words, &contracts.directory()))
+                .map_err(|failure| proxy::advise(failure, self, Some(function), context, contracts))?,
         };
         let action = call.told(&contracts.directory());
         Ok(Asked { data: call.data.clone(), action, call: Some(call) })

@@ -7,13 +7,11 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_types::U256;
 
-use super::transact::{Transact, TransactOptions};
+use super::transact::{Effects, Transact, TransactOptions};
 use super::{ContractSession, Target};
 use crate::commands::wallet::payment::Paid;
 use crate::context::Context;
 use crate::contract::interface::{Call, functions};
-use crate::contract::reason::Reason;
-use crate::decoder::EventLine;
 use crate::failure::Outcome;
 use crate::wallet::names::Account;
 use crate::wallet::tokens::Token;
@@ -52,8 +50,8 @@ struct Sent {
     #[serde(flatten)]
     paid: Paid,
     call: String,
-    events: Vec<EventLine>,
-    reason: Option<Reason>,
+    #[serde(flatten)]
+    effects: Effects,
 }
 
 impl SendCommand {
@@ -61,7 +59,7 @@ impl SendCommand {
         let contracts = ContractSession::about(context, &self.target)?;
         let signer = contracts.session.names.signer(&self.options.from)?;
         let found = self.target.find(context, &contracts)?;
-        let asked = found.asked(self.function.as_deref(), &self.arguments, &contracts)?;
+        let asked = found.asked(self.function.as_deref(), &self.arguments, context, &contracts)?;
         asked.warn(context);
         if let Some(remark) =
             asked.call.as_ref().and_then(|call| self.remark(call, &found.account, &contracts))
@@ -97,12 +95,7 @@ impl SendCommand {
             _ => failure,
         })?;
         let verdict = done.verdict();
-        done.reporter.report(&Sent {
-            paid: done.paid,
-            call: asked.action.clone(),
-            events: done.events,
-            reason: done.reason,
-        })?;
+        done.reporter.report(&Sent { paid: done.paid, call: asked.action.clone(), effects: done.effects })?;
         verdict
     }
 
@@ -131,12 +124,6 @@ impl SendCommand {
 impl fmt::Display for Sent {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}", self.paid)?;
-        for event in &self.events {
-            write!(formatter, "\n  event    {event}")?;
-        }
-        match &self.reason {
-            Some(reason) => write!(formatter, "\n  reason   {reason}"),
-            None => Ok(()),
-        }
+        write!(formatter, "{}", self.effects)
     }
 }

@@ -5,7 +5,7 @@ use std::fmt::{self, Write};
 use alloy_json_abi::JsonAbi;
 use clap::Args;
 use serde::Serialize;
-use synod_api::types::{CONSOLE_ADDRESS, TraceView, TracedCall};
+use synod_api::types::{CONSOLE_ADDRESS, TraceStep, TraceView, TracedCall};
 use synod_types::TransactionId;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
@@ -15,7 +15,7 @@ use crate::client::Settle;
 use crate::commands::wallet::payment::parse_id;
 use crate::context::Context;
 use crate::contract::reason::Reason;
-use crate::decoder::{CodeMatch, DecodedCall, Decoder, EventLine};
+use crate::decoder::{Callee, CodeMatch, DecodedCall, Decoder, Emitter, EventLine};
 use crate::failure::Outcome;
 use crate::output::{count, shown};
 
@@ -65,24 +65,79 @@ impl Trace {
             self.abi.iter().map(|artifact| interface_of(artifact)).collect::<Outcome<_>>()?;
         let trace = contracts.session.node.trace(self.id).settle()?;
         let decoder = contracts.decoder(context, Some(trace.height)).with_abis(&more);
-        let decoded = trace.calls.iter().map(|call| decode(call, &decoder)).collect();
+        let decoded = (0..trace.calls.len()).map(|index| decode(&trace.calls, index, &decoder)).collect();
         context.output.result(&Traced { trace, decoded, code_matches: decoder.code_matches() });
         Ok(())
     }
 }
 
-fn decode(call: &TracedCall, decoder: &Decoder<'_>) -> Decoded {
-    let contract = call.code_address;
+fn decode(calls: &[TracedCall], index: usize, decoder: &Decoder<'_>) -> Decoded {
+    let call = &calls[index];
+    let contract = Callee::from(call);
     let failure =
-        (!call.succeeded).then(|| decoder.reason(&call.output, call.reason.as_deref(), Some(contract)));
+        (!call.succeeded).then(|| decoder.reason(&call.output, call.reason.as_deref(), Some(&contract)));
     let decoded_call = if call.kind.starts_with("create") {
         DecodedCall::of_creation(&call.input)
     } else {
-        decoder.call(contract, &call.input, call.succeeded.then_some(&call.output))
+        decoder.call(&contract, &call.input, call.succeeded.then_some(&call.output))
     };
-    let events = call.logs.iter().map(|log| decoder.event(log)).collect();
-    let title = if contract == CONSOLE_ADDRESS { "console".to_owned() } else { decoder.title(contract) };
+    let events = call.logs.iter().map(|log| decoder.event(log, &Emitter::of_call(calls, index))).collect();
+    let title =
+        if call.code_address == CONSOLE_ADDRESS { "console".to_owned() } else { decoder.title(&contract) };
     Decoded { call: decoded_call, events, failure, title }
+}
+
+impl Traced {
+    /// Returns the line break and the indentation for the line of the call at `index`.
+    fn indent(&self, index: usize) -> String {
+        format!("\n{}", "  ".repeat(index.min(self.trace.calls[index].depth as usize) + 1))
+    }
+
+    fn write_start(&self, formatter: &mut fmt::Formatter<'_>, index: usize) -> fmt::Result {
+        let call = &self.trace.calls[index];
+        let decoded = &self.decoded[index];
+        let indent = self.indent(index);
+        let messages = &self.trace.effects.console_logs;
+        if let Ok(position) = messages.binary_search_by_key(&index, |logged| logged.call)
+            && !call.transfers_value()
+        {
+            let message = shown(&messages[position].message);
+            return write!(formatter, "{indent}console.log (unverified): {message}{}", undone_mark(call));
+        }
+        write!(formatter, "{indent}{}{}", line(call, &decoded.call, &decoded.title), undone_mark(call))?;
+        if call.no_code {
+            write!(formatter, "{indent}  ! the address has no code, so no function ran")?;
+        }
+        Ok(())
+    }
+
+    fn write_end(&self, formatter: &mut fmt::Formatter<'_>, index: usize) -> fmt::Result {
+        let call = &self.trace.calls[index];
+        let indent = self.indent(index);
+        if let Some(beneficiary) = &call.self_destructed_to {
+            let balance = call
+                .self_destructed_value
+                .map_or("its balance".to_owned(), |wei| format!("{} SYN", format_syn(wei)));
+            let beneficiary = format_address(beneficiary);
+            write!(
+                formatter,
+                "{indent}  self-destruct, sending {balance} to {beneficiary}{}",
+                undone_mark(call)
+            )?;
+        }
+        match &self.decoded[index].failure {
+            // A proxy reverts without data when its implementation halts. An earlier line has that reason.
+            Some(_) if call.reason.is_none() && call.output.is_empty() => {
+                write!(formatter, "{indent}  ✗ reverted")
+            }
+            Some(failure) => write!(formatter, "{indent}  ✗ {failure}"),
+            None => Ok(()),
+        }
+    }
+}
+
+fn undone_mark(call: &TracedCall) -> &'static str {
+    if call.undone { " (undone)" } else { "" }
 }
 
 impl fmt::Display for Traced {
@@ -93,41 +148,27 @@ impl fmt::Display for Traced {
         if trace.gas_refunded > 0 {
             write!(formatter, ", {} refunded", trace.gas_refunded)?;
         }
-        let mut messages = trace.effects.console_logs.iter().peekable();
-        for (index, (call, decoded)) in trace.calls.iter().zip(&self.decoded).enumerate() {
-            let indent = "  ".repeat(index.min(call.depth as usize) + 1);
-            let undone = if call.undone { " (undone)" } else { "" };
-            if let Some(logged) = messages.next_if(|logged| logged.call == index)
-                && !call.transfers_value()
-            {
-                write!(formatter, "\n{indent}console.log (unverified): {}{undone}", shown(&logged.message))?;
-                continue;
-            }
-            write!(formatter, "\n{indent}{}{undone}", line(call, &decoded.call, &decoded.title))?;
-            if call.no_code {
-                write!(formatter, "\n{indent}  ! the address has no code, so no function ran")?;
-            }
-            for event in &decoded.events {
-                write!(formatter, "\n{indent}  event {event}{undone}")?;
-            }
-            if let Some(beneficiary) = &call.self_destructed_to {
-                let balance = call
-                    .self_destructed_value
-                    .map_or("its balance".to_owned(), |wei| format!("{} SYN", format_syn(wei)));
-                write!(
-                    formatter,
-                    "\n{indent}  self-destruct, sending {balance} to {}{undone}",
-                    format_address(beneficiary)
-                )?;
-            }
-            if let Some(failure) = &decoded.failure {
-                // A proxy reverts without data when its implementation halts. The reason follows on a later line.
-                if call.reason.is_none() && call.output.is_empty() {
-                    write!(formatter, "\n{indent}  ✗ reverted")?;
-                } else {
-                    write!(formatter, "\n{indent}  ✗ {failure}")?;
+        for step in trace.steps() {
+            match step {
+                TraceStep::Enter { call } => self.write_start(formatter, call)?,
+                TraceStep::Log { call, log } => {
+                    let event = &self.decoded[call].events[log];
+                    write!(
+                        formatter,
+                        "{}  event {event}{}",
+                        self.indent(call),
+                        undone_mark(&trace.calls[call])
+                    )?;
                 }
+                TraceStep::Leave { call } => self.write_end(formatter, call)?,
             }
+        }
+        if trace.calls.len() > 1 && trace.calls.iter().any(|call| call.log_positions.len() < call.logs.len())
+        {
+            write!(
+                formatter,
+                "\n  ! this node is too old to say whether an event came before or after a call"
+            )?;
         }
         if trace.omitted > 0 {
             write!(formatter, "\n  … and {}", count(trace.omitted, "more call"))?;

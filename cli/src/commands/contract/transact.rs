@@ -1,13 +1,16 @@
 //! Sends the transactions of `contract send` and `contract deploy`. Each transaction is simulated, sent like
-//! any other payment, and reported with its events or its failure reason.
+//! any other payment, and reported with its events, its `console.log` messages and any failure reason.
 //!
 //! The simulation runs on the current state with the sender's own pending transactions applied, and uses the
 //! next block's number and the current time.
 
+use std::fmt;
+
 use alloy_json_abi::JsonAbi;
 use clap::Args;
+use serde::Serialize;
 use synod_api::codes;
-use synod_api::types::{CallRequest, LogView, ReceiptView, TransactionStatusView};
+use synod_api::types::{CallRequest, ConsoleMessage, TransactionStatusView};
 use synod_types::amount::format_syn;
 use synod_types::{Bytes, U256};
 
@@ -15,9 +18,10 @@ use super::ContractSession;
 use crate::commands::wallet::dry_run::Trial;
 use crate::commands::wallet::intent::{Intent, Reference, SendOptions};
 use crate::commands::wallet::payment::{Paid, Payment, Sent};
+use crate::console;
 use crate::context::Context;
 use crate::contract::reason::Reason;
-use crate::decoder::EventLine;
+use crate::decoder::{Callee, Emitter, EventLine};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::draft::both;
 use crate::wallet::names::{Account, Signer};
@@ -53,12 +57,20 @@ pub(super) struct Transact<'a> {
     pub(super) options: &'a TransactOptions,
 }
 
-/// The outcome of a contract transaction: its status, decoded events and any failure reason.
+/// The outcome of a contract transaction.
 pub(super) struct Done<'a> {
     pub(super) reporter: Reporter<'a>,
     pub(super) view: TransactionStatusView,
     pub(super) paid: Paid,
-    pub(super) events: Vec<EventLine>,
+    pub(super) effects: Effects,
+}
+
+/// What an executed transaction did. All fields are empty while it is pending.
+#[derive(Debug, Default, Serialize)]
+pub(super) struct Effects {
+    events: Vec<EventLine>,
+    console_logs: Vec<ConsoleMessage>,
+    /// The reason why the transaction failed, if it did.
     pub(super) reason: Option<Reason>,
 }
 
@@ -108,11 +120,8 @@ impl<'a> Transact<'a> {
         submitted(&sent)?;
         let (view, paid) = payment.watch(&mut sent)?;
         let paid = paid.titled(self.title(&format!("{} SYN", format_syn(self.options.value))));
-        let receipt = view.receipt.as_ref();
-        let events = receipt.map(|receipt| self.events(receipt)).unwrap_or_default();
-        let failed = receipt.filter(|receipt| !receipt.succeeded);
-        let reason = failed.map(|receipt| self.reason(&view, receipt));
-        Ok(Done { reporter: Reporter { payment, sent }, view, paid, events, reason })
+        let effects = self.effects(&view);
+        Ok(Done { reporter: Reporter { payment, sent }, view, paid, effects })
     }
 
     fn question(&self) -> String {
@@ -157,26 +166,40 @@ impl<'a> Transact<'a> {
         trial.gas(self.request(from), &self.options.send.fees)
     }
 
-    /// Returns the reason why an executed transaction failed. A revert leaves its data in the receipt, but
-    /// the reason for a VM halt is available only from a trace.
-    fn reason(&self, view: &TransactionStatusView, receipt: &ReceiptView) -> Reason {
-        let stopped = match receipt.output.is_empty() {
-            true => self.contracts.session.node.trace(view.id).ok().and_then(|trace| trace.reason),
-            false => None,
-        };
-        let contract = self.to.map(|to| to.address);
-        let decoder = self.contracts.decoder(self.context, view.height).with_abis(self.abi);
-        decoder.reason(&receipt.output, stopped.as_deref(), contract)
-    }
-
-    fn events(&self, receipt: &ReceiptView) -> Vec<EventLine> {
-        let for_target = self.contracts.decoder(self.context, None).with_abis(self.abi);
-        let for_others = self.contracts.decoder(self.context, None);
-        let line = |log: &LogView| {
+    /// Decodes the receipt. The messages, and the reason for a VM halt, are available only from a trace.
+    fn effects(&self, view: &TransactionStatusView) -> Effects {
+        let Some(receipt) = &view.receipt else { return Effects::default() };
+        let trace = self.contracts.session.node.trace(view.id).ok();
+        let for_target = self.contracts.decoder(self.context, view.height).with_abis(self.abi);
+        let for_others = self.contracts.decoder(self.context, view.height);
+        let mut effects = Effects::default();
+        for (log, emitter) in receipt.logs.iter().zip(Emitter::of_receipt(&receipt.logs, trace.as_ref())) {
             let is_target = self.to.is_none_or(|to| to.address == log.address);
-            if is_target { for_target.event(log) } else { for_others.event(log) }
-        };
-        receipt.logs.iter().map(line).collect()
+            let decoder = if is_target { &for_target } else { &for_others };
+            effects.events.push(decoder.event(log, &emitter));
+        }
+        if !receipt.succeeded {
+            let contract = self.to.map(|to| Callee::of_recipient(to.address, trace.as_ref()));
+            let halt = trace.as_ref().and_then(|trace| trace.reason.as_deref());
+            effects.reason = Some(for_target.reason(&receipt.output, halt, contract.as_ref()));
+        }
+        effects.console_logs = trace.map(|trace| trace.effects.console_logs).unwrap_or_default();
+        effects
+    }
+}
+
+impl fmt::Display for Effects {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for event in &self.events {
+            write!(formatter, "\n  event    {event}")?;
+        }
+        for row in console::rows(&self.console_logs) {
+            write!(formatter, "\n{row}")?;
+        }
+        match &self.reason {
+            Some(reason) => write!(formatter, "\n  reason   {reason}"),
+            None => Ok(()),
+        }
     }
 }
 
@@ -193,7 +216,7 @@ impl Reporter<'_> {
 impl Done<'_> {
     /// Returns an error if the transaction was included in a block but failed.
     pub(super) fn verdict(&self) -> Outcome<()> {
-        let Some(reason) = &self.reason else { return Ok(()) };
+        let Some(reason) = &self.effects.reason else { return Ok(()) };
         let message = format!("the transaction is in a block but failed: {reason}; the fee was still paid");
         Err(Failure::new(Exit::Refused, codes::TRANSACTION_FAILED, message)
             .hint(format!("`synod contract trace {}` shows where it failed", self.view.id))

@@ -9,6 +9,7 @@
 //! - [`mined`] has the checks for proof-of-work networks.
 //! - [`committee`] has the checks for committee networks.
 
+mod catalogue;
 mod committee;
 mod folders;
 mod mined;
@@ -85,6 +86,7 @@ impl Doctor {
         let reach = reach::sentence(status);
         let names = members(&answering);
         let witnesses = survey::query_all(context, &answering, &names, &mut warnings)?;
+        warnings.extend(catalogue::warnings(context, &answering, &witnesses));
         let now = now();
         let mut found = of_network(&witnesses, &names, now);
         let is_down =

@@ -56,6 +56,7 @@ impl fmt::Display for Ready {
         }
         accounts(formatter, endpoints)?;
         writeln!(formatter, "Try: synod wallet send --from dev0 --to dev1 12.5")?;
+        writeln!(formatter, "Follow transactions and console.log: synod chain watch")?;
         write!(formatter, "export PATH=\"{}:$PATH\"", binary_folder())
     }
 }

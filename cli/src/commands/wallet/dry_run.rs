@@ -14,9 +14,10 @@ use synod_vm::fork::Fork;
 
 use super::payment::Payment;
 use crate::client::{Settle, refused_locally};
+use crate::console;
 use crate::context::{Context, Session};
 use crate::contract::reason::Reason;
-use crate::decoder::Decoder;
+use crate::decoder::{Callee, Decoder};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::asset;
 use crate::wallet::asset::Transfer;
@@ -88,9 +89,14 @@ impl Trial<'_> {
         }
         let directory = Directory { names: &self.session.names, book: self.book };
         let decoder = Decoder::new(self.context, &self.session.node, directory, None).with_abis(self.abi);
-        let reason = decoder.reason(&view.output, view.reason.as_deref(), request.to);
+        let reason =
+            decoder.reason(&view.output, view.reason.as_deref(), request.to.map(Callee::from).as_ref());
         if !self.force {
-            return Err(would_fail(&reason, request.gas_limit.is_some() && view.output.is_empty()));
+            console::print_simulated(&self.context.output, &view.console);
+            let details = serde_json::json!({ "reason": reason, "console_logs": view.console.console_logs });
+            return Err(
+                would_fail(&reason, request.gas_limit.is_some() && view.output.is_empty()).details(details)
+            );
         }
         self.context.output.warning(format_args!("the transaction fails in a simulation: {reason}"));
         Ok(Some(view))

@@ -3,12 +3,15 @@
 use std::fmt;
 
 use serde::Serialize;
+use serde_json::Value;
 use synod_api::types::{TraceEffects, TraceView, TransactionStatusView};
+use synod_types::Bytes;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 
 use super::token_events::{MAX_SHOWN, is_token_event, write_omitted};
-use crate::decoder::{DecodedCall, Decoder, EventLine};
+use crate::console;
+use crate::decoder::{Callee, DecodedCall, Decoder, Emitter, EventLine};
 use crate::failure::Outcome;
 use crate::output::{row, shown};
 
@@ -20,6 +23,8 @@ const MAX_LINE_CHARS: usize = 600;
 pub(super) struct ContractActivity {
     #[serde(skip_serializing_if = "Option::is_none")]
     call: Option<DecodedCall>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    returned: Option<Returned>,
     events: Vec<EventLine>,
     /// The inner payments and messages, which are absent if the node could not trace the transaction.
     #[serde(flatten)]
@@ -34,6 +39,17 @@ pub(super) struct ContractActivity {
     recipient_has_no_code: bool,
 }
 
+/// The data that a successful call returned.
+#[derive(Debug, Serialize)]
+struct Returned {
+    output: Bytes,
+    values: Option<Value>,
+    /// Always false, because the data comes from the trace.
+    verified: bool,
+    #[serde(skip)]
+    text: String,
+}
+
 impl ContractActivity {
     /// `trace` is `None` for a transaction that is pending or ran no code.
     pub(super) fn of(
@@ -42,14 +58,27 @@ impl ContractActivity {
         decoder: &Decoder<'_>,
     ) -> Self {
         let mut activity = Self::default();
+        let traced = trace.as_ref().and_then(|trace| trace.as_ref().ok());
         if let Some(transaction) = &view.transaction
             && let Some(to) = transaction.to
             && !transaction.data.is_empty()
         {
-            activity.call = Some(decoder.call(to, &transaction.data, None));
+            let top_call = traced.and_then(|trace| trace.calls.first());
+            let output =
+                top_call.filter(|call| call.succeeded && !call.output.is_empty()).map(|call| &call.output);
+            let contract = Callee::of_recipient(to, traced);
+            let mut call = decoder.call(&contract, &transaction.data, output.map(|output| &output[..]));
+            activity.returned = output.map(|output| Returned {
+                output: output.clone(),
+                values: call.values.take(),
+                verified: false,
+                text: call.returned.clone(),
+            });
+            activity.call = Some(call);
         }
-        for (index, log) in view.receipt.iter().flat_map(|receipt| &receipt.logs).enumerate() {
-            activity.events.push(decoder.event(log));
+        let logs = view.receipt.as_ref().map_or(&[][..], |receipt| &receipt.logs);
+        for (index, (log, emitter)) in logs.iter().zip(Emitter::of_receipt(logs, traced)).enumerate() {
+            activity.events.push(decoder.event(log, &emitter));
             if !is_token_event(log) {
                 activity.other_events.push(index);
             }
@@ -81,6 +110,9 @@ impl fmt::Display for ContractActivity {
             Some(call) => row!(formatter, "  data     {}", call.text)?,
             None => {}
         }
+        if let Some(returned) = self.returned.as_ref().filter(|returned| !returned.text.is_empty()) {
+            row!(formatter, "  returned (unverified) {}", abbreviate(&returned.text))?;
+        }
         for &index in self.other_events.iter().take(MAX_SHOWN) {
             row!(formatter, "  event    {}", abbreviate(&self.events[index].to_string()))?;
         }
@@ -96,11 +128,9 @@ impl fmt::Display for ContractActivity {
                 )?;
             }
             write_omitted(formatter, inner_payments.len(), "more payment")?;
-            for logged in console_logs.iter().take(MAX_SHOWN) {
-                let undone = if logged.undone { " (undone)" } else { "" };
-                row!(formatter, "  console  (unverified) {}{undone}", shown(&logged.message))?;
+            for row in console::rows(console_logs) {
+                writeln!(formatter, "{row}")?;
             }
-            write_omitted(formatter, console_logs.len(), "more message")?;
         }
         match &self.trace_problem {
             Some(problem) => row!(

@@ -8,7 +8,7 @@ use synod_types::Address;
 use synod_types::address::format_address;
 
 use crate::contract::reason::Reason;
-use crate::decoder::Decoder;
+use crate::decoder::{Callee, Decoder};
 use crate::failure::Outcome;
 use crate::output::row;
 
@@ -46,8 +46,9 @@ impl Explanation {
         decoder: &Decoder<'_>,
     ) -> Option<Self> {
         let output = &view.receipt.as_ref().filter(|receipt| !receipt.succeeded)?.output;
-        let contract = view.transaction.as_ref().and_then(|transaction| transaction.to);
-        let outer_reason = |halt: Option<&str>| decoder.reason(output, halt, contract);
+        let recipient = view.transaction.as_ref().and_then(|transaction| transaction.to);
+        let contract = recipient.map(|address| Callee::of_recipient(address, trace.as_ref().ok()));
+        let outer_reason = |halt: Option<&str>| decoder.reason(output, halt, contract.as_ref());
         let trace = match trace {
             Ok(trace) => trace,
             Err(error) if output.is_empty() => {
@@ -60,7 +61,7 @@ impl Explanation {
             return Some(Self { failure: outer_reason(trace.reason.as_deref()), cause: None });
         };
         let call = &trace.calls[index];
-        let inner_reason = decoder.reason(&call.output, call.halt_reason(), Some(call.code_address));
+        let inner_reason = decoder.reason(&call.output, call.halt_reason(), Some(&call.into()));
         // The receipt can be proven and the trace cannot, so the trace never replaces the receipt's revert data.
         let failure = if output.is_empty() || *output == call.output {
             inner_reason.clone()
@@ -76,7 +77,7 @@ impl Explanation {
         let cause = InnerCall {
             address: origin.address,
             code_address: origin.code_address,
-            code_title: decoder.labelled_address(origin.code_address),
+            code_title: decoder.labelled_address(&origin.into()),
             failure: inner_reason,
         };
         Some(Self { failure, cause: Some(cause) })

@@ -1,0 +1,219 @@
+//! `synod chain watch` prints each transaction when it arrives in a block.
+//!
+//! The command polls the node, and reads the blocks one by one. Each block must continue the last block that was
+//! read, so the output covers every block exactly once, unless a line says otherwise. A block's lines are printed
+//! only after all of its data has arrived, so a failed request can simply be repeated.
+//!
+//! - [`connection`] selects the node, and finds it again after a restart or a reset.
+//! - [`history`] remembers the blocks that were read, and finds the fork point of a reorganisation.
+//! - [`block`] makes the reports of a block's transactions.
+//! - [`filter`] selects transactions, and [`pace`] decides when there are too many.
+//! - [`dropped`] describes what a reorganisation removed.
+//! - [`lines`] defines and prints the output.
+
+mod block;
+mod connection;
+mod dropped;
+mod filter;
+mod history;
+mod lines;
+mod pace;
+
+use std::time::Duration;
+
+use clap::Args;
+use synod_api::codes;
+use synod_api::types::{BlockReference, Cursor, StatusView};
+use synod_types::Height;
+
+use self::block::BlockReader;
+use self::connection::Connection;
+use self::dropped::Reorganisation;
+use self::filter::Filter;
+use self::history::History;
+use self::lines::{Line, Printer};
+use crate::client::checks::CheckFlags;
+use crate::client::{CallError, Settle, interrupt};
+use crate::context::Context;
+use crate::failure::{Failure, Outcome};
+use crate::reader::end_with_reader;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// The number of consecutive polls after which a failure or a lagging node is reported. Both are brief during a
+/// reorganisation.
+const QUIET_POLLS: u32 = 3;
+
+/// Print each new transaction, with its events and console.log
+///
+/// Transactions appear as in `synod chain tx`, until you press Ctrl-C. Empty blocks are skipped. The command
+/// reports reorganisations with what they dropped, waits for a stopped node, and follows a reset of the test
+/// network. Above 50 transactions a second, after a burst of 500, it only counts them and says so.
+///
+/// With --json, each line is an object whose `kind` is watching, transaction, summary, reorganisation, gap,
+/// behind, disconnected, reconnected or reset.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  synod chain watch\n  synod chain watch --account alice --contract TOKEN\n  synod chain watch --json"
+)]
+pub(crate) struct Watch {
+    /// Show only transactions that involve this account, also in an inner payment or an event; can be repeated
+    #[arg(long, value_name = "ACCOUNT")]
+    account: Vec<String>,
+    /// Show only transactions that create or call this contract, also from other contracts; can be repeated
+    #[arg(long, value_name = "CONTRACT")]
+    contract: Vec<String>,
+    #[command(flatten)]
+    checks: CheckFlags,
+}
+
+impl Watch {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        let (connection, status) = Connection::open(context)?;
+        let filter = Filter::resolve([self.account, self.contract].concat(), &connection.names(context)?)?;
+        let history = History::ending_at(&connection.node, &status, connection.tip(&status)).settle()?;
+        interrupt::arm();
+        end_with_reader();
+        let mut printer = Printer::new(context.output);
+        printer.print(&Line::Watching {
+            node: connection.node.url().to_string(),
+            genesis_hash: status.genesis_hash,
+            height: history.last().height,
+            accounts: filter.addresses(),
+        });
+        let reader = BlockReader::new(context, filter);
+        Watcher { context, connection, history, reader, printer, polls_behind: 0 }.run()
+    }
+}
+
+struct Watcher<'a> {
+    context: &'a Context,
+    connection: Connection,
+    history: History,
+    reader: BlockReader<'a>,
+    printer: Printer,
+    /// The number of consecutive polls in which the node lacked the last block that was read.
+    polls_behind: u32,
+}
+
+impl Watcher<'_> {
+    fn run(&mut self) -> Outcome<()> {
+        let mut failures = 0_u32;
+        loop {
+            let before = self.history.last();
+            let polled = self.poll();
+            self.printer.flush_summary();
+            if polled.is_ok() || self.history.last() != before {
+                failures = 0;
+            }
+            match polled {
+                Ok(()) => self.printer.report_recovery(),
+                Err(CallError::Interrupted) => return Ok(()),
+                Err(CallError::Denied(failure)) if !self.may_be_reset(&failure) => return Err(failure),
+                Err(error) => {
+                    failures = failures.saturating_add(1);
+                    if failures == QUIET_POLLS {
+                        self.printer.report_outage(&error.into(), self.history.last().height);
+                    }
+                    self.reconnect()?;
+                }
+            }
+            if self.connection.node.pause(POLL_INTERVAL).is_err() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Returns true if a reset of the test network can explain a failure that is otherwise final: the new network has
+    /// other tokens, and another committee signs its proofs.
+    fn may_be_reset(&self, failure: &Failure) -> bool {
+        let has_new_token = self.connection.is_own_test_network && failure.code() == codes::UNAUTHORIZED;
+        has_new_token
+            || matches!(self.connection.status(), Err(CallError::Silent(_) | CallError::Unreachable(_)))
+    }
+
+    /// Prints everything that has happened since the last poll.
+    fn poll(&mut self) -> Result<(), CallError> {
+        let status = self.connection.status()?;
+        self.skip_pruned_blocks(&status)?;
+        if status.head.height <= self.history.last().height {
+            self.check_old_tip(&status)?;
+        } else {
+            self.polls_behind = 0;
+        }
+        self.reader.begin_poll();
+        while self.history.last().height < self.connection.tip(&status) {
+            let last = self.history.last();
+            let block = self.reader.fetch(&self.connection.node, Height(last.height.0 + 1))?;
+            if block.header.parent != last.hash {
+                self.follow_reorganisation(last.height)?;
+                continue;
+            }
+            let content = self.reader.read(&block, &self.connection, &status)?;
+            for report in content.reports {
+                self.printer.print(&Line::Transaction(Box::new(report)));
+            }
+            self.printer.summarise(content.summary);
+            self.history.push(content.record);
+        }
+        Ok(())
+    }
+
+    /// Handles a node whose tip is no higher than the last block that was read.
+    fn check_old_tip(&mut self, status: &StatusView) -> Result<(), CallError> {
+        let head = &status.head;
+        let last_height = self.history.last().height;
+        if self.history.hash_at(head.height).is_some_and(|hash| hash != head.hash) {
+            return self.follow_reorganisation(head.height);
+        }
+        self.polls_behind = if head.height < last_height { self.polls_behind.saturating_add(1) } else { 0 };
+        if self.polls_behind == QUIET_POLLS {
+            self.printer.print(&Line::Behind { height: head.height, last_height });
+        }
+        Ok(())
+    }
+
+    /// Goes back to the fork point. The node's block at `differing` is not the block that was read.
+    fn follow_reorganisation(&mut self, differing: Height) -> Result<(), CallError> {
+        let node = &self.connection.node;
+        let fork = self.history.find_fork(node, differing)?;
+        // A reset between two requests must not pass for a reorganisation.
+        self.connection.status()?;
+        let dropped = self.history.rewind(&fork);
+        if dropped.is_empty() {
+            return Err(history::chain_changed());
+        }
+        let reorganisation = Reorganisation::describe(&fork, dropped, node, self.reader.filter());
+        self.printer.print(&Line::Reorganisation(reorganisation));
+        Ok(())
+    }
+
+    /// Continues with the node's oldest block, if the node no longer has the next block.
+    fn skip_pruned_blocks(&mut self, status: &StatusView) -> Result<(), CallError> {
+        let base = status.base_height;
+        let last = self.history.last();
+        if last.height >= base {
+            return Ok(());
+        }
+        let hash = if status.head.height == base {
+            status.head.hash
+        } else {
+            self.connection.node.block(BlockReference::Height(Height(base.0 + 1)), false)?.header.parent
+        };
+        self.printer.print(&Line::Gap { from_height: Height(last.height.0 + 1), to_height: base });
+        self.history = History::after(Cursor { height: base, hash });
+        Ok(())
+    }
+
+    /// Looks for a node again. If the test network was reset, continues with the first block of the new chain.
+    fn reconnect(&mut self) -> Outcome<()> {
+        let Some(connection) = self.connection.reopen(self.context)? else { return Ok(()) };
+        let genesis_hash = connection.network.genesis_hash;
+        if genesis_hash != self.connection.network.genesis_hash {
+            let Ok(genesis) = connection.node.block(BlockReference::Genesis, false) else { return Ok(()) };
+            self.history = History::after(Cursor { height: Height(0), hash: genesis.hash });
+            self.printer.print(&Line::Reset { genesis_hash });
+        }
+        self.connection = connection;
+        Ok(())
+    }
+}

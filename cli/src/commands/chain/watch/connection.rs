@@ -1,0 +1,102 @@
+//! Selects the node to watch, and finds a node again after a restart or a reset.
+
+use synod_api::codes;
+use synod_api::types::StatusView;
+use synod_client::Check;
+use synod_types::{B256, Height};
+
+use crate::client::locate::endpoints;
+use crate::client::{CallError, Node};
+use crate::context::{Context, Reading, has_committee};
+use crate::failure::{Exit, Failure, Outcome};
+use crate::wallet::names::Names;
+use crate::wallet::network::Network;
+
+pub(super) struct Connection {
+    pub(super) node: Node,
+    /// The result of every verification, if the wallet does not trust the network's genesis.
+    pub(super) unpinned: Option<Check>,
+    pub(super) network: Network,
+    pub(super) has_committee: bool,
+    /// True if the node belongs to the test network in the user's home directory.
+    pub(super) is_own_test_network: bool,
+}
+
+impl Connection {
+    pub(super) fn open(context: &Context) -> Outcome<(Self, StatusView)> {
+        let Reading { node, status, unpinned } = context.reading_newest()?;
+        if !node.checks_answers() {
+            context.checking.admit(&Check::Skipped)?;
+        }
+        let connection = Self {
+            node,
+            unpinned,
+            network: Network::from(&status),
+            has_committee: has_committee(&status),
+            is_own_test_network: own_genesis(context) == Some(status.genesis_hash),
+        };
+        Ok((connection, status))
+    }
+
+    /// Connects to a node of the same network, or of the test network that has replaced it. Returns `None` if there
+    /// is no such node yet.
+    ///
+    /// # Errors
+    /// Fails if the node now belongs to another network, and one of the two is not a test network.
+    pub(super) fn reopen(&self, context: &Context) -> Outcome<Option<Self>> {
+        // During a reset, the test network has no addresses, and an unrelated node may listen at the default one.
+        let is_chosen_by_default = context.named_nodes()?.is_empty();
+        let follows_own = self.is_own_test_network && is_chosen_by_default;
+        if follows_own && own_genesis(context).is_none() {
+            return Ok(None);
+        }
+        let Ok((new, _)) = Self::open(context) else { return Ok(None) };
+        if new.network.genesis_hash == self.network.genesis_hash {
+            return Ok(Some(Self { is_own_test_network: self.is_own_test_network, ..new }));
+        }
+        if follows_own && !new.is_own_test_network {
+            return Ok(None);
+        }
+        if self.network.testnet && new.network.testnet {
+            return Ok(Some(new));
+        }
+        Err(other_network(&new.node)
+            .hint("check --rpc and SYNOD_RPC; to watch that network, run the command again"))
+    }
+
+    /// Returns the node's status, if the node still serves the same chain.
+    pub(super) fn status(&self) -> Result<StatusView, CallError> {
+        let status = self.node.status()?;
+        if status.genesis_hash != self.network.genesis_hash {
+            return Err(CallError::Silent(other_network(&self.node)));
+        }
+        if !status.serves_chain() {
+            let reason = status.reason.as_deref().unwrap_or("it has just started");
+            return Err(CallError::Silent(Failure::failed(
+                codes::NOT_READY,
+                format!("the node is not ready: {reason}"),
+            )));
+        }
+        Ok(status)
+    }
+
+    /// Returns the height up to which blocks are read. A committee certifies a block within milliseconds, and only
+    /// then can its transactions be verified.
+    pub(super) fn tip(&self, status: &StatusView) -> Height {
+        if self.has_committee { status.settled_height } else { status.head.height }
+    }
+
+    /// Returns the wallet's current names, which include the contracts that were deployed since the last call.
+    pub(super) fn names(&self, context: &Context) -> Outcome<Names> {
+        Ok(Names::on(context.home()?, &self.network))
+    }
+}
+
+fn own_genesis(context: &Context) -> Option<B256> {
+    endpoints(&context.home().ok()?).ok()??.genesis_hash.parse().ok()
+}
+
+fn other_network(node: &Node) -> Failure {
+    let message = format!("the node at {} now belongs to another network", node.url());
+    Failure::new(Exit::Verification, codes::WRONG_NETWORK, message)
+}

@@ -1,0 +1,76 @@
+//! Selects the transactions that involve certain accounts or contracts.
+
+use synod_api::types::{LogView, TraceView, TracedCall, TransactionStatusView, TransactionView};
+use synod_types::Address;
+
+use super::pace::Relevance;
+use crate::failure::Outcome;
+use crate::wallet::fees::TRANSFER_GAS;
+use crate::wallet::names::Names;
+
+/// The accounts and contracts of which a transaction must involve one. An empty filter passes all transactions.
+pub(super) struct Filter(Vec<Subject>);
+
+struct Subject {
+    /// The name or address that the user typed.
+    typed: String,
+    address: Address,
+}
+
+impl Filter {
+    pub(super) fn resolve(typed: Vec<String>, names: &Names) -> Outcome<Self> {
+        let subject = |typed: String| Ok(Subject { address: names.account(&typed)?.address, typed });
+        typed.into_iter().map(subject).collect::<Outcome<_>>().map(Self)
+    }
+
+    /// Resolves the names again, because a contract may have been deployed anew, as after a reset.
+    pub(super) fn refresh(&mut self, names: &Names) {
+        for subject in &mut self.0 {
+            if let Ok(account) = names.account(&subject.typed) {
+                subject.address = account.address;
+            }
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn addresses(&self) -> Vec<Address> {
+        self.0.iter().map(|subject| subject.address).collect()
+    }
+
+    /// Judges a transaction without its receipt. Returns `None` if it cannot pass.
+    pub(super) fn relevance(&self, transaction: &TransactionView) -> Option<Relevance> {
+        if self.is_empty() || self.has(transaction.sender) || transaction.to.is_some_and(|to| self.has(to)) {
+            return Some(Relevance::Certain);
+        }
+        let has_gas_for_code = transaction.gas_limit > TRANSFER_GAS;
+        has_gas_for_code.then_some(Relevance::Possible)
+    }
+
+    /// Returns true if the receipt or the trace involves one of the subjects.
+    pub(super) fn matches_effects(&self, view: &TransactionStatusView, trace: Option<&TraceView>) -> bool {
+        let in_receipt = view.receipt.as_ref().is_some_and(|receipt| {
+            receipt.created.is_some_and(|created| self.has(created))
+                || receipt.logs.iter().any(|log| self.matches_log(log))
+        });
+        in_receipt || trace.is_some_and(|trace| trace.calls.iter().any(|call| self.matches_call(call)))
+    }
+
+    fn matches_log(&self, log: &LogView) -> bool {
+        self.has(log.address)
+            || self.0.iter().any(|subject| log.topics.contains(&subject.address.into_word()))
+    }
+
+    fn matches_call(&self, call: &TracedCall) -> bool {
+        [Some(call.code_address), call.delegate, call.self_destructed_to]
+            .into_iter()
+            .flatten()
+            .any(|address| self.has(address))
+    }
+
+    fn has(&self, address: Address) -> bool {
+        self.0.iter().any(|subject| subject.address == address)
+    }
+}

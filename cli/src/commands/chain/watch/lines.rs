@@ -1,0 +1,201 @@
+//! The output of `synod chain watch`. With `--json`, each [`Line`] is one object.
+
+use std::fmt;
+
+use serde::Serialize;
+use synod_api::types::text;
+use synod_types::address::format_address;
+use synod_types::{Address, B256, Height};
+
+use super::dropped::Reorganisation;
+use super::pace::Relevance;
+use crate::commands::chain::transaction::report::Report;
+use crate::failure::Failure;
+use crate::output::{Output, count, shown};
+
+#[derive(Debug, Serialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub(super) enum Line {
+    /// The first line. All blocks after `height` follow.
+    Watching {
+        node: String,
+        genesis_hash: B256,
+        height: Height,
+        #[serde(with = "text::checksummed::list")]
+        accounts: Vec<Address>,
+    },
+    Transaction(Box<Report>),
+    Summary(Summary),
+    Reorganisation(Reorganisation),
+    /// Blocks that the node pruned before they were read.
+    Gap {
+        from_height: Height,
+        to_height: Height,
+    },
+    /// The node's tip is below the last block that was read.
+    Behind {
+        height: Height,
+        last_height: Height,
+    },
+    Disconnected {
+        reason: String,
+        last_height: Height,
+    },
+    Reconnected,
+    /// The test network has a new chain, which is read from its first block.
+    Reset {
+        genesis_hash: B256,
+    },
+}
+
+/// The transactions of consecutive blocks that are only counted.
+#[derive(Debug, Serialize)]
+pub(super) struct Summary {
+    from_height: Height,
+    to_height: Height,
+    /// The number of transactions that pass the filter.
+    transactions: u64,
+    /// The number of transactions that may pass the filter through an inner call or an event.
+    unexamined: u64,
+    /// Always false, because no proof is requested.
+    verified: bool,
+}
+
+/// Prints lines in their order. Consecutive summaries are joined, and an outage is reported once.
+pub(super) struct Printer {
+    output: Output,
+    summary: Option<Summary>,
+    is_in_outage: bool,
+}
+
+impl Summary {
+    pub(super) fn of_block(height: Height) -> Self {
+        Self { from_height: height, to_height: height, transactions: 0, unexamined: 0, verified: false }
+    }
+
+    pub(super) fn count(&mut self, relevance: Relevance) {
+        match relevance {
+            Relevance::Certain => self.transactions += 1,
+            Relevance::Possible => self.unexamined += 1,
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.transactions == 0 && self.unexamined == 0
+    }
+}
+
+impl Printer {
+    pub(super) fn new(output: Output) -> Self {
+        Self { output, summary: None, is_in_outage: false }
+    }
+
+    pub(super) fn print(&mut self, line: &Line) {
+        self.flush_summary();
+        self.report_recovery();
+        self.output.result(line);
+    }
+
+    /// Adds a block's summary to the summary that precedes the next line.
+    pub(super) fn summarise(&mut self, block: Summary) {
+        match &mut self.summary {
+            _ if block.is_empty() => {}
+            None => self.summary = Some(block),
+            Some(summary) => {
+                summary.to_height = block.to_height;
+                summary.transactions += block.transactions;
+                summary.unexamined += block.unexamined;
+            }
+        }
+    }
+
+    pub(super) fn flush_summary(&mut self) {
+        if let Some(summary) = self.summary.take() {
+            self.print(&Line::Summary(summary));
+        }
+    }
+
+    pub(super) fn report_outage(&mut self, failure: &Failure, last_height: Height) {
+        if !self.is_in_outage {
+            self.print(&Line::Disconnected { reason: failure.to_string(), last_height });
+            self.is_in_outage = true;
+        }
+    }
+
+    pub(super) fn report_recovery(&mut self) {
+        if std::mem::take(&mut self.is_in_outage) {
+            self.output.result(&Line::Reconnected);
+        }
+    }
+}
+
+impl fmt::Display for Line {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // An empty line separates the entries.
+        if !matches!(self, Self::Watching { .. }) {
+            writeln!(formatter)?;
+        }
+        match self {
+            Self::Watching { node, height, accounts, .. } => {
+                write!(formatter, "watching {node} for transactions after block {height}; Ctrl-C stops")?;
+                accounts
+                    .iter()
+                    .try_for_each(|account| write!(formatter, "\n  involving {}", format_address(account)))
+            }
+            Self::Transaction(report) => report.fmt(formatter),
+            Self::Summary(summary) => summary.fmt(formatter),
+            Self::Reorganisation(reorganisation) => reorganisation.fmt(formatter),
+            Self::Gap { from_height, to_height } => write!(
+                formatter,
+                "! skipped {}, which the node has pruned; a node with the whole chain has the transactions",
+                block_range(*from_height, *to_height)
+            ),
+            Self::Behind { height, last_height } => write!(
+                formatter,
+                "! the node is back at block {height}, after block {last_height} was read; waiting to see whether it \
+                 catches up or replaces those blocks"
+            ),
+            Self::Disconnected { reason, last_height } => {
+                write!(
+                    formatter,
+                    "! {}\n  waiting for the node, to continue after block {last_height}",
+                    shown(reason)
+                )
+            }
+            Self::Reconnected => write!(formatter, "the node responds again"),
+            Self::Reset { genesis_hash } => {
+                write!(
+                    formatter,
+                    "! the test network was reset; following the new chain from its start\n  genesis {genesis_hash}"
+                )
+            }
+        }
+    }
+}
+
+impl fmt::Display for Summary {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "! summary of {} (unverified)", block_range(self.from_height, self.to_height))?;
+        if self.transactions > 0 {
+            let transactions = count(self.transactions, "transaction");
+            write!(
+                formatter,
+                "\n  {transactions} not shown because of heavy load; `synod chain block {}` lists a block",
+                self.to_height
+            )?;
+        }
+        if self.unexamined > 0 {
+            let transactions = count(self.unexamined, "other transaction");
+            write!(
+                formatter,
+                "\n  {transactions} not searched for inner calls and events, because of heavy load or a failed trace"
+            )?;
+        }
+        Ok(())
+    }
+}
+
+/// Formats a range of heights as `block 5` or `blocks 5 to 7`.
+pub(super) fn block_range(first: Height, last: Height) -> String {
+    if first == last { format!("block {first}") } else { format!("blocks {first} to {last}") }
+}

@@ -1,0 +1,46 @@
+//! Advises on calling a diamond, or another proxy whose implementation Synod cannot find.
+
+use alloy_json_abi::Function;
+use synod_api::codes;
+use synod_api::types::BlockReference;
+
+use super::{ContractSession, Found};
+use crate::context::Context;
+use crate::decoder::own_catalogue;
+use crate::failure::Failure;
+use crate::output::shell_word;
+
+/// Extends the hint of a failure about an unknown function or event, if the contract may be such a proxy. Importing
+/// its build does not help then. `function` is what the user typed.
+pub(super) fn advise(
+    failure: Failure,
+    found: &Found,
+    function: Option<&str>,
+    context: &Context,
+    contracts: &ContractSession,
+) -> Failure {
+    let lacks_declaration =
+        [codes::NO_INTERFACE, codes::NO_FUNCTION, codes::NO_EVENT].contains(&failure.code());
+    if !lacks_declaration || !may_forward(found, contracts) {
+        return failure;
+    }
+    let catalogue = own_catalogue(context);
+    let declared = function.and_then(|name| catalogue.abis().find_map(|abi| abi.function(name)?.first()));
+    let mut advice = "if it is a diamond or another proxy, pass the artifact of the facet or implementation with --abi ARTIFACT"
+        .to_owned();
+    if let Some(declaration) = declared.map(Function::full_signature) {
+        advice += &format!(", or write the function as {}", shell_word(declaration));
+    }
+    let hint = match failure.next_step() {
+        Some(usual) => format!("the contract delegates to other code: {advice}\notherwise, {usual}"),
+        None => format!("the contract delegates to other code: {advice}"),
+    };
+    failure.hint(hint)
+}
+
+/// Returns true if the contract makes delegate calls that no recognised proxy explains.
+pub(super) fn may_forward(found: &Found, contracts: &ContractSession) -> bool {
+    let contract =
+        contracts.session.node.identify(&Default::default(), found.account.address, BlockReference::Latest);
+    contract.is_ok_and(|contract| contract.layers.iter().any(|layer| layer.may_forward))
+}

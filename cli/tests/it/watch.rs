@@ -1,0 +1,127 @@
+//! Tests `synod chain watch` under a committee. `tests/mined/reorg.rs` tests it under proof of work.
+
+use serde_json::{Value, json};
+use synod_testnet::accounts::WELL_KNOWN;
+use synod_types::Address;
+
+use crate::support::contracts::{ONE_NODE, assert_in_order, emit, log_number};
+use crate::support::liar::Liar;
+use crate::support::net::{Net, PAY};
+use crate::support::watch::Watcher;
+
+#[test]
+fn a_call_is_shown_as_by_chain_tx_with_a_build_that_was_imported_meanwhile() {
+    let (net, _) = Net::up(&[&ONE_NODE[..], &["--heartbeat", "100ms"]].concat());
+    let source = format!("{}  {}  7 0 MSTORE  32 0 RETURN", log_number(42), emit("Sold()"));
+    let shop = net.deploy(&source);
+    let watcher = Watcher::start(&net, &[]);
+    let paid = net.json(&PAY);
+    assert_in_order(&watcher.text_until(paid["id"].as_str().unwrap()), &["1 SYN", "(dev1)", "(dev5)"]);
+
+    net.import("Shop", &["function buy() returns (uint256 left)", "event Sold()"], &source);
+    let sent = net.json(&["contract", "send", &shop, "buy", "--from", "dev0"]);
+    let id = sent["id"].as_str().unwrap();
+    let printed = watcher.text_until(id);
+    assert_in_order(
+        &printed,
+        &["[Shop]", "buy()", "returned (unverified) left: 7", "Sold()", "(unverified) 42"],
+    );
+    let (_, report) = printed.split_once('✓').unwrap();
+    assert!(net.run(&format!("chain tx {id}")).stdout.contains(report), "{printed}");
+    assert_eq!(watcher.end(), 0);
+}
+
+#[test]
+fn a_filter_passes_inner_calls_inner_payments_and_indexed_accounts() {
+    let (net, _) = Net::up(&ONE_NODE);
+    let payee = Address::repeat_byte(0x12);
+    let shop = net.deploy("STOP");
+    let callers = [
+        format!("0 0 0 0 0 {shop} GAS CALL"),
+        format!("0 0 0 0 CALLVALUE {payee} GAS CALL"),
+        format!("{payee} 1 0 0 LOG2"),
+    ]
+    .map(|source| net.deploy(&source));
+    let unrelated = net.deploy(&emit("Other()"));
+    let watcher = Watcher::start(&net, &["--json", "--contract", &shop, "--account", &payee.to_string()]);
+    for to in callers.iter().chain([&shop]) {
+        net.json(&PAY);
+        net.transact(json!({ "to": unrelated }));
+        let id = net.transact(json!({ "to": to, "value": "0x1" }));
+        assert_eq!(watcher.next("transaction")["id"], id);
+    }
+}
+
+#[test]
+fn no_transaction_is_lost_or_repeated_across_a_restart_a_restore_and_a_reset() {
+    let (net, _) = Net::up(&ONE_NODE);
+    let watcher = Watcher::start(&net, &["--json"]);
+    let shows = |paid: &Value| {
+        let line = watcher.next("transaction");
+        assert_eq!((&line["id"], &line["checked"]), (&paid["id"], &json!(true)));
+    };
+    shows(&net.json(&PAY));
+
+    net.json(&["testnet", "stop", "0"]);
+    assert_eq!(watcher.line()["kind"], "disconnected");
+    shows(&watcher.while_suspended(|| {
+        net.json(&["testnet", "start", "0"]);
+        net.json(&PAY)
+    }));
+
+    net.json(&["testnet", "snapshot", "saved"]);
+    let undone = net.transact(json!({ "to": WELL_KNOWN[1], "value": "0x1" }));
+    assert_eq!(watcher.next("transaction")["id"], undone);
+    net.json(&["testnet", "restore", "saved"]);
+    let paid = net.json(&PAY);
+    assert_eq!(watcher.next("reorganisation")["dropped_transactions"][0]["id"], undone);
+    shows(&paid);
+
+    let paid = watcher.while_suspended(|| {
+        net.json(&["testnet", "reset"]);
+        net.json(&PAY)
+    });
+    watcher.next("reset");
+    shows(&paid);
+}
+
+#[test]
+fn a_full_block_is_summarised_and_pruned_blocks_are_reported() {
+    let (net, _) = Net::up(&ONE_NODE);
+    let proxy = Liar::before(net.rpc(0));
+    let watcher = Watcher::start(&net, &["--json", "--rpc", &proxy.url]);
+    proxy.answers(|call| match call.method {
+        "synod_block" if call.params[0] == 1 => {
+            let id = call.truth()?["transactions"][0].clone();
+            call.with("/transactions", json!(vec![id; 501]))
+        }
+        _ => call.truth(),
+    });
+    net.json(&PAY);
+    let summary = watcher.next("summary");
+    assert_eq!((&summary["transactions"], &summary["to_height"]), (&json!(501), &json!(1)));
+
+    let paid = watcher.while_suspended(|| {
+        net.json(&PAY);
+        proxy.answers(|call| match call.method {
+            "synod_status" => call.with("/base_height", json!(2)),
+            _ => call.truth(),
+        });
+        net.json(&PAY)
+    });
+    assert_eq!(watcher.next("gap"), json!({ "kind": "gap", "from_height": 2, "to_height": 2 }));
+    assert_eq!(watcher.next("transaction")["id"], paid["id"]);
+}
+
+#[test]
+#[ignore = "long tier"]
+fn payments_are_shown_and_verified_under_every_committee_ordering() {
+    for ordering in ["pbft", "bpcon", "paxos", "zab", "fast-paxos", "epaxos"] {
+        let (net, _) = Net::up(&["--ordering", ordering, "--nodes", "4", "--no-sync"]);
+        let watcher = Watcher::start(&net, &["--json", "--checked"]);
+        for node in 0..4 {
+            let paid = net.pay(node);
+            assert_eq!(watcher.next("transaction")["id"], paid["id"], "{ordering}");
+        }
+    }
+}
