@@ -5,7 +5,10 @@ import {Clones} from "@openzeppelin/contracts/proxy/Clones.sol";
 import {ERC1967Proxy} from "@openzeppelin/contracts/proxy/ERC1967/ERC1967Proxy.sol";
 import {BeaconProxy} from "@openzeppelin/contracts/proxy/beacon/BeaconProxy.sol";
 import {UpgradeableBeacon} from "@openzeppelin/contracts/proxy/beacon/UpgradeableBeacon.sol";
+import {console2} from "forge-std/console2.sol";
 import {console} from "hardhat/console.sol";
+import {LibClone} from "solady/src/utils/LibClone.sol";
+import {SafeTransferLib} from "solady/src/utils/SafeTransferLib.sol";
 
 /// The function is external, so the library is deployed separately and linked.
 library Prices {
@@ -35,16 +38,23 @@ contract Shop {
         if (items > stock) revert OutOfStock(items, stock);
         emit Sold(items);
     }
+
+    /// The shop has no money. The library raises its error in assembly, so the shop's ABI lacks that error.
+    function refund(uint256 amount) external {
+        console2.log("refunding %d wei", amount);
+        SafeTransferLib.safeTransferETH(msg.sender, amount);
+    }
 }
 
 /// Puts a shop behind each kind of proxy.
 contract Branches {
-    event Opened(address shop, address proxy, address beaconProxy, address clone);
+    event Opened(address shop, address proxy, address beaconProxy, address clone, address soladyClone);
 
     constructor(address shop) {
         bytes memory firstCall = abi.encodeCall(Shop.buy, 0);
         address proxy = address(new ERC1967Proxy(shop, firstCall));
         address beacon = address(new UpgradeableBeacon(shop, msg.sender));
-        emit Opened(shop, proxy, address(new BeaconProxy(beacon, firstCall)), Clones.clone(shop));
+        address beaconProxy = address(new BeaconProxy(beacon, firstCall));
+        emit Opened(shop, proxy, beaconProxy, Clones.clone(shop), LibClone.clone(shop));
     }
 }
