@@ -4,7 +4,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::{AGREEMENT, POLL, Soak, SoakOptions, SoakReport, one_block_at};
+use super::{POLL, Soak, SoakOptions, SoakReport, one_block_at};
 use crate::client::Client;
 use crate::error::TestnetError;
 use crate::load::ACKNOWLEDGED_DEPTH;
@@ -35,13 +35,14 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         // The load goes to a random node, perhaps the one that is killed.
         let busy = self.clients[self.rng.below(self.clients.len() as u64) as usize].clone();
         let moment = Duration::from_millis(200 + self.rng.below(1_800));
+        let timeout = self.block_timeout;
         let begun = Instant::now();
         // The kill comes at a random moment, but only after there is a new block that could be lost.
         while begun.elapsed() < moment || !has_grown(&busy, report.height).await {
             self.load.submit(&busy).await;
             self.load.observe(&busy).await;
-            if begun.elapsed() > AGREEMENT {
-                report.violations.push(format!("no new block within {AGREEMENT:?} under load"));
+            if begun.elapsed() > timeout {
+                report.violations.push(format!("no new block within {timeout:?} under load"));
                 return Ok(());
             }
         }
@@ -54,7 +55,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
             self.bring_back(node, report);
         }
         if report.violations.is_empty() {
-            agree(&self.clients, report).await?;
+            agree(&self.clients, timeout, report).await?;
             self.judge(report).await?;
         }
         Ok(())
@@ -67,7 +68,7 @@ async fn has_grown(client: &Client, height: u64) -> bool {
 
 /// Waits until the nodes have converged after a restart: the chain has grown, and all nodes have the same
 /// block six blocks below the shortest chain's tip.
-async fn agree(clients: &[Client], report: &mut SoakReport) -> Result<(), TestnetError> {
+async fn agree(clients: &[Client], timeout: Duration, report: &mut SoakReport) -> Result<(), TestnetError> {
     let begun = Instant::now();
     let wanted = report.height + 1;
     loop {
@@ -84,10 +85,10 @@ async fn agree(clients: &[Client], report: &mut SoakReport) -> Result<(), Testne
                 return Ok(());
             }
         }
-        if begun.elapsed() > AGREEMENT {
+        if begun.elapsed() > timeout {
             report
                 .violations
-                .push(format!("the nodes did not agree within {AGREEMENT:?}: heights {heights:?}"));
+                .push(format!("the nodes did not agree within {timeout:?}: heights {heights:?}"));
             return Ok(());
         }
         tokio::time::sleep(POLL).await;

@@ -72,6 +72,8 @@ pub struct SoakReport {
 
 /// The timeout for the nodes to agree and make progress after a fault.
 const AGREEMENT: Duration = Duration::from_secs(120);
+/// Under proof of work, the timeout is at least this many block intervals. Chance does not delay six blocks so long.
+const AGREEMENT_INTERVALS: u64 = 30;
 /// After each injected failure, the soak test checks that every node still has this many of the most recently
 /// confirmed transfers.
 const LATELY: usize = 500;
@@ -91,7 +93,10 @@ pub async fn soak(
     let mut report = resume(&state, options);
     let nodes = testnet.endpoints()?.nodes;
     let clients = nodes.iter().map(Client::of).collect::<Result<Vec<_>, _>>()?;
-    let has_committee = clients[0].status().await?.ordering != "pow";
+    let status = clients[0].status().await?;
+    let has_committee = status.ordering != "pow";
+    let spacing_seconds: u64 =
+        status.facts.get("spacing_seconds").and_then(|seconds| seconds.parse().ok()).unwrap_or_default();
     let rule = if has_committee { Acknowledged::Settled } else { Acknowledged::Deep };
     let mut soak = Soak {
         testnet,
@@ -102,6 +107,8 @@ pub async fn soak(
         earlier: (report.submitted, report.acknowledged),
         rng: Rng(options.seed ^ u64::from(report.kills).wrapping_mul(0x9e37_79b9_7f4a_7c15)),
         state: state.clone(),
+        block_timeout: AGREEMENT
+            .max(Duration::from_secs(spacing_seconds.saturating_mul(AGREEMENT_INTERVALS))),
         progress,
     };
     if has_committee {
@@ -125,6 +132,8 @@ struct Soak<'a, F> {
     earlier: (u64, u64),
     rng: Rng,
     state: PathBuf,
+    /// The timeout of a wait that needs new blocks.
+    block_timeout: Duration,
     progress: F,
 }
 
@@ -147,18 +156,19 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
     /// transfer. The soak test also fails if no transfer was confirmed, because it has then checked nothing.
     async fn settle(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
         let begun = std::time::Instant::now();
+        let timeout = self.block_timeout;
         self.load.offer_again(&self.clients[0]).await;
-        while self.load.waiting() > 0 && begun.elapsed() < AGREEMENT {
+        while self.load.waiting() > 0 && begun.elapsed() < timeout {
             self.load.observe(&self.clients[0]).await;
             tokio::time::sleep(POLL).await;
         }
         self.count(report);
         if self.load.waiting() > 0 && self.load.rule() == Acknowledged::Settled {
             let waiting = self.load.waiting();
-            report.violations.push(format!("{waiting} transfers were not acknowledged within {AGREEMENT:?}"));
+            report.violations.push(format!("{waiting} transfers were not acknowledged within {timeout:?}"));
         }
         if report.acknowledged == 0 {
-            report.violations.push(format!("no transfer was acknowledged within {AGREEMENT:?}"));
+            report.violations.push(format!("no transfer was acknowledged within {timeout:?}"));
         }
         self.judge_newest(usize::MAX, report).await
     }
