@@ -15,7 +15,7 @@ use synod_wallet::text::shell_word;
 /// The commands and command groups that query a node.
 const QUERYING: [&str; 5] = ["wallet", "chain", "contract", "doctor", "mine"];
 /// The commands of those groups that need no node, or take their nodes as arguments.
-const LOCAL: [&str; 19] = [
+const LOCAL: [&str; 20] = [
     "contract import",
     "wallet contact",
     "wallet export",
@@ -31,6 +31,7 @@ const LOCAL: [&str; 19] = [
     "chain diff",
     "chain export",
     "chain import",
+    "chain set-aside",
     "chain verify",
     "validator balances",
     "validator key",

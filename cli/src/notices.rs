@@ -1,19 +1,23 @@
-//! The notices that `synod join` and `synod mine` print while they run: isolation from peers, private
-//! branches, wrong clocks, port mapping results, and losses caused by reorganisations.
+//! The notices that `synod join` and `synod mine` print while they run: the node's warnings and their ends, port
+//! mapping results, and losses caused by reorganisations.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
+use std::path::Path;
+use std::time::Instant;
 
 use serde::Serialize;
-use synod_api::diagnosis::{CLOCK, CLOCK_DISPUTED, LOW_WORK, PEER_AHEAD, PRIVATE_BRANCH};
-use synod_api::types::{NatView, ReorganisationView, StatusView};
+use synod_api::codes;
+use synod_api::diagnosis::{ISOLATED, LOW_WORK, WarningChange, WarningTracker, with_data_directory};
+use synod_api::types::{Concern, NatView, ReorganisationView, StatusView};
 use synod_types::{BlockHash, UnixMillis};
 
 use crate::client::Node;
+use crate::client::local_node::LocalNode;
 use crate::dropped_payments::{self, DroppedPayment};
 use crate::home::Home;
 use crate::node_flags::with_node_flags;
-use crate::output::{count, shown};
+use crate::output::shown;
 use crate::reach::{lost_port_warning, nat_advice};
 
 /// The name of the file in which the wallet lists the chain reorganisations that it has already checked for
@@ -26,10 +30,6 @@ const REPORTED_FILE_BYTES: usize = 64 * 1024;
 /// The maximum number of chain reorganisations to read from a node's status response. An honest node never
 /// lists more than this.
 const STATUS_LIMIT: usize = 16;
-/// The node's warnings that concern everyone who mines through it.
-pub(crate) const MINING_WARNINGS: [&str; 5] = [CLOCK, CLOCK_DISPUTED, PRIVATE_BRANCH, PEER_AHEAD, LOW_WORK];
-/// A warning is repeated only after it was absent for this long, so that one that comes and goes is printed once.
-const REPEAT_AFTER_MS: u64 = 60_000;
 
 /// An event to report to the user, as text or as one JSON object.
 #[derive(Debug, Serialize)]
@@ -45,6 +45,7 @@ pub(crate) enum Notice {
         nat: NatView,
     },
     Reconnected {
+        message: String,
         peers: u32,
     },
     Reorganisation {
@@ -54,54 +55,44 @@ pub(crate) enum Notice {
         payments: Vec<DroppedPayment>,
     },
     Warning {
-        code: &'static str,
+        code: String,
         message: String,
         hint: String,
+    },
+    WarningEnded {
+        code: String,
+        message: String,
     },
 }
 
 /// A tracker that compares a node's successive statuses, so that each event is reported only once.
 #[derive(Default)]
 pub(crate) struct Notices {
-    was_isolated: bool,
-    /// The node's clock at the last status that had a warning, by the warning's code.
-    warned_at: BTreeMap<&'static str, UnixMillis>,
+    warnings: WarningTracker,
     nat: Option<NatView>,
     /// The reorganisations that were listed in the node's previous status.
     known: BTreeSet<(UnixMillis, BlockHash)>,
 }
 
 impl Notices {
-    /// Returns a notice if the node has become isolated or has reconnected.
-    pub(crate) fn of_isolation(&mut self, status: &StatusView) -> Option<Notice> {
-        let isolation = status.isolation();
-        if isolation.is_some() == self.was_isolated {
-            return None;
-        }
-        self.was_isolated = isolation.is_some();
-        Some(match isolation {
-            Some(concern) => Notice::Isolated { message: concern.sentence, hint: concern.hint },
-            None => Notice::Reconnected { peers: status.peers },
-        })
+    /// Creates a tracker that reports the warnings of its first status without waiting whether they last.
+    pub(crate) fn immediate() -> Self {
+        Self { warnings: WarningTracker::immediate(), ..Self::default() }
     }
 
-    /// Returns a notice for each new warning of the node that has one of the given `codes`.
-    pub(crate) fn of_warnings(&mut self, status: &StatusView, codes: &[&'static str]) -> Vec<Notice> {
-        let mut notices = Vec::new();
-        for code in codes {
-            let Some(concern) = status.concerns.iter().find(|concern| concern.code == *code) else {
-                continue;
-            };
-            let previous = self.warned_at.insert(code, status.clock);
-            if previous.is_none_or(|previous| previous.0.abs_diff(status.clock.0) >= REPEAT_AFTER_MS) {
-                notices.push(Notice::Warning {
-                    code,
-                    message: concern.sentence.clone(),
-                    hint: concern.hint.clone(),
-                });
-            }
-        }
-        notices
+    /// Returns a notice for each warning of the node that has begun or ended.
+    pub(crate) fn of_warnings(&mut self, status: &StatusView) -> Vec<Notice> {
+        let notice = |change| match change {
+            WarningChange::Began(Concern { code, sentence: message, hint, .. }) => match code.as_str() {
+                ISOLATED => Notice::Isolated { message, hint },
+                _ => Notice::Warning { code, message, hint },
+            },
+            WarningChange::Ended { code, sentence: message } => match code.as_str() {
+                ISOLATED => Notice::Reconnected { message, peers: status.peers },
+                _ => Notice::WarningEnded { code, message },
+            },
+        };
+        self.warnings.update(status, Instant::now()).into_iter().map(notice).collect()
     }
 
     /// Returns a notice if the state of the port mapping has changed.
@@ -134,6 +125,22 @@ impl Notices {
         }
         self.known = status.reorganisations.iter().take(STATUS_LIMIT).map(identity).collect();
         notices
+    }
+}
+
+/// Puts the node's data directory into the commands that its warnings suggest.
+pub(crate) fn name_directory(status: &mut StatusView, folder: &Path) {
+    for concern in &mut status.concerns {
+        concern.hint = with_data_directory(&concern.hint, folder);
+    }
+}
+
+/// Calls [`name_directory`] if `node` is the one that `synod init` or `synod join` has set up on this machine.
+pub(crate) fn name_local_directory(status: &mut StatusView, node: &Node) {
+    if status.concerns.iter().any(|concern| concern.code == codes::CHAIN_TIME)
+        && let Some(folder) = LocalNode::of(status.genesis_hash).and_then(|local| local.folder_at(node.url()))
+    {
+        name_directory(status, &folder);
     }
 }
 
@@ -189,13 +196,12 @@ pub(crate) fn warn_of_new_losses(node: &Node, status: &StatusView, home: &Home) 
 impl fmt::Display for Notice {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Isolated { message, hint } => write!(formatter, "! {message}\n  {}", with_node_flags(hint)),
-            Self::Warning { message, hint, .. } => {
+            Self::Isolated { message, hint } | Self::Warning { message, hint, .. } => {
                 write!(formatter, "! {}\n  {}", shown(message), shown(&with_node_flags(hint)))
             }
             Self::PortMapping { message, .. } => formatter.write_str(message),
-            Self::Reconnected { peers } => {
-                write!(formatter, "the node is no longer isolated, and has {}", count(*peers, "peer"))
+            Self::Reconnected { message, .. } | Self::WarningEnded { message, .. } => {
+                formatter.write_str(&shown(message))
             }
             Self::Reorganisation { message, payments, .. } => {
                 write!(formatter, "! {}", shown(message))?;

@@ -37,6 +37,10 @@ impl synod_client::observer::Progress for Progress {
     fn say(&self, message: &str) {
         Self::say(self, message);
     }
+
+    fn is_visible(&self) -> bool {
+        !self.0.is_hidden()
+    }
 }
 
 impl Drop for Progress {

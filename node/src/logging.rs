@@ -14,6 +14,7 @@ mod moved;
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use self::file::RotatingFile;
@@ -23,6 +24,8 @@ use crate::config::{LogConfig, LogFormat};
 
 /// The process-wide queue of log lines.
 static LINES: OnceLock<Lines> = OnceLock::new();
+/// True if the log goes to a terminal as text, at the default level.
+static IS_READ_BY_PERSON: AtomicBool = AtomicBool::new(false);
 
 /// Why logging cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -88,7 +91,13 @@ pub fn start(config: &LogConfig, file: Option<&Path>) -> Result<(), LoggingError
     }
     // Only the first start gets here.
     let _ = LINES.set(lines);
+    IS_READ_BY_PERSON.store(is_brief && matches!(config.format, LogFormat::Text), Ordering::Relaxed);
     Ok(())
+}
+
+/// Returns true if a person reads the log in a terminal, so that a sentence serves better than fields.
+pub(crate) fn is_read_by_person() -> bool {
+    IS_READ_BY_PERSON.load(Ordering::Relaxed)
 }
 
 /// Installs a hook that also writes panics to the log file, because standard error may go unread. The hook

@@ -19,6 +19,11 @@ pub trait Observer: Debug + Send + Sync {
 pub trait Progress {
     /// Replaces the progress message.
     fn say(&self, _message: &str) {}
+
+    /// Returns true if the user sees the messages. Otherwise a long operation reports its progress in notes.
+    fn is_visible(&self) -> bool {
+        false
+    }
 }
 
 impl Observer for () {}

@@ -6,6 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use synod_api::client::Url;
 use synod_api::codes;
 use synod_node::{files, home};
 use synod_types::B256;
@@ -41,6 +42,12 @@ impl LocalNode {
     /// Returns the node's RPC URL, if the node is running.
     pub(crate) fn running_url(self) -> Option<String> {
         home::is_locked(&self.folder).then_some(self.rpc)
+    }
+
+    /// Returns the node's data directory, if this is the node that runs at `url`.
+    pub(crate) fn folder_at(self, url: &Url) -> Option<PathBuf> {
+        let is_at_url = Url::parse(&self.rpc).is_ok_and(|recorded| recorded.is_same_place(url));
+        (is_at_url && home::is_locked(&self.folder)).then_some(self.folder)
     }
 
     /// Returns the node's configuration file, unless the data directory has been moved or deleted.

@@ -174,8 +174,7 @@ impl NodeCommand {
         let sealed = KeyPaths::of(&config)
             .needs_password()
             .map_err(|error| failure(&NodeError::from(error).into()))?;
-        let password =
-            sealed.then(|| self.password.ask(&format!("{}'s node.key", shown(&config.name)))).transpose()?;
+        let password = sealed.then(|| self.password.ask("the node's key")).transpose()?;
         if let Err(failure) =
             local_node::update(genesis.hash(), &config.folder, &local_url(config.rpc.listen))
         {

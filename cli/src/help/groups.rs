@@ -32,7 +32,7 @@ pub(super) fn of(path: &str) -> &'static [Group] {
             ("Everyday use", &["status", "block", "tx", "validators", "rules", "peers"]),
             ("Proofs", &["proof", "verify", "certificate"]),
             ("Forks and misbehaviour", &["evidence", "audit", "diff"]),
-            ("Backup and recovery", &["check", "export", "import"]),
+            ("Backup and recovery", &["check", "export", "import", "set-aside"]),
         ],
         "testnet" => &[
             ("Everyday use", &["up", "status", "logs", "faucet", "down", "reset"]),

@@ -32,7 +32,7 @@ const DRIVER_LAYERS: [&str; 7] = [
     "committee pow",
     "answers liar maintenance",
     "start",
-    "archive bench inspect rival",
+    "archive bench future_blocks inspect rival",
 ];
 
 #[test]

@@ -33,6 +33,8 @@ mod init;
 mod isolation;
 mod join;
 mod keys;
+#[cfg(target_os = "linux")]
+mod laptops;
 mod limits;
 mod lists;
 mod macos;

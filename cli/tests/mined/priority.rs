@@ -5,10 +5,10 @@ use std::process::{Command, Stdio};
 
 use synod_node::config::MINING_PRIORITY_VARIABLE;
 
-use crate::support::Home;
 use crate::support::deadline::{RunInTime, until};
 use crate::support::node::FakeNode;
 use crate::support::process::{self, Node, init, ports};
+use crate::support::{Home, installed, report_skipped};
 
 const SCHED_OTHER: u32 = 0;
 const SCHED_IDLE: u32 = 5;
@@ -53,6 +53,44 @@ fn a_node_mines_at_idle_priority_unless_its_environment_says_normal() {
 
     let idle = start(node().env_remove(MINING_PRIORITY_VARIABLE));
     until("idle priority", || scheduling_policy(&idle) == Some(SCHED_IDLE));
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
+fn starved_miners_name_their_priority_and_its_setting() {
+    let Some(taskset) = installed("taskset") else { return report_skipped("starved miners need taskset") };
+    let home = Home::new();
+    let ports = ports();
+    let flags = ["--difficulty", "1000000000000", "--mine", "1", "--reward-to", REWARD_TO];
+    home.run(&init("net", &ports, &flags)).json();
+    let spawn = |line: &[&str], name: &str| {
+        let output = fs::File::create(home.folder().join(name)).unwrap();
+        Node(home.command(line).env_remove(MINING_PRIORITY_VARIABLE).stderr(output).spawn().unwrap())
+    };
+    let node = spawn(&["node", "--config", "net/node.toml"], "node.out");
+    process::until(&home, &["chain", "status", "--json", "--rpc", &ports[0]], |_| true);
+    let miner = spawn(&["mine", "--to", REWARD_TO, "--rpc", &ports[0]], "mine.out");
+    until("the miner", || scheduling_policy(&miner).is_some());
+
+    // This process is killed first, because a starved thread needs CPU time to end.
+    let busy = start(Command::new("sh").args(["-c", "while :; do :; done"]));
+    let status = fs::read_to_string("/proc/self/status").unwrap();
+    let cores = status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:")).unwrap();
+    let core = cores.trim().split([',', '-']).next().unwrap();
+    for process in [&busy, &node, &miner] {
+        let mut pin = Command::new(&taskset);
+        pin.args(["--all-tasks", "--pid", "--cpu-list", core, &process.0.id().to_string()]);
+        // A thread may end while it is being pinned.
+        until("one core", || pin.output_in_time().status.success());
+    }
+    let has_printed =
+        |name: &str, text: &str| fs::read_to_string(home.folder().join(name)).unwrap().contains(text);
+    until("the node's warning", || has_printed("node.out", "mining.priority"));
+    until("the miner's warning", || has_printed("mine.out", "--priority normal"));
+    until("the doctor's warning", || {
+        let doctor = home.run(&["doctor", "--rpc", &ports[0]]);
+        (doctor.stdout + &doctor.stderr).contains("idle priority")
+    });
 }
 
 fn start(command: &mut Command) -> Node {

@@ -309,6 +309,7 @@ codes! {
         HASH_SPLIT = "hash_split", "members computed different hashes for one block";
         NOBODY_MINES = "nobody_mines", "no block arrives, and no miner is working";
         MINER_IDLE = "miner_idle", "the node's miner is enabled, but does not search";
+        MINER_STARVED = "miner_starved", "other programs leave almost no CPU time to a miner at idle priority";
         TOO_DIFFICULT = "too_difficult", "the difficulty is too high for the miners";
         LOW_WORK = "low_work", "the difficulty is far below its recent level";
         PEER_AHEAD = "peer_ahead", "a peer reports a chain with more work";

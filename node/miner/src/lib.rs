@@ -3,7 +3,7 @@
 //! - A [`Puzzle`] holds the precomputed state for one header.
 //! - A [`Kernel`] tries nonces. One of three kernels is chosen at run time, and all find the same solutions.
 //! - A [`Job`] describes the headers to search.
-//! - A [`Miner`] searches a job with its threads.
+//! - A [`Miner`] searches a job with its threads, and a [`StarvationMeter`] notices when they get no CPU time.
 //!
 //! The crate does not depend on blocks, networking or async code: the node's driver submits jobs and receives
 //! [`Report`]s.
@@ -36,6 +36,7 @@ mod search;
 mod sha_ni;
 #[cfg(target_arch = "x86_64")]
 mod sse2;
+mod starvation;
 #[cfg_attr(
     not(target_arch = "x86_64"),
     allow(dead_code, reason = "only the kernels for x86-64 use all of it")
@@ -48,3 +49,5 @@ pub use pace::Share;
 pub use puzzle::{NONCES, Puzzle, digest};
 pub use rate::{HashRate, Snapshot, measure};
 pub use search::{MOST_THREADS, Miner, MinerError, Report, Settings};
+#[doc(hidden)]
+pub use starvation::{Activity, StarvationMeter};

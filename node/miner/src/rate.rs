@@ -65,15 +65,27 @@ impl Snapshot {
 /// A thread's hash counter. It is aligned to its own cache lines to avoid false sharing.
 #[derive(Debug, Default)]
 #[repr(align(128))]
-pub(super) struct Counter(AtomicU64);
+pub(super) struct Counter {
+    hashes: AtomicU64,
+    /// The highest rate of any chunk, in hashes per second.
+    best_rate: AtomicU64,
+}
 
 impl Counter {
     pub(super) fn add(&self, hashes: u64) {
-        self.0.fetch_add(hashes, Ordering::Relaxed);
+        self.hashes.fetch_add(hashes, Ordering::Relaxed);
     }
 
     pub(super) fn hashes(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
+        self.hashes.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn note_chunk(&self, chunk: HashRate) {
+        self.best_rate.fetch_max(chunk.per_second() as u64, Ordering::Relaxed);
+    }
+
+    pub(super) fn best_rate(&self) -> u64 {
+        self.best_rate.load(Ordering::Relaxed)
     }
 }
 

@@ -14,6 +14,7 @@ use super::job::{Active, Job, JobId, Solution};
 use super::kernel::Kernel;
 use super::pace::Share;
 use super::rate::Snapshot;
+use super::starvation::Activity;
 use super::worker::{Shared, Worker};
 
 /// The maximum number of mining threads.
@@ -58,6 +59,7 @@ pub enum MinerError {
 pub struct Miner {
     shared: Arc<Shared>,
     threads: Vec<JoinHandle<()>>,
+    cores: usize,
 }
 
 impl Miner {
@@ -74,7 +76,8 @@ impl Miner {
             return Err(MinerError::Threads(settings.threads));
         }
         let shared = Arc::new(Shared::new(settings, Box::new(report)));
-        let mut miner = Self { shared, threads: Vec::with_capacity(settings.threads) };
+        let cores = thread::available_parallelism().map_or(1, usize::from);
+        let mut miner = Self { shared, threads: Vec::with_capacity(settings.threads), cores };
         for index in 0..settings.threads {
             let worker = Worker::new(miner.shared.clone(), index);
             let builder = thread::Builder::new().name(format!("mine-{index}"));
@@ -135,6 +138,21 @@ impl Miner {
     /// Returns the current hash count of each thread. Compare two snapshots to get a hash rate.
     pub fn snapshot(&self) -> Snapshot {
         self.shared.snapshot()
+    }
+
+    /// Returns what a [`crate::StarvationMeter`] needs to know about the threads now. Never blocks.
+    pub fn activity(&self) -> Activity {
+        let Settings { threads, polite, .. } = self.settings();
+        let share = u64::from(self.share().as_per_mille());
+        // More threads than cores only share the same time.
+        let busy_per_mille = (threads as u64 * share).min(self.cores as u64 * 1_000);
+        let snapshot = self.snapshot();
+        Activity {
+            at: snapshot.at,
+            hashes: snapshot.total(),
+            wants_idle_time: polite && self.shared.has_work(),
+            possible_rate: self.shared.best_rate().saturating_mul(busy_per_mille) / 1_000,
+        }
     }
 
     /// Blocks until all threads are idle after a pause, a `clear`, or the end of a job. No further reports

@@ -5,7 +5,7 @@
 //! wait on one condition variable, which every command notifies.
 
 use core::ops::ControlFlow;
-use core::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use core::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use core::time::Duration;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
@@ -14,7 +14,7 @@ use std::time::Instant;
 use super::job::{Active, Work};
 use super::pace::{Pace, Share};
 use super::priority;
-use super::rate::{Counter, Snapshot};
+use super::rate::{Counter, HashRate, Snapshot};
 use super::search::{Report, Settings};
 
 /// The state that the threads and the miner's owner share.
@@ -28,6 +28,9 @@ pub(super) struct Shared {
     /// Notified when a thread becomes idle or exits.
     idle: Condvar,
     counters: Vec<Counter>,
+    /// The number of threads that wait for a job. Unlike `Control::waiting`, it can be read without the lock, which
+    /// a starved thread may hold for long.
+    jobless: AtomicUsize,
     report: Box<dyn Fn(Report) + Send + Sync>,
 }
 
@@ -52,6 +55,7 @@ impl Shared {
             changed: Condvar::new(),
             idle: Condvar::new(),
             counters: (0..settings.threads).map(|_| Counter::default()).collect(),
+            jobless: AtomicUsize::new(0),
             report,
         }
     }
@@ -85,6 +89,16 @@ impl Shared {
 
     pub(super) fn snapshot(&self) -> Snapshot {
         Snapshot::of(&self.counters)
+    }
+
+    /// Returns true unless all threads wait for a job.
+    pub(super) fn has_work(&self) -> bool {
+        self.jobless.load(Ordering::Relaxed) < self.settings.threads
+    }
+
+    /// Returns the highest rate that one thread has reached, in hashes per second.
+    pub(super) fn best_rate(&self) -> u64 {
+        self.counters.iter().map(Counter::best_rate).max().unwrap_or_default()
     }
 
     pub(super) fn report(&self, report: Report) {
@@ -163,8 +177,10 @@ impl Worker {
             self.shared.idle.notify_all();
             let generation = self.shared.generation();
             let unchanged = |_: &mut Control| self.shared.generation() == generation;
+            self.shared.jobless.fetch_add(1, Ordering::Relaxed);
             control =
                 self.shared.changed.wait_while(control, unchanged).unwrap_or_else(PoisonError::into_inner);
+            self.shared.jobless.fetch_sub(1, Ordering::Relaxed);
         }
     }
 
@@ -196,8 +212,10 @@ impl Worker {
                 }
                 if active.job.search_on { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
             });
+            let time = begun.elapsed();
             shared.counters[self.index].add(hashes);
-            self.pace.learn(hashes, begun.elapsed(), shared.share());
+            shared.counters[self.index].note_chunk(HashRate { hashes, time });
+            self.pace.learn(hashes, time, shared.share());
             if shared.settings.polite {
                 thread::yield_now();
             }

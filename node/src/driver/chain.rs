@@ -7,10 +7,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockW
 
 use alloy_primitives::U256;
 use synod_consensus_core::pow::Target;
-use synod_consensus_core::pow::settlement::{SettledHeights, Settlement, WatchedHeights};
+use synod_consensus_core::pow::settlement::{SettledHeights, Settlement};
 use synod_ledger::Reader;
 use synod_ledger::block_log::HistoryError;
-use synod_ledger::execution::genesis_block;
 use synod_types::{Block, BlockHash, Header, Height};
 use tokio::sync::watch;
 
@@ -20,7 +19,7 @@ use super::recent::RecentChanges;
 use super::storage::block_log::SharedBlocks;
 use super::storage::disk::NodeDisk;
 use super::storage::jobs::JobTracker;
-use super::storage::watched::{WatchedBlock, WatchedBlocks, WatchedFile};
+use super::storage::watched::WatchedFiles;
 use crate::rpc::backend::Tips;
 use crate::rpc::changes::BlockTree;
 use crate::rpc::types::Cursor;
@@ -57,7 +56,7 @@ struct PowSettlement {
     settlement: RwLock<Settlement>,
     /// The heights as of the last commit.
     reported: Mutex<SettledHeights>,
-    watched_file: Mutex<WatchedFile>,
+    watched_files: Mutex<WatchedFiles>,
 }
 
 impl PowSettlement {
@@ -73,28 +72,17 @@ impl PowSettlement {
         self.settlement.write().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn watched_files(&self) -> MutexGuard<'_, WatchedFiles> {
+        self.watched_files.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Applies the rule to the chain in `reader`, whose `headers` begin at height 1.
     fn open(reader: &Reader<SharedBlocks<NodeDisk>>, headers: &[Header], folder: &Path) -> Self {
-        let genesis = reader.genesis();
-        let mut settlement =
-            Settlement::new(&genesis.pow, genesis.testnet, &genesis_block(genesis).header, headers);
-        let watched_file = WatchedFile::open(folder);
-        if let Some(watched) = watched_file.stored() {
-            let height_on_chain = |block: WatchedBlock| {
-                let header = block.height.0.checked_sub(1).and_then(|index| headers.get(index as usize));
-                if header.is_some_and(|header| header.hash() == block.hash) {
-                    block.height
-                } else {
-                    Height(0)
-                }
-            };
-            let safe = height_on_chain(watched.safe);
-            settlement.restore(WatchedHeights { safe, settled: height_on_chain(watched.settled) });
-        }
+        let (watched_files, settlement) = WatchedFiles::open(folder, reader.genesis(), headers);
         Self {
             reported: Mutex::new(settlement.heights()),
             settlement: RwLock::new(settlement),
-            watched_file: Mutex::new(watched_file),
+            watched_files: Mutex::new(watched_files),
         }
     }
 }
@@ -172,6 +160,7 @@ impl SharedChain {
         self.durable.fetch_min(height.0, Atomic::AcqRel);
         let SettlementRule::Mined(mined) = &self.settling else { return };
         mined.settlement_mut().rewind(height);
+        mined.watched_files().note_rewind();
         // The remaining blocks need not be durable yet, so no height may rise here.
         let left = mined.settlement().heights();
         let mut reported = mined.reported();
@@ -185,19 +174,11 @@ impl SharedChain {
     pub(super) fn on_committed(&self) {
         self.durable.store(self.reader.head().height().0, Atomic::Release);
         if let SettlementRule::Mined(mined) = &self.settling {
-            self.store_watched_blocks(mined);
+            // Only this thread takes the write lock, so the read lock delays nobody while the disk is busy.
+            mined.watched_files().store(&mined.settlement(), |height| self.hash_at(height));
             *mined.reported() = mined.settlement().heights();
         }
         self.publish();
-    }
-
-    fn store_watched_blocks(&self, mined: &PowSettlement) {
-        let Some(watched) = mined.settlement().watched() else { return };
-        let block = |height| Some(WatchedBlock { height, hash: self.hash_at(height)? });
-        if let (Some(safe), Some(settled)) = (block(watched.safe), block(watched.settled)) {
-            let mut file = mined.watched_file.lock().unwrap_or_else(PoisonError::into_inner);
-            file.store(WatchedBlocks { safe, settled });
-        }
     }
 
     /// Returns the height of the last block that would survive a power failure.
@@ -252,10 +233,17 @@ impl SharedChain {
         }
     }
 
-    /// Returns the number of blocks that have the settled depth under proof of work, but lack the work.
-    pub(super) fn blocks_lacking_work(&self) -> u64 {
-        let SettlementRule::Mined(mined) = &self.settling else { return 0 };
-        mined.settlement().blocks_lacking_work()
+    /// Estimates for how many seconds of mining some blocks will have the settled depth, but lack the work. Returns
+    /// `None` if there are no such blocks.
+    pub(super) fn low_work_seconds(&self) -> Option<u64> {
+        let SettlementRule::Mined(mined) = &self.settling else { return None };
+        mined.settlement().low_work_seconds()
+    }
+
+    /// Returns the mean gap between the recently mined blocks, without pauses.
+    pub(super) fn recent_gap_seconds(&self) -> Option<u64> {
+        let SettlementRule::Mined(mined) = &self.settling else { return None };
+        mined.settlement().recent_gap_seconds()
     }
 
     /// Records that the committee has certified all blocks up to `height`, and notifies subscribers.

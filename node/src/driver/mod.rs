@@ -14,7 +14,7 @@
 //!
 //! | layer | job |
 //! |---|---|
-//! | [`inspect`], [`archive`], [`rival`], [`bench`](mod@bench) | offline tools for a data directory; benchmarks |
+//! | [`inspect`], [`archive`], [`future_blocks`], [`rival`], [`bench`](mod@bench) | offline tools for a data directory; benchmarks |
 //! | [`start`] | starts and stops a node; its documentation lists every thread and task |
 //! | [`answers`], [`maintenance`], [`liar`] | the RPC backend; snapshots, pruning and repair; Byzantine test members |
 //! | [`pow`], [`committee`] | the parts specific to proof of work and to committees |
@@ -32,6 +32,7 @@ mod clock;
 mod committee;
 mod error;
 mod execution;
+mod future_blocks;
 mod inspect;
 mod intake;
 mod liar;
@@ -73,6 +74,8 @@ pub use self::committee::{check_payload, footprint_of, payload_of, payload_room,
 #[doc(hidden)]
 pub use self::error::panic_message;
 pub use self::error::{NodeError, RecordsError};
+#[doc(hidden)]
+pub use self::future_blocks::{FutureBlocks, SetAsideError};
 pub use self::inspect::{
     BalancesError, CertifiedBalances, Damage, FolderCheck, StoredChain, StoredChainError, certified_balances,
     check_folder,

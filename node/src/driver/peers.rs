@@ -120,7 +120,11 @@ impl PeerTable {
     }
 
     /// Returns the RPC views of the connected peers, for `synod_peers`.
-    pub(super) fn views(&self, network: &Network) -> Vec<PeerView> {
+    pub(super) fn views(
+        &self,
+        network: &Network,
+        clock_ahead_seconds: impl Fn(PeerName) -> Option<i64>,
+    ) -> Vec<PeerView> {
         let view = |peer: PeerInfo| PeerView {
             peer_id: peer.name.to_string(),
             address: peer.address.to_string(),
@@ -128,6 +132,7 @@ impl PeerTable {
             height: self.height(peer.name),
             connected_ms: u64::try_from(peer.connected_for.as_millis()).unwrap_or(u64::MAX),
             agent: Some(peer.agent),
+            clock_ahead_seconds: clock_ahead_seconds(peer.name),
         };
         network.peers().into_iter().map(view).collect()
     }

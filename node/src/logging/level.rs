@@ -25,7 +25,11 @@ pub fn filter(level: &str) -> Result<EnvFilter, LoggingError> {
     let refuse = |problem| LoggingError::Level { level: level.to_owned(), problem };
     let directives = directives(level).map_err(refuse)?;
     // Gossip logs a warning for every message that it has sent before, although this is normal.
-    let ours = [vec!["libp2p_gossipsub=error".to_owned()], moved::directives(&directives)].concat();
+    let mut ours = [vec!["libp2p_gossipsub=error".to_owned()], moved::directives(&directives)].concat();
+    if directives == USUAL {
+        // The swarm's only line at this level is a bare peer id.
+        ours.push("libp2p_swarm=warn".to_owned());
+    }
     // Of two directives with one target, the later one holds.
     EnvFilter::try_new(format!("{},{directives}", ours.join(","))).map_err(|error| refuse(error.to_string()))
 }

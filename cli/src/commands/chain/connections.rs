@@ -35,10 +35,21 @@ impl fmt::Display for Connections {
             let age = duration(peer.connected_ms / 1_000);
             write!(formatter, "\n  {}  {}", shown(&peer.peer_id), shown(&peer.address))?;
             write!(formatter, "\n    {direction}, connected for {age}, height {height}, {version}")?;
+            write!(formatter, "\n    {}", clock_offset(peer.clock_ahead_seconds))?;
         }
         if let Some(Concern { sentence, hint, .. }) = &self.isolation {
             write!(formatter, "\n! {sentence}\n  {}", with_node_flags(hint))?;
         }
         Ok(())
+    }
+}
+
+/// Describes another node's clock, which is `ahead_seconds` ahead of the queried node's.
+pub(super) fn clock_offset(ahead_seconds: Option<i64>) -> String {
+    match ahead_seconds {
+        None => "clock not reported".to_owned(),
+        Some(0) => "clock offset 0 s".to_owned(),
+        Some(seconds @ 1..) => format!("clock {} ahead of this node's", duration(seconds.unsigned_abs())),
+        Some(seconds) => format!("clock {} behind this node's", duration(seconds.unsigned_abs())),
     }
 }

@@ -9,6 +9,7 @@ mod evidence;
 pub(crate) mod peers;
 mod proof;
 mod rules;
+mod set_aside;
 pub(crate) mod status;
 mod stored;
 mod transaction;
@@ -40,6 +41,7 @@ pub(crate) enum Chain {
     Check(stored::Check),
     Export(stored::Export),
     Import(stored::Import),
+    SetAside(set_aside::SetAside),
 }
 
 impl Chain {
@@ -61,6 +63,7 @@ impl Chain {
             Self::Check(command) => command.run(context),
             Self::Export(command) => command.run(context),
             Self::Import(command) => command.run(context),
+            Self::SetAside(command) => command.run(context),
         }
     }
 }

@@ -12,7 +12,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::types::{CommitteeView, MemberView, PeerView};
 
-use super::connections::Connections;
+use super::connections::{Connections, clock_offset};
 use crate::client::Settle;
 use crate::context::{Context, has_committee};
 use crate::failure::Outcome;
@@ -23,7 +23,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// Show the node's peers, or the connections between committee members
 ///
-/// On a proof-of-work network, lists each peer with its address, height and version.
+/// On a proof-of-work network, lists each peer with its address, height, version and clock offset.
 ///
 /// In a committee, all members (validators) must be able to reach each other. Each pair that is not connected
 /// is reported, with advice on how to connect it.
@@ -54,6 +54,8 @@ struct Connected {
     peer_id: Option<String>,
     /// The member's software version, which is known only for the queried node and its direct peers.
     version: Option<String>,
+    /// The number of seconds by which the member's clock is ahead of the queried node's, if that is known.
+    clock_ahead_seconds: Option<i64>,
 }
 
 /// A member's connection state, as seen by the queried node.
@@ -106,6 +108,7 @@ impl Shown {
             addresses: member.addresses.clone(),
             peer_id: member.peer_id.clone(),
             version: None,
+            clock_ahead_seconds: member.clock_ahead_seconds,
         };
         Self {
             epoch: view.epoch,
@@ -150,6 +153,9 @@ impl fmt::Display for Shown {
             let name = shown(&member.name);
             let version = shown(member.version.as_deref().unwrap_or("-"));
             write!(formatter, "\n  {:<3} {name:<10} {state:<9}  {version:<13}  {others}", member.index)?;
+            if member.state != State::ThisNode && member.clock_ahead_seconds.is_some() {
+                write!(formatter, "; {}", clock_offset(member.clock_ahead_seconds))?;
+            }
         }
         for sentence in &self.apart {
             write!(formatter, "\n✗ {}", shown(sentence))?;
@@ -390,6 +396,7 @@ mod tests {
             height: None,
             connected_ms: 0,
             agent: Some(agent.to_owned()),
+            clock_ahead_seconds: None,
         };
         let peers = [peer("of a follower", "synod/9"), peer("of oslo", "synod/0.1.0")];
         let view = committee(vec![member(0, "paris", Some(&[1])), oslo, member(2, "rome", None)]);

@@ -44,7 +44,8 @@ pub(crate) struct Check {
 /// The node may keep running. If the archive exists, only the missing blocks are appended, so running the
 /// same command every night maintains a backup of the chain.
 ///
-/// Exit code 6 means that some settled blocks could not be read or verified.
+/// Exit code 6 means that some settled blocks could not be read or verified, or that the archive's last block is
+/// not on the node's chain.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain export /var/lib/synod chain.synod\n  synod chain export node0 june.synod --after may.synod"
@@ -85,7 +86,7 @@ pub(crate) struct Import {
 
 /// Resolves an argument to a data directory. The argument may be the directory, its `node.toml`, or the name
 /// of a node on the local network.
-fn node_folder(named: &Path, context: &Context) -> Outcome<PathBuf> {
+pub(super) fn node_folder(named: &Path, context: &Context) -> Outcome<PathBuf> {
     let testnet = context.home()?.testnet();
     let beside =
         named.parent().filter(|_| named.ends_with("node.toml")).map(|folder| Path::new(".").join(folder));
@@ -118,7 +119,9 @@ fn failure(error: &ArchiveError) -> Failure {
         ArchiveError::Unreadable { .. } => {
             Failure::new(Exit::Verification, codes::UNREADABLE_ARCHIVE, message)
         }
-        ArchiveError::Refused { .. } => Failure::new(Exit::Verification, codes::BLOCK_REFUSED, message),
+        ArchiveError::Refused { .. } | ArchiveError::OtherBranch { .. } => {
+            Failure::new(Exit::Verification, codes::BLOCK_REFUSED, message)
+        }
         ArchiveError::DiskFull(_) => Failure::failed(codes::DISK_FULL, message)
             .hint("free some space (or inodes: `df -i`), and run the same command again"),
         ArchiveError::Missing(_) => Failure::failed(codes::BLOCKS_MISSING, message),
@@ -273,12 +276,21 @@ impl Export {
                     shell_word(self.folder.display().to_string())
                 )),
                 ArchiveError::Refused { .. } => failure(&error).hint("cannot append to this archive; export to a new file"),
+                ArchiveError::OtherBranch { last, tip } => {
+                    failure(&error).hint(other_branch_hint(&self.folder, &self.archive, last > tip))
+                }
                 _ => failure(&error),
             })?;
         drop(progress);
         if exported.uncertified > 0 {
             let blocks = count(exported.uncertified, "newer block");
             context.output.warning(format!("skipped {blocks} without a certificate in this data directory"));
+        }
+        if exported.unsettled > 0 {
+            let blocks = count(exported.unsettled, "newer block");
+            context.output.note(format_args!(
+                "left out {blocks}; repeat this command later to add those that have settled"
+            ));
         }
         if exported.first > Height(1) && !is_partial {
             context.output.warning(format!(
@@ -289,6 +301,29 @@ impl Export {
         context.output.result(&Told(exported));
         Ok(())
     }
+}
+
+/// Says how to continue a backup whose archive ends on another branch. `is_longer` is true if the archive is longer
+/// than the node's chain.
+fn other_branch_hint(folder: &Path, archive: &Path, is_longer: bool) -> String {
+    let stem = archive.file_stem().unwrap_or_default().to_string_lossy();
+    let numbered = |number: u32| {
+        archive
+            .with_file_name(format!("{stem}-{number}"))
+            .with_added_extension(archive.extension().unwrap_or_default())
+    };
+    let unused = (2..u32::MAX).map(numbered).find(|path| !path.exists()).unwrap_or_default();
+    let cause = match is_longer {
+        true => {
+            "if the node is still catching up, repeat this command later. Otherwise a reorganisation has dropped"
+        }
+        false => "a reorganisation has dropped",
+    };
+    format!(
+        "{cause} the archive's last blocks, so export to a new file: `synod chain export {} {}`",
+        shell_word(folder.display()),
+        shell_word(unused.display())
+    )
 }
 
 impl fmt::Display for Told<Exported> {

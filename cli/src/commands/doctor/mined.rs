@@ -2,7 +2,7 @@
 //! not, why.
 
 use synod_api::codes;
-use synod_api::diagnosis::{CLOCK, CLOCK_DISPUTED, duration};
+use synod_api::diagnosis::{CLOCK, CLOCK_DISPUTED, duration, terminal_warnings};
 use synod_api::types::{BlockReference, Concern, MiningView, StatusView};
 use synod_types::{Height, U256};
 
@@ -10,7 +10,6 @@ use super::{Healthy, behind_or_not_ready, ill};
 use crate::context::Answering;
 use crate::dropped_payments;
 use crate::failure::{Failure, Outcome};
-use crate::notices::MINING_WARNINGS;
 use crate::output::count;
 use crate::reach::{ASK_FOR_BLOCKS, left_behind};
 
@@ -22,10 +21,9 @@ const SLOW: u64 = 3;
 /// The number of recent blocks used to estimate the network's hash power.
 const RECENT: u64 = 8;
 
-/// Returns the node's warnings about its clock, its branch and the work on that branch, with their hints.
+/// Returns the node's warnings, with their hints.
 pub(super) fn warnings(status: &StatusView) -> impl Iterator<Item = String> {
-    let concerns = status.concerns.iter().filter(|concern| MINING_WARNINGS.contains(&concern.code.as_str()));
-    concerns.map(|concern| format!("{}; {}", concern.sentence, concern.hint))
+    terminal_warnings(status).into_iter().map(|concern| format!("{}; {}", concern.sentence, concern.hint))
 }
 
 /// Returns a warning about the deepest recent reorganisation that affected the node, if any.
@@ -133,6 +131,9 @@ pub(super) fn examine(
     if let Some(clock) = status.concerns.iter().find(is_about_clocks) {
         return Err(super::ill_of(clock));
     }
+    if let Some(starved) = status.concerns.iter().find(|concern| concern.code == codes::MINER_STARVED) {
+        return Err(super::ill_of(starved));
+    }
     let stuck =
         format!("no new block: block {height} is {age} s old, although one is expected every {spacing} s");
     Err(match &status.mining {
@@ -159,7 +160,7 @@ count(status.peers, "peer"), duration(age)
 fn slow_miner(mining: &MiningView, stuck: &str) -> Failure {
     let Some(expected) = own_seconds(mining).map(duration) else {
         return ill(codes::MINER_IDLE, format!("{stuck}: the node's miner is on but idle"))
-            .hint("the node's log says why the miner is idle; restart the node");
+            .hint("if other programs keep the CPU busy, set mining.priority to \"normal\"; otherwise the node's log says why");
     };
     ill(
         codes::TOO_DIFFICULT,
@@ -264,6 +265,15 @@ mod tests {
         let concerns = vec![Concern::new(CLOCK_DISPUTED, false, String::new(), "")];
         let failure = examine(&StatusView { concerns, ..status(21) }, 1000, 2, None).unwrap_err();
         assert_eq!(failure.code(), CLOCK_DISPUTED);
+    }
+
+    #[test]
+    fn a_starved_miner_is_blamed_for_a_stuck_chain() {
+        for hash_rate in [0, 10] {
+            let concerns = vec![synod_api::diagnosis::of_starved_miner("the miner", 0, "")];
+            let starved = StatusView { concerns, mining: mining(hash_rate), ..status(21) };
+            assert_eq!(examine(&starved, 1000, 2, None).unwrap_err().code(), "miner_starved");
+        }
     }
 
     #[test]

@@ -28,6 +28,7 @@ use crate::client::locate::endpoints;
 use crate::context::{Answering, Context, has_committee};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::node_flags::with_node_flags;
+use crate::notices::name_local_directory;
 use crate::output::shown;
 use crate::reach;
 use crate::wallet::network::{Network, Pin};
@@ -73,10 +74,11 @@ impl Doctor {
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         // If no local node responds, the nodes may have stopped on a fork, which their data directories
         // record.
-        let answering = context.answering().map_err(|failure| {
+        let mut answering = context.answering().map_err(|failure| {
             let is_local = context.named_nodes().is_ok_and(|named| named.is_empty());
             folders::fork(context, |_| is_local).map_or(failure, |fork| ill_of(&fork))
         })?;
+        name_local_directory(&mut answering.status, &answering.node);
         let status = &answering.status;
         let mut warnings: Vec<String> = other_network(context, &answering).into_iter().collect();
         warnings.extend(exposures(context)?);
@@ -114,6 +116,11 @@ impl Doctor {
  nodes, or in the history/ directory of a node that skipped ahead to a snapshot"
 ));
         }
+        if !has_committee(status) {
+            // The comparison of the nodes has already copied some of these warnings.
+            let own: Vec<_> = mined::warnings(status).filter(|warning| !warnings.contains(warning)).collect();
+            warnings.extend(own);
+        }
         let examined = match &illness {
             Some(illness) => Err(ill_of(illness)),
             None if has_committee(status) => {
@@ -121,7 +128,6 @@ impl Doctor {
                 committee::examine(context, &answering, &witnesses, &found, &mut warnings)
             }
             None => {
-                warnings.extend(mined::warnings(status));
                 warnings.extend(mined::reorganisation(status));
                 warnings.extend(mined::undone_payments(&answering));
                 let spacing = u64::from(answering.genesis()?.pow.spacing_seconds);
@@ -136,6 +142,8 @@ impl Doctor {
                 Ok(())
             }
             Err(illness) => {
+                let diagnosis = illness.to_string();
+                warnings.retain(|warning| !warning.starts_with(&diagnosis));
                 warnings.iter().for_each(|warning| context.output.warning(shown(warning)));
                 reach.iter().for_each(|reach| context.output.note(reach));
                 Err(illness)

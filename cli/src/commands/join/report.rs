@@ -2,11 +2,12 @@
 
 use std::cmp::Reverse;
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
-use synod_api::diagnosis::{CLOCK, CLOCK_DISPUTED, LOW_WORK, PEER_AHEAD, PRIVATE_BRANCH};
+use synod_api::diagnosis::CLOCK;
 use synod_api::types::{Concern, StatusView};
 use synod_node::config::Config;
 use synod_node::network::PeerName;
@@ -19,7 +20,7 @@ use crate::client::Node;
 use crate::commands::init::{allow_command, nodes::CONFIG_FILE};
 use crate::commands::local_address::local_url;
 use crate::commands::mine::earnings::Earnings;
-use crate::notices::Notices;
+use crate::notices::{Notice, Notices, name_directory};
 use crate::output::{Output, count, shell_word};
 use crate::reach::{ASK_FOR_BLOCKS, left_behind, lowest_peer};
 use crate::wallet::draft::Wei;
@@ -57,6 +58,8 @@ pub(super) struct Joined {
     /// The account whose mining rewards are shown.
     #[serde(skip)]
     reward_to: Option<Address>,
+    #[serde(skip)]
+    folder: PathBuf,
 }
 
 #[derive(Serialize)]
@@ -90,6 +93,7 @@ impl Joined {
             page: local_url(config.web.listen),
             switch_wallet: None,
             reward_to: config.mining.reward_to.filter(|_| !genesis.ordering.has_committee()),
+            folder: config.folder.clone(),
         }
     }
 }
@@ -127,6 +131,9 @@ struct State {
     peers: u32,
     isolated: bool,
     message: String,
+    /// True if the message repeats a warning, which a terminal shows as a notice.
+    #[serde(skip)]
+    repeats_warning: bool,
 }
 
 impl State {
@@ -135,6 +142,7 @@ impl State {
     fn of(status: &StatusView, joined: &Joined, lowest: Option<Height>) -> Self {
         let height = status.head.height;
         let peers = status.peers;
+        let mut repeats_warning = false;
         let (event, message) = if peers == 0 && status.links.iter().any(|link| link.refuses) {
             let command = allow_command(&joined.name, &joined.peer_id);
             (
@@ -145,6 +153,7 @@ impl State {
             let tried: String = joined.peers.iter().map(|peer| format!("\n  tried {peer}")).collect();
             ("alone", format!("{sentence}\n  {hint}{tried}"))
         } else if let Some(clock) = status.concerns.iter().find(|one| one.code == CLOCK) {
+            repeats_warning = true;
             ("behind", format!("{}\n  {}", clock.sentence, clock.hint))
         } else if let Some(sync) = &status.syncing {
             ("syncing", bar(height.0, sync.target_height.max(joined.height.unwrap_or_default()).0, "block"))
@@ -166,7 +175,7 @@ impl State {
                 ),
             )
         };
-        Self { event, height, peers, isolated: status.isolated, message }
+        Self { event, height, peers, isolated: status.isolated, message, repeats_warning }
     }
 }
 
@@ -208,8 +217,8 @@ impl EarningsPoll {
     }
 }
 
-/// Updates a progress line, and prints changes in the node's state, earnings and reorganisation losses. Runs
-/// until the sender of `ended` is dropped.
+/// Updates a progress line, and prints changes in the node's state, warnings, earnings and reorganisation
+/// losses. Runs until the sender of `ended` is dropped.
 pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Receiver<()>) {
     let progress = output.progress("starting the node");
     let mut seen = "";
@@ -218,7 +227,8 @@ pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Recei
     let mut notices = Notices::default();
     let mut earnings = EarningsPoll::default();
     while ended.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
-        let Ok(status) = node.status_within(LINES) else { continue };
+        let Ok(mut status) = node.status_within(LINES) else { continue };
+        name_directory(&mut status, &joined.folder);
         let state = State::of(&status, joined, lowest_peer(node));
         progress.say(state.message.lines().next().unwrap_or_default());
         // A node briefly appears ready between its first connection and the first headers, so wait for two
@@ -234,15 +244,15 @@ pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Recei
         if must_tell {
             told = state.event;
             told_at = Instant::now();
-            // Ignore write errors: the node must keep running even if its output is closed.
-            progress.aside(|| drop(output.result_and_stay(&state)));
+            if output.is_json() || !state.repeats_warning {
+                // Ignore write errors: the node must keep running even if its output is closed.
+                progress.aside(|| drop(output.result_and_stay(&state)));
+            }
         }
         let losses = notices.of_losses(node, &status, status.started_at);
-        // The state above already covers a wrong clock. A peer that is ahead matters once this node has mined.
-        let mut warnings = notices.of_warnings(&status, &[CLOCK_DISPUTED, PRIVATE_BRANCH, LOW_WORK]);
-        if status.mining.as_ref().is_some_and(|mining| mining.blocks_found > 0) {
-            warnings.extend(notices.of_warnings(&status, &[PEER_AHEAD]));
-        }
+        let mut warnings = notices.of_warnings(&status);
+        // The state above reports isolation, together with the peers that were tried.
+        warnings.retain(|notice| !matches!(notice, Notice::Isolated { .. }));
         for notice in notices.of_port_mapping(&status).into_iter().chain(warnings).chain(losses) {
             progress.aside(|| drop(output.result_and_stay(&notice)));
         }

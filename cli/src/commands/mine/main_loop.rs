@@ -6,9 +6,10 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use synod_api::codes;
-use synod_api::types::{ErrorCode, SolveOutcome, StatusView, TemplateView};
+use synod_api::diagnosis::of_starved_miner;
+use synod_api::types::{Concern, ErrorCode, SolveOutcome, StatusView, TemplateView};
 use synod_consensus::pow::Target;
-use synod_node::miner::{HashRate, JobId, Miner, Report, Snapshot, Solution};
+use synod_node::miner::{HashRate, JobId, Miner, Report, Snapshot, Solution, StarvationMeter};
 use synod_types::address::format_address;
 use synod_types::{Address, U256, UnixMillis};
 
@@ -19,7 +20,7 @@ use crate::client::{CallError, Node, interrupt, is_passing};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::mining::job::{self, EXTRA_NONCES};
-use crate::notices::{MINING_WARNINGS, Notices};
+use crate::notices::{Notices, name_local_directory};
 use crate::progress::Progress;
 use crate::wallet::draft::Wei;
 
@@ -50,6 +51,9 @@ pub(super) struct MiningLoop<'a> {
     network_rate: Option<u64>,
     earnings: Option<Earnings>,
     notices: Notices,
+    starvation_meter: StarvationMeter,
+    /// The warning that other programs leave this miner almost no CPU time.
+    starvation: Option<Concern>,
     /// The time at which mining started, according to the node's clock.
     since: Option<UnixMillis>,
     found: u64,
@@ -79,7 +83,9 @@ impl<'a> MiningLoop<'a> {
             reported: vec![String::new(); nodes.len()],
             network_rate: None,
             earnings: None,
-            notices: Notices::default(),
+            notices: Notices::immediate(),
+            starvation_meter: StarvationMeter::default(),
+            starvation: None,
             since: None,
             found: 0,
             stale: 0,
@@ -93,7 +99,7 @@ impl<'a> MiningLoop<'a> {
                 Ok(Event::Template(node, template)) => self.search(node, template)?,
                 Ok(Event::NoTemplate(node, error)) => self.lose(node, error)?,
                 Ok(Event::Earnings(earnings)) => self.note_earnings(earnings),
-                Ok(Event::Status(node, status)) => self.note_status(&self.nodes[node], &status),
+                Ok(Event::Status(node, status)) => self.note_status(&self.nodes[node], *status),
                 Ok(Event::NetworkRate(rate)) => self.network_rate = Some(rate),
                 Ok(Event::Search(Report::Solved(solution))) => self.solve(&solution)?,
                 Ok(Event::Search(Report::Exhausted(_))) => self.renew()?,
@@ -235,13 +241,17 @@ impl<'a> MiningLoop<'a> {
         }
     }
 
-    /// Warns the miner if the network may not share the node's blocks, or if a chain reorganisation has
-    /// dropped blocks, rewards or payments since mining started.
-    pub(super) fn note_status(&mut self, node: &Node, status: &StatusView) {
+    /// Reports the warnings of the node and of this miner, and chain reorganisations that have dropped blocks,
+    /// rewards or payments since mining started.
+    pub(super) fn note_status(&mut self, node: &Node, mut status: StatusView) {
         let since = *self.since.get_or_insert(status.clock);
-        let mut notices = Vec::from_iter(self.notices.of_isolation(status));
-        notices.extend(self.notices.of_warnings(status, &MINING_WARNINGS));
-        notices.extend(self.notices.of_losses(node, status, since));
+        name_local_directory(&mut status, node);
+        // If the node's own miner is starved too, only the first warning is shown.
+        if let Some(starvation) = &self.starvation {
+            status.concerns.insert(0, starvation.clone());
+        }
+        let mut notices = self.notices.of_warnings(&status);
+        notices.extend(self.notices.of_losses(node, &status, since));
         for notice in notices {
             report::tell(self.context, Some(&self.progress), &notice);
         }
@@ -266,6 +276,13 @@ impl<'a> MiningLoop<'a> {
         }
         let going = self.going(&now);
         self.ticked = now;
+        self.starvation = self.starvation_meter.sample(self.miner.activity()).map(|percent| {
+            of_starved_miner(
+                "this miner",
+                percent,
+                "add --priority normal, or set SYNOD_MINE_PRIORITY=normal",
+            )
+        });
         self.progress.say(going.to_string());
         if self.context.output.is_json() && self.told.elapsed() >= LINES {
             self.told = Instant::now();

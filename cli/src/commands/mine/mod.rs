@@ -127,7 +127,7 @@ impl Mine {
             let follower = Follower { nodes: &nodes, genesis_hash, reward_to, events };
             scope.spawn(move || follower.run());
             let mut mining_loop = MiningLoop::new(context, &nodes, &miner, reward_to);
-            mining_loop.note_status(&session.node, &session.status);
+            mining_loop.note_status(&session.node, session.status.clone());
             let outcome = mining_loop.run(&received, self.blocks);
             // Stop the polling threads, whose requests watch this flag.
             interrupt::flag().store(true, Ordering::Relaxed);

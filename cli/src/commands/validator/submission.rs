@@ -266,7 +266,7 @@ impl SubmissionOptions {
 
     /// Warns about members that are still disconnected after they have had time to dial a new member.
     fn tell_apart(&self, context: &Context) -> Outcome<()> {
-        let time_limit = CONNECT_GRACE_PERIOD.min(Duration::from_secs(self.send.waiting.timeout));
+        let time_limit = CONNECT_GRACE_PERIOD.min(self.send.waiting.committee_timeout());
         let ask = || context.session()?.node.validators().settle();
         let progress = context.output.progress("checking the connections between members");
         let apart = members_that_stay_apart(ask, time_limit, REPORTS)?;
@@ -278,7 +278,7 @@ impl SubmissionOptions {
     /// Waits until the epoch after `ending` has started, and returns the new committee.
     fn wait(&self, context: &Context, current: &CurrentCommittee, ending: Epoch) -> Outcome<CommitteeView> {
         let _progress = context.output.progress("waiting for the next epoch");
-        let until = Instant::now() + Duration::from_secs(self.send.waiting.timeout);
+        let until = Instant::now() + self.send.waiting.committee_timeout();
         loop {
             let asked = current.session.node.checked_validators().settle();
             let Checked { value: view, check } = asked.map_err(Failure::with_payment_in_flight)?;

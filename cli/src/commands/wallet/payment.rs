@@ -28,7 +28,7 @@ use crate::wallet::effect::Effect;
 use crate::wallet::names::{Signer, as_meant};
 use crate::wallet::password::PasswordSource;
 use crate::wallet::payments::engine::{Request, RequestKind, Settings, Signed, Wait};
-use crate::wallet::payments::payer::Payer;
+use crate::wallet::payments::payer::{DEFAULT_TIMEOUT, Payer};
 use crate::wallet::payments::record::{self, Call, PaymentKey};
 use crate::wallet::tokens::{Token, TokenAmount};
 
@@ -41,11 +41,19 @@ pub(crate) struct WaitOptions {
     /// Stage that the transaction must reach before the command returns
     #[arg(long, value_parser = crate::wallet::values::wait(), ignore_case = true, default_value = "included")]
     pub(crate) wait: Wait,
-    /// Give up with exit code 5 after this many seconds without progress
-    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = crate::duration::seconds::<u64>(1..=86_400))]
-    pub(crate) timeout: u64,
+    /// Give up with exit code 5 after this many seconds without progress [default: 60, but at least 16 block times
+    /// while only a mined block is missing]
+    #[arg(long, value_name = "SECONDS", value_parser = crate::duration::seconds::<u64>(1..=86_400))]
+    timeout: Option<u64>,
     #[command(flatten)]
     checks: CheckFlags,
+}
+
+impl WaitOptions {
+    /// Returns the timeout of a wait that does not depend on mined blocks.
+    pub(crate) fn committee_timeout(&self) -> Duration {
+        self.timeout.map_or(DEFAULT_TIMEOUT, Duration::from_secs)
+    }
 }
 
 /// The context of a command that pays from one account: its node session, sender and wait options.
@@ -135,7 +143,7 @@ impl<'a> Payment<'a> {
     pub(crate) fn payer(&self) -> Outcome<Payer<'a>> {
         let mut payer =
             Payer::open(self.session, &self.context.wallet()?, self.sender, &self.context.output)?;
-        payer.timeout = Duration::from_secs(self.options.timeout);
+        payer.set_timeout(self.options.timeout.map(Duration::from_secs));
         Ok(payer)
     }
 
@@ -144,7 +152,7 @@ impl<'a> Payment<'a> {
     pub(super) fn reader(&self) -> Outcome<Payer<'a>> {
         let mut payer =
             Payer::reader(self.session, &self.context.wallet()?, self.sender, &self.context.output)?;
-        payer.timeout = Duration::from_secs(self.options.timeout);
+        payer.set_timeout(self.options.timeout.map(Duration::from_secs));
         Ok(payer)
     }
 

@@ -14,7 +14,7 @@ use crate::payments::error::Remedy;
 use crate::session::has_committee;
 
 /// The timeout for the status request that tests whether the node is reachable.
-const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The reason why a payment is stuck, with a suggested remedy.
 #[derive(Debug, PartialEq, Eq)]
@@ -48,19 +48,10 @@ impl Diagnosis {
         is_included: bool,
         has_grown: bool,
     ) -> Self {
-        let Ok(status) = node.status_within(STATUS_TIMEOUT) else {
-            let reason = format!("the node at {} does not answer", node.url());
-            return Self::new(codes::NODE_UNREACHABLE, reason, Remedy::StartNode);
+        let status = match Self::connected_status(node) {
+            Ok(status) => status,
+            Err(diagnosis) => return *diagnosis,
         };
-        if !has_committee(&status) && status.isolation().is_some() {
-            let reason = "the node has no peer, so the rest of the network has not confirmed the payment";
-            return Self::new(codes::ISOLATED, reason, Remedy::CheckNetwork);
-        }
-        if !status.testnet && status.may_be_on_own_branch() {
-            let reason =
-                "the node has not caught up with any peer, so the network has not confirmed the payment";
-            return Self::new(codes::ISOLATED, reason, Remedy::CheckNetwork);
-        }
         let queue = || {
             let sender = transaction.sender;
             let account = node.account(sender).ok()?;
@@ -79,6 +70,30 @@ impl Diagnosis {
             (Some(only), None) | (None, Some(only)) => only,
             (None, None) => Self::of_last_resort(&status, has_grown && !is_included),
         }
+    }
+
+    /// Queries the node for a problem that delays all payments.
+    pub(super) fn ask_about_network(node: &Node) -> Option<Self> {
+        match Self::connected_status(node) {
+            Ok(status) => Self::of_network(&status),
+            Err(diagnosis) => Some(*diagnosis),
+        }
+    }
+
+    /// Returns the node's status, unless the node does not respond or is cut off from its network.
+    fn connected_status(node: &Node) -> Result<StatusView, Box<Self>> {
+        let Ok(status) = node.status_within(STATUS_TIMEOUT) else {
+            let reason = format!("the node at {} does not answer", node.url());
+            return Err(Box::new(Self::new(codes::NODE_UNREACHABLE, reason, Remedy::StartNode)));
+        };
+        let reason = if !has_committee(&status) && status.isolation().is_some() {
+            "the node has no peer, so the rest of the network has not confirmed the payment"
+        } else if !status.testnet && status.may_be_on_own_branch() {
+            "the node has not caught up with any peer, so the network has not confirmed the payment"
+        } else {
+            return Ok(status);
+        };
+        Err(Box::new(Self::new(codes::ISOLATED, reason, Remedy::CheckNetwork)))
     }
 
     pub(super) fn new(code: &str, reason: impl Into<String>, remedy: Remedy) -> Self {

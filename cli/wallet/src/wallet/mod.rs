@@ -38,7 +38,7 @@ use crate::tokens::{balance_of, number};
 pub struct Wallet {
     home: Home,
     session: Session,
-    timeout: Duration,
+    timeout: Option<Duration>,
     fees: FeeChoice,
 }
 
@@ -80,10 +80,11 @@ impl Wallet {
         Pin::new(&home.wallet()).check(&network, None).map_err(Failure::for_program)?;
         let names = Names::on(home.clone(), &network);
         let session = Session { node, status, network, names, questions: QueryBudget::default(), decimals };
-        Ok(Self { home, session, timeout: Duration::from_secs(60), fees: FeeChoice::default() })
+        Ok(Self { home, session, timeout: None, fees: FeeChoice::default() })
     }
 
-    /// Sets how long a payment may make no progress before it times out. The default is 60 s.
+    /// Sets how long a payment may make no progress before it times out. The default is 60 s, but
+    /// a payment that lacks only a mined block waits for at least 16 of the network's mean gaps.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -94,7 +95,7 @@ impl Wallet {
     /// ```
     #[must_use]
     pub fn with_timeout(self, timeout: Duration) -> Self {
-        Self { timeout, ..self }
+        Self { timeout: Some(timeout), ..self }
     }
 
     /// Sets the maximum fee per unit of gas, in wei, including the tip. The default is twice the base fee
@@ -305,7 +306,7 @@ impl Wallet {
         self.call(|session| {
             let settings = self.settings(session, key)?;
             let mut payer = Payer::open(session, &self.home.wallet(), key.address(), &())?;
-            payer.timeout = self.timeout;
+            payer.set_timeout(self.timeout);
             payer.synchronise().map_err(|error| error.failure)?;
             let targets = [payer.journal().locate(id).ok_or_else(|| not_found(id))?];
             payer.demand_no_release(&targets).map_err(|error| error.failure)?;
@@ -416,7 +417,7 @@ impl Wallet {
             Request { payment, gas_limit: settings.fees.gas_limit, kind: RequestKind::Reference };
 
         let mut payer = Payer::open(session, &self.home.wallet(), key.address(), &())?;
-        payer.timeout = self.timeout;
+        payer.set_timeout(self.timeout);
         // Try without the key first. If the payment has already executed, simulating it again could fail.
         let mut signing_key = None;
         let payment = loop {

@@ -10,6 +10,7 @@
 //!   intended, because their difficulty then understates the hash power.
 //! - **Time.** This node has watched the network mine on top of the block for `d` intervals. That lets a group
 //!   that has really become smaller settle its payments, but it is weaker evidence, so clients warn about it.
+//!   The time adds up across restarts ([`WatchProgress`]), and counts only between blocks of one run.
 //!
 //! The result is only a report, and never affects the choice of branch (POW-14). The reported heights fall only
 //! in a reorganisation.
@@ -17,6 +18,8 @@
 //! With the default rules, the work of 50 blocks takes about 42 hours after the hash power has fallen a
 //! hundredfold. While blocks are settled only by time, the status has a `settled_by_work_height` below its
 //! settled height.
+
+mod estimates;
 
 use std::collections::VecDeque;
 
@@ -52,13 +55,14 @@ const WATCH_STEPS: u64 = 100;
 #[derive(Debug)]
 pub struct Settlement {
     spacing_seconds: u64,
+    half_life_seconds: u64,
     /// False on a test network, where depth alone settles a block.
     needs_work: bool,
     /// One entry for each height, starting at the genesis block.
     totals: Vec<Totals>,
     settled: Threshold,
     safe: Threshold,
-    /// The time for which this node has watched the network mine since it started.
+    /// The time for which this node has watched the network mine, including earlier runs.
     watched_ms: u64,
     last_block_at: Option<Time>,
 }
@@ -84,6 +88,20 @@ pub struct WatchedHeights {
     pub settled: Height,
 }
 
+/// The time for which a node has watched its newest blocks. A node stores it, because it may never run for the
+/// whole required time at once.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct WatchProgress {
+    /// The total time for which the node has watched the network mine.
+    pub watched_ms: u64,
+    /// The blocks that have been watched for long enough.
+    pub completed: WatchedHeights,
+    /// The blocks that are still being watched to become safe, oldest first.
+    pub safe: Vec<Arrival>,
+    /// The blocks that are still being watched to become settled, oldest first.
+    pub settled: Vec<Arrival>,
+}
+
 /// The sums over a block and its ancestors.
 #[derive(Debug, Clone, Copy)]
 struct Totals {
@@ -105,10 +123,12 @@ struct Threshold {
 }
 
 /// All blocks up to `height` had arrived when the node had watched for `watched_ms`.
-#[derive(Debug, Clone, Copy)]
-struct Arrival {
-    height: u64,
-    watched_ms: u64,
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Arrival {
+    /// The height of the newest of these blocks.
+    pub height: u64,
+    /// The node's total watched time at their arrival.
+    pub watched_ms: u64,
 }
 
 impl Settlement {
@@ -116,6 +136,7 @@ impl Settlement {
     pub fn new(parameters: &Parameters, is_testnet: bool, genesis: &Header, chain: &[Header]) -> Self {
         let mut settlement = Self {
             spacing_seconds: parameters.spacing_seconds.into(),
+            half_life_seconds: parameters.half_life_seconds.into(),
             needs_work: !is_testnet && !mutant!("pow-16-depth-alone"),
             totals: vec![Totals { work: Work::default(), short_gaps: 0, time: genesis.time }],
             settled: Threshold::new(parameters.settled_depth),
@@ -136,6 +157,30 @@ impl Settlement {
         self.settled.watched_height = watched.settled.0.min(self.tip());
     }
 
+    /// Continues from the state that [`Settlement::progress`] returned before a restart. The caller must have
+    /// removed the blocks that are no longer on the chain. Call this before any block is appended.
+    pub fn resume(&mut self, progress: &WatchProgress) {
+        let tip = self.tip();
+        self.watched_ms = progress.watched_ms;
+        self.safe.resume(progress.completed.safe, &progress.safe, tip);
+        self.settled.resume(progress.completed.settled, &progress.settled, tip);
+        self.advance();
+    }
+
+    /// Returns the time for which the newest blocks have been watched, or `None` on a test network, where time
+    /// settles nothing.
+    pub fn progress(&self) -> Option<WatchProgress> {
+        if !self.needs_work {
+            return None;
+        }
+        Some(WatchProgress {
+            watched_ms: self.watched_ms,
+            completed: self.watched_heights(),
+            safe: self.safe.arrivals.iter().copied().collect(),
+            settled: self.settled.arrivals.iter().copied().collect(),
+        })
+    }
+
     /// Adds the next block of the best chain. `now` and `wall` are the node's monotonic and wall clocks.
     pub fn append(&mut self, header: &Header, now: Time, wall: UnixMillis) {
         let is_fresh = u64::from(header.time) + FRESH_SECONDS >= wall.seconds();
@@ -143,7 +188,7 @@ impl Settlement {
             && is_fresh
         {
             let limit_ms = WATCHED_INTERVALS_PER_BLOCK * self.spacing_seconds * 1_000;
-            self.watched_ms += now.ms_since(previous).min(limit_ms);
+            self.watched_ms = self.watched_ms.saturating_add(now.ms_since(previous).min(limit_ms));
         }
         self.add_totals(header);
         self.advance();
@@ -172,10 +217,7 @@ impl Settlement {
         if !is_needed(&self.safe) && !is_needed(&self.settled) {
             return None;
         }
-        Some(WatchedHeights {
-            safe: Height(self.safe.watched_height),
-            settled: Height(self.settled.watched_height),
-        })
+        Some(self.watched_heights())
     }
 
     /// Returns the number of blocks that have the settled depth, but not enough work on top.
@@ -195,6 +237,13 @@ impl Settlement {
 
     fn tip(&self) -> u64 {
         self.totals.len() as u64 - 1
+    }
+
+    fn watched_heights(&self) -> WatchedHeights {
+        WatchedHeights {
+            safe: Height(self.safe.watched_height),
+            settled: Height(self.settled.watched_height),
+        }
     }
 
     fn by_work(&self, threshold: &Threshold) -> Height {
@@ -274,10 +323,16 @@ impl Threshold {
         // Blocks of one step share the latest of their arrival times, so that none settles early.
         self.arrivals.pop_back_if(|last| step(last) == step(&newest));
         self.arrivals.push_back(newest);
-        let is_over = |arrival: &mut Arrival| arrival.watched_ms + required_ms <= newest.watched_ms;
+        let is_over =
+            |arrival: &mut Arrival| newest.watched_ms.saturating_sub(arrival.watched_ms) >= required_ms;
         while let Some(arrival) = self.arrivals.pop_front_if(is_over) {
             self.watched_height = self.watched_height.max(arrival.height);
         }
+    }
+
+    fn resume(&mut self, completed: Height, arrivals: &[Arrival], tip: u64) {
+        self.watched_height = self.watched_height.max(completed.0.min(tip));
+        self.arrivals = arrivals.iter().copied().filter(|arrival| arrival.height <= tip).collect();
     }
 
     fn rewind(&mut self, tip: u64) {

@@ -17,7 +17,12 @@ struct Observer {
 }
 
 fn parameters() -> Parameters {
-    Parameters { spacing_seconds: SPACING as u32, settled_depth: DEPTH, ..Parameters::testnet(0x207f_ffff) }
+    Parameters {
+        spacing_seconds: SPACING as u32,
+        half_life_seconds: 3_600,
+        settled_depth: DEPTH,
+        ..Parameters::testnet(0x207f_ffff)
+    }
 }
 
 fn header(difficulty: u64, time_ms: u64) -> Header {
@@ -49,6 +54,25 @@ impl Observer {
 
     fn restart(&mut self) {
         self.settlement = Settlement::new(&parameters(), false, &header(NORMAL, 0), &self.chain);
+    }
+
+    /// Restarts after a night, and keeps the watched time.
+    fn resume_next_day(&mut self) {
+        let progress = self.settlement.progress().expect("the network is no test network");
+        self.restart();
+        self.settlement.resume(&progress);
+        self.now_ms += 20 * 3_600_000;
+    }
+
+    /// Mines with a constant hash rate, at the difficulty that ASERT sets after `start`. Stops when `is_done`.
+    fn mine_until(&mut self, start: u64, work_per_interval: u64, is_done: impl Fn(&Settlement) -> bool) {
+        let mut difficulty = start;
+        while !is_done(&self.settlement) {
+            let gap_ms = difficulty * SPACING * 1_000 / work_per_interval;
+            self.mine(1, difficulty, gap_ms);
+            // A first-order step of 2^(-lateness / half-life), where 5,194 s is an hour divided by ln 2.
+            difficulty = difficulty * (5_194_000 + SPACING * 1_000) / (5_194_000 + gap_ms);
+        }
     }
 
     /// Returns the safe height, the settled height, and the height that is settled by work.
@@ -171,4 +195,92 @@ fn pow_16_the_blocks_of_a_new_branch_are_watched_anew() {
     node.mine(600, NORMAL / 100, 100);
     assert_eq!(node.heights()[1], 250);
     assert!(node.settlement.settled.arrivals.len() as u64 <= WATCH_STEPS + 1);
+}
+
+#[test]
+fn pow_16_short_runs_add_up_to_the_watched_time_but_the_nights_do_not_count() {
+    let mut node = Observer::new(false);
+    node.mine(150, FLOOR, 170);
+    // The first block of a run adds no time, so each run adds 20 minutes.
+    for _ in 0..2 {
+        node.resume_next_day();
+        node.mine(41, FLOOR, SPACING * 1_000);
+        assert!(node.heights()[1] < 200, "{:?}", node.heights());
+    }
+    node.resume_next_day();
+    node.mine(41, FLOOR, SPACING * 1_000);
+    assert_eq!(node.heights()[1], 371, "the 21st block of the first run has been watched for 50 minutes");
+}
+
+#[test]
+fn pow_16_restarts_alone_add_no_watched_time() {
+    let mut node = Observer::new(false);
+    node.mine(150, FLOOR, 170);
+    let before = node.heights()[1];
+    for _ in 0..200 {
+        node.resume_next_day();
+        node.mine(1, FLOOR, SPACING * 1_000);
+    }
+    assert_eq!(node.heights()[1], before);
+}
+
+#[test]
+fn pow_16_a_restart_keeps_the_time_of_blocks_that_are_not_deep_yet() {
+    let mut node = Observer::new(false);
+    node.mine(60, FLOOR, 3 * SPACING * 1_000);
+    node.resume_next_day();
+    node.mine(100, FLOOR, 1);
+    assert_eq!(node.heights()[1], 226, "34 gaps of 90 s follow this block");
+}
+
+#[test]
+fn pow_16_a_reorganisation_discards_the_stored_time_of_the_dropped_blocks() {
+    let mut node = Observer::new(false);
+    node.mine(90, FLOOR, SPACING * 1_000);
+    node.settlement.rewind(Height(210));
+    node.chain.truncate(210);
+    node.mine(200, FLOOR, 1);
+    node.resume_next_day();
+    node.mine(95, FLOOR, SPACING * 1_000);
+    assert_eq!(node.heights()[1], 210);
+}
+
+#[test]
+fn the_pace_leaves_out_a_pause_but_follows_slow_mining() {
+    let mut node = Observer::new(false);
+    node.mine(1, NORMAL, WEEK * 1_000);
+    node.mine(1, NORMAL, 40 * 60_000);
+    node.mine(3, NORMAL, SPACING * 1_000);
+    assert_eq!(node.settlement.recent_gap_seconds(), Some(SPACING));
+    node.mine(40, NORMAL, 900_000);
+    assert_eq!(node.settlement.recent_gap_seconds(), Some(900));
+}
+
+/// Mines on at a constant hash rate, and compares the estimate with the time that the lack of work really lasts.
+fn assert_estimate_holds(mut node: Observer, difficulty: u64, work_per_interval: u64) {
+    assert_eq!(node.settlement.low_work_seconds(), None);
+    node.mine_until(difficulty, work_per_interval, |settlement| settlement.blocks_lacking_work() > 0);
+    let estimate = node.settlement.low_work_seconds().expect("blocks lack work");
+    let begun_ms = node.now_ms;
+    let difficulty = work_of(&node.chain[node.chain.len() - 1]).0.to();
+    node.mine_until(difficulty, work_per_interval, |settlement| settlement.blocks_lacking_work() == 0);
+    let lasted = (node.now_ms - begun_ms) / 1_000;
+    assert!(
+        (lasted * 2 / 3..lasted * 3 / 2).contains(&estimate),
+        "{estimate} s estimated, {lasted} s lasted"
+    );
+}
+
+#[test]
+fn the_estimate_of_low_work_holds_after_a_large_miner_has_left() {
+    for factor in [5, 30, 100] {
+        assert_estimate_holds(Observer::new(false), NORMAL, NORMAL / factor);
+    }
+}
+
+#[test]
+fn the_estimate_of_low_work_holds_when_the_same_miners_return_after_a_pause() {
+    let mut node = Observer::new(false);
+    node.mine(1, NORMAL, WEEK * 1_000);
+    assert_estimate_holds(node, NORMAL / 100, NORMAL);
 }

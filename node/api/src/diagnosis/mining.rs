@@ -1,5 +1,5 @@
 //! Diagnoses the risks of a proof-of-work node: a clock that differs from its peers', a branch that the network
-//! may not share, and blocks with too little work.
+//! may not share, blocks with too little work, and a miner that gets no CPU time.
 //!
 //! All of these are warnings. The first two rest on what peers say, and an unproven claim must never stop a node.
 
@@ -23,6 +23,12 @@ pub const LOW_WORK: &str = codes::LOW_WORK;
 
 /// A smaller lead of a peer is normal while new blocks are on their way.
 const LEAD_BLOCKS: u64 = 3;
+
+const LOW_WORK_SENTENCE: &str = "the difficulty is far below its recent level, so deep blocks have little work on \
+                                 top, and a few blocks mined elsewhere could replace them";
+const LOW_WORK_HINT: &str = "this is normal after a pause or after large miners have left. Keep mining, because \
+                             waiting alone does not end this warning, and do not rely on recent payments until it \
+                             has ended";
 
 /// Returns a warning if the node's clock differs from its peers' by more than the genesis tolerates. `facts` is
 /// the consensus protocol's state from the node's status.
@@ -74,15 +80,29 @@ pub fn of_branch(facts: &BTreeMap<String, String>) -> Option<Concern> {
 }
 
 /// Returns a warning if any `blocks` have the settled depth, but too little work on top.
+#[deprecated(note = "use `of_lasting_low_work`, which also says how long the warning will last")]
 pub fn of_low_work(blocks: u64) -> Option<Concern> {
-    if blocks == 0 {
-        return None;
-    }
-    let sentence = "the difficulty is far below its recent level, so deep blocks have little work on top, and a \
-                    few blocks mined elsewhere could replace them";
-    let hint = "this is normal after a pause or after large miners have left. Keep mining, and do not rely on \
-                recent payments until this warning has ended";
-    Some(Concern::new(LOW_WORK, false, sentence.to_owned(), hint))
+    (blocks > 0).then(|| Concern::new(LOW_WORK, false, LOW_WORK_SENTENCE.to_owned(), LOW_WORK_HINT))
+}
+
+/// Returns the warning that deep blocks have too little work on top, which will last for `seconds` of mining.
+pub fn of_lasting_low_work(seconds: u64) -> Concern {
+    let lasts = duration(seconds);
+    let sentence =
+        format!("{LOW_WORK_SENTENCE}; at the current hash rate, this lasts for about {lasts} of mining");
+    Concern::new(LOW_WORK, false, sentence, LOW_WORK_HINT)
+}
+
+/// Returns the warning that `miner` reaches only `percent` of its possible hash rate at idle priority. `remedy`
+/// says how to give that miner the normal priority.
+pub fn of_starved_miner(miner: &str, percent: u64, remedy: &str) -> Concern {
+    let share = if percent == 0 { "less than 1".to_owned() } else { format!("only {percent}") };
+    let sentence = format!(
+        "{miner} reaches {share} % of its hash rate, because it runs at idle priority and other programs keep the \
+         CPU busy"
+    );
+    let hint = format!("close those programs, or let the miner share the CPU with them: {remedy}");
+    Concern::new(codes::MINER_STARVED, false, sentence, hint)
 }
 
 fn fact<T: FromStr>(facts: &BTreeMap<String, String>, name: &str) -> Option<T> {

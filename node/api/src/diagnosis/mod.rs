@@ -2,23 +2,34 @@
 //!
 //! `/ready`, `synod_status` and `synod doctor` all use this module, so they always agree. The functions are
 //! pure: they turn measurements into messages (*concerns*) and query no other part of the node.
-//! [`of_network`] compares the statuses of several nodes.
+//! [`of_network`] compares the statuses of several nodes, and [`WarningTracker`] those of one node over time.
 
+mod future_blocks;
 mod hash_split;
 mod isolation;
 mod member_clocks;
 mod mining;
 mod network;
+mod tracker;
 
 use std::collections::BTreeMap;
 
+#[doc(hidden)]
+pub use self::future_blocks::{PeersOnClock, of_future_blocks, with_data_directory};
 pub use self::hash_split::{HASH_SPLIT, hash_split_height, of_hash_split};
 pub use self::isolation::{ISOLATED, PeerFacts, of_isolation};
 use self::member_clocks::of_member_clocks;
+#[allow(deprecated)]
+pub use self::mining::of_low_work;
+#[doc(hidden)]
+pub use self::mining::of_starved_miner;
 pub use self::mining::{
-    CLOCK, CLOCK_DISPUTED, LOW_WORK, PEER_AHEAD, PRIVATE_BRANCH, of_branch, of_low_work, of_peer_clocks,
+    CLOCK, CLOCK_DISPUTED, LOW_WORK, PEER_AHEAD, PRIVATE_BRANCH, of_branch, of_lasting_low_work,
+    of_peer_clocks,
 };
 pub use self::network::{Answer, Witness, not_listed, of_fork, of_network, of_wall_clock};
+#[doc(hidden)]
+pub use self::tracker::{WarningChange, WarningTracker, terminal_warnings};
 use crate::codes;
 use crate::shell::shell_word;
 use crate::types::{CommitteeView, Concern, MemberView, NoVote, Remedy};
@@ -132,19 +143,24 @@ pub fn of_clock(ahead_seconds: i64, future_limit_seconds: u32) -> Option<Concern
 /// Unix times in seconds.
 pub fn of_early_clock(now: u64, due: u64, testnet: bool) -> Option<Concern> {
     let wait = due.checked_sub(now).filter(|wait| *wait > 0)?;
-    let hour = due / 3_600 % 24;
-    let minute = due / 60 % 60;
-    let second = due % 60;
-    let sentence = format!(
-        "the chain's time is ahead of this node's clock, so no block can be made for another {}, until \
-         {hour:02}:{minute:02}:{second:02} UTC",
-        duration(wait)
-    );
+    let sentence =
+        format!("the chain's time is ahead of this node's clock, so {}", no_block_until(due, wait));
     let hint = match testnet {
         true => format!("move the test network's time there: `synod testnet time +{}m`", wait.div_ceil(60)),
         false => "if the clock is wrong, set it: `timedatectl set-ntp true`; otherwise wait".to_owned(),
     };
     Some(Concern::new(codes::CHAIN_TIME, true, sentence, hint))
+}
+
+/// Says that mining resumes at the Unix time `due`, in `wait_seconds`.
+fn no_block_until(due: u64, wait_seconds: u64) -> String {
+    let hour = due / 3_600 % 24;
+    let minute = due / 60 % 60;
+    let second = due % 60;
+    format!(
+        "no block can be made for another {}, until {hour:02}:{minute:02}:{second:02} UTC",
+        duration(wait_seconds)
+    )
 }
 
 const SET_CLOCK: &str = "set the clock: `timedatectl set-ntp true` makes the system keep it right (on a test network: \

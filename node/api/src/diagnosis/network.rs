@@ -407,4 +407,4 @@ fn several(pairs: &[String]) -> String {
 
 #[cfg(test)]
 #[path = "network_tests.rs"]
-mod tests;
+pub(super) mod tests;

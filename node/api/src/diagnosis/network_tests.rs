@@ -10,7 +10,7 @@ use crate::types::{BlockSummary, MempoolSummary};
 const NOW: u64 = 1_800_000_000;
 
 /// A node that is connected to the three others.
-fn node(number: usize) -> StatusView {
+pub(in crate::diagnosis) fn node(number: usize) -> StatusView {
     let link = |peer: usize| LinkView {
         peer_id: format!("peer{peer}"),
         connected: true,

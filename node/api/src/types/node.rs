@@ -219,6 +219,21 @@ impl StatusView {
         self.is_fact_true("fetching_headers")
     }
 
+    /// The key in `facts` that is present while a proof-of-work node downloads the chain, until it has caught up
+    /// with a peer for the first time since it started.
+    #[doc(hidden)]
+    pub const FIRST_DOWNLOAD: &str = "first_download";
+
+    /// The key in `facts` of the mean gap between the recent blocks of a proof-of-work chain, without pauses.
+    #[doc(hidden)]
+    pub const RECENT_GAP: &str = "recent_gap_seconds";
+
+    /// Returns true if a proof-of-work node knows of a chain with more work, which it has not executed yet.
+    #[doc(hidden)]
+    pub fn is_downloading(&self) -> bool {
+        self.syncing.is_some() || self.is_fetching_headers() || self.is_fact_true("outweighed")
+    }
+
     fn is_fact_true(&self, name: &str) -> bool {
         self.facts.get(name).is_some_and(|value| value == "true")
     }

@@ -20,6 +20,10 @@ pub struct PeerView {
     pub connected_ms: u64,
     /// The peer's software name and version.
     pub agent: Option<String>,
+    /// The number of seconds by which the peer's clock is ahead of this node's, or a negative number if it is
+    /// behind. Present only under proof of work, once the peer has reported its clock.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_ahead_seconds: Option<i64>,
 }
 
 /// Statistics of the link to a peer over the last 30 seconds, used by `synod doctor`.

@@ -135,7 +135,7 @@ impl Backend for NodeBackend {
     }
 
     fn peers(&self) -> Vec<PeerView> {
-        self.peers.views(&self.network)
+        self.peers.views(&self.network, |peer| self.rpc_backend.mining()?.peer_clocks.ahead_seconds(peer))
     }
 
     fn tips(&self) -> watch::Receiver<Tips> {

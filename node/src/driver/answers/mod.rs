@@ -13,6 +13,7 @@
 //! - [`metrics`] and [`health`] collect the values for `/metrics`.
 //! - [`probes`] decides `/ready` and the probes below it.
 //! - [`peer_history`] records whether the node has ever had a peer.
+//! - [`warning_log`] logs the status's warnings.
 
 mod any_backend;
 mod backend;
@@ -29,9 +30,11 @@ mod refusals;
 mod rules;
 mod status;
 mod traces;
+mod warning_log;
 
 pub(super) use any_backend::AnyBackend;
 pub(super) use backend::{NodeBackend, OrderingBackend, RequestProof};
 pub(super) use health::HealthFigures;
 pub(super) use metrics::{MinersFigures, NodeFigures};
 pub(super) use peer_history::PeerHistory;
+pub(super) use warning_log::log_warnings;

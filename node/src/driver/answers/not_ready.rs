@@ -101,7 +101,7 @@ impl RepairBackend {
     }
 
     fn connected(&self) -> Vec<PeerView> {
-        self.network.as_ref().map(|network| PeerTable::default().views(network)).unwrap_or_default()
+        self.network.as_ref().map(|network| PeerTable::default().views(network, |_| None)).unwrap_or_default()
     }
 
     fn refusal(&self) -> Refusal {

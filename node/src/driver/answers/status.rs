@@ -3,15 +3,18 @@
 //! The status must be able to report a hung disk, so nothing here takes a lock that is held during a disk operation.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::time::Instant;
 
+use synod_api::codes;
 use synod_ledger::Executed;
 use synod_types::{Height, UnixMillis};
 
 use super::backend::NodeBackend;
 use crate::diagnosis::{self, CommitteeFacts, PeerFacts};
 use crate::driver::committee::CommitteeBackend;
-use crate::driver::pow::{MiningBackend, chain_ahead};
+use crate::driver::pow::MiningBackend;
+use crate::driver::pow::time::chain_ahead;
 use crate::driver::stall::Stall;
 use crate::driver::views;
 use crate::faults;
@@ -63,7 +66,7 @@ impl NodeBackend {
         let isolation = diagnosis::of_isolation(&peers);
         let isolated = isolation.is_some();
         concerns.extend(isolation);
-        concerns.extend(self.mining_concerns(&facts));
+        self.add_mining_concerns(&facts, &mut concerns);
         concerns.extend(self.own_concerns());
         let stops = concerns.iter().find(|concern| concern.stops).map(|concern| concern.sentence.clone());
         let mut reason = syncing.as_ref().map(|sync| sync.waiting_for.clone()).or(stops);
@@ -73,49 +76,68 @@ impl NodeBackend {
             reason = Some(stall.sentence.clone());
             concerns.insert(0, stall);
         }
-        StatusView {
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            commit: synod_types::version::commit().map(str::to_owned),
-            name: self.config.name.clone(),
-            chain_id: genesis.chain_id,
-            genesis_hash: self.chain.reader().rules().genesis,
-            // Report the running protocol, because the committee may have changed it since the genesis.
-            ordering: protocol.to_owned(),
-            facts,
-            waits_for,
-            testnet: genesis.testnet,
-            peer_id: self.network.name().to_string(),
-            head: views::executed_summary(&head),
-            safe_height: self.chain.safe_height(),
-            settled_height: self.chain.settled_height(),
-            settled_reversals: self.rpc_backend.mining().map_or(0, MiningBackend::reversals),
-            base_height: self.chain.base(),
-            state_height: Some(self.chain.state_base()),
-            snapshot_height: self.rpc_backend.committee().and_then(CommitteeBackend::snapshot_height),
-            base_fee: head.commitment.base_fee,
-            work: self.chain.work_at(head.height()).unwrap_or_default(),
-            peers: peers.connected,
-            configured_peers: peers.configured,
-            isolated,
-            reorganisations: self
-                .rpc_backend
-                .mining()
-                .map_or_else(Vec::new, |rpc_backend| rpc_backend.recent_reorganisations(&self.chain, clock)),
-            reach: Some(crate::discovery::reach(&self.config.p2p, &self.network, &self.nat)),
-            mempool,
-            mining: self
-                .rpc_backend
-                .mining()
-                .and_then(|rpc_backend| rpc_backend.view(self.config.mining.reward_to.unwrap_or_default())),
-            ready: reason.is_none(),
-            reason,
-            concerns,
-            links: self.network.links().into_iter().map(link_view).collect(),
-            clock,
-            syncing,
-            started_at: self.started_at,
-            tokens: self.config.rpc.tokens_file.is_some(),
-            test_time: genesis.testnet.then(|| self.clock.test_time()),
+        let mut status =
+            StatusView {
+                version: env!("CARGO_PKG_VERSION").to_owned(),
+                commit: synod_types::version::commit().map(str::to_owned),
+                name: self.config.name.clone(),
+                chain_id: genesis.chain_id,
+                genesis_hash: self.chain.reader().rules().genesis,
+                // Report the running protocol, because the committee may have changed it since the genesis.
+                ordering: protocol.to_owned(),
+                facts,
+                waits_for,
+                testnet: genesis.testnet,
+                peer_id: self.network.name().to_string(),
+                head: views::executed_summary(&head),
+                safe_height: self.chain.safe_height(),
+                settled_height: self.chain.settled_height(),
+                settled_reversals: self.rpc_backend.mining().map_or(0, MiningBackend::reversals),
+                base_height: self.chain.base(),
+                state_height: Some(self.chain.state_base()),
+                snapshot_height: self.rpc_backend.committee().and_then(CommitteeBackend::snapshot_height),
+                base_fee: head.commitment.base_fee,
+                work: self.chain.work_at(head.height()).unwrap_or_default(),
+                peers: peers.connected,
+                configured_peers: peers.configured,
+                isolated,
+                reorganisations: self.rpc_backend.mining().map_or_else(Vec::new, |rpc_backend| {
+                    rpc_backend.recent_reorganisations(&self.chain, clock)
+                }),
+                reach: Some(crate::discovery::reach(&self.config.p2p, &self.network, &self.nat)),
+                mempool,
+                mining: self.rpc_backend.mining().and_then(|rpc_backend| {
+                    rpc_backend.view(self.config.mining.reward_to.unwrap_or_default())
+                }),
+                ready: reason.is_none(),
+                reason,
+                concerns,
+                links: self.network.links().into_iter().map(link_view).collect(),
+                clock,
+                syncing,
+                started_at: self.started_at,
+                tokens: self.config.rpc.tokens_file.is_some(),
+                test_time: genesis.testnet.then(|| self.clock.test_time()),
+            };
+        self.add_mining_facts(&mut status);
+        status
+    }
+
+    /// Adds the pace of the blocks, and whether the first download is running, to a proof-of-work node's status.
+    fn add_mining_facts(&self, status: &mut StatusView) {
+        let Some(mining) = self.rpc_backend.mining() else { return };
+        // A test network often mines on demand, so its gaps predict nothing.
+        if !status.testnet
+            && let Some(seconds) = self.chain.recent_gap_seconds()
+        {
+            status.facts.insert(StatusView::RECENT_GAP.to_owned(), seconds.to_string());
+        }
+        if status.is_downloading() {
+            if !mining.has_caught_up.load(Ordering::Relaxed) {
+                status.facts.insert(StatusView::FIRST_DOWNLOAD.to_owned(), true.to_string());
+            }
+        } else if status.facts.get("caught_up_with_peers").is_some_and(|count| count != "0") {
+            mining.has_caught_up.store(true, Ordering::Relaxed);
         }
     }
 
@@ -143,7 +165,10 @@ impl NodeBackend {
     ) -> Vec<Concern> {
         let test_time = self.clock.test_time();
         let Some(rpc_backend) = self.rpc_backend.committee() else {
-            return Vec::from_iter(chain_ahead(&self.chain, now));
+            let mining = self.rpc_backend.mining();
+            return Vec::from_iter(
+                mining.and_then(|mining| chain_ahead(&self.chain, &mining.peer_clocks, now)),
+            );
         };
         let seconds_since = |time: UnixMillis| now.0.saturating_sub(time.0) / 1_000;
         // Waiting times count only from the node's start, and exclude time that a test network skipped.
@@ -163,16 +188,23 @@ impl NodeBackend {
         concerns
     }
 
-    /// Returns the warnings of a proof-of-work node about its clock, its branch and the work on that branch.
-    fn mining_concerns(&self, facts: &BTreeMap<String, String>) -> Vec<Concern> {
-        if self.rpc_backend.mining().is_none() {
-            return Vec::new();
-        }
+    /// Adds the warnings of a proof-of-work node about its clock, its branch, the work on that branch and its miner.
+    fn add_mining_concerns(&self, facts: &BTreeMap<String, String>, concerns: &mut Vec<Concern>) {
+        let Some(mining) = self.rpc_backend.mining() else { return };
         let future_limit_seconds = self.chain.reader().genesis().pow.future_limit_seconds;
-        let mut concerns = Vec::from_iter(diagnosis::of_peer_clocks(facts, future_limit_seconds));
-        concerns.extend(diagnosis::of_branch(facts));
-        concerns.extend(diagnosis::of_low_work(self.chain.blocks_lacking_work()));
-        concerns
+        concerns.extend(diagnosis::of_peer_clocks(facts, future_limit_seconds));
+        if let Some(mut branch) = diagnosis::of_branch(facts) {
+            // The usual hint blames the clock, which may have been corrected since.
+            if branch.code == codes::PRIVATE_BRANCH
+                && concerns.iter().any(|one| one.code == codes::CHAIN_TIME)
+            {
+                "peers defer blocks that are dated in the future; the warning about that says what to do"
+                    .clone_into(&mut branch.hint);
+            }
+            concerns.push(branch);
+        }
+        concerns.extend(self.chain.low_work_seconds().map(diagnosis::of_lasting_low_work));
+        concerns.extend(mining.starvation());
     }
 
     /// Returns warnings about this node's own machine, such as low disk space or failing background jobs.

@@ -23,10 +23,13 @@ use super::proving::ChainVerifier;
 use super::{Reached, node_error, refused};
 use crate::driver::committee::proofs::epoch_ends::{next_record, stored_ends};
 use crate::driver::committee::proofs::sealed_certificates::all_in;
-use crate::driver::inspect::logs::{has_lost_blocks, known_height, read_blocks, read_certificates};
+use crate::driver::inspect::logs::{
+    has_lost_blocks, known_height, read_blocks, read_certificates, read_headers,
+};
 use crate::driver::storage::archive_file::{
     ArchiveError, ArchiveReader, BLOCK, CERTIFICATE, beginning, entry, failed,
 };
+use crate::driver::storage::watched::WatchedFiles;
 use crate::home::{is_locked, read_genesis};
 
 /// How many times an export re-reads a running node's logs while it waits for the latest blocks and their
@@ -62,6 +65,8 @@ pub struct Exported {
     pub bytes: u64,
     /// The number of recent blocks that were omitted because no certificate covers them yet.
     pub uncertified: u64,
+    /// The number of mined blocks that were omitted because they are not settled yet.
+    pub unsettled: u64,
 }
 
 /// Creates an archive at `path`, or appends to the existing archive there. The file is durable when the call
@@ -98,7 +103,7 @@ pub fn export_chain(
             "this archive continues at block {from}: leave out --from, or export to a new file"
         )));
     }
-    check_continues_archive(blocks, from, before)?;
+    source.check_continues_archive(from, before)?;
     let file =
         OpenOptions::new().write(true).create(true).truncate(false).open(path).map_err(failed(path))?;
     file.try_lock().map_err(|_| failed(path)(std::io::Error::other("another export is writing it")))?;
@@ -116,7 +121,7 @@ pub fn export_chain(
             let uncovered =
                 || (wanted <= source.settled).then(|| format!("no certificate covers block {wanted}"));
             let shortfall = source.shortfall(last).or_else(uncovered);
-            if last < wanted { shortfall } else { None }
+            if last < wanted || last > source.tip() && source.is_cut { shortfall } else { None }
         }
     };
     if let Some(problem) = problem {
@@ -128,40 +133,8 @@ pub fn export_chain(
         last,
         bytes,
         uncertified: if last < wanted { source.settled.0.saturating_sub(last.0) } else { 0 },
+        unsettled: source.tip().min(wanted).0.saturating_sub(source.settled.max(last).0),
     })
-}
-
-/// Checks that the node stores the chain from height `from`, and that this chain continues the archive that
-/// ends at `before`.
-fn check_continues_archive(
-    blocks: &ReadOnlyBlocks<RealDisk>,
-    from: Height,
-    before: Option<Tip>,
-) -> Result<(), ArchiveError> {
-    let heights = blocks.heights();
-    if from < heights.start {
-        let problem = format!(
-            "block {from} is pruned on this node, whose chain begins at {}: export from a node that \
-             has the block",
-            heights.start
-        );
-        return Err(ArchiveError::Missing(problem));
-    }
-    let Some(before) = before else { return Ok(()) };
-    let read = |height| {
-        let problem = |error| format!("block {height} cannot be read: {error}");
-        blocks
-            .block_at(height)
-            .map_err(|error| ArchiveError::Incomplete { last: before.height, problem: problem(error) })
-    };
-    let ours = match (heights.contains(&from), heights.contains(&before.height)) {
-        (true, _) => read(from)?.parent,
-        (_, true) => read(before.height)?.block.hash,
-        _ => before.hash,
-    };
-    let differs =
-        || refused(before.height, "of the archive is not on this node's chain: export into a new file");
-    if ours == before.hash { Ok(()) } else { Err(differs()) }
 }
 
 /// A node's chain as it was when the export began.
@@ -170,10 +143,12 @@ struct ExportSource {
     certificates: Option<CertificateReader>,
     ends: Vec<Succession>,
     /// The highest block that may be exported. With a validator committee, this is the tip. Under proof of
-    /// work, it is the last block with enough confirmations to count as settled.
+    /// work, it is the last block that the node reports as settled.
     settled: Height,
     /// True if the block log is damaged, or ends below a height that the node is known to have reached.
     is_cut: bool,
+    /// The first mined block whose header cannot be read. Only the earlier blocks count towards `settled`.
+    unreadable_header: Option<Height>,
 }
 
 impl ExportSource {
@@ -197,11 +172,55 @@ impl ExportSource {
                 *all = CertificateReader::read(folder)?;
             }
         }
-        let unsettled = if certificates.is_some() { 0 } else { genesis.pow.settled_depth.saturating_sub(1) };
         let is_cut = blocks.damaged() > 0 || blocks.ends_early() || has_lost_blocks(&blocks, Height(known));
         let ends = stored_ends(folder, genesis);
-        let settled = Height(tip.saturating_sub(unsettled));
-        Ok(Self { blocks, certificates, ends, settled, is_cut })
+        let mut settled = Height(tip);
+        let mut unreadable_header = None;
+        if certificates.is_none() {
+            let (_, settlement) = WatchedFiles::open(folder, genesis, &read_headers(folder, &blocks));
+            settled = settlement.heights().settled;
+            if settlement.height().0 < tip {
+                unreadable_header = Some(Height(settlement.height().0 + 1));
+            }
+        }
+        Ok(Self { blocks, certificates, ends, settled, is_cut, unreadable_header })
+    }
+
+    fn tip(&self) -> Height {
+        Height(self.blocks.heights().end.0.saturating_sub(1))
+    }
+
+    /// Checks that the node stores the chain from height `from`, and that this chain continues the archive that
+    /// ends at `before`.
+    fn check_continues_archive(&self, from: Height, before: Option<Tip>) -> Result<(), ArchiveError> {
+        let heights = self.blocks.heights();
+        if from < heights.start {
+            let problem = format!(
+                "block {from} is pruned on this node, whose chain begins at {}: export from a node that \
+                 has the block",
+                heights.start
+            );
+            return Err(ArchiveError::Missing(problem));
+        }
+        let Some(before) = before else { return Ok(()) };
+        let read = |height| {
+            let problem = |error| format!("block {height} cannot be read: {error}");
+            self.blocks
+                .block_at(height)
+                .map_err(|error| ArchiveError::Incomplete { last: before.height, problem: problem(error) })
+        };
+        let is_on_chain = match (heights.contains(&from), heights.contains(&before.height)) {
+            (true, _) => read(from)?.parent == before.hash,
+            (_, true) => read(before.height)?.block.hash == before.hash,
+            // The archive is longer than the chain. A certified block is final, and a damaged log is reported
+            // later. A mined block, however, may have lost to a shorter branch with more work.
+            _ => self.certificates.is_some() || self.is_cut,
+        };
+        if is_on_chain {
+            Ok(())
+        } else {
+            Err(ArchiveError::OtherBranch { last: before.height, tip: self.tip() })
+        }
     }
 
     /// Returns an error message if the export stopped early, at height `last`, because the node has lost
@@ -210,6 +229,11 @@ impl ExportSource {
         if self.is_cut {
             let next = self.blocks.heights().end.max(Height(1));
             return Some(format!("the node's log is damaged, or lacks settled blocks, from block {next} on"));
+        }
+        if let Some(height) = self.unreadable_header {
+            return Some(format!(
+                "the header of block {height} cannot be read, so no later block counts as settled"
+            ));
         }
         let certificates = self.certificates.as_ref().filter(|all| all.newest <= self.settled.0)?;
         let is_lost = last.0 < certificates.newest || self.settled.0 > last.0.saturating_add(UNCERTIFIED);

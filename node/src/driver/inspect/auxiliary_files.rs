@@ -5,21 +5,17 @@ use std::fs;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
-use synod_ledger::block_log::header_of;
-use synod_ledger::disk::RealDisk;
-use synod_ledger::log::blocks::{ReadOnlyBlocks, Tip, open_sealed};
 use synod_ledger::log::{LogError, LogOptions, ReadOnlyLog};
 use synod_ledger::{check_accounts, check_tables};
 use synod_types::{B256, Genesis, Height};
 
-use super::logs::{Damage, SALT, disk};
+use super::logs::{Damage, PrunedHeaders, SALT, disk, read_pruned_headers};
 use crate::config::Config;
 use crate::driver::committee::seat::vote_journal::VOTES;
 use crate::driver::error::{NodeError, random};
 use crate::driver::start::Node;
-use crate::driver::storage::block_log::BLOCKS;
 use crate::driver::storage::floor::{self, FLOOR};
-use crate::driver::storage::headers::{self, HEADERS};
+use crate::driver::storage::headers::HEADERS;
 use crate::driver::storage::stores::INDEX;
 use crate::identity::{KeyPaths, VALIDATOR_KEY_FILE};
 
@@ -75,15 +71,8 @@ fn check_vote_journal(folder: &Path) -> Option<String> {
 }
 
 fn check_pruned_headers(folder: &Path) -> Option<String> {
-    let options = LogOptions::blocks(SALT);
-    let sealed = open_sealed(disk(folder, BLOCKS).ok()?, options, true).ok()?;
-    let blocks: ReadOnlyBlocks<RealDisk> =
-        ReadOnlyBlocks::open(disk(folder, BLOCKS).ok()?, options, sealed).ok()?;
-    let first = Some(blocks.heights().start).filter(|first| first.0 > 1)?;
-    let base = Tip { height: Height(first.0 - 1), hash: blocks.block_at(first).ok()?.parent };
-    let (found, stored) =
-        headers::read(folder, base, |height| header_of(&blocks.sealed_head(height).ok()?).ok());
-    let is_whole = headers::end_at(&found, base) && (stored == found.len() || !folder.join(HEADERS).exists());
+    let PrunedHeaders { headers, stored, is_complete } = read_pruned_headers(folder)?;
+    let is_whole = is_complete && (stored == headers.len() || !folder.join(HEADERS).exists());
     (!is_whole).then(|| "the headers of some pruned blocks cannot be read".to_owned())
 }
 

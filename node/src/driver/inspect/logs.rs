@@ -5,16 +5,18 @@ use std::sync::Arc;
 
 use serde::Serialize;
 use synod_consensus_core::committee::Certificate;
+use synod_ledger::block_log::header_of;
 use synod_ledger::disk::{Disk, RealDisk};
 use synod_ledger::indexed_height;
-use synod_ledger::log::blocks::{BlockLogError, ReadOnlyBlocks, open_sealed};
+use synod_ledger::log::blocks::{BlockLogError, ReadOnlyBlocks, Tip, open_sealed};
 use synod_ledger::log::sealed::SealedSegments;
 use synod_ledger::log::{LogOptions, ReadOnlyLog, Salt};
-use synod_types::Height;
+use synod_types::{Header, Height};
 
 use crate::driver::committee::proofs::sealed_certificates;
 use crate::driver::error::NodeError;
 use crate::driver::storage::block_log::BLOCKS;
+use crate::driver::storage::headers;
 use crate::driver::storage::stores::INDEX;
 
 /// A dummy value for the salt in the log's options. The salt is used only when writing, and this module only
@@ -33,6 +35,54 @@ pub(in crate::driver) fn read_blocks(
     let options = LogOptions::blocks(SALT);
     let sealed = open_sealed(disk(folder, BLOCKS)?, options, false).map_err(BlockLogError::from)?;
     Ok((ReadOnlyBlocks::open(disk(folder, BLOCKS)?, options, Arc::clone(&sealed))?, sealed))
+}
+
+/// The headers of a proof-of-work node's pruned blocks, as far as they can be read from height 1.
+pub(super) struct PrunedHeaders {
+    pub(super) headers: Vec<Header>,
+    /// The number of headers that came from the `headers` file.
+    pub(super) stored: usize,
+    /// True if the headers reach the last pruned block.
+    pub(super) is_complete: bool,
+}
+
+/// Reads the headers of the pruned blocks. Returns `None` if nothing is pruned, or if the log cannot be read.
+pub(super) fn read_pruned_headers(folder: &Path) -> Option<PrunedHeaders> {
+    let options = LogOptions::blocks(SALT);
+    let sealed = open_sealed(disk(folder, BLOCKS).ok()?, options, true).ok()?;
+    let blocks: ReadOnlyBlocks<RealDisk> =
+        ReadOnlyBlocks::open(disk(folder, BLOCKS).ok()?, options, sealed).ok()?;
+    let first = Some(blocks.heights().start).filter(|first| first.0 > 1)?;
+    let base = Tip { height: Height(first.0 - 1), hash: blocks.block_at(first).ok()?.parent };
+    let (headers, stored) =
+        headers::read(folder, base, |height| header_of(&blocks.sealed_head(height).ok()?).ok());
+    Some(PrunedHeaders { is_complete: headers::end_at(&headers, base), headers, stored })
+}
+
+/// Returns the headers of a proof-of-work chain from height 1, up to the tip or the first unreadable header.
+pub(in crate::driver) fn read_headers(folder: &Path, blocks: &ReadOnlyBlocks<RealDisk>) -> Vec<Header> {
+    let first = blocks.heights().start.0.max(1);
+    let mut headers = read_pruned_headers(folder).map(|pruned| pruned.headers).unwrap_or_default();
+    // A running node may have pruned more since `blocks` was opened.
+    headers.truncate(usize::try_from(first - 1).unwrap_or(usize::MAX));
+    if headers.len() as u64 + 1 < first {
+        return headers;
+    }
+    // A segment's table is much cheaper to read than its blocks, but may hold a block that was reverted later. The
+    // headers are therefore read from the tip down, so that each child confirms its parent.
+    let mut descending: Vec<Header> = Vec::new();
+    for height in (first..blocks.heights().end.0).rev().map(Height) {
+        let is_parent =
+            |header: &Header| descending.last().is_some_and(|child| child.parent == header.hash());
+        let in_table =
+            blocks.sealed_head(height).ok().and_then(|head| header_of(&head).ok()).filter(is_parent);
+        match in_table.or_else(|| header_of(&blocks.block_at(height).ok()?.bytes).ok()) {
+            Some(header) => descending.push(header),
+            None => descending.clear(),
+        }
+    }
+    headers.extend(descending.into_iter().rev());
+    headers
 }
 
 /// Returns a lower bound on the height that the chain has reached, derived from the file names of the index

@@ -15,12 +15,12 @@ use tokio::sync::{oneshot, watch};
 
 use super::reorganisations::Reorganisations;
 use super::templates::{Templates, miner_payout};
-use super::time::chain_ahead;
+use super::time::mining_resumes_at;
 use crate::driver::execution::{ExecutionError, LedgerContext, LedgerWorker};
 use crate::driver::views;
 use crate::mempool::BlockCapacity;
 use crate::rpc::TemplateBase;
-use crate::rpc::types::TemplateView;
+use crate::rpc::types::{ReorganisationView, TemplateView};
 
 /// A task for the ledger's thread under proof of work.
 pub(in crate::driver) enum MiningTask {
@@ -130,7 +130,11 @@ fn rewind(
     let settled = context.chain.settled_height();
     context.chain.abandon_above(to);
     let rewound = context.ledger.rewind(&to)?;
-    reorganisations.note_dropped(&rewound.blocks, &context.ledger.rules().pow, settled, context.clock.wall());
+    let rules = &context.ledger.rules().pow;
+    let dropped = reorganisations.note_dropped(&rewound.blocks, rules, settled, context.clock.wall());
+    if let Some(dropped) = dropped.filter(ReorganisationView::affects_node) {
+        tracing::warn!("{dropped}");
+    }
     let height = context.ledger.head().height();
     tracing::info!(%to, %height, blocks = rewound.blocks.len(), replayed = rewound.replayed, "rewound");
     context.chain.recent.note_reverted(rewound.blocks.iter().map(views::summary), context.clock.wall());
@@ -196,7 +200,7 @@ fn build(
     context: &mut MiningContext,
 ) -> Option<(Block, Vec<synod_types::Receipt>)> {
     if context.ledger.head().hash != base.parent
-        || chain_ahead(&context.chain, context.clock.wall()).is_some()
+        || mining_resumes_at(&context.chain, context.clock.wall()).is_some()
     {
         return None;
     }

@@ -4,12 +4,14 @@
 //! A measurement is dropped if the consensus thread is busy, because the next one follows soon.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::Sender;
 use synod_consensus_core::pow::{Outcome, ProofOfWork};
 use synod_consensus_core::{Input, Peer};
 
+use super::peer_clocks::PeerClocks;
 use crate::driver::clock::Clock;
 use crate::driver::peer_clock;
 use crate::driver::peers::PeerTable;
@@ -25,6 +27,7 @@ pub(in crate::driver) struct PeerMeasurer {
     pub(in crate::driver) network: Network,
     pub(in crate::driver) peers: PeerTable,
     pub(in crate::driver) clock: Clock,
+    pub(in crate::driver) peer_clocks: Arc<PeerClocks>,
     pub(in crate::driver) ordering: Sender<Input<ProofOfWork>>,
 }
 
@@ -35,6 +38,7 @@ impl PeerMeasurer {
         loop {
             tokio::time::sleep(PAUSE).await;
             clock_requests.retain(|_, sent| sent.elapsed() < CLOCK_INTERVAL);
+            self.peer_clocks.retain(|name| self.peers.number(name).is_some());
             for info in self.network.peers() {
                 let Some(peer) = self.peers.number(info.name) else { continue };
                 if info.receiving_bytes > 0 {
@@ -50,6 +54,8 @@ impl PeerMeasurer {
 
     async fn read_clock(self, name: PeerName, peer: Peer) {
         if let Some(reading) = peer_clock::read(&self.network, name, self.clock).await {
+            // Storing comes first, so that the file has every verdict that the status has shown.
+            self.peer_clocks.record(name, reading).await;
             self.report(Outcome::ClockRead { peer, reading });
         }
     }

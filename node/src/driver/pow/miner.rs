@@ -15,7 +15,9 @@ use synod_types::hash::sha256;
 use synod_types::{Block, Header, codec};
 
 use crate::config::MiningPriority;
-use crate::miner::{Job, JobId, Kernel, Miner, MinerError, Report, Settings, Share, Snapshot, Solution};
+use crate::miner::{
+    Job, JobId, Kernel, Miner, MinerError, Report, Settings, Share, Snapshot, Solution, StarvationMeter,
+};
 
 /// An unsolved block whose header can be computed for any extra nonce.
 #[derive(Debug)]
@@ -77,6 +79,7 @@ pub(in crate::driver) struct OwnMiner {
     /// not repeat each other's work.
     first_extra_nonce: u64,
     rates: Mutex<(Snapshot, Vec<u64>)>,
+    starvation: Mutex<StarvationMeter>,
 }
 
 impl OwnMiner {
@@ -108,7 +111,15 @@ impl OwnMiner {
         })?;
         let rates = Mutex::new((miner.snapshot(), vec![0; settings.threads]));
         let first_extra_nonce = u64::from(salt) << 32;
-        Ok(Self { miner, current, found, next_job: AtomicU64::new(1), first_extra_nonce, rates })
+        Ok(Self {
+            miner,
+            current,
+            found,
+            next_job: AtomicU64::new(1),
+            first_extra_nonce,
+            rates,
+            starvation: Mutex::default(),
+        })
     }
 
     /// Starts mining on `template`, replacing the previous job.
@@ -148,6 +159,12 @@ impl OwnMiner {
         drop(rates);
         let searching = self.current.lock().unwrap_or_else(PoisonError::into_inner).is_some();
         MinerFigures { hash_rates, found: self.found.load(Atomic::Relaxed), searching }
+    }
+
+    /// Returns the percentage of its possible hash rate that the miner reaches, if other programs starve it. The
+    /// measurement needs a call every second, which the log of warnings makes through the status.
+    pub(super) fn starved_percent(&self) -> Option<u64> {
+        self.starvation.lock().unwrap_or_else(PoisonError::into_inner).sample(self.miner.activity())
     }
 
     /// Returns true if all mining threads are still running.

@@ -10,6 +10,7 @@
 //! - `execution` appends and reverts blocks, and builds templates.
 //! - `miner` is the built-in miner, and `templates` tracks the work given to external miners.
 //! - `time` handles jumps of the wall clock, and `measurements` reads the peers' clocks and watches slow links.
+//! - `peer_clocks` remembers those clocks.
 //! - `rpc_backend` handles RPC requests about mining.
 
 pub(super) mod execution;
@@ -17,6 +18,7 @@ mod external_miners;
 pub(super) mod measurements;
 pub(super) mod miner;
 pub(super) mod outlet;
+pub(super) mod peer_clocks;
 pub(super) mod reorganisations;
 pub(super) mod rpc_backend;
 mod templates;
@@ -24,4 +26,3 @@ pub(super) mod time;
 pub(super) mod wire;
 
 pub(super) use self::rpc_backend::MiningBackend;
-pub(super) use self::time::chain_ahead;

@@ -60,15 +60,16 @@ impl Reorganisations {
         state.miners.truncate(MINER_LIMIT);
     }
 
-    /// Records a reorganisation that reverted `blocks`, which must be ordered newest first.
-    pub(super) fn note_dropped(
+    /// Records a reorganisation that reverted `blocks`, which must be ordered newest first. Returns its
+    /// description, unless there are no blocks.
+    pub(in crate::driver) fn note_dropped(
         &self,
         blocks: &[Block],
         rules: &ProofOfWork,
         settled: Height,
         time: UnixMillis,
-    ) {
-        let Some(first) = blocks.last() else { return };
+    ) -> Option<ReorganisationView> {
+        let first = blocks.last()?;
         let mut state = self.state();
         let mut own_blocks = 0;
         let mut rewards: BTreeMap<Address, U256> = BTreeMap::new();
@@ -96,14 +97,15 @@ impl Reorganisations {
             );
         }
         if record.affects_node() || record.transactions > 0 {
-            state.insert(record);
+            state.insert(record.clone());
         }
+        Some(record)
     }
 
     /// Writes the reorganisation history and the miners' addresses to disk, if they have changed. Any
     /// template request can add an address, so this is called only once per block to keep clients from
     /// forcing disk syncs.
-    pub(super) fn save(&self) {
+    pub(in crate::driver) fn save(&self) {
         let mut state = self.state();
         if !std::mem::take(&mut state.is_unsaved) {
             return;

@@ -1,5 +1,6 @@
 //! Handles RPC requests about mining.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -12,16 +13,18 @@ use tokio::sync::{oneshot, watch};
 use super::execution::MiningTask;
 use super::external_miners::ExternalMiners;
 use super::miner::{OwnMiner, difficulty};
+use super::peer_clocks::PeerClocks;
 use super::reorganisations::Reorganisations;
 use super::templates::{Templates, refusal};
 use super::time::chain_ahead;
+use crate::diagnosis;
 use crate::driver::chain::SharedChain;
 use crate::driver::clock::Clock;
 use crate::driver::execution::LedgerCommand;
 use crate::driver::supervisor::Supervisor;
 use crate::rpc::TemplateBase;
 use crate::rpc::types::{
-    ErrorCode, MiningView, Refusal, ReorganisationView, SolveOutcome, SolveView, TemplateView,
+    Concern, ErrorCode, MiningView, Refusal, ReorganisationView, SolveOutcome, SolveView, TemplateView,
 };
 
 /// How long a miner's request for a new template is held open.
@@ -47,6 +50,9 @@ pub(in crate::driver) struct MiningBackend {
     pub(in crate::driver) external_miners: Arc<ExternalMiners>,
     pub(in crate::driver) miner: Option<Arc<OwnMiner>>,
     pub(in crate::driver) reorganisations: Arc<Reorganisations>,
+    pub(in crate::driver) peer_clocks: Arc<PeerClocks>,
+    /// True once the node has caught up with a peer since it started.
+    pub(in crate::driver) has_caught_up: AtomicBool,
 }
 
 impl MiningBackend {
@@ -76,7 +82,7 @@ impl MiningBackend {
         if let Some(template) = self.build(reward_to).await? {
             return Ok(template);
         }
-        if let Some(ahead) = chain_ahead(chain, clock.wall()) {
+        if let Some(ahead) = chain_ahead(chain, &self.peer_clocks, clock.wall()) {
             return Err(Refusal::new(ErrorCode::NotReady, ahead.sentence).hint(ahead.hint));
         }
         let _ = tokio::time::timeout(NEW_TIP, base.changed()).await;
@@ -149,6 +155,14 @@ impl MiningBackend {
             reward_to,
             blocks_found: figures.found,
         })
+    }
+
+    /// Returns a warning if other programs leave the built-in miner almost no CPU time.
+    pub(in crate::driver) fn starvation(&self) -> Option<Concern> {
+        let percent = self.miner.as_ref()?.starved_percent()?;
+        let remedy = "set mining.priority (`priority = \"normal\"` under [mining] in node.toml) or \
+                      SYNOD_MINE_PRIORITY=normal, and restart the node with that setting";
+        Some(diagnosis::of_starved_miner("this node's miner", percent, remedy))
     }
 
     /// Returns true if an external miner is requesting templates.

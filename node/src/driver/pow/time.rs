@@ -2,7 +2,7 @@
 //! until the clock has caught up.
 //!
 //! Meanwhile, miners get no work, and the miner, `chain status` and `doctor` show when mining will resume. On
-//! a test network, `synod testnet time` ends the wait.
+//! a test network, `synod testnet time` ends the wait, and elsewhere `synod chain set-aside`.
 
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use synod_consensus_core::Input;
 use synod_consensus_core::pow::ProofOfWork;
 use synod_types::{Height, UnixMillis};
 
+use super::peer_clocks::PeerClocks;
 use crate::diagnosis;
 use crate::driver::chain::SharedChain;
 use crate::driver::clock::Clock;
@@ -24,7 +25,23 @@ const PAUSE: Duration = Duration::from_millis(250);
 const JUMP_MS: u64 = 2_000;
 
 /// Returns a warning if the local clock is too far behind the chain to mine a valid block on the tip.
-pub(in crate::driver) fn chain_ahead(chain: &SharedChain, now: UnixMillis) -> Option<Concern> {
+pub(in crate::driver) fn chain_ahead(
+    chain: &SharedChain,
+    peers: &PeerClocks,
+    now: UnixMillis,
+) -> Option<Concern> {
+    let due = mining_resumes_at(chain, now)?;
+    let genesis = chain.reader().genesis();
+    let future_limit_seconds = genesis.pow.future_limit_seconds;
+    // Dropping blocks cannot help if the genesis itself is dated in the future.
+    if genesis.testnet || genesis.time.seconds() > now.seconds() + u64::from(future_limit_seconds) {
+        return diagnosis::of_early_clock(now.seconds(), due, genesis.testnet);
+    }
+    diagnosis::of_future_blocks(now.seconds(), due, peers.verdict(future_limit_seconds))
+}
+
+/// Returns the Unix time from which a block on the tip is valid, if that time has not come yet.
+pub(super) fn mining_resumes_at(chain: &SharedChain, now: UnixMillis) -> Option<u64> {
     let head = chain.reader().head();
     let genesis = chain.reader().genesis();
     let tip = head.time().seconds();
@@ -37,7 +54,7 @@ pub(in crate::driver) fn chain_ahead(chain: &SharedChain, now: UnixMillis) -> Op
     times.sort_unstable();
     let median = times.get(times.len() / 2).map_or(tip, |time| u64::from(*time));
     let due = (median + 1).max(if genesis.pow.monotonic_time { tip_is_valid_at } else { 0 });
-    diagnosis::of_early_clock(now.seconds(), due, genesis.testnet)
+    (due > now.seconds()).then_some(due)
 }
 
 /// Requests a new mining template whenever the wall clock jumps. Mining may be waiting for the next valid

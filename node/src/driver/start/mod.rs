@@ -20,8 +20,8 @@
 //! | `twin` | a Byzantine test member | runs a second node with the member's key |
 //!
 //! The network and the RPC, web and `getwork` servers run as tokio tasks. Further tasks synchronise the
-//! mempool, probe links, map ports, record the first peer, and read a test network's fault switches. A
-//! committee adds tasks that exchange the members' addresses, poll peers for evidence, announce this node's
+//! mempool, probe links, map ports, record the first peer, log warnings, and read a test network's fault
+//! switches. A committee adds tasks that exchange the members' addresses, poll peers for evidence, announce this node's
 //! height, measure latencies, look for lagging members and wrong clocks,
 //! watch for a replacement key, and check for a restored backup. [`crate::run`]
 //! starts the process-level threads.
@@ -31,7 +31,7 @@
 //! - [`committee`] and [`pow`] start consensus from its [`parts`].
 //! - [`twin`] runs the second node of a Byzantine test member.
 //! - [`servers`] starts the RPC and `getwork` servers.
-//! - [`summary`] tells the operator what the started node does.
+//! - [`summary`] tells the operator what the starting node does.
 
 mod committee;
 mod node;
@@ -59,7 +59,7 @@ use self::opening::{StartupContext, peer_addresses};
 use self::parts::{ConsensusHandles, ConsensusParts, ConsensusWorkers};
 use self::progress::StartupProgress;
 use self::servers::NodeServers;
-use super::answers::{NodeBackend, PeerHistory};
+use super::answers::{NodeBackend, PeerHistory, log_warnings};
 use super::chain::SharedChain;
 use super::clock::Clock;
 use super::committee::changes::allowlist;
@@ -193,6 +193,7 @@ impl<'a> Startup<'a> {
     async fn begin(config: &'a Config, password: Option<&Password>) -> Result<Self, NodeError> {
         let home = Home::with(&config.folder, lean_genesis::read(&config.folder)?)?;
         let genesis = home.genesis().clone();
+        summary::log_start(config, &genesis);
         if faults::are_possible(config, &genesis) {
             faults::refresh(&config.folder);
         }
@@ -265,7 +266,8 @@ impl<'a> Startup<'a> {
         };
         let (intake, workers) = Intake::start(parts).map_err(NodeError::System)?;
         let restored = intake.restore(recovered.transactions);
-        tracing::info!(height = %head.height(), block = %head.hash, restored, "the ledger is open");
+        tracing::debug!(height = %head.height(), block = %head.hash, restored, "the ledger is open");
+        summary::log_chain(head.height(), restored);
         Ok((intake, workers))
     }
 
@@ -298,7 +300,8 @@ impl<'a> Startup<'a> {
     }
 
     /// Starts the non-essential background tasks, which are not supervised.
-    fn spawn_background_tasks(&self, shared: &NodeHandles, backend: &NodeBackend) {
+    fn spawn_background_tasks(&self, shared: &NodeHandles, backend: &Arc<NodeBackend>) {
+        spawn_until_stop(self.stop.clone(), log_warnings(Arc::downgrade(backend)));
         spawn_until_stop(self.stop.clone(), backend.peer_history.clone().record_first_peer());
         let network = &shared.network;
         let chain = Arc::downgrade(&shared.chain);
@@ -346,8 +349,8 @@ impl<'a> Startup<'a> {
             }
         };
         lean_genesis::release();
-        tracing::info!(name = %self.config.name, rpc = %servers.rpc.address(), peer = %network.name(), "the node is up");
-        summary::log(self.config, &self.genesis, self.web.address());
+        summary::log_services(self.config, &self.genesis, self.web.address());
+        summary::log_up(self.config, servers.rpc.address(), network.name());
         let port_mapper =
             PortMapper::start(self.config.p2p.map_port, &self.config.folder, network.clone(), nat);
         Ok(Node {

@@ -1,6 +1,7 @@
 //! Starts consensus on a proof-of-work node.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use crossbeam_channel::{Sender, bounded};
 use synod_consensus_core::pow::{self, History, Limits, ProofOfWork, Record, Rules};
@@ -22,6 +23,7 @@ use crate::driver::pow::execution::MiningExecutor;
 use crate::driver::pow::measurements::PeerMeasurer;
 use crate::driver::pow::miner::OwnMiner;
 use crate::driver::pow::outlet::PowOutlet;
+use crate::driver::pow::peer_clocks::PeerClocks;
 use crate::driver::pow::reorganisations::Reorganisations;
 use crate::driver::pow::rpc_backend::MiningBackend;
 use crate::driver::pow::time::follow_jumps;
@@ -31,6 +33,7 @@ use crate::driver::stop::spawn_until_stop;
 use crate::driver::storage::disk::{NodeDisk, open_disk};
 use crate::driver::storage::lost_blocks::MiningPause;
 use crate::driver::storage::records::DiskRecords;
+use crate::driver::storage::set_aside;
 
 /// Starts the consensus thread, the ledger's thread and the miner.
 pub(in crate::driver) fn start(
@@ -40,7 +43,9 @@ pub(in crate::driver) fn start(
 ) -> Result<(ConsensusHandles, ConsensusWorkers), NodeError> {
     let ConsensusParts { config, genesis, shared, stores, headers, events } = parts;
     // Ignore unreadable reverted blocks, which are fetched from peers if they are needed.
-    let history = History { chain: headers, undone: stores.blocks.undone().unwrap_or_default() };
+    let mut undone = stores.blocks.undone().unwrap_or_default();
+    set_aside::remove_from(&config.folder, &mut undone);
+    let history = History { chain: headers, undone };
     let RecoveredPow { rules, replica, journal } = recover(config, genesis, history, shared.clock)?;
 
     let (commands, command_queue) = bounded(COMMAND_QUEUE);
@@ -53,12 +58,15 @@ pub(in crate::driver) fn start(
         base: base_watch,
         templates: Arc::default(),
         reorganisations: Arc::new(Reorganisations::open(&config.folder)),
+        peer_clocks: Arc::new(PeerClocks::open(&config.folder, shared.clock)),
+        has_caught_up: AtomicBool::new(false),
     };
     spawn_until_stop(shared.stop.clone(), follow_jumps(shared.clock, inputs.answers.clone()));
     let measurements = PeerMeasurer {
         network: shared.network.clone(),
         peers: shared.peers.clone(),
         clock: shared.clock,
+        peer_clocks: Arc::clone(&rpc_backend.peer_clocks),
         ordering: inputs.answers.clone(),
     };
     spawn_until_stop(shared.stop.clone(), measurements.run());

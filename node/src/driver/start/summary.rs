@@ -1,21 +1,51 @@
-//! Logs what a person wants to know about a node that has started: its network, its explorer and its miner.
+//! Logs what a person wants to know about a starting node: its network, its chain, its explorer and its miner.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use synod_types::Genesis;
 use synod_types::address::format_address;
+use synod_types::{Genesis, Height};
 
 use crate::config::Config;
+use crate::logging;
+use crate::network::PeerName;
 
-/// Logs the summary. `web` is the address on which the web server listens.
-pub(super) fn log(config: &Config, genesis: &Genesis, mut web: SocketAddr) {
+/// Logs the node's first line.
+pub(super) fn log_start(config: &Config, genesis: &Genesis) {
     let kind = if genesis.testnet { "test network" } else { "network" };
-    tracing::info!("{kind} {}, genesis {}", genesis.chain_id, genesis.hash());
+    tracing::info!(
+        "starting {}, a node of {kind} {}, genesis {}",
+        config.name,
+        genesis.chain_id,
+        genesis.hash()
+    );
+}
+
+/// Logs the height of the stored chain, and the number of pending transactions that were restored.
+pub(super) fn log_chain(height: Height, restored: usize) {
+    let pending = match restored {
+        0 => String::new(),
+        1 => ", and 1 transaction is still pending".to_owned(),
+        count => format!(", and {count} transactions are still pending"),
+    };
+    match height {
+        Height(0) => tracing::info!("this node has no blocks yet{pending}"),
+        _ => tracing::info!("this node's chain ends at block {height}{pending}"),
+    }
+}
+
+/// Logs that startup is complete.
+pub(super) fn log_up(config: &Config, rpc: SocketAddr, peer: PeerName) {
+    if logging::is_read_by_person() {
+        tracing::info!("the node is up, and serves wallets at http://{}; Ctrl-C stops it", reachable(rpc));
+    } else {
+        tracing::info!(name = %config.name, %rpc, %peer, "the node is up");
+    }
+}
+
+/// Logs the explorer and the miner. `web` is the address on which the web server listens.
+pub(super) fn log_services(config: &Config, genesis: &Genesis, web: SocketAddr) {
     if config.web.has_page() {
-        if web.ip().is_unspecified() {
-            web.set_ip(Ipv4Addr::LOCALHOST.into());
-        }
-        tracing::info!("the explorer is at http://{web}");
+        tracing::info!("the explorer is at http://{}", reachable(web));
     }
     if genesis.ordering.has_committee() {
         return;
@@ -30,4 +60,12 @@ pub(super) fn log(config: &Config, genesis: &Genesis, mut web: SocketAddr) {
         }
         _ => tracing::info!("this node does not mine"),
     }
+}
+
+/// Returns the address at which this machine reaches a listener.
+fn reachable(mut listener: SocketAddr) -> SocketAddr {
+    if listener.ip().is_unspecified() {
+        listener.set_ip(Ipv4Addr::LOCALHOST.into());
+    }
+    listener
 }

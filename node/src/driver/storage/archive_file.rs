@@ -173,6 +173,14 @@ pub enum ArchiveError {
         /// The reason why the block was rejected.
         problem: String,
     },
+    /// An export cannot continue an archive, because the archive's last block is not on the node's chain.
+    #[error("block {last} of the archive is not on this node's chain, which ends at block {tip}")]
+    OtherBranch {
+        /// The height of the archive's last block.
+        last: Height,
+        /// The height of the node's last block.
+        tip: Height,
+    },
     /// Required blocks are missing from the archives or the node.
     #[error("{0}")]
     Missing(String),

@@ -9,7 +9,8 @@
 //! - [`floor`] records the pruning heights, and [`headers`] keeps the headers of a miner's pruned blocks.
 //! - [`records`] stores the consensus protocol's journal.
 //! - [`archive_file`] defines the archive format.
-//! - [`watched`] stores the blocks that a miner has settled by time.
+//! - [`watched`] stores the blocks that a miner has settled by time, and [`watch_progress`] the time of later blocks.
+//! - [`set_aside`] lists the future blocks that the operator has dropped.
 //! - [`jobs`] tracks failing background jobs.
 
 pub(super) mod archive_file;
@@ -24,6 +25,8 @@ pub(super) mod lost_blocks;
 pub(super) mod moved_log;
 pub(super) mod open;
 pub(super) mod records;
+pub(super) mod set_aside;
 pub(super) mod space;
 pub(super) mod stores;
+mod watch_progress;
 pub(super) mod watched;

@@ -47,7 +47,7 @@ pub(in crate::driver) fn open_own_log(
     loop {
         match open_log(config, genesis, BLOCKS, sealing)? {
             OpenedBlocks::Whole(log, report) => {
-                tracing::info!(frames = report.frames, "the block log is intact");
+                tracing::debug!(frames = report.frames, "the block log is intact");
                 if report.torn.is_some()
                     || report.rolled_back_from.is_some()
                     || report.marker_rebuilt

@@ -115,7 +115,7 @@ fn open_over(
              space, and restart the node"
         );
     }
-    tracing::info!(height = %report.height, replayed_from = %report.replayed_from, "the state is rebuilt");
+    tracing::debug!(height = %report.height, replayed_from = %report.replayed_from, "the state is rebuilt");
     Ok(ledger)
 }
 

@@ -202,6 +202,11 @@ impl Engine {
         self.jobs.len() - self.unbound.len() - self.waiting(journal).count()
     }
 
+    /// Returns the index of the first payment request for which the command still waits.
+    pub(crate) fn first_unfinished(&self, journal: &Journal) -> Option<usize> {
+        self.waiting(journal).map(|(_, index)| index).chain(self.unbound.iter().copied()).next()
+    }
+
     /// Returns three counters: finished payment requests, the account's nonce, and the chain height. The
     /// caller restarts its timeout whenever one of them grows.
     ///
@@ -261,8 +266,7 @@ impl Engine {
                 return Ok(Action::Observe(self.query(journal)));
             }
             Input::Timeout => {
-                let waiting = self.waiting(journal).map(|(_, index)| index);
-                let request = waiting.chain(self.unbound.iter().copied()).next().unwrap_or_default();
+                let request = self.first_unfinished(journal).unwrap_or_default();
                 return Err(self.lag.unwrap_or(Stop::TimedOut { request }));
             }
             Input::Observed { observations, .. } if observations.is_empty() => {

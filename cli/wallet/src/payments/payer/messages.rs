@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use synod_api::codes;
+use synod_api::diagnosis::duration;
 use synod_api::types::{ErrorCode, Refusal};
 use synod_client::failure::{Exit, Failure};
 use synod_types::{Address, Height, TransactionId};
@@ -113,11 +114,16 @@ impl Payer<'_> {
         if self.engine.waits_for_chain() {
             return "waiting for the node to reach the block of the last payment".to_owned();
         }
+        let expected = self.expected_seconds().map(duration);
         if self.is_list() {
-            return bar(self.engine.finished_count(self.journal()) as u64, self.request_count as u64, "row");
+            let rows =
+                bar(self.engine.finished_count(self.journal()) as u64, self.request_count as u64, "row");
+            return rows + &expected.map(|time| format!("; the next in about {time}")).unwrap_or_default();
         }
+        let left = expected.map(|time| format!("; about {time} to go")).unwrap_or_default();
+        let target = self.target_depth();
         match self.engine.payment(0).and_then(|key| self.journal().status(key).inclusion()) {
-            Some(own) if !self.session.network_has_committee() && self.depth(own) > self.wanted_depth => {
+            Some(own) if !self.session.network_has_committee() && self.depth(own) > target => {
                 format!(
                     "in block {}, {} deep, but not settled yet; `synod doctor` says why",
                     own.height,
@@ -125,9 +131,9 @@ impl Payer<'_> {
                 )
             }
             Some(own) => {
-                format!("in block {}, {} of {} confirmations", own.height, self.depth(own), self.wanted_depth)
+                format!("in block {}, {} of {target} confirmations{left}", own.height, self.depth(own))
             }
-            None => format!("waiting for a block ({} s)", waited.as_secs()),
+            None => format!("waiting for a block ({} s){left}", waited.as_secs()),
         }
     }
 
@@ -253,7 +259,7 @@ impl Payer<'_> {
 
     fn timeout_error(&self, request: usize) -> PaymentError {
         let journal = self.journal();
-        let seconds = self.timeout.as_secs();
+        let seconds = self.expired_timeout.as_secs();
         let origin = self.engine.request(request).and_then(|request| request.payment.origin.as_ref());
         let row = origin.and_then(|origin| origin.row).filter(|_| self.is_list());
         let still_pending =
@@ -294,7 +300,7 @@ impl Payer<'_> {
     }
 
     /// Finds out why a payment has made no progress.
-    fn diagnose(&self, key: PaymentKey, is_included: bool) -> Diagnosis {
+    pub(super) fn diagnose(&self, key: PaymentKey, is_included: bool) -> Diagnosis {
         let journal = self.journal();
         let slot = journal.slot_of(key);
         if let Some(other) = slot.inclusion.filter(|_| !is_included) {

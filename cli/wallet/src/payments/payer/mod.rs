@@ -6,8 +6,10 @@ mod cancel;
 mod cautions;
 mod earlier_networks;
 mod messages;
+mod pace;
 mod receipt;
 mod recovery;
+mod waiting;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -26,7 +28,9 @@ use synod_files::keyfile::AccountKey;
 use synod_types::{Address, Bytes, Height};
 
 pub use self::cancel::Cancellation;
+use self::pace::BlockPace;
 pub use self::recovery::Salvaged;
+use self::waiting::{Stall, WaitReport};
 use super::engine::{
     Action, Engine, Input, Notice, Query, Request, RequestKind, Response, Settings, Sign, Stop, Wait,
 };
@@ -40,6 +44,8 @@ use super::store::{Key, Store};
 use crate::home::locks::{self, Claim, NonceLock};
 use crate::session::Session;
 
+/// The time without progress after which a wait ends, unless it only lacks a mined block.
+pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The minimum interval between polls for a payment's status. The interval is a quarter of the time since the
 /// last progress, up to `LONGEST_POLL`.
 const SHORTEST_POLL: Duration = Duration::from_millis(5);
@@ -59,6 +65,12 @@ pub struct Payer<'a> {
     output: &'a dyn Observer,
     /// The time after which the command gives up if its payments make no progress.
     pub timeout: Duration,
+    /// True if a wait for a mined block continues after `timeout`. See [`Self::set_timeout`].
+    follows_pace: bool,
+    /// The pace of a mined network's blocks.
+    pace: Option<BlockPace>,
+    /// The time without progress that has ended the last wait.
+    expired_timeout: Duration,
     /// The target number of confirmations shown in progress messages, such as the 6 in "2 of 6
     /// confirmations".
     pub wanted_depth: u64,
@@ -135,7 +147,10 @@ impl<'a> Payer<'a> {
             wallet: wallet.to_owned(),
             sender,
             output,
-            timeout: Duration::from_secs(60),
+            timeout: DEFAULT_TIMEOUT,
+            follows_pace: false,
+            pace: BlockPace::of_status(&session.status),
+            expired_timeout: Duration::ZERO,
             wanted_depth: 1,
             catch_up_timeout: CATCH_UP_TIMEOUT,
             store,
@@ -382,9 +397,9 @@ impl<'a> Payer<'a> {
     }
 
     fn drive(&mut self, signer: Option<&dyn Sign>) -> Outcome<Result<(), Stop>> {
-        let mut progress = None;
+        let mut report = WaitReport::new(self.output);
         let mut best = [0; 3];
-        let mut last_progress = Instant::now();
+        let mut stall = Stall::begin(self.timeout);
         let mut last_retry = Instant::now();
         let mut input = Input::Poll;
         loop {
@@ -393,22 +408,23 @@ impl<'a> Payer<'a> {
                 Action::Observe(query) => self.observe(query)?,
                 Action::Submit(transactions) => self.submit(transactions)?,
                 Action::Sleep => {
-                    let message = self.progress_message(last_progress.elapsed());
-                    progress.get_or_insert_with(|| self.output.progress(&message)).say(&message);
                     let counters = self.engine.progress(self.journal(), !self.latest.is_isolated);
                     let has_progressed = counters.iter().zip(best).any(|(now, best)| *now > best);
                     if has_progressed {
                         best = std::array::from_fn(|index| counters[index].max(best[index]));
-                        last_progress = Instant::now();
-                        last_retry = last_progress;
+                        stall = Stall::begin(self.timeout);
+                        last_retry = stall.since;
                     }
+                    let waited = stall.since.elapsed();
+                    report.show(&self.progress_message(waited), self.expected_seconds(), has_progressed);
+                    let [_, _, confirming_height] = counters;
                     let has_waited_for_chain =
-                        self.engine.waits_for_chain() && last_progress.elapsed() >= self.catch_up_timeout;
-                    if last_progress.elapsed() >= self.timeout || has_waited_for_chain {
+                        self.engine.waits_for_chain() && waited >= self.catch_up_timeout;
+                    if has_waited_for_chain || self.gives_up(&mut stall, confirming_height > 0, &mut report) {
                         Input::Timeout
                     } else {
                         if !has_progressed {
-                            self.sleep(last_progress.elapsed())?;
+                            self.sleep(waited)?;
                         }
                         if last_retry.elapsed() < RETRY_EVERY {
                             Input::Poll

@@ -1,0 +1,113 @@
+//! `synod chain set-aside` drops the blocks that are dated in the future from a stopped node's chain.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use serde::Serialize;
+use synod_api::codes;
+use synod_api::diagnosis::duration;
+use synod_api::types::ReorganisationView;
+use synod_node::driver::{FutureBlocks, NodeError, SetAsideError};
+use synod_node::home::HomeError;
+
+use super::stored::node_folder;
+use crate::context::Context;
+use crate::failure::{Exit, Failure, Outcome};
+use crate::output::{count, shell_word};
+use crate::ownership::keeping_owner;
+
+/// Drop blocks that were mined while the clock was fast
+///
+/// After a fast clock has been corrected, a proof-of-work node cannot mine until the time of its newest blocks has
+/// come. This command drops those blocks from the chain of the stopped node, as a reorganisation would. Their
+/// transactions return to the mempool, and their rewards are lost.
+///
+/// Exit code 3 means that the blocks must stay, for example because most peers have said that this machine's clock
+/// is behind.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  synod chain set-aside ours")]
+pub(crate) struct SetAside {
+    /// Data directory of the stopped node
+    folder: PathBuf,
+    /// Do not ask before dropping blocks that the node has reported as settled
+    #[arg(long, short)]
+    yes: bool,
+}
+
+#[derive(Serialize)]
+struct Dropped {
+    /// The dropped blocks, or `null` if no block was dated in the future.
+    reorganisation: Option<ReorganisationView>,
+    #[serde(skip)]
+    config: PathBuf,
+}
+
+impl SetAside {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        let folder = node_folder(&self.folder, context)?;
+        let reorganisation = keeping_owner(&folder, || self.drop_blocks(context, &folder))?;
+        context.output.result(&Dropped { reorganisation, config: folder.join("node.toml") });
+        Ok(())
+    }
+
+    fn drop_blocks(&self, context: &Context, folder: &Path) -> Outcome<Option<ReorganisationView>> {
+        let progress = context.output.progress("opening the node's chain");
+        let found = FutureBlocks::find(folder).map_err(|error| failure(&error))?;
+        drop(progress);
+        let Some(future) = found else { return Ok(None) };
+        if future.settled_blocks() > 0 {
+            let risk = format!(
+                "the node has reported {} of the {} as settled, so somebody may rely on their payments",
+                future.settled_blocks(),
+                count(future.blocks(), "future block")
+            );
+            let confirmed = context.confirm(&format!("Warning: {risk}. Drop them?"), self.yes);
+            confirmed.map_err(|failure| match failure.code() {
+                codes::CONFIRMATION_NEEDED => failure.at(&risk),
+                _ => failure,
+            })?;
+        }
+        let _progress = context.output.progress("dropping the future blocks");
+        future.set_aside().map(Some).map_err(|error| failure(&error))
+    }
+}
+
+fn failure(error: &SetAsideError) -> Failure {
+    let refused = |code| Failure::new(Exit::Refused, code, error.to_string());
+    match error {
+        SetAsideError::Node(NodeError::Home(HomeError::Locked(_))) => {
+            Failure::failed(codes::NODE_RUNNING, "the node is running, and has locked its data directory")
+                .hint("stop the node, for example with Ctrl-C in its terminal, and repeat this command")
+        }
+        SetAsideError::Node(_) => Failure::failed(codes::UNREADABLE_FOLDER, error.to_string()),
+        SetAsideError::Committee => {
+            refused(codes::NO_MINING).hint("`synod doctor` says what to do about the chain's time")
+        }
+        SetAsideError::Testnet => refused(codes::CHAIN_TIME)
+            .hint("start the node; `synod doctor` then prints the command that moves the time"),
+        SetAsideError::ClockBehind { seconds } => refused(codes::CLOCK).hint(format!(
+            "the clock is at least {} behind: set it with `timedatectl set-ntp true`. If the peers' clocks were the \
+             wrong ones and have been corrected, run the node until it has met them again, and repeat this command",
+            duration(*seconds)
+        )),
+        SetAsideError::FutureGenesis => refused(codes::CHAIN_TIME)
+            .hint("check this machine's clock; if it is right, wait, or found a new network with `synod init`"),
+        SetAsideError::Pruned => Failure::failed(codes::PRUNED, error.to_string())
+            .hint("remove blocks/, index/ and snapshots/, and the node fetches the chain from its peers again"),
+    }
+}
+
+impl fmt::Display for Dropped {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Some(dropped) = &self.reorganisation else {
+            return formatter
+                .write_str("no block is dated after this machine's clock, so nothing was changed");
+        };
+        writeln!(formatter, "✓ {dropped}")?;
+        if dropped.transactions > 0 {
+            writeln!(formatter, "  Those transactions return to the mempool when the node starts.")?;
+        }
+        write!(formatter, "Start the node: synod node --config {}", shell_word(self.config.display()))
+    }
+}

@@ -1,0 +1,173 @@
+//! Decides when a payment that makes no progress is given up, and keeps the user informed meanwhile.
+//!
+//! A timeout that the user has chosen, and any timeout under a committee, ends the wait. Under proof of work, the
+//! default timeout only starts a diagnosis. An obstacle such as a low fee then ends the wait, but a mere lack of
+//! blocks does so only after the much longer [`BlockPace::timeout`].
+
+use std::time::{Duration, Instant};
+
+use synod_api::codes;
+use synod_api::diagnosis::duration;
+use synod_client::observer::{Observer, Progress};
+use synod_types::Height;
+
+use super::Payer;
+use super::pace::BlockPace;
+use crate::payments::diagnosis::{Diagnosis, STATUS_TIMEOUT};
+use crate::payments::engine::Wait;
+
+/// A miner may have begun one block before the payment arrived. This many blocks without progress are no chance.
+const PASSED_OVER_BLOCKS: u64 = 2;
+/// An obstacle ends the wait if it is still there after this time. A node that is just executing a peer's block looks
+/// like one that has not caught up.
+const OBSTACLE_RECHECK: Duration = Duration::from_millis(900);
+/// If the user sees no progress line, a wait that is expected to take this many seconds is reported in notes.
+const NOTED_WAIT_SECONDS: u64 = 20;
+/// The minimum interval between those notes.
+const NOTE_INTERVAL: Duration = Duration::from_secs(60);
+
+/// A period in which the payments have made no progress.
+pub(super) struct Stall {
+    pub(super) since: Instant,
+    /// The chain's height at the first poll of this period.
+    height: Option<Height>,
+    /// The length of the period at which it is examined next.
+    timeout: Duration,
+    /// True if the last diagnosis found an obstacle.
+    has_obstacle: bool,
+}
+
+impl Stall {
+    pub(super) fn begin(timeout: Duration) -> Self {
+        Self { since: Instant::now(), height: None, timeout, has_obstacle: false }
+    }
+}
+
+/// The progress report of one wait.
+pub(super) struct WaitReport<'a> {
+    output: &'a dyn Observer,
+    line: Option<Box<dyn Progress>>,
+    noted_at: Option<Instant>,
+    has_explained_gap: bool,
+}
+
+impl<'a> WaitReport<'a> {
+    pub(super) fn new(output: &'a dyn Observer) -> Self {
+        Self { output, line: None, noted_at: None, has_explained_gap: false }
+    }
+
+    /// Shows the state of the wait, which is expected to take another `expected_seconds`.
+    pub(super) fn show(&mut self, message: &str, expected_seconds: Option<u64>, has_progressed: bool) {
+        let line = self.line.get_or_insert_with(|| self.output.progress(message));
+        line.say(message);
+        let is_long = expected_seconds.is_some_and(|seconds| seconds >= NOTED_WAIT_SECONDS);
+        let is_due = self.noted_at.is_none_or(|at| has_progressed && at.elapsed() >= NOTE_INTERVAL);
+        if is_long && is_due && !line.is_visible() {
+            self.noted_at = Some(Instant::now());
+            self.output.note(&message);
+        }
+    }
+
+    /// Explains the first long gap between blocks.
+    fn explain_gap(&mut self, waited: Duration, pace: BlockPace) {
+        if std::mem::replace(&mut self.has_explained_gap, true) {
+            return;
+        }
+        // The progress line would overwrite the note. The next poll starts a new one.
+        self.line = None;
+        self.output.note(&format_args!(
+            "no block has helped for {}, which happens by chance: blocks come about every {}. Waiting for up to {} \
+             without a block; `synod doctor` shows whether anybody mines",
+            duration(waited.as_secs()),
+            duration(pace.gap_seconds.into()),
+            duration(pace.timeout().as_secs()),
+        ));
+    }
+}
+
+impl Payer<'_> {
+    /// Sets the time without progress after which a wait ends. With `None`, that time is 60 s, but a wait for a
+    /// mined block follows the network's pace.
+    pub fn set_timeout(&mut self, timeout: Option<Duration>) {
+        self.timeout = timeout.unwrap_or(super::DEFAULT_TIMEOUT);
+        self.follows_pace = timeout.is_none() && !self.session.network_has_committee();
+    }
+
+    /// Returns true if the wait must end. `waits_for_depth` is true if each new block counts as progress.
+    pub(super) fn gives_up(
+        &mut self,
+        stall: &mut Stall,
+        waits_for_depth: bool,
+        report: &mut WaitReport<'_>,
+    ) -> bool {
+        let height = self.latest.height.max(self.session.status.head.height);
+        let new_blocks = height.0.saturating_sub(stall.height.get_or_insert(height).0);
+        self.expired_timeout = stall.timeout;
+        let waited = stall.since.elapsed();
+        if waited < stall.timeout {
+            return false;
+        }
+        if !self.follows_pace || new_blocks >= PASSED_OVER_BLOCKS {
+            return true;
+        }
+        let pace = self.refresh_pace();
+        if pace.is_some_and(|pace| waited >= pace.timeout()) {
+            return true;
+        }
+        let (Some(pace), true) = (pace, self.lacks_only_blocks(waits_for_depth)) else {
+            stall.timeout = waited + OBSTACLE_RECHECK;
+            return std::mem::replace(&mut stall.has_obstacle, true);
+        };
+        stall.has_obstacle = false;
+        stall.timeout = (waited + self.timeout).min(pace.timeout());
+        report.explain_gap(waited, pace);
+        false
+    }
+
+    /// Returns the number of confirmations at which the wait ends.
+    pub(super) fn target_depth(&self) -> u64 {
+        match self.pace {
+            Some(pace) if self.engine.settings.wait == Wait::Final => pace.settled_depth,
+            _ => self.wanted_depth,
+        }
+    }
+
+    /// Returns the expected time until the first unfinished payment has its confirmations, under proof of work.
+    pub(super) fn expected_seconds(&self) -> Option<u64> {
+        if self.engine.settings.wait == Wait::Submitted {
+            return None;
+        }
+        let key = self.engine.payment(self.engine.first_unfinished(self.journal())?)?;
+        let depth = self.journal().slot_of(key).inclusion.map_or(0, |inclusion| self.depth(inclusion));
+        let blocks = self.target_depth().checked_sub(depth).filter(|blocks| *blocks > 0)?;
+        Some(self.pace?.seconds_for(blocks))
+    }
+
+    fn refresh_pace(&mut self) -> Option<BlockPace> {
+        let status = self.peers[self.latest.best_node].node.status_within(STATUS_TIMEOUT).ok()?;
+        let of_genesis = || Some(BlockPace::of_genesis(&self.session.genesis().ok()?));
+        self.pace = BlockPace::of_status(&status).or_else(of_genesis);
+        self.pace
+    }
+
+    /// Returns true if nothing but the next block is missing.
+    fn lacks_only_blocks(&self, waits_for_depth: bool) -> bool {
+        let is_rejected = !waits_for_depth && self.latest.refusals.iter().any(Option::is_some);
+        if self.latest.problem.is_some() || is_rejected {
+            return false;
+        }
+        let node = &self.peers[self.latest.best_node].node;
+        let is_network_sound = || Diagnosis::ask_about_network(node).is_none();
+        let request = self.engine.first_unfinished(self.journal());
+        // A request without a payment waits until the account's earlier transactions are in blocks.
+        let Some(key) = request.and_then(|request| self.engine.payment(request)) else {
+            return is_network_sound();
+        };
+        match self.diagnose(key, self.journal().status(key).inclusion().is_some()).code.as_str() {
+            codes::NO_BLOCK | codes::PASSED_OVER => true,
+            // A list waits until the other transaction is settled, and then pays the row with a new nonce.
+            codes::DISPLACED => waits_for_depth && is_network_sound(),
+            _ => false,
+        }
+    }
+}
