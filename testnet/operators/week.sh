@@ -1,0 +1,26 @@
+#!/bin/sh
+# Lives through a week of friends who mine on their laptops, with the real commands and clocks that skip ahead. Takes about
+# three minutes. Needs Linux, a network namespace, iproute2, a C compiler and Python 3. SYNOD names the binary; without it,
+# the script builds one. `--seed N` chooses the gaps between the blocks. week/main.py tells the story.
+set -eu
+root="$(cd "$(dirname "$0")/../.." && pwd)"
+for program in unshare ip cc python3; do
+  command -v "$program" >/dev/null || { echo "skipped: $program is not installed" >&2; exit 77; }
+done
+# The commands use their default ports. The process namespace ends every node with the test.
+isolated() {
+  unshare --map-root-user --net --pid --fork --kill-child --mount-proc "$@"
+}
+isolated ip link set lo up || { echo "skipped: this needs the right to create namespaces" >&2; exit 77; }
+if [ -z "${SYNOD:-}" ]; then
+  cargo build --locked --manifest-path "$root/Cargo.toml" --bin synod
+  SYNOD="${CARGO_TARGET_DIR:-$root/target}/debug/synod"
+fi
+SYNOD="$(realpath "$SYNOD")"
+export SYNOD
+folder="$(mktemp -d)"
+trap 'rm -rf "$folder"' EXIT
+cd "$folder"
+
+cc -O2 -shared -fPIC -o movable_clock.so "$root/cli/tests/fixtures/movable_clock.c" -ldl
+isolated python3 -B "$root/testnet/operators/week/main.py" "$@"
