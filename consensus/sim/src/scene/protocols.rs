@@ -22,12 +22,14 @@ use super::vocabulary::forms::{self, ProtocolForms};
 /// The maximum number of members in a scene. More would not fit into its sequence diagram.
 const MEMBERS: usize = 7;
 
+type StageConstructor = fn(usize, &mut Log) -> Result<Box<dyn Stage>, String>;
+
 /// A protocol that a script can name.
 struct ListedProtocol {
     name: &'static str,
     default_count: usize,
     forms: &'static ProtocolForms,
-    open: fn(usize, &mut Log) -> Result<Box<dyn Stage>, String>,
+    open: StageConstructor,
 }
 
 const PROTOCOLS: [ListedProtocol; 15] = [
