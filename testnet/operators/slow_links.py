@@ -24,6 +24,7 @@ RETURNING_MEMBER_SHARE = 0.35
 # Each payer sends 1,000 transfers, about as many as the mempool holds for one account.
 PAYERS = [f"payer{number}" for number in range(int(os.environ.get("PAYERS", "4")))]
 PAYMENTS = 1000 * len(PAYERS)
+LISTED_ID_BYTES = 40
 # The binary of the committee's members, for a test against another release.
 MEMBER_SYNOD = os.environ.get("MEMBER_SYNOD", SYNOD)
 
@@ -230,7 +231,8 @@ def mempool() -> Network:
     """Pending transactions arrive over a slow link."""
     network = Network()
     network.fill_mempool()
-    size = network.first.pending()["bytes"]
+    # The node cannot request a transaction before it has received its entry in a peer's list.
+    size = network.first.pending()["bytes"] + PAYMENTS * LISTED_ID_BYTES
     network.prepare_joiner()
     network.slow_down_joiner()
     measure_node(network.joiner, size, SLOW_KBIT, lambda: network.joiner.pending()["transactions"] == PAYMENTS)

@@ -18,7 +18,7 @@ use alloy_primitives::{B256, Bytes};
 use std::net::SocketAddr;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use synod_types::{Epoch, SecretKey};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Semaphore, broadcast, mpsc, watch};
@@ -216,10 +216,10 @@ impl Network {
         self.0.links.find(&peer).is_some_and(|link| link.is_up())
     }
 
-    /// Returns true if a download has been running for a while, and therefore probably fills this node's link.
+    /// Returns true during a series of long downloads, which probably fill this node's link.
     #[doc(hidden)]
-    pub fn has_long_download(&self) -> bool {
-        self.0.links.has_long_download()
+    pub fn is_busy_downloading(&self) -> bool {
+        self.0.links.has_recent_long_download(Instant::now())
     }
 
     /// Returns true if the peer is connected over loopback, and therefore runs on this machine.

@@ -333,6 +333,10 @@ impl Links {
         })
     }
 
+    pub(super) fn has_recent_long_download(&self, now: Instant) -> bool {
+        lock(&self.0).values().any(|link| link.long_downloads.is_any_recent(now))
+    }
+
     pub(super) fn infos(&self) -> Vec<PeerInfo> {
         lock(&self.0).values().filter_map(|link| link.info()).collect()
     }

@@ -6,18 +6,22 @@
 //! capacity is free.
 
 use super::kind::Subject;
+use super::lock::lock;
 use libp2p::futures::AsyncRead;
 use std::io;
 use std::pin::{Pin, pin};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, ready};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The time after which a download counts as long.
 const LONG_DOWNLOAD: Duration = Duration::from_secs(1);
+/// The longest time that a node spends on one piece of a series before it requests the next.
+const PAUSE_BETWEEN_DOWNLOADS: Duration = Duration::from_secs(10);
 
 /// How many request timeouts a download may go without progress.
 ///
@@ -38,14 +42,23 @@ pub(super) fn stall_limit(subject: Subject, request_timeout: Duration) -> Durati
 
 /// The downloads from one peer that have been running for a while, and therefore probably fill the link.
 #[derive(Default)]
-pub(super) struct LongDownloads(AtomicUsize);
+pub(super) struct LongDownloads {
+    running: AtomicUsize,
+    last_ended: Mutex<Option<Instant>>,
+}
 
 /// One of the [`LongDownloads`], until it is dropped.
 struct LongDownload<'a>(&'a LongDownloads);
 
 impl LongDownloads {
     pub(super) fn is_any_running(&self) -> bool {
-        self.0.load(Ordering::Relaxed) > 0
+        self.running.load(Ordering::Relaxed) > 0
+    }
+
+    /// Returns true if a long download is running, or has ended so recently that the next one may be about to begin.
+    pub(super) fn is_any_recent(&self, now: Instant) -> bool {
+        self.is_any_running()
+            || lock(&self.last_ended).is_some_and(|ended| now < ended + PAUSE_BETWEEN_DOWNLOADS)
     }
 
     /// Runs `download`, and counts it once it has taken [`LONG_DOWNLOAD`].
@@ -54,7 +67,7 @@ impl LongDownloads {
         if let Ok(done) = timeout(LONG_DOWNLOAD, &mut download).await {
             return done;
         }
-        self.0.fetch_add(1, Ordering::Relaxed);
+        self.running.fetch_add(1, Ordering::Relaxed);
         let _counted = LongDownload(self);
         download.await
     }
@@ -79,7 +92,8 @@ impl LongDownloads {
 
 impl Drop for LongDownload<'_> {
     fn drop(&mut self) {
-        self.0.0.fetch_sub(1, Ordering::Relaxed);
+        *lock(&self.0.last_ended) = Some(Instant::now());
+        self.0.running.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -162,7 +176,11 @@ mod tests {
             }
             downloads.wait_behind(limit, sleep(4 * limit)).await
         };
+        let begun = Instant::now();
+        assert!(!downloads.is_any_recent(begun));
         assert_eq!(downloads.track(late_message).await, Some(()));
+        assert!(downloads.is_any_recent(begun));
+        assert!(!downloads.is_any_recent(Instant::now() + PAUSE_BETWEEN_DOWNLOADS));
         assert_eq!(downloads.wait_behind(limit, pending::<()>()).await, None);
     }
 

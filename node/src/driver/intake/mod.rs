@@ -208,7 +208,12 @@ impl TransactionHandler for Intake {
     }
 
     fn on_mempool_request(&self, query: &[u8]) -> Option<Bytes> {
-        pool_sync::answer(&self.pool.lock(), query, self.pool.clock.wall(), self.network.has_long_download())
+        pool_sync::answer(
+            &self.pool.lock(),
+            query,
+            self.pool.clock.wall(),
+            self.network.is_busy_downloading(),
+        )
     }
 
     fn on_direct_batch(&self, from: PeerName, batch: Vec<Bytes>) {
