@@ -139,4 +139,11 @@ fn an_unrecognised_proxy_gets_a_hint_and_its_calls_are_decoded() {
     let hash = fixture.send(json!({ "to": diamond, "data": call_data("cut(address)", &[&facet[2..]]) }));
     fixture.explorer_shows("tx", &hash, &["[proxy of Facet]", "cut(facet"]);
     fixture.tab_shows(&diamond, "Functions", &["If it is a proxy or a diamond, add the ABI"]);
+
+    // An implementation that the catalogue knows needs no hint, although it makes delegate calls.
+    let safe = fixture.deploy_known("Safe", &["function run()"], "0 0 0 0 0 CALLDATALOAD GAS DELEGATECALL");
+    let [proxy, _] = fixture.deploy_example("Proxy", &[&safe, "dev9"]);
+    fixture.tab_shows(&proxy, "Functions", &["run()"]);
+    let Some(browser) = &mut fixture.browser else { return };
+    assert_eq!(browser.look("document.querySelector('main').innerText.includes('diamond')"), false);
 }

@@ -27,7 +27,10 @@ fn a_failure_names_its_innermost_cause() {
         browser.until("document.querySelector('main time')");
         browser.click("summary", "Show the call tree");
         browser.until_text(&format!("delegate call {} (for proxy)", short(&endless)));
-        assert_eq!(browser.look("document.querySelector('.calls').nextSibling === null"), true);
+        assert_eq!(
+            browser.look("document.querySelector('main').innerText.trim().endsWith('reverted')"),
+            true
+        );
     }
 
     // This caller replaces the inner failure with a custom error of its own.

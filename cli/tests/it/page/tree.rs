@@ -44,6 +44,7 @@ fn the_tree_keeps_the_order_of_events_and_folds() {
     let Some(browser) = &mut fixture.browser else { return };
     browser.click("summary", "Show the call tree");
     browser.until("!!document.querySelector('.calls')");
+    browser.until_text("Unverified: no proof covers the node's trace.");
     let mut rows = vec![
         (0, "[Outer]"),
         (1, "event First()"),
@@ -51,7 +52,8 @@ fn the_tree_keeps_the_order_of_events_and_folds() {
         (2, "event Inner()"),
         (1, "event Second()"),
         (1, "price() returns cents 42"),
-        (1, "reverted"),
+        (1, "static call"),
+        (2, "reverted"),
         (1, "event Last()"),
     ];
     assert_rows(browser, &rows);

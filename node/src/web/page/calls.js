@@ -27,6 +27,7 @@ export function callTree(trace) {
     refill(tree, make("p", { class: "loading" }, "Loading…"));
     refill(
       tree,
+      make("p", { class: "quiet" }, "Unverified: no proof covers the node's trace."),
       foldingList(await rowsOf(trace)),
       trace.omitted > 0 &&
         make("p", { class: "quiet" }, `The trace omits ${counted(trace.omitted, "more call")}.`),
@@ -62,13 +63,15 @@ async function rowsOf(trace) {
     if (kind === "log")
       return [make("span", { class: "event" }, "event "), event(log, contracts[index], undone(call))];
     if (kind === "self-destruct") return selfDestruct(call);
+    if (kind === "failure")
+      return make(
+        "span",
+        { class: "bad" },
+        "✗\u00a0",
+        failure(call, contracts[index], lastSubcalls.get(index)),
+      );
     if (messages.has(index) && !movesValue(call)) return consoleLine(messages.get(index));
-    return [
-      callLine(call, contracts[index]),
-      call.no_code && noCodeWarning(),
-      !call.succeeded &&
-        make("div", { class: "bad" }, "✗\u00a0", failure(call, contracts[index], lastSubcalls.get(index))),
-    ];
+    return [callLine(call, contracts[index]), call.no_code && noCodeWarning()];
   }
   return stepsOf(trace).map((step) => ({
     depth: calls[step.index].depth + (step.kind === "call" ? 0 : 1),

@@ -29,7 +29,9 @@ export async function codeAt(address) {
   const [{ forwarding, beacon } = {}, next] = contract?.layers ?? [];
   if (next) await identify(next.address);
   const target = forwarding === "delegation" ? { delegate: next.address } : { implementation: next?.address };
-  const mayForward = contract?.layers.at(-1).may_forward;
+  // Known implementations make delegate calls too, for example a Safe, or a UUPS contract when it upgrades.
+  const innermost = contract?.layers.at(-1);
+  const mayForward = innermost?.may_forward && !(next && innermost.matches.length > 0);
   return { code, codeHash, label: contract?.label, forwarding, mayForward, beacon, ...target };
 }
 

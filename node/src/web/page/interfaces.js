@@ -61,7 +61,7 @@ export function interfaceOf(address) {
 export function entriesOf(address, contract = contractAt(address)) {
   const layers = contract?.layers ?? [{ address, matches: [] }];
   const pasted = layers.flatMap((layer) => interfaceOf(layer.address)?.entries ?? []);
-  return [...pasted, ...layers.toReversed().flatMap(matchedEntries)];
+  return [...pasted, ...layers.flatMap(matchedEntries)];
 }
 
 /** An ambiguous match has entries only if all of its contracts have the same functions. */

@@ -15,9 +15,10 @@ import { node } from "./live.js";
  * @property {Log[]} logs
  * @property {number[]} log_positions For each log, how many subcalls had started before it.
  * @property {?string} self_destructed_to
+ * @property {boolean} succeeded
  * @property {boolean} undone
  * @typedef {{ calls: Call[] }} Trace
- * @typedef {{ kind: "call" | "log" | "self-destruct", index: number, log?: Log }} Step `index` selects the call.
+ * @typedef {{ kind: "call" | "log" | "self-destruct" | "failure", index: number, log?: Log }} Step `index` selects the call.
  */
 
 /**
@@ -27,7 +28,7 @@ import { node } from "./live.js";
 let lastTrace;
 
 /**
- * Lists the calls, events and self-destructs of a trace in the order in which they happened.
+ * Lists the calls, events, self-destructs and failures of a trace in the order in which they happened.
  * @param {Trace} trace
  */
 export function stepsOf({ calls }) {
@@ -52,6 +53,7 @@ export function stepsOf({ calls }) {
       const { index } = stack[stack.length - 1];
       listLogs(Infinity);
       if (calls[index].self_destructed_to) steps.push({ kind: "self-destruct", index });
+      if (!calls[index].succeeded) steps.push({ kind: "failure", index });
       stack.pop();
     }
   }
