@@ -56,9 +56,11 @@ impl BoundedAbi {
         }
         let mut items = Vec::new();
         for item in serde_json::from_str::<Vec<&RawValue>>(abi.get()).map_err(|error| error.to_string())? {
-            let item: Value = serde_json::from_str(item.get()).map_err(|error| error.to_string())?;
-            check_depth(&item)?;
-            items.push(AbiItem::deserialize(item).map_err(|error| error.to_string())?);
+            let item = item.get();
+            if may_be_too_deep(item) {
+                check_depth(&serde_json::from_str(item).map_err(|error| error.to_string())?)?;
+            }
+            items.push(serde_json::from_str::<AbiItem<'_>>(item).map_err(|error| error.to_string())?);
         }
         Self::new(&items.into_iter().collect())
     }
@@ -85,8 +87,27 @@ impl BoundedAbi {
 /// Returns true if parsing `json` takes a bounded amount of memory.
 pub(super) fn is_small_enough_to_parse(json: &RawValue) -> bool {
     let text = json.get();
-    let mut significant = text.bytes().filter(|byte| !byte.is_ascii_whitespace());
-    text.len() <= MAX_UNPARSED_BYTES || significant.nth(MAX_UNPARSED_BYTES).is_none()
+    text.len() <= MAX_UNPARSED_BYTES || significant_bytes(text) <= MAX_UNPARSED_BYTES
+}
+
+/// Returns the length of a JSON text without the white space between its values.
+fn significant_bytes(json: &str) -> usize {
+    let mut count = 0;
+    let mut is_in_string = false;
+    let mut is_escaped = false;
+    for byte in json.bytes() {
+        if byte == b'"' && !is_escaped {
+            is_in_string = !is_in_string;
+        }
+        is_escaped = byte == b'\\' && !is_escaped;
+        count += usize::from(is_in_string || !byte.is_ascii_whitespace());
+    }
+    count
+}
+
+/// Each level of a type needs a bracket, which an escape could hide. Most items have few, and need no exact check.
+fn may_be_too_deep(item: &str) -> bool {
+    item.contains('\\') || item.matches('[').count() + item.matches('(').count() > DEEPEST / 2
 }
 
 fn check_depth(abi: &Value) -> Result<(), String> {

@@ -10,7 +10,7 @@ const PUSH0: u8 = 0x5f;
 const PUSH32: u8 = 0x7f;
 const DELEGATECALL: u8 = 0xf4;
 
-/// The number of bytes within which a clone makes its delegate call. The longest known variant needs 87.
+/// The number of bytes within which a clone makes its delegate call. Solady's clone with arguments needs 87.
 const CLONE_BYTES: usize = 128;
 /// The maximum length of Safe's proxy, which has under 200 bytes in the released builds.
 const SAFE_PROXY_BYTES: usize = 1024;

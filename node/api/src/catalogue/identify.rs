@@ -131,11 +131,14 @@ impl Catalogue {
                 matches: self.matches(&code),
             };
             if let Some(target) = implementations.get(view.layers.len()) {
-                layer.forwarding = Some(observed_forwarding(&code));
+                layer.forwarding = Some(forwarding_kind(&code));
                 next = Some(*target);
             } else if implementations.is_empty() && !code.is_empty() {
                 next = find_target(&mut layer, &code, &view.layers, state)?;
-                layer.may_forward = next.is_none() && forwarders::has_delegate_call(&code);
+                // A known implementation makes delegate calls for other reasons, such as an upgrade.
+                let is_known_implementation = !view.layers.is_empty() && !layer.matches.is_empty();
+                layer.may_forward =
+                    next.is_none() && !is_known_implementation && forwarders::has_delegate_call(&code);
             }
             view.layers.push(layer);
         }
@@ -157,8 +160,8 @@ impl Catalogue {
     }
 }
 
-/// Returns the kind of an account that is known to have forwarded a call.
-fn observed_forwarding(code: &[u8]) -> Forwarding {
+/// Returns the kind of an account that is known to forward calls.
+fn forwarding_kind(code: &[u8]) -> Forwarding {
     // An account without code has removed its delegation since the call.
     if code.is_empty() || forwarders::delegate(code).is_some() {
         Forwarding::Delegation
@@ -177,7 +180,7 @@ fn find_target<S: ContractState>(
     state: &S,
 ) -> Result<Option<Address>, S::Error> {
     if let Some(target) = forwarders::delegate(code).or_else(|| forwarders::clone_target(code)) {
-        layer.forwarding = Some(observed_forwarding(code));
+        layer.forwarding = Some(forwarding_kind(code));
         return Ok(Some(target));
     }
     // All layers run on the storage of the outermost account, whose slots can serve only one proxy.

@@ -157,6 +157,12 @@ fn sizes_and_counts_are_checked_before_parsing() {
         problem(&format!(r#"{{"name":"A","code":{code},"abi":{zeros}}}"#)).contains("larger than 256 KiB")
     );
     assert!(problem(&format!(r#"{{"name":"A","code":{zeros},"abi":[]}}"#)).contains("too large"));
+    let with_input = |type_name: String| {
+        let abi = json!([{ "type": "error", "name": "E", "inputs": [{ "type": type_name }] }]);
+        problem(&json!({ "name": "A", "code": code, "abi": abi }).to_string())
+    };
+    assert!(with_input(" ".repeat(600_000)).contains("larger than 256 KiB"));
+    assert!(with_input("(".repeat(50_000)).contains("within each other"));
     let entries = vec![r#"{"name":"A","code":0,"abi":0}"#; MAX_CONTRACTS + 1];
     assert!(problem(&entries.join(",")).contains("at most 5000 contracts"));
 }

@@ -123,12 +123,17 @@ impl TracedCall {
         !self.value.is_zero() && matches!(self.kind.as_str(), "call" | "create" | "create2")
     }
 
-    /// Returns true if `subcall` runs other code on this call's input. Some clones append constant arguments.
+    /// Returns true if `subcall` runs other code on this call's input, and supplies its result. Some clones append
+    /// constant arguments.
     fn forwards_with(&self, subcall: &Self) -> bool {
         let has_selector = self.input.len() >= 4;
         let has_same_input =
             subcall.input == self.input || has_selector && subcall.input.starts_with(&self.input);
-        subcall.kind == "delegate_call" && subcall.code_address != self.code_address && has_same_input
+        let has_same_result = subcall.succeeded == self.succeeded && subcall.output == self.output;
+        subcall.kind == "delegate_call"
+            && subcall.code_address != self.code_address
+            && has_same_input
+            && has_same_result
     }
 }
 
