@@ -4,6 +4,8 @@
 //! `hardhat compile` replaces those artifacts, so the deployed build remains only in Ignition's own folder. The
 //! libraries and interfaces of npm packages get no artifacts, and appear only in the compiler's whole output.
 
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
@@ -21,8 +23,12 @@ const HARDHAT_FOLDER: &str = "artifacts";
 /// The build folders of Foundry and Hardhat inside a project.
 const BUILD_FOLDERS: [&str; 2] = ["out", HARDHAT_FOLDER];
 const IGNITION_FOLDER: &str = "ignition/deployments";
-/// The functions that mark Foundry's tests, scripts and cheat codes, which are never deployed.
-const TOOL_MARKERS: [&str; 3] = ["IS_TEST", "IS_SCRIPT", "startBroadcast"];
+/// The end of the name of a file with the compiler's whole output, in a `build-info` folder.
+const OUTPUT_SUFFIX: &str = ".output.json";
+/// The functions that mark Foundry's tests and scripts, which are never deployed.
+const TOOL_MARKERS: [&str; 2] = ["IS_TEST", "IS_SCRIPT"];
+/// The names of the large interfaces of Foundry's cheat codes, which no chain has.
+const CHEAT_CODES: [&str; 2] = ["Vm", "VmSafe"];
 /// The maximum number of files and folders that are visited in one build folder.
 const MAX_PATHS: usize = 50_000;
 
@@ -51,8 +57,11 @@ impl BuildFolder {
             build.interfaces = catalogue.interfaces().to_vec();
             return Ok(build);
         }
-        for file in artifact_files(path)? {
-            if let Err(problem) = build.read_artifact(&file) {
+        let (mut outputs, artifacts): (Vec<_>, Vec<_>) =
+            artifact_files(path)?.into_iter().partition(|file| is_compiler_output(file));
+        outputs.sort_by_cached_key(|file| Reverse(file.metadata().and_then(|file| file.modified()).ok()));
+        for file in artifacts.iter().chain(&outputs) {
+            if let Err(problem) = build.read_artifact(file) {
                 build.problems.push(problem);
             }
             if build.contracts.len().max(build.interfaces.len()) > MAX_CONTRACTS {
@@ -69,7 +78,15 @@ impl BuildFolder {
         let file_name = path.file_name().unwrap_or_default().to_string_lossy();
         let stem = file_name.split('.').next().unwrap_or_default();
         let contracts = compiler::contracts(&files::json(&text), stem);
-        for contract in contracts.map_err(|error| in_file(format!("its JSON is not valid: {error}")))? {
+        let mut contracts = contracts.map_err(|error| in_file(format!("its JSON is not valid: {error}")))?;
+        // Hardhat keeps an old output for as long as any of its contracts is current, so an output only fills gaps.
+        if is_compiler_output(path) {
+            let interfaces = self.interfaces.iter().map(|interface| &*interface.name);
+            let known: BTreeSet<&str> =
+                self.contracts.iter().map(|contract| &*contract.name).chain(interfaces).collect();
+            contracts.retain(|contract| !known.contains(contract.name.as_str()));
+        }
+        for contract in contracts {
             if let Err(problem) = self.add(contract) {
                 self.problems.push(in_file(problem));
             }
@@ -83,7 +100,8 @@ impl BuildFolder {
         let has_code = !found.runtime.digits.is_empty() && !found.runtime.is_internal_library();
         // A list in another JSON file is no ABI.
         let declares_anything = items.iter().any(|item| item["inputs"].is_array());
-        if items.iter().any(is_marker) || !has_code && !declares_anything {
+        let is_useless_interface = !declares_anything || CHEAT_CODES.contains(&found.name.as_str());
+        if items.iter().any(is_marker) || !has_code && is_useless_interface {
             return Ok(());
         }
         let abi = BoundedAbi::try_from(found.abi)?;
@@ -102,6 +120,10 @@ impl BuildFolder {
         }
         Ok(())
     }
+}
+
+fn is_compiler_output(file: &Path) -> bool {
+    file.to_string_lossy().ends_with(OUTPUT_SUFFIX)
 }
 
 fn artifact_files(path: &Path) -> Outcome<Vec<PathBuf>> {
@@ -130,7 +152,7 @@ fn json_files(root: &Path) -> Outcome<Vec<PathBuf>> {
     let mut visited = 0;
     while let Some(folder) = folders.pop() {
         // The other files of a build-info folder hold sources, or repeat the artifacts.
-        let suffix = if folder != root && folder.ends_with("build-info") { ".output.json" } else { ".json" };
+        let suffix = if folder != root && folder.ends_with("build-info") { OUTPUT_SUFFIX } else { ".json" };
         for entry in directory_entries(&folder)? {
             visited += 1;
             if visited > MAX_PATHS {
@@ -173,6 +195,7 @@ mod tests {
     fn a_hardhat_project_has_its_deployed_builds_and_the_libraries_of_its_packages() {
         let library =
             artifact("Sums", "error Overdrawn()", &format!("73{}301460806040525f5ffd", "00".repeat(20)));
+        let outdated = artifact("Shop", "function buy(uint8 outdated)", "0x6001");
         let project = tempfile::tempdir().unwrap();
         for (path, content) in [
             ("artifacts/contracts/Shop.json", artifact("Shop", "function buy(uint8 amount)", "0x6001")),
@@ -181,7 +204,7 @@ mod tests {
             ("artifacts/list.json", json!([1, { "name": "no ABI" }])),
             (
                 "artifacts/build-info/1.output.json",
-                json!({ "output": { "contracts": { "a.sol": { "Sums": library } } } }),
+                json!({ "output": { "contracts": { "a.sol": { "Sums": library, "Shop": outdated } } } }),
             ),
             (
                 "ignition/deployments/a/artifacts/M#Shop.json",
@@ -203,7 +226,7 @@ mod tests {
             assert_eq!(build.contracts.iter().map(parameter).collect::<Vec<_>>(), ["amount", "n"]);
             assert_eq!(
                 build.interfaces.iter().map(|interface| &*interface.name).collect::<Vec<_>>(),
-                ["Sums", "IShop"]
+                ["IShop", "Sums"]
             );
             assert_eq!(build.problems, Vec::<String>::new());
         }

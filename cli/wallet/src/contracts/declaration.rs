@@ -27,6 +27,8 @@ pub struct Declaration<'a> {
 struct Declared<'a> {
     kind: String,
     name: &'a str,
+    /// The members, if the parameter is a struct or an array of structs.
+    members: Vec<Self>,
 }
 
 /// The Solidity keywords that may appear between a parameter's type and its name.
@@ -100,10 +102,21 @@ impl<'a> Declaration<'a> {
         if !self.outputs.is_empty() {
             whole += &format!(" returns ({})", params(&self.outputs));
         }
-        match AbiItem::parse(whole.trim_end()) {
-            Ok(AbiItem::Function(function)) => Some(function.into_owned()),
-            _ => None,
+        let Ok(AbiItem::Function(function)) = AbiItem::parse(whole.trim_end()) else { return None };
+        let mut function = function.into_owned();
+        name_members(&mut function.inputs, &self.inputs);
+        name_members(&mut function.outputs, &self.outputs);
+        Some(function)
+    }
+}
+
+/// Restores the names of the structs' members, which the ABI library's parser drops.
+fn name_members(parameters: &mut [Param], declared: &[Declared<'_>]) {
+    for (parameter, declared) in parameters.iter_mut().zip(declared) {
+        for (component, member) in parameter.components.iter_mut().zip(&declared.members) {
+            member.name.clone_into(&mut component.name);
         }
+        name_members(&mut parameter.components, &declared.members);
     }
 }
 
@@ -162,11 +175,13 @@ fn list(text: &str) -> Option<Vec<Declared<'_>>> {
 fn parameter(text: &str) -> Option<Declared<'_>> {
     let text = text.trim();
     let tuple = text.strip_prefix("tuple").unwrap_or(text);
+    let mut members = Vec::new();
     let (kind, rest) = if tuple.starts_with('(') {
-        let (members, rest) = brackets(tuple)?;
-        let members: Vec<String> = list(members)?.into_iter().map(|member| member.kind).collect();
+        let (inside, rest) = brackets(tuple)?;
+        members = list(inside)?;
+        let kinds: Vec<&str> = members.iter().map(|member| member.kind.as_str()).collect();
         let end = rest.find(|letter: char| !"[]0123456789".contains(letter)).unwrap_or(rest.len());
-        (format!("({}){}", members.join(","), &rest[..end]), &rest[end..])
+        (format!("({}){}", kinds.join(","), &rest[..end]), &rest[end..])
     } else {
         let end = text.find(char::is_whitespace).unwrap_or(text.len());
         let (base, lists) = text[..end].split_at(text[..end].find('[').unwrap_or(end));
@@ -180,7 +195,7 @@ fn parameter(text: &str) -> Option<Declared<'_>> {
         (format!("{base}{lists}"), &text[end..])
     };
     let name = rest.split_whitespace().find(|word| !PLACES.contains(word)).unwrap_or_default();
-    Some(Declared { kind, name })
+    Some(Declared { kind, name, members })
 }
 
 #[cfg(test)]
@@ -215,6 +230,12 @@ mod tests {
         }
         let payable = Declaration::read("deposit(uint256) payable").unwrap().function().unwrap();
         assert_eq!(payable.state_mutability, alloy_json_abi::StateMutability::Payable);
+    }
+
+    #[test]
+    fn a_declaration_keeps_the_names_of_nested_members() {
+        let text = "function get() view returns (tuple(tuple(uint256 id) key, string text)[] notes)";
+        assert_eq!(Declaration::read(text).unwrap().function().unwrap().full_signature(), text);
     }
 
     #[test]
