@@ -1,7 +1,8 @@
 //! Prints the `console.log` messages of contracts. No proof covers them, so each is marked as unverified.
 
-use synod_api::types::{ConsoleMessage, ConsoleOutput};
+use synod_api::types::{ConsoleMessage, ConsoleOutput, TraceView};
 
+use crate::failure::Outcome;
 use crate::output::{Output, count, shown};
 
 /// The maximum number of messages that are printed as text.
@@ -16,9 +17,20 @@ pub(crate) fn rows(messages: &[ConsoleMessage]) -> Vec<String> {
     let mut rows: Vec<String> = messages.iter().take(MAX_SHOWN).map(row).collect();
     if messages.len() > MAX_SHOWN {
         let omitted = count((messages.len() - MAX_SHOWN) as u64, "more message");
-        rows.push(format!("           and {omitted}; --json lists all"));
+        rows.push(format!("           and {omitted}; --json lists them"));
     }
     rows
+}
+
+/// Returns the reason why messages and inner payments may be missing from a trace.
+pub(crate) fn trace_problem(trace: &Outcome<TraceView>) -> Option<String> {
+    match trace {
+        Err(failure) => Some(failure.to_string()),
+        Ok(trace) if trace.omitted > 0 || trace.lacks_data => {
+            Some("the trace reached its size limit".to_owned())
+        }
+        Ok(_) => None,
+    }
 }
 
 /// Prints the messages of a simulation on stderr, where they do not disturb a script that reads the result.

@@ -125,7 +125,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Returns the matches among the contracts that have been looked up since the last call.
-    pub(crate) fn code_matches(&self) -> Vec<CodeMatch> {
+    pub(crate) fn take_code_matches(&self) -> Vec<CodeMatch> {
         let used = self.lookups.take_used();
         let mut matches: Vec<_> = used.iter().filter_map(|contract| self.code_match(contract)).collect();
         matches.dedup();
@@ -149,8 +149,11 @@ impl<'a> Decoder<'a> {
 
     /// Returns true if `address` is reserved for a precompile. Only a genesis can put code there.
     fn is_precompile(&self, address: Address) -> bool {
-        let layers = || self.lookups.contract(AbiSource::Node, &address.into());
-        precompile_name(address).is_some() && layers().layers.iter().all(|layer| layer.code_hash.is_none())
+        if precompile_name(address).is_none() {
+            return false;
+        }
+        let contract = self.lookups.contract(AbiSource::Node, &address.into());
+        contract.layers.iter().all(|layer| layer.code_hash.is_none())
     }
 
     /// Returns the contracts to which `address` forwards its calls.

@@ -95,6 +95,17 @@ fn the_hint_for_a_diamond_leads_to_its_facet() {
 }
 
 #[test]
+fn a_contract_that_returns_its_own_result_is_no_proxy_of_its_plugin() {
+    let (net, _) = Net::up(&ONE_NODE);
+    let plugin = net.deploy("STOP");
+    let hook = net.deploy(&format!(
+        "0 CALLDATALOAD POP  CALLDATASIZE 0 0 CALLDATACOPY  0 0 CALLDATASIZE 0 {plugin} GAS DELEGATECALL  32 0 RETURN"
+    ));
+    let id = net.transact(json!({ "to": hook, "data": selector("open()") }));
+    assert_eq!(net.json(&["contract", "trace", &id])["calls"][0]["implementations"], Value::Null);
+}
+
+#[test]
 fn a_trace_names_the_delegate_that_an_account_ran() {
     let (net, _) = Net::up(&ONE_NODE);
     let wallet = net.deploy("STOP");

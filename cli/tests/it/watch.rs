@@ -63,7 +63,7 @@ fn no_transaction_is_lost_or_repeated_across_a_restart_a_restore_and_a_reset() {
     shows(&net.json(&PAY));
 
     net.json(&["testnet", "stop", "0"]);
-    assert_eq!(watcher.line()["kind"], "disconnected");
+    watcher.text_until("disconnected");
     shows(&watcher.while_suspended(|| {
         net.json(&["testnet", "start", "0"]);
         net.json(&PAY)
@@ -111,6 +111,15 @@ fn a_full_block_is_summarised_and_pruned_blocks_are_reported() {
     });
     assert_eq!(watcher.next("gap"), json!({ "kind": "gap", "from_height": 2, "to_height": 2 }));
     assert_eq!(watcher.next("transaction")["id"], paid["id"]);
+}
+
+#[test]
+fn a_node_that_is_cut_off_is_reported_and_replaced() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3", "--no-sync", "--faults"]);
+    let watcher = Watcher::start(&net, &[]);
+    net.json(&["testnet", "fault", "partition", "0", "1,2"]);
+    let paid = net.pay(1);
+    assert_in_order(&watcher.text_until(paid["id"].as_str().unwrap()), &["not ready", "connected to"]);
 }
 
 #[test]

@@ -51,7 +51,9 @@ impl Watcher {
     pub fn next(&self, kind: &str) -> Value {
         loop {
             let line = self.line();
-            if !["disconnected", "reconnected", "behind"].contains(&line["kind"].as_str().unwrap()) {
+            if !["disconnected", "reconnected", "behind", "not_ready"]
+                .contains(&line["kind"].as_str().unwrap())
+            {
                 assert_eq!(line["kind"], kind, "{line}");
                 return line;
             }

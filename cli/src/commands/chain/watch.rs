@@ -42,6 +42,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The number of consecutive polls after which a failure or a lagging node is reported. Both are brief during a
 /// reorganisation.
 const QUIET_POLLS: u32 = 3;
+/// The number of polls between two searches for a better node, while the watched node is not ready.
+const SEARCH_POLLS: u32 = 15;
 
 /// Print each new transaction, with its events and console.log
 ///
@@ -50,7 +52,7 @@ const QUIET_POLLS: u32 = 3;
 /// network. Above 50 transactions a second, after a burst of 500, it only counts them and says so.
 ///
 /// With --json, each line is an object whose `kind` is watching, transaction, summary, reorganisation, gap,
-/// behind, disconnected, reconnected or reset.
+/// behind, not_ready, disconnected, reconnected, reset or filter.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain watch\n  synod chain watch --account alice --contract TOKEN\n  synod chain watch --json"
@@ -73,7 +75,7 @@ impl Watch {
         let history = History::ending_at(&connection.node, &status, connection.tip(&status)).settle()?;
         interrupt::arm();
         end_with_reader();
-        let mut printer = Printer::new(context.output);
+        let mut printer = Printer::new(context.output, connection.node.url().to_string());
         printer.print(&Line::Watching {
             node: connection.node.url().to_string(),
             genesis_hash: status.genesis_hash,
@@ -81,7 +83,7 @@ impl Watch {
             accounts: filter.addresses(),
         });
         let reader = BlockReader::new(context, filter);
-        Watcher { context, connection, history, reader, printer, polls_behind: 0 }.run()
+        Watcher { context, connection, history, reader, printer, polls_behind: 0, polls_not_ready: 0 }.run()
     }
 }
 
@@ -93,6 +95,7 @@ struct Watcher<'a> {
     printer: Printer,
     /// The number of consecutive polls in which the node lacked the last block that was read.
     polls_behind: u32,
+    polls_not_ready: u32,
 }
 
 impl Watcher<'_> {
@@ -111,7 +114,7 @@ impl Watcher<'_> {
                 Err(CallError::Denied(failure)) if !self.may_be_reset(&failure) => return Err(failure),
                 Err(error) => {
                     failures = failures.saturating_add(1);
-                    if failures == QUIET_POLLS {
+                    if failures >= QUIET_POLLS {
                         self.printer.report_outage(&error.into(), self.history.last().height);
                     }
                     self.reconnect()?;
@@ -134,6 +137,13 @@ impl Watcher<'_> {
     /// Prints everything that has happened since the last poll.
     fn poll(&mut self) -> Result<(), CallError> {
         let status = self.connection.status()?;
+        self.printer.use_node(self.connection.node.url().to_string());
+        if self.check_readiness(&status) {
+            return Ok(());
+        }
+        if self.history.last().height < self.connection.tip(&status) {
+            self.connection.renew_trust(self.context);
+        }
         self.skip_pruned_blocks(&status)?;
         if status.head.height <= self.history.last().height {
             self.check_old_tip(&status)?;
@@ -143,6 +153,9 @@ impl Watcher<'_> {
         self.reader.begin_poll();
         while self.history.last().height < self.connection.tip(&status) {
             let last = self.history.last();
+            if let Some(accounts) = self.reader.refresh_filter(&self.connection).map_err(CallError::Denied)? {
+                self.printer.print(&Line::Filter { accounts });
+            }
             let block = self.reader.fetch(&self.connection.node, Height(last.height.0 + 1))?;
             if block.header.parent != last.hash {
                 self.follow_reorganisation(last.height)?;
@@ -156,6 +169,16 @@ impl Watcher<'_> {
             self.history.push(content.record);
         }
         Ok(())
+    }
+
+    /// Reports a node that is not ready, because a node that is cut off looks like an idle chain. Returns true
+    /// after a switch to a node with a higher block.
+    fn check_readiness(&mut self, status: &StatusView) -> bool {
+        self.polls_not_ready = if status.ready { 0 } else { self.polls_not_ready.saturating_add(1) };
+        if self.polls_not_ready == QUIET_POLLS {
+            self.printer.print(&Line::NotReady { reason: status.reason.clone().unwrap_or_default() });
+        }
+        self.polls_not_ready % SEARCH_POLLS == QUIET_POLLS && self.connection.switch_to_newest(status)
     }
 
     /// Handles a node whose tip is no higher than the last block that was read.

@@ -68,11 +68,12 @@ impl CallCommand {
         let from = self.from.as_deref().map(|from| contracts.session.names.account(from)).transpose()?;
         let Some(function) = &self.function else {
             let name = found.account.short();
-            let abi = found
-                .interface()
-                .map_err(|failure| proxy::advise(failure, &found, None, context, &contracts))?;
-            return Err(Failure::usage(codes::USAGE, format!("specify which function of {name} to call"))
-                .hint(format!("its functions:{}", functions(abi))));
+            let failure = match found.interface() {
+                Ok(abi) => Failure::usage(codes::USAGE, format!("specify which function of {name} to call"))
+                    .hint(format!("its functions:{}", functions(abi))),
+                Err(failure) => failure,
+            };
+            return Err(proxy::advise(failure, &found, None, context, &contracts));
         };
         let asked = found.asked(Some(function), &self.arguments, context, &contracts)?;
         asked.warn(context);
@@ -106,8 +107,14 @@ fn undone(view: &CallView, found: &Found, decoder: Decoder<'_>) -> Failure {
     let stopped = view.reason.as_deref();
     let reason =
         decoder.with_abis(&found.abi).reason(&view.output, stopped, Some(&found.account.address.into()));
+    let details = serde_json::json!({
+        "reason": reason,
+        "output": view.output,
+        "console_logs": view.console.console_logs,
+        "console_truncated": view.console.console_truncated,
+    });
     Failure::new(Exit::Refused, codes::CALL_FAILED, format!("the contract reverted the call: {reason}"))
-        .details(serde_json::json!({"reason": reason, "output": view.output, "console_logs": view.console.console_logs}))
+        .details(details)
 }
 
 /// Fails if the called account has no code. Every call to such an account succeeds with empty output.

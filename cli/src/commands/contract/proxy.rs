@@ -20,7 +20,7 @@ pub(super) fn advise(
     contracts: &ContractSession,
 ) -> Failure {
     let lacks_declaration =
-        [codes::NO_INTERFACE, codes::NO_FUNCTION, codes::NO_EVENT].contains(&failure.code());
+        [codes::USAGE, codes::NO_INTERFACE, codes::NO_FUNCTION, codes::NO_EVENT].contains(&failure.code());
     if !lacks_declaration || !may_forward(found, contracts) {
         return failure;
     }
@@ -32,7 +32,7 @@ pub(super) fn advise(
         advice += &format!(", or write the function as {}", shell_word(declaration));
     }
     let hint = match failure.next_step() {
-        Some(usual) => format!("the contract delegates to other code: {advice}\notherwise, {usual}"),
+        Some(usual) => format!("the contract delegates to other code: {advice}; otherwise, {usual}"),
         None => format!("the contract delegates to other code: {advice}"),
     };
     failure.hint(hint)

@@ -66,7 +66,7 @@ impl Trace {
         let trace = contracts.session.node.trace(self.id).settle()?;
         let decoder = contracts.decoder(context, Some(trace.height)).with_abis(&more);
         let decoded = (0..trace.calls.len()).map(|index| decode(&trace.calls, index, &decoder)).collect();
-        context.output.result(&Traced { trace, decoded, code_matches: decoder.code_matches() });
+        context.output.result(&Traced { trace, decoded, code_matches: decoder.take_code_matches() });
         Ok(())
     }
 }

@@ -15,6 +15,7 @@ use synod_types::amount::format_syn;
 use synod_types::{Bytes, U256};
 
 use super::ContractSession;
+use crate::client::Settle;
 use crate::commands::wallet::dry_run::Trial;
 use crate::commands::wallet::intent::{Intent, Reference, SendOptions};
 use crate::commands::wallet::payment::{Paid, Payment, Sent};
@@ -23,6 +24,7 @@ use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::decoder::{Callee, Emitter, EventLine};
 use crate::failure::{Exit, Failure, Outcome};
+use crate::output::shown;
 use crate::wallet::draft::both;
 use crate::wallet::names::{Account, Signer};
 
@@ -70,6 +72,9 @@ pub(super) struct Done<'a> {
 pub(super) struct Effects {
     events: Vec<EventLine>,
     console_logs: Vec<ConsoleMessage>,
+    /// Why `console_logs` may be incomplete.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    trace_problem: Option<String>,
     /// The reason why the transaction failed, if it did.
     pub(super) reason: Option<Reason>,
 }
@@ -169,10 +174,11 @@ impl<'a> Transact<'a> {
     /// Decodes the receipt. The messages, and the reason for a VM halt, are available only from a trace.
     fn effects(&self, view: &TransactionStatusView) -> Effects {
         let Some(receipt) = &view.receipt else { return Effects::default() };
-        let trace = self.contracts.session.node.trace(view.id).ok();
+        let trace = self.contracts.session.node.trace(view.id).settle();
+        let mut effects = Effects { trace_problem: console::trace_problem(&trace), ..Effects::default() };
+        let trace = trace.ok();
         let for_target = self.contracts.decoder(self.context, view.height).with_abis(self.abi);
         let for_others = self.contracts.decoder(self.context, view.height);
-        let mut effects = Effects::default();
         for (log, emitter) in receipt.logs.iter().zip(Emitter::of_receipt(&receipt.logs, trace.as_ref())) {
             let is_target = self.to.is_none_or(|to| to.address == log.address);
             let decoder = if is_target { &for_target } else { &for_others };
@@ -195,6 +201,9 @@ impl fmt::Display for Effects {
         }
         for row in console::rows(&self.console_logs) {
             write!(formatter, "\n{row}")?;
+        }
+        if let Some(problem) = &self.trace_problem {
+            write!(formatter, "\n  trace    console.log may be missing: {}", shown(problem))?;
         }
         match &self.reason {
             Some(reason) => write!(formatter, "\n  reason   {reason}"),

@@ -93,7 +93,11 @@ impl Trial<'_> {
             decoder.reason(&view.output, view.reason.as_deref(), request.to.map(Callee::from).as_ref());
         if !self.force {
             console::print_simulated(&self.context.output, &view.console);
-            let details = serde_json::json!({ "reason": reason, "console_logs": view.console.console_logs });
+            let details = serde_json::json!({
+                "reason": reason,
+                "console_logs": view.console.console_logs,
+                "console_truncated": view.console.console_truncated,
+            });
             return Err(
                 would_fail(&reason, request.gas_limit.is_some() && view.output.is_empty()).details(details)
             );

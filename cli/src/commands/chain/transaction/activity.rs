@@ -83,13 +83,11 @@ impl ContractActivity {
                 activity.other_events.push(index);
             }
         }
+        activity.trace_problem = trace.as_ref().and_then(console::trace_problem);
         match trace {
             None => activity.effects = Some(TraceEffects::default()),
-            Some(Err(failure)) => activity.trace_problem = Some(failure.to_string()),
+            Some(Err(_)) => {}
             Some(Ok(trace)) => {
-                if trace.omitted > 0 || trace.lacks_data {
-                    activity.trace_problem = Some("the trace reached its size limit".to_owned());
-                }
                 activity.recipient_has_no_code = trace.calls.first().is_some_and(|call| call.no_code);
                 activity.effects = Some(trace.effects);
             }

@@ -103,7 +103,7 @@ impl Reporter<'_> {
             failure,
             delegations,
             activity,
-            code_matches: decoder.code_matches(),
+            code_matches: decoder.take_code_matches(),
             sender,
             target,
             token_events,

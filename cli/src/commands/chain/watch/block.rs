@@ -7,7 +7,7 @@ use synod_api::catalogue::Catalogue;
 use synod_api::types::{BlockReference, BlockTransactions, BlockView, Cursor, ErrorCode, StatusView};
 use synod_client::Checked;
 use synod_files::version::FileVersion;
-use synod_types::{Height, TransactionId};
+use synod_types::{Address, Height, TransactionId};
 
 use super::connection::Connection;
 use super::filter::Filter;
@@ -18,6 +18,7 @@ use crate::client::{CallError, Node};
 use crate::commands::chain::transaction::report::{self, Report, Reporter};
 use crate::context::Context;
 use crate::decoder::{Decoder, own_catalogue};
+use crate::failure::Outcome;
 use crate::wallet::names::directory::Directory;
 
 /// The number of transactions that share one request, one proof and one decoder.
@@ -60,6 +61,14 @@ impl<'a> BlockReader<'a> {
         &self.filter
     }
 
+    /// Resolves the filter's names again. Returns its addresses if they have changed.
+    pub(super) fn refresh_filter(&mut self, connection: &Connection) -> Outcome<Option<Vec<Address>>> {
+        let before = self.filter.addresses();
+        self.filter.refresh(&connection.names(self.context)?);
+        let after = self.filter.addresses();
+        Ok((after != before).then_some(after))
+    }
+
     pub(super) fn begin_poll(&mut self) {
         self.pace.begin_poll();
     }
@@ -92,14 +101,15 @@ impl<'a> BlockReader<'a> {
             summary: Summary::of_block(block.height),
             record: BlockRecord { block: cursor, shown: Vec::new(), is_complete: true },
         };
-        self.filter.refresh(&connection.names(self.context).map_err(CallError::Denied)?);
         let candidates = self.candidates(block);
         let admitted = self.admit(candidates, &mut content.summary);
         for group in admitted.chunks(GROUP) {
             let begun = Instant::now();
             let (timely, late): (Vec<Candidate>, Vec<Candidate>) =
                 group.iter().partition(|candidate| self.pace.has_time_for(candidate.relevance));
-            late.iter().for_each(|candidate| content.summary.count(candidate.relevance));
+            for candidate in late {
+                content.summary.add(candidate.relevance, 1);
+            }
             if !timely.is_empty() {
                 self.report(&timely, connection, &mut content)?;
             }
@@ -134,7 +144,7 @@ impl<'a> BlockReader<'a> {
             let count = candidates.iter().filter(|candidate| candidate.relevance == relevance).count();
             if !self.pace.admit(count, relevance, Instant::now()) {
                 candidates.retain(|candidate| candidate.relevance != relevance);
-                (0..count).for_each(|_| summary.count(relevance));
+                summary.add(relevance, count);
             }
         }
         candidates
@@ -176,7 +186,7 @@ impl<'a> BlockReader<'a> {
             if !is_direct && !self.filter.matches_effects(&view, traced) {
                 let is_whole = trace.is_none() || traced.is_some_and(|trace| trace.omitted == 0);
                 if !is_whole {
-                    content.summary.count(candidate.relevance);
+                    content.summary.add(candidate.relevance, 1);
                 }
                 continue;
             }

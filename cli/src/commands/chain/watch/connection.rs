@@ -42,7 +42,8 @@ impl Connection {
     /// is no such node yet.
     ///
     /// # Errors
-    /// Fails if the node now belongs to another network, and one of the two is not a test network.
+    /// Fails if the node now belongs to another network, and one of the two is not a test network. Also fails if
+    /// waiting cannot help, because the node rejects the token or cannot supply what `--checked` requires.
     pub(super) fn reopen(&self, context: &Context) -> Outcome<Option<Self>> {
         // During a reset, the test network has no addresses, and an unrelated node may listen at the default one.
         let is_chosen_by_default = context.named_nodes()?.is_empty();
@@ -50,7 +51,14 @@ impl Connection {
         if follows_own && own_genesis(context).is_none() {
             return Ok(None);
         }
-        let Ok((new, _)) = Self::open(context) else { return Ok(None) };
+        let new = match Self::open(context) {
+            Ok((new, _)) => new,
+            Err(failure) if failure.code() == codes::NOT_CHECKED => return Err(failure),
+            Err(failure) if failure.code() == codes::UNAUTHORIZED && !self.is_own_test_network => {
+                return Err(failure);
+            }
+            Err(_) => return Ok(None),
+        };
         if new.network.genesis_hash == self.network.genesis_hash {
             return Ok(Some(Self { is_own_test_network: self.is_own_test_network, ..new }));
         }
@@ -62,6 +70,26 @@ impl Connection {
         }
         Err(other_network(&new.node)
             .hint("check --rpc and SYNOD_RPC; to watch that network, run the command again"))
+    }
+
+    /// Switches to the known node with the highest block, and returns true if that is another node.
+    pub(super) fn switch_to_newest(&mut self, status: &StatusView) -> bool {
+        let before = self.node.url().clone();
+        self.node.use_all(&mut status.clone());
+        *self.node.url() != before
+    }
+
+    /// Starts to verify a committee's responses, if the user has accepted its genesis since the last call.
+    pub(super) fn renew_trust(&mut self, context: &Context) {
+        if self.unpinned.is_some()
+            && self.has_committee
+            && let Ok((new, _)) = Self::open(context)
+            && new.unpinned.is_none()
+            && new.network == self.network
+            && new.node.url() == self.node.url()
+        {
+            *self = new;
+        }
     }
 
     /// Returns the node's status, if the node still serves the same chain.

@@ -28,6 +28,8 @@ pub(super) struct Reorganisation {
     dropped_transactions: Vec<DroppedTransaction>,
     /// False if `dropped_transactions` may lack transactions that were never printed.
     complete: bool,
+    /// Always false, because no proof shows that a block has left the chain.
+    verified: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -54,6 +56,7 @@ impl Reorganisation {
             dropped_blocks: Vec::new(),
             dropped_transactions: Vec::new(),
             complete: fork.is_exact,
+            verified: false,
         };
         for mut record in records {
             let may_fetch = reorganisation.dropped_blocks.len() < MAX_FETCHED_BLOCKS
@@ -105,7 +108,10 @@ impl fmt::Display for Reorganisation {
         let blocks = block_range(height(self.dropped_blocks.first()), height(self.dropped_blocks.last()));
         let transactions = count(self.dropped_transactions.len() as u64, "transaction");
         let at_least = if self.complete { "" } else { "at least " };
-        write!(formatter, "! reorganisation: {blocks} left the chain, with {at_least}{transactions}")?;
+        write!(
+            formatter,
+            "! reorganisation (unverified): {blocks} left the chain, with {at_least}{transactions}"
+        )?;
         if self.fork_height.is_none() {
             write!(
                 formatter,

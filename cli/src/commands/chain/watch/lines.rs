@@ -41,7 +41,18 @@ pub(super) enum Line {
         reason: String,
         last_height: Height,
     },
-    Reconnected,
+    NotReady {
+        reason: String,
+    },
+    /// An outage has ended, or another node is now watched.
+    Reconnected {
+        node: String,
+    },
+    /// A name in the filter now has another address.
+    Filter {
+        #[serde(with = "text::checksummed::list")]
+        accounts: Vec<Address>,
+    },
     /// The test network has a new chain, which is read from its first block.
     Reset {
         genesis_hash: B256,
@@ -61,11 +72,14 @@ pub(super) struct Summary {
     verified: bool,
 }
 
-/// Prints lines in their order. Consecutive summaries are joined, and an outage is reported once.
+/// Prints lines in their order. Consecutive summaries are joined, and an outage is reported once for each cause.
 pub(super) struct Printer {
     output: Output,
     summary: Option<Summary>,
-    is_in_outage: bool,
+    node: String,
+    /// The error code that was last reported, during an outage.
+    outage: Option<String>,
+    has_unreported_node: bool,
 }
 
 impl Summary {
@@ -73,10 +87,10 @@ impl Summary {
         Self { from_height: height, to_height: height, transactions: 0, unexamined: 0, verified: false }
     }
 
-    pub(super) fn count(&mut self, relevance: Relevance) {
+    pub(super) fn add(&mut self, relevance: Relevance, transactions: usize) {
         match relevance {
-            Relevance::Certain => self.transactions += 1,
-            Relevance::Possible => self.unexamined += 1,
+            Relevance::Certain => self.transactions += transactions as u64,
+            Relevance::Possible => self.unexamined += transactions as u64,
         }
     }
 
@@ -86,8 +100,14 @@ impl Summary {
 }
 
 impl Printer {
-    pub(super) fn new(output: Output) -> Self {
-        Self { output, summary: None, is_in_outage: false }
+    pub(super) fn new(output: Output, node: String) -> Self {
+        Self { output, summary: None, node, outage: None, has_unreported_node: false }
+    }
+
+    /// Notes the node from which the next lines come.
+    pub(super) fn use_node(&mut self, node: String) {
+        self.has_unreported_node |= node != self.node;
+        self.node = node;
     }
 
     pub(super) fn print(&mut self, line: &Line) {
@@ -98,8 +118,10 @@ impl Printer {
 
     /// Adds a block's summary to the summary that precedes the next line.
     pub(super) fn summarise(&mut self, block: Summary) {
+        if block.is_empty() {
+            return;
+        }
         match &mut self.summary {
-            _ if block.is_empty() => {}
             None => self.summary = Some(block),
             Some(summary) => {
                 summary.to_height = block.to_height;
@@ -116,17 +138,23 @@ impl Printer {
     }
 
     pub(super) fn report_outage(&mut self, failure: &Failure, last_height: Height) {
-        if !self.is_in_outage {
-            self.print(&Line::Disconnected { reason: failure.to_string(), last_height });
-            self.is_in_outage = true;
+        if self.outage.as_deref() != Some(failure.code()) {
+            self.output.result(&Line::Disconnected { reason: failure.to_string(), last_height });
+            self.outage = Some(failure.code().to_owned());
         }
     }
 
     pub(super) fn report_recovery(&mut self) {
-        if std::mem::take(&mut self.is_in_outage) {
-            self.output.result(&Line::Reconnected);
+        if self.outage.is_some() || self.has_unreported_node {
+            self.output.result(&Line::Reconnected { node: self.node.clone() });
         }
+        self.outage = None;
+        self.has_unreported_node = false;
     }
+}
+
+fn write_accounts(formatter: &mut fmt::Formatter<'_>, accounts: &[Address]) -> fmt::Result {
+    accounts.iter().try_for_each(|account| write!(formatter, "\n  involving {}", format_address(account)))
 }
 
 impl fmt::Display for Line {
@@ -138,9 +166,7 @@ impl fmt::Display for Line {
         match self {
             Self::Watching { node, height, accounts, .. } => {
                 write!(formatter, "watching {node} for transactions after block {height}; Ctrl-C stops")?;
-                accounts
-                    .iter()
-                    .try_for_each(|account| write!(formatter, "\n  involving {}", format_address(account)))
+                write_accounts(formatter, accounts)
             }
             Self::Transaction(report) => report.fmt(formatter),
             Self::Summary(summary) => summary.fmt(formatter),
@@ -153,7 +179,7 @@ impl fmt::Display for Line {
             Self::Behind { height, last_height } => write!(
                 formatter,
                 "! the node is back at block {height}, after block {last_height} was read; waiting to see whether it \
-                 catches up or replaces those blocks"
+                 catches up, or replaces those blocks as after `synod testnet restore`"
             ),
             Self::Disconnected { reason, last_height } => {
                 write!(
@@ -162,7 +188,14 @@ impl fmt::Display for Line {
                     shown(reason)
                 )
             }
-            Self::Reconnected => write!(formatter, "the node responds again"),
+            Self::NotReady { reason } => {
+                write!(formatter, "! the node is not ready, so it may lack new blocks: {}", shown(reason))
+            }
+            Self::Reconnected { node } => write!(formatter, "connected to {node}"),
+            Self::Filter { accounts } => {
+                write!(formatter, "! a name has a new address; now watching for transactions")?;
+                write_accounts(formatter, accounts)
+            }
             Self::Reset { genesis_hash } => {
                 write!(
                     formatter,
