@@ -84,7 +84,7 @@ impl CatalogueFile {
         match loaded.loader.as_ref().and_then(Loader::load).unwrap_or_else(|| read(path)) {
             Ok(catalogue) => loaded.replace(catalogue, version),
             Err(problem) if problem.is_missing() && !self.is_configured => {
-                loaded.replace(Catalogue::default(), None)
+                loaded.replace(Catalogue::default(), None);
             }
             Err(problem) => loaded.record(problem, version),
         }

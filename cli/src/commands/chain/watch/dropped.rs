@@ -94,7 +94,7 @@ fn add_unprinted(record: &mut BlockRecord, node: &Node, filter: &Filter) {
         }
         match filter.relevance(transaction) {
             Some(Relevance::Certain) if record.shown.len() < MAX_BURST => {
-                record.shown.push(transaction.into())
+                record.shown.push(transaction.into());
             }
             Some(_) => record.is_complete = false,
             None => {}
