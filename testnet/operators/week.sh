@@ -1,7 +1,7 @@
 #!/bin/sh
 # Lives through a week of friends who mine on their laptops, with the real commands and clocks that skip ahead. Takes about
-# three minutes. Needs Linux, a network namespace, iproute2, a C compiler and Python 3. SYNOD names the binary; without it,
-# the script builds one. `--seed N` chooses the gaps between the blocks. week/main.py tells the story.
+# three minutes of CPU time. Needs Linux namespaces, iproute2, a C compiler and Python 3. SYNOD names the binary; without
+# it, the script builds one. `--seed N` chooses the gaps between the blocks. week/main.py tells the story.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 for program in unshare ip cc python3; do

@@ -94,6 +94,7 @@ class Machine:
         environment = {
             "PATH": os.environ["PATH"],
             "TERM": "dumb",
+            "NO_COLOR": "1",
             "SYNOD_HOME": str(self.directory / "home"),
             "SYNOD_PASSWORD_FILE": str(self.directory / "password"),
             "LD_PRELOAD": str(Path("movable_clock.so").absolute()),

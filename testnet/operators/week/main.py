@@ -54,9 +54,9 @@ class Week:
         ann.node_command = "node --config ours/node.toml"
         ann.start()
         assert ann.node
-        first_line = ann.node.read().splitlines()[0]
-        if re.search(r"\w=", first_line):
-            self.fault("the node's first line is not for a person", first_line)
+        first_lines = ann.node.read().partition("the node is up")[0]
+        if technical := re.search(r".*\w=.*", first_lines):
+            self.fault("the node's first lines are not for a person", technical[0])
         invitation = json.loads(ann.must("invite --config ours/node.toml --address 127.0.0.1:30300 --json"))
         for friend in (self.ben, self.cat, self.desktop):
             friend.node_command = f"join {invitation['invitation']}"
@@ -101,7 +101,7 @@ class Week:
 
     def wednesday(self) -> None:
         """Dan's desktop is thirty times faster than the laptops together, and stays until the difficulty is ten times higher."""
-        self.group.start(self.ann, self.ben, self.cat, self.desktop)
+        self.group.start(self.ann, self.ben, self.desktop)
         while self.group.difficulty < 10 * DIFFICULTY:
             self.group.mine_block()
         self.desktop.stop()
@@ -109,9 +109,9 @@ class Week:
         self.night()
 
     def rest_of_the_week(self) -> None:
-        """Two laptops run for half an hour at a time, twice a day at the weekend."""
+        """Two laptops run for half an hour at a time, twice on Saturday."""
         has_had_low_work = False
-        for pause_hours in (23, 15, 8, 15, 8, 12):
+        for pause_hours in (23, 15, 8, 15, 12):
             self.group.start(self.ann, self.ben)
             began = self.group.now()
             self.pay("")
