@@ -189,7 +189,7 @@ fn a_wait_outlasts_long_gaps_and_shows_its_expected_time() {
     let output = ann.output("payment");
     assert!(wallet.0.wait().unwrap().success(), "{output}");
     assert!(output.contains("about 3 minutes to go") && output.contains("1 of 6 confirmations"), "{output}");
-    assert_eq!(output.matches("happens by chance").count(), 1, "{output}");
+    assert!(output.contains("because a block is missing"), "{output}");
 }
 
 #[test]
@@ -199,7 +199,10 @@ fn only_a_mere_lack_of_blocks_extends_the_default_timeout() {
     let chosen = stuck_payment(|_| {}, "--timeout 60");
     assert!(chosen.contains("(no progress for 60 s): no block was mined"), "{chosen}");
     let isolated = stuck_payment(FakeNode::isolate, "");
-    assert!(isolated.contains("s): the node has no peer") && !isolated.contains("by chance"), "{isolated}");
+    assert!(
+        isolated.contains("s): the node has no peer") && !isolated.contains("a block is missing"),
+        "{isolated}"
+    );
 }
 
 #[test]
@@ -279,6 +282,31 @@ fn blocks_of_a_fast_clock_are_set_aside_and_keep_their_payment() {
     let tip = ann.status()["head"].clone();
     assert_eq!([&tip["height"], &tip["transactions"]], [3, 1]);
     ben.person.until_status(|status| status["head"] == tip);
+}
+
+#[test]
+fn a_payment_is_kept_even_if_another_dropped_payment_has_funded_it() {
+    let ann = Laptop::founder("--difficulty 2");
+    let node = ann.start_node();
+    ann.run("wallet new bob --json").json();
+    ann.set_clock_error(DAY_SECONDS);
+    for payment in ["--from me --to bob 1".to_owned(), format!("--from bob --to {SHOP} 0.5")] {
+        ann.run(&format!("wallet send {payment} --yes --wait submitted --rpc {} --json", ann.rpc())).json();
+        ann.mine(1, 30);
+    }
+    assert_eq!(node.end(), 0);
+    ann.set_clock_error(0);
+    // An older release has met peers, but has not recorded their clocks.
+    File::create(ann.person.home.folder().join("node/peers.seen")).unwrap();
+    assert_eq!(ann.run("chain set-aside node --json").error_code(2), "confirmation_needed");
+    assert_eq!(ann.run("chain set-aside node --yes --json").json()["reorganisation"]["transactions"], 2);
+    for _ in 0..2 {
+        let _node = ann.start_node();
+        assert_eq!(ann.status()["mempool"]["transactions"], 2);
+    }
+    let _node = ann.start_node();
+    ann.mine(2, 30);
+    assert_eq!(ann.status()["mempool"]["transactions"], 0);
 }
 
 #[test]

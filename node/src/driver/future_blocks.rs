@@ -14,6 +14,7 @@ use synod_consensus_core::pow::header::is_too_early;
 use synod_ledger::{BlockHistory, RewindError};
 use synod_types::{BlockHash, Header, Height, Transaction, UnixMillis};
 
+use super::answers::PEERS_SEEN_FILE;
 use super::chain::SharedChain;
 use super::clock::Clock;
 use super::error::NodeError;
@@ -117,6 +118,17 @@ impl FutureBlocks {
         self.chain.settled_height().0.saturating_sub(self.fork_height.0)
     }
 
+    /// Returns the number of seconds by which the last block is ahead of this machine's clock.
+    pub fn ahead_seconds(&self) -> u64 {
+        self.stores.ledger.head().time().seconds().saturating_sub(self.now.seconds())
+    }
+
+    /// Returns true if the node has had peers, but has no record of their clocks, as after an older release.
+    pub fn lacks_peer_time(&self) -> bool {
+        let folder = self.home.folder();
+        folder.join(PEERS_SEEN_FILE).exists() && peer_clocks::stored_time(folder).is_none()
+    }
+
     /// Drops the blocks as a reorganisation does, and keeps their transactions for the mempool.
     ///
     /// # Errors
@@ -124,7 +136,7 @@ impl FutureBlocks {
     pub fn set_aside(mut self) -> Result<ReorganisationView, SetAsideError> {
         let settled = self.chain.settled_height();
         self.keep_transactions()?;
-        set_aside::add(self.home.folder(), self.first_future_blocks())?;
+        set_aside::add(self.home.folder(), self.fork_height, self.first_future_blocks())?;
         let rewound = self.stores.ledger.rewind(&self.fork).map_err(|error| match error {
             RewindError::BelowKept => SetAsideError::Pruned,
             error => self.unusable(error).into(),

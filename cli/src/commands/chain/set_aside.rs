@@ -21,7 +21,8 @@ use crate::ownership::keeping_owner;
 ///
 /// After a fast clock has been corrected, a proof-of-work node cannot mine until the time of its newest blocks has
 /// come. This command drops those blocks from the chain of the stopped node, as a reorganisation would. Their
-/// transactions return to the mempool, and their rewards are lost.
+/// transactions return to the mempool, and their rewards are lost. Release 0.6.0 returns to the blocks if it runs in
+/// the directory afterwards.
 ///
 /// Exit code 3 means that the blocks must stay, for example because most peers have said that this machine's clock
 /// is behind.
@@ -30,7 +31,7 @@ use crate::ownership::keeping_owner;
 pub(crate) struct SetAside {
     /// Data directory of the stopped node
     folder: PathBuf,
-    /// Do not ask before dropping blocks that the node has reported as settled
+    /// Do not ask before dropping settled blocks, or when no peer has reported its clock
     #[arg(long, short)]
     yes: bool,
 }
@@ -56,12 +57,9 @@ impl SetAside {
         let found = FutureBlocks::find(folder).map_err(|error| failure(&error))?;
         drop(progress);
         let Some(future) = found else { return Ok(None) };
-        if future.settled_blocks() > 0 {
-            let risk = format!(
-                "the node has reported {} of the {} as settled, so somebody may rely on their payments",
-                future.settled_blocks(),
-                count(future.blocks(), "future block")
-            );
+        let risks = risks(&future);
+        if !risks.is_empty() {
+            let risk = risks.join("; also, ");
             let confirmed = context.confirm(&format!("Warning: {risk}. Drop them?"), self.yes);
             confirmed.map_err(|failure| match failure.code() {
                 codes::CONFIRMATION_NEEDED => failure.at(&risk),
@@ -71,6 +69,26 @@ impl SetAside {
         let _progress = context.output.progress("dropping the future blocks");
         future.set_aside().map(Some).map_err(|error| failure(&error))
     }
+}
+
+/// Returns the reasons why dropping the blocks needs the user's confirmation.
+fn risks(future: &FutureBlocks) -> Vec<String> {
+    let blocks = count(future.blocks(), "future block");
+    let mut risks = Vec::new();
+    if future.settled_blocks() > 0 {
+        risks.push(format!(
+            "the node has reported {} of the {blocks} as settled, so somebody may rely on their payments",
+            future.settled_blocks()
+        ));
+    }
+    if future.lacks_peer_time() {
+        risks.push(format!(
+            "the node has no record of its peers' clocks, so the {blocks} may be valid, and this clock {} behind \
+             (the running node compares the clocks)",
+            duration(future.ahead_seconds())
+        ));
+    }
+    risks
 }
 
 fn failure(error: &SetAsideError) -> Failure {
@@ -88,13 +106,15 @@ fn failure(error: &SetAsideError) -> Failure {
             .hint("start the node; `synod doctor` then prints the command that moves the time"),
         SetAsideError::ClockBehind { seconds } => refused(codes::CLOCK).hint(format!(
             "the clock is at least {} behind: set it with `timedatectl set-ntp true`. If the peers' clocks were the \
-             wrong ones and have been corrected, run the node until it has met them again, and repeat this command",
+             wrong ones, run the node until it has met corrected peers, or delete peer-time.json in the data \
+             directory if there are none; then repeat this command",
             duration(*seconds)
         )),
         SetAsideError::FutureGenesis => refused(codes::CHAIN_TIME)
             .hint("check this machine's clock; if it is right, wait, or found a new network with `synod init`"),
         SetAsideError::Pruned => Failure::failed(codes::PRUNED, error.to_string())
-            .hint("remove blocks/, index/ and snapshots/, and the node fetches the chain from its peers again"),
+            .hint("if a peer has the whole chain, remove blocks/, index/ and snapshots/, and the node fetches it again; \
+             otherwise wait until the time of the blocks has come"),
     }
 }
 
@@ -107,6 +127,12 @@ impl fmt::Display for Dropped {
         writeln!(formatter, "✓ {dropped}")?;
         if dropped.transactions > 0 {
             writeln!(formatter, "  Those transactions return to the mempool when the node starts.")?;
+        }
+        if dropped.transactions > 0 && dropped.settled_blocks > 0 {
+            writeln!(
+                formatter,
+                "  A wallet that has seen one of them settled needs `synod wallet reconcile`."
+            )?;
         }
         write!(formatter, "Start the node: synod node --config {}", shell_word(self.config.display()))
     }

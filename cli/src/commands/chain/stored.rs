@@ -288,9 +288,13 @@ impl Export {
         }
         if exported.unsettled > 0 {
             let blocks = count(exported.unsettled, "newer block");
-            context.output.note(format_args!(
-                "left out {blocks}; repeat this command later to add those that have settled"
-            ));
+            let message =
+                format!("left out {blocks}; repeat this command later to add those that have settled");
+            if self.to.is_some() {
+                context.output.warning(message);
+            } else {
+                context.output.note(message);
+            }
         }
         if exported.first > Height(1) && !is_partial {
             context.output.warning(format!(
@@ -320,7 +324,7 @@ fn other_branch_hint(folder: &Path, archive: &Path, is_longer: bool) -> String {
         false => "a reorganisation has dropped",
     };
     format!(
-        "{cause} the archive's last blocks, so export to a new file: `synod chain export {} {}`",
+        "{cause} the archive's last blocks, so export the whole chain to a new file: `synod chain export {} {}`",
         shell_word(folder.display()),
         shell_word(unused.display())
     )

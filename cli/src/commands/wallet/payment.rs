@@ -41,8 +41,8 @@ pub(crate) struct WaitOptions {
     /// Stage that the transaction must reach before the command returns
     #[arg(long, value_parser = crate::wallet::values::wait(), ignore_case = true, default_value = "included")]
     pub(crate) wait: Wait,
-    /// Give up with exit code 5 after this many seconds without progress [default: 60, but at least 16 block times
-    /// while only a mined block is missing]
+    /// Give up with exit code 5 after this many seconds without progress [default: 60; while only a mined block is missing,
+    /// at least 16 block times, and 1,920 if a miner works for the node]
     #[arg(long, value_name = "SECONDS", value_parser = crate::duration::seconds::<u64>(1..=86_400))]
     timeout: Option<u64>,
     #[command(flatten)]

@@ -105,7 +105,8 @@ impl Diagnosis {
     fn of_network(status: &StatusView) -> Option<Self> {
         if let Some(concern) = status.concerns.iter().find(|concern| concern.stops) {
             let start = if concern.code == codes::NO_QUORUM { "the committee has no quorum; " } else { "" };
-            let remedy = if has_committee(status) { Remedy::CheckNetwork } else { Remedy::Mine };
+            let needs_no_miner = has_committee(status) || concern.code == codes::CHAIN_TIME;
+            let remedy = if needs_no_miner { Remedy::CheckNetwork } else { Remedy::Mine };
             return Some(Self::new(
                 &concern.code,
                 format!("{start}the node reports: {}", concern.sentence),

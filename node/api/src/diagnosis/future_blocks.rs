@@ -19,6 +19,8 @@ const SET_ASIDE: &str = "synod chain set-aside DIRECTORY";
 pub enum PeersOnClock {
     /// The clock is behind theirs.
     Behind,
+    /// No peer is connected, and the clock is behind the time that the last peers reported.
+    BehindEarlierPeers,
     /// The clock is not behind theirs.
     NotBehind,
     /// No connected peer has reported its clock.
@@ -38,6 +40,9 @@ pub fn of_future_blocks(now: u64, due: u64, peers: PeersOnClock) -> Option<Conce
         PeersOnClock::Behind => {
             format!("this node's clock is behind the chain's time and most peers' clocks, so {consequence}")
         }
+        PeersOnClock::BehindEarlierPeers => format!(
+            "this node's clock is behind the chain's time and the time that its last peers reported, so {consequence}"
+        ),
         PeersOnClock::NotBehind => format!(
             "this node's newest blocks are dated in the future, because they were mined while a clock was fast, so \
              {consequence}"
@@ -48,7 +53,13 @@ pub fn of_future_blocks(now: u64, due: u64, peers: PeersOnClock) -> Option<Conce
         ),
     };
     let hint = match peers {
-        PeersOnClock::Behind => SET_CLOCK.to_owned(),
+        PeersOnClock::Behind => {
+            format!("{SET_CLOCK}. If this clock is right, the peers must correct theirs first")
+        }
+        PeersOnClock::BehindEarlierPeers => format!(
+            "{SET_CLOCK}. If this clock is right, connect to a peer whose clock is right too; if there is none, stop \
+             the node and delete peer-time.json in its data directory"
+        ),
         PeersOnClock::NotBehind => format!("to drop the future blocks, {way_out}"),
         PeersOnClock::Unknown => {
             format!("no peer can confirm this machine's clock, so check it first. If it is right, {way_out}")
@@ -73,7 +84,9 @@ mod tests {
 
     #[test]
     fn the_way_out_is_offered_unless_most_peers_say_that_the_clock_is_behind() {
-        assert_eq!(hint(PeersOnClock::Behind), SET_CLOCK);
+        for behind in [PeersOnClock::Behind, PeersOnClock::BehindEarlierPeers].map(hint) {
+            assert!(behind.starts_with(SET_CLOCK) && !behind.contains("set-aside"), "{behind}");
+        }
         assert!(hint(PeersOnClock::Unknown).contains(SET_ASIDE));
         let offered = with_data_directory(&hint(PeersOnClock::NotBehind), Path::new("/my node"));
         assert!(

@@ -68,7 +68,8 @@ pub fn terminal_warnings(status: &StatusView) -> Vec<Concern> {
         warnings.extend(status.isolation());
     }
     if status.facts.contains_key(StatusView::FIRST_DOWNLOAD) {
-        let has_mined = status.mining.as_ref().is_some_and(|mining| mining.blocks_found > 0);
+        let has_mined = status.has_external_miner()
+            || status.mining.as_ref().is_some_and(|mining| mining.blocks_found > 0);
         warnings.retain(|warning| match warning.code.as_str() {
             codes::LOW_WORK => false,
             codes::PEER_AHEAD => has_mined,
@@ -90,10 +91,12 @@ impl WarningTracker {
         let mut current = terminal_warnings(status);
         current.truncate(WARNING_LIMIT);
         let mut changes = self.remove_ended(status, &current, now);
-        let onset = match status.ordering == Ordering::Pow.name() {
-            _ if self.is_immediate => Duration::ZERO,
-            true => MINED_ONSET,
-            false => COMMITTEE_ONSET,
+        let onset = if self.is_immediate {
+            Duration::ZERO
+        } else if status.ordering == Ordering::Pow.name() {
+            MINED_ONSET
+        } else {
+            COMMITTEE_ONSET
         };
         for (index, warning) in current.iter().enumerate() {
             let is_repeated = current[..index].iter().any(|earlier| earlier.code == warning.code);

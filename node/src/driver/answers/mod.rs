@@ -36,5 +36,5 @@ pub(super) use any_backend::AnyBackend;
 pub(super) use backend::{NodeBackend, OrderingBackend, RequestProof};
 pub(super) use health::HealthFigures;
 pub(super) use metrics::{MinersFigures, NodeFigures};
-pub(super) use peer_history::PeerHistory;
+pub(super) use peer_history::{MARKER_FILE as PEERS_SEEN_FILE, PeerHistory};
 pub(super) use warning_log::log_warnings;

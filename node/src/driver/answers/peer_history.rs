@@ -12,7 +12,7 @@ use crate::driver::peers::PeerTable;
 use crate::network::Network;
 
 /// The name of an empty marker file that is created when the node first has a peer.
-const MARKER_FILE: &str = "peers.seen";
+pub(in crate::driver) const MARKER_FILE: &str = "peers.seen";
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 

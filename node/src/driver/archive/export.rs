@@ -121,7 +121,8 @@ pub fn export_chain(
             let uncovered =
                 || (wanted <= source.settled).then(|| format!("no certificate covers block {wanted}"));
             let shortfall = source.shortfall(last).or_else(uncovered);
-            if last < wanted || last > source.tip() && source.is_cut { shortfall } else { None }
+            let has_lost_archived_blocks = source.is_cut && last > source.tip();
+            if last < wanted || has_lost_archived_blocks { shortfall } else { None }
         }
     };
     if let Some(problem) = problem {

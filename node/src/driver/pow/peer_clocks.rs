@@ -103,7 +103,7 @@ impl PeerClocks {
         match self.majority_time() {
             Some(time) if is_behind(time) => PeersOnClock::Behind,
             Some(_) => PeersOnClock::NotBehind,
-            None if stored.is_some_and(is_behind) => PeersOnClock::Behind,
+            None if stored.is_some_and(is_behind) => PeersOnClock::BehindEarlierPeers,
             None => PeersOnClock::Unknown,
         }
     }
@@ -167,7 +167,7 @@ mod tests {
         assert_eq!(verdict(&clocks), PeersOnClock::Behind);
         crate::testing::until("the stored time", async || {
             report(&clocks, 3, DAY_MS).await;
-            verdict(&open()) == PeersOnClock::Behind
+            verdict(&open()) == PeersOnClock::BehindEarlierPeers
         })
         .await;
     }

@@ -83,7 +83,10 @@ impl MiningBackend {
             return Ok(template);
         }
         if let Some(ahead) = chain_ahead(chain, &self.peer_clocks, clock.wall()) {
-            return Err(Refusal::new(ErrorCode::NotReady, ahead.sentence).hint(ahead.hint));
+            // Only `synod doctor` can put the data directory into the command that the status offers.
+            let is_testnet = chain.reader().genesis().testnet;
+            let hint = if is_testnet { ahead.hint } else { "`synod doctor` says what to do".to_owned() };
+            return Err(Refusal::new(ErrorCode::NotReady, ahead.sentence).hint(hint));
         }
         let _ = tokio::time::timeout(NEW_TIP, base.changed()).await;
         self.build(reward_to).await?.ok_or_else(|| {

@@ -74,6 +74,7 @@ use super::shared::NodeHandles;
 use super::stall::StallDetector;
 use super::stop::{StopHandle, spawn_until_stop};
 use super::storage::disk::rename_durably;
+use super::storage::set_aside;
 use super::storage::stores::Stores;
 use super::supervisor::Supervisor;
 use crate::attack::Attack;
@@ -81,6 +82,7 @@ use crate::catalogue_file::CatalogueFile;
 use crate::config::Config;
 use crate::home::Home;
 use crate::identity::{KeyPaths, Password};
+use crate::mempool::Changed;
 use crate::mempool::journal::{JournalError, PoolLog};
 use crate::network::{self, Network};
 use crate::port_mapping::{NatStatus, PortMapper};
@@ -265,6 +267,13 @@ impl<'a> Startup<'a> {
             stop,
         };
         let (intake, workers) = Intake::start(parts).map_err(NodeError::System)?;
+        if set_aside::is_recent(&config.folder, head.height()) {
+            // One of these payments may spend what another of them brings, so the usual check of funds would drop it.
+            let verdicts = intake.signatures.verify(recovered.transactions.clone());
+            let reverted = verdicts.into_iter().flatten().collect();
+            intake.pool.reset(&head.view, head.height(), &[], reverted, Changed::Unknown);
+            intake.demand.report();
+        }
         let restored = intake.restore(recovered.transactions);
         tracing::debug!(height = %head.height(), block = %head.hash, restored, "the ledger is open");
         summary::log_chain(head.height(), restored);

@@ -30,7 +30,7 @@ use synod_types::{Address, Bytes, Height};
 pub use self::cancel::Cancellation;
 use self::pace::BlockPace;
 pub use self::recovery::Salvaged;
-use self::waiting::{Stall, WaitReport};
+use self::waiting::{ProgressRecord, Stall, WaitReport};
 use super::engine::{
     Action, Engine, Input, Notice, Query, Request, RequestKind, Response, Settings, Sign, Stop, Wait,
 };
@@ -398,7 +398,7 @@ impl<'a> Payer<'a> {
 
     fn drive(&mut self, signer: Option<&dyn Sign>) -> Outcome<Result<(), Stop>> {
         let mut report = WaitReport::new(self.output);
-        let mut best = [0; 3];
+        let mut record = ProgressRecord::default();
         let mut stall = Stall::begin(self.timeout);
         let mut last_retry = Instant::now();
         let mut input = Input::Poll;
@@ -409,9 +409,9 @@ impl<'a> Payer<'a> {
                 Action::Submit(transactions) => self.submit(transactions)?,
                 Action::Sleep => {
                     let counters = self.engine.progress(self.journal(), !self.latest.is_isolated);
-                    let has_progressed = counters.iter().zip(best).any(|(now, best)| *now > best);
+                    let is_mined = !self.session.network_has_committee();
+                    let has_progressed = record.update(counters, self.latest.best_node, is_mined);
                     if has_progressed {
-                        best = std::array::from_fn(|index| counters[index].max(best[index]));
                         stall = Stall::begin(self.timeout);
                         last_retry = stall.since;
                     }

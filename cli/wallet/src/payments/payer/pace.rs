@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use synod_api::types::StatusView;
-use synod_types::Genesis;
+use synod_types::{Genesis, U256};
 
 use crate::session::has_committee;
 
@@ -33,7 +33,7 @@ impl BlockPace {
             return None;
         }
         let fact = |name: &str| status.facts.get(name)?.parse::<u64>().ok();
-        let recent_gap = fact(StatusView::RECENT_GAP).unwrap_or_default();
+        let recent_gap = lone_miner_seconds(status).max(fact(StatusView::RECENT_GAP)).unwrap_or_default();
         let has_miner = status.has_external_miner() || status.mining.as_ref().is_some_and(|own| own.enabled);
         Some(Self { has_miner, ..Self::new(fact("spacing_seconds")?, recent_gap, fact("settled_depth")?) })
     }
@@ -68,6 +68,15 @@ impl BlockPace {
     pub(super) fn seconds_for(self, blocks: u64) -> u64 {
         blocks.saturating_mul(self.gap_seconds.into())
     }
+}
+
+/// Returns the expected time for a block if the node's own miner is the only one.
+fn lone_miner_seconds(status: &StatusView) -> Option<u64> {
+    let own = status.mining.as_ref()?;
+    if status.peers > 0 || status.has_external_miner() {
+        return None;
+    }
+    Some(own.difficulty.checked_div(U256::from(own.hash_rate))?.saturating_to())
 }
 
 #[cfg(test)]

@@ -25,6 +25,36 @@ const OBSTACLE_RECHECK: Duration = Duration::from_millis(900);
 const NOTED_WAIT_SECONDS: u64 = 20;
 /// The minimum interval between those notes.
 const NOTE_INTERVAL: Duration = Duration::from_secs(60);
+/// A gap is explained again when it is this many times longer than the last explained gap.
+const EXPLAINED_GAP_FACTOR: u32 = 4;
+
+/// The highest values that the engine's progress counters have reached. The last counter is the chain's height.
+#[derive(Default)]
+pub(super) struct ProgressRecord {
+    best: [u64; 3],
+    /// The index of the node whose response last counted as progress.
+    node: usize,
+}
+
+impl ProgressRecord {
+    /// Returns true if the `counters`, which rest on the response of `node`, show progress.
+    pub(super) fn update(&mut self, counters: [u64; 3], node: usize, is_mined: bool) -> bool {
+        let [.., height] = counters;
+        let [.., best_height] = self.best;
+        // A shorter branch with more work has won, so its blocks count although the old one was longer. A lower
+        // height from another node only shows that this node lags.
+        if is_mined && node == self.node && (1..best_height).contains(&height) {
+            self.best = counters;
+            return true;
+        }
+        let has_progressed = counters.iter().zip(self.best).any(|(now, best)| *now > best);
+        if has_progressed {
+            self.best = std::array::from_fn(|index| counters[index].max(self.best[index]));
+            self.node = node;
+        }
+        has_progressed
+    }
+}
 
 /// A period in which the payments have made no progress.
 pub(super) struct Stall {
@@ -48,12 +78,13 @@ pub(super) struct WaitReport<'a> {
     output: &'a dyn Observer,
     line: Option<Box<dyn Progress>>,
     noted_at: Option<Instant>,
-    has_explained_gap: bool,
+    /// The length of the last gap that was explained.
+    explained_gap: Duration,
 }
 
 impl<'a> WaitReport<'a> {
     pub(super) fn new(output: &'a dyn Observer) -> Self {
-        Self { output, line: None, noted_at: None, has_explained_gap: false }
+        Self { output, line: None, noted_at: None, explained_gap: Duration::ZERO }
     }
 
     /// Shows the state of the wait, which is expected to take another `expected_seconds`.
@@ -68,16 +99,17 @@ impl<'a> WaitReport<'a> {
         }
     }
 
-    /// Explains the first long gap between blocks.
+    /// Explains the first long gap between blocks, and each later one that is much longer.
     fn explain_gap(&mut self, waited: Duration, pace: BlockPace) {
-        if std::mem::replace(&mut self.has_explained_gap, true) {
+        if waited < self.explained_gap * EXPLAINED_GAP_FACTOR {
             return;
         }
+        self.explained_gap = waited;
         // The progress line would overwrite the note. The next poll starts a new one.
         self.line = None;
         self.output.note(&format_args!(
-            "no block has helped for {}, which happens by chance: blocks come about every {}. Waiting for up to {} \
-             without a block; `synod doctor` shows whether anybody mines",
+            "no progress for {}, because a block is missing; blocks come at random, lately about every {}. Waiting \
+             for up to {}; `synod doctor` shows whether there is enough hash power",
             duration(waited.as_secs()),
             duration(pace.gap_seconds.into()),
             duration(pace.timeout().as_secs()),
@@ -114,11 +146,13 @@ impl Payer<'_> {
         if pace.is_some_and(|pace| waited >= pace.timeout()) {
             return true;
         }
-        let (Some(pace), true) = (pace, self.lacks_only_blocks(waits_for_depth)) else {
+        let had_obstacle = stall.has_obstacle;
+        stall.has_obstacle = pace.is_none() || !self.lacks_only_blocks(waits_for_depth);
+        if stall.has_obstacle {
             stall.timeout = waited + OBSTACLE_RECHECK;
-            return std::mem::replace(&mut stall.has_obstacle, true);
-        };
-        stall.has_obstacle = false;
+            return had_obstacle;
+        }
+        let Some(pace) = pace else { return true };
         stall.timeout = (waited + self.timeout).min(pace.timeout());
         report.explain_gap(waited, pace);
         false
@@ -169,5 +203,20 @@ impl Payer<'_> {
             codes::DISPLACED => waits_for_depth && is_network_sound(),
             _ => false,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_blocks_of_a_shorter_branch_are_progress_but_those_of_a_lagging_node_are_not() {
+        let mut record = ProgressRecord::default();
+        let mut has_progressed = |height, node| record.update([0, 0, height], node, true);
+        assert!(has_progressed(66, 0));
+        assert!(!has_progressed(60, 1) && !has_progressed(66, 0) && !has_progressed(0, 0));
+        assert!(has_progressed(6, 0) && has_progressed(7, 0));
+        assert!(!has_progressed(7, 0));
     }
 }
