@@ -196,7 +196,6 @@ impl<'a> Startup<'a> {
     async fn begin(config: &'a Config, password: Option<&Password>) -> Result<Self, NodeError> {
         let home = Home::with(&config.folder, lean_genesis::read(&config.folder)?)?;
         let genesis = home.genesis().clone();
-        summary::log_start(config, &genesis);
         if faults::are_possible(config, &genesis) {
             faults::refresh(&config.folder);
         }
@@ -208,6 +207,7 @@ impl<'a> Startup<'a> {
             WebServer::of_node(config, genesis.testnet, shares, home.begin_instance(), progress.readiness())?;
         let key_paths = KeyPaths::of(config);
         let key = key_paths.open_node(genesis.testnet, &random()?, password)?;
+        summary::log_start(config, &genesis);
         if let Err(error) = key_paths.record() {
             tracing::warn!(%error, "the key paths cannot be recorded, so commands may not find the keys");
         }
