@@ -194,8 +194,12 @@ fn no_protocol_imports_another() {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
     let protocols = ["bpcon", "epaxos", "fast_paxos", "paxos", "pbft", "pow", "zab"];
     for one in protocols {
-        for file in fs::read_dir(source.join(one)).unwrap() {
-            let path = file.unwrap().path();
+        let mut paths = vec![source.join(one)];
+        while let Some(path) = paths.pop() {
+            if path.is_dir() {
+                paths.extend(fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path()));
+                continue;
+            }
             let text = fs::read_to_string(&path).unwrap();
             let code: String = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
             for other in protocols.into_iter().filter(|other| *other != one) {
