@@ -157,6 +157,11 @@ fn a_reader_follows_the_chain_pays_and_checks_a_proof() {
         browser.look(&format!("void (location.hash = '#/{view}')"));
         let name = view.split('/').next().filter(|name| !name.is_empty()).unwrap_or("chain");
         browser.until(&format!("document.querySelector('.page.{name}')"));
+        if view == "send" {
+            // The payment's real latency may be shorter, and would then hide an overflow.
+            browser.until("document.querySelector('.when')");
+            browser.look("document.querySelector('.when').textContent = '✓ block 1, final after 888 ms'");
+        }
         assert_eq!(browser.look("document.documentElement.scrollWidth"), 360, "{view} is wider than a phone");
     }
     assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
