@@ -32,12 +32,12 @@ use crate::execution::{
 use crate::index::Index;
 use crate::index::writer::Writer;
 use crate::open_report::OpenError;
-use crate::options::Options;
+use crate::options::{Options, REPLAY_WEIGHT};
 use crate::parallel::run_both;
-use crate::prefetch::Workers;
+use crate::prefetch::{PreloadScope, Workers};
 use crate::prove::AccountProof;
 use crate::reader::{Reader, UNPOISONED};
-use crate::recent::{Executed, Recent, included};
+use crate::recent::{Executed, Extent, Recent, included};
 use crate::replay::{Replayed, Source};
 use crate::state::{State, StateRead, View, leaves};
 use crate::store::StoreError;
@@ -45,7 +45,7 @@ use crate::tree::SharedTree;
 use crate::trie::Change;
 use crate::verify::{AlreadyVerified, verify};
 use crate::vm_pool::VmPool;
-use crate::window::{follow, raise};
+use crate::window::{follow, raise, weight_of_a_change};
 
 /// The single writer of the chain, which executes blocks, maintains the state, and stores the blocks in the
 /// log `H`.
@@ -379,7 +379,8 @@ impl<H: BlockHistory> Ledger<H> {
 
     /// Executes the transactions of a proposed block on the head block's state, without changing the ledger.
     fn execute(&mut self, proposal: Proposal) -> Outcome {
-        self.workers.load_entries(&proposal.transactions, &self.state.cache());
+        let named = proposal.transactions.iter().map(|one| (one.sender(), one.body()));
+        self.workers.load_entries(named, &self.state.cache());
         let recent = self.recent.read().expect(UNPOISONED);
         let head = recent.head();
         let parent = Parent { hash: head.hash, height: head.height(), ancestors: &*recent };
@@ -470,8 +471,7 @@ impl<H: BlockHistory> Ledger<H> {
         });
         let mut recent = self.recent.write().expect(UNPOISONED);
         let index = self.index.as_ref().zip(self.writer.as_mut());
-        let floors =
-            raise(executed.clone(), &mut recent, index.as_ref().map(|(index, _)| &***index), &self.options);
+        let floors = raise(executed.clone(), &mut recent, index.as_ref().map(|(index, _)| &***index));
         drop(recent);
         // The checkpoint writer may apply backpressure, so the lock is released first to avoid blocking
         // readers.
@@ -486,7 +486,7 @@ impl<H: BlockHistory> Ledger<H> {
     /// checkpoint.
     fn make_room(&mut self) {
         let (Some(index), recent) = (&self.index, self.recent.read().expect(UNPOISONED)) else { return };
-        let checkpoint = follow(index, &self.state, &recent, &self.options);
+        let checkpoint = follow(index, &self.state, &recent);
         self.tree.lock().advance(recent.head().height(), checkpoint);
         self.workers.start_if_needed(&self.tree, &self.options);
     }
@@ -563,6 +563,8 @@ impl<H: BlockHistory> Ledger<H> {
         std::mem::swap(&mut *self.tree.lock(), &mut *tree.lock());
         self.writer = writer;
         *self.recent.write().expect(UNPOISONED) = recent;
+        self.workers.start_if_needed(&self.tree, &self.options);
+        self.workers.begin_preload(self.state.cache(), PreloadScope::All);
         Ok(from)
     }
 }
@@ -595,5 +597,23 @@ impl<H: BlockHistory> Ledger<H> {
     /// Recomputes the state root from scratch, from all entries of the state.
     pub fn recount_root(&self) -> B256 {
         leaves::tree(&self.state.view()).root()
+    }
+
+    /// Writes the queued blocks, and then no checkpoint until the ledger closes. A benchmark can then reach the
+    /// worst moment for a crash.
+    #[doc(hidden)]
+    pub fn suspend_checkpoints(&mut self) {
+        self.writer = None;
+        let never = Extent { blocks: usize::MAX, weight: usize::MAX };
+        self.writer = self.index.as_ref().map(|index| Writer::start(index, never, false));
+    }
+
+    /// Returns true if the unwritten blocks weigh as much as a restart ever has to replay.
+    #[doc(hidden)]
+    pub fn has_longest_replay(&self) -> bool {
+        let Some(stored) = self.index.as_ref().map(|index| index.version()) else { return true };
+        let recent = self.recent.read().expect(UNPOISONED);
+        let unwritten = recent.newest_first().take_while(|block| block.height() > stored.height());
+        unwritten.map(|block| block.weight(weight_of_a_change(&stored))).sum::<usize>() >= REPLAY_WEIGHT
     }
 }

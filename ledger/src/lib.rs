@@ -53,6 +53,7 @@ pub mod state;
 mod store;
 pub mod testing;
 mod tree;
+mod tree_rebuild;
 pub mod trie;
 pub mod verify;
 mod vm_pool;

@@ -17,7 +17,7 @@ use crate::index::home::Home;
 use crate::index::{Broken, Index};
 pub use crate::open_report::{IndexFound, OpenError, OpenReport, Unusable};
 pub use crate::options::{Options, Progress};
-use crate::prefetch::Workers;
+use crate::prefetch::{PreloadScope, Workers};
 use crate::replay::{Replayed, Source};
 use crate::store::StoreError;
 use crate::vm_pool::VmPool;
@@ -46,6 +46,7 @@ impl<H: BlockHistory> Ledger<H> {
         let hash = recent.head().hash;
         let mut workers = Workers::default();
         workers.start_if_needed(&tree, &options);
+        workers.begin_preload(state.cache(), PreloadScope::All);
         let ledger = Self {
             beginning: Arc::new(beginning),
             rules: Arc::new(rules),
@@ -103,12 +104,13 @@ impl<H: BlockHistory> Source<'_, H> {
     }
 
     fn try_index(&self, home: &dyn Home) -> Result<(Arc<Index>, Replayed), FailedIndex<H::Error>> {
-        let index = Arc::new(Index::open(home, self.rules.genesis, self.options.cache().pages).map_err(
-            |broken| match broken {
-                Broken::Accounts(error) => (OpenError::Index(error), false),
-                Broken::Tables(error) => (OpenError::Index(error), true),
-            },
-        )?);
+        let index =
+            Arc::new(Index::open(home, self.rules.genesis, self.options.cache_bytes).map_err(|broken| {
+                match broken {
+                    Broken::Accounts(error) => (OpenError::Index(error), false),
+                    Broken::Tables(error) => (OpenError::Index(error), true),
+                }
+            })?);
         // A failed account read unwinds. Catch it, so that the index can be rebuilt.
         let replayed = catch_unwind(AssertUnwindSafe(|| {
             let replayed = self.replay(Some(&index))?;

@@ -20,6 +20,8 @@ use crate::store::Alarm;
 /// blocks and the blocks of two unwritten checkpoints.
 const WINDOW_WEIGHT: usize = 16 << 20;
 const CHECKPOINT_WEIGHT: usize = 32 << 20;
+/// The greatest weight that a restart replays.
+pub(crate) const REPLAY_WEIGHT: usize = WINDOW_WEIGHT + 2 * CHECKPOINT_WEIGHT;
 
 /// The settings for opening and running a ledger.
 #[derive(Debug, Clone)]
@@ -59,13 +61,6 @@ pub struct Options {
     pub seed: [u8; 32],
 }
 
-/// The division of the cache budget among state entries, tree nodes and stored pages, in bytes.
-pub(crate) struct Cache {
-    pub(crate) state: usize,
-    pub(crate) tree: usize,
-    pub(crate) pages: usize,
-}
-
 impl Options {
     /// The default cache size, in bytes.
     pub const CACHE_BYTES: usize = 256 << 20;
@@ -86,11 +81,6 @@ impl Options {
             on_progress: Progress::default(),
             seed,
         }
-    }
-
-    pub(crate) fn cache(&self) -> Cache {
-        let eighth = self.cache_bytes / 8;
-        Cache { state: 2 * eighth, tree: 2 * eighth, pages: 4 * eighth }
     }
 
     pub(crate) fn home(&self) -> Option<&dyn Home> {

@@ -1,5 +1,6 @@
 //! Gives other threads read access to the ledger: blocks, receipts, and the state at every retained height.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, RwLock};
 
 use synod_types::{Address, Block, BlockHash, Genesis, Header, Height, Receipt, TransactionId};
@@ -88,6 +89,24 @@ pub struct HistoryEntry {
     pub height: Height,
     /// The transaction's index in the block.
     pub index: u32,
+}
+
+/// The size of the state's cache, and the work of the account database since the ledger was opened.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct CacheStatus {
+    /// The configured size of the cache, in bytes.
+    pub bytes: u64,
+    /// The size of a cache that would hold the whole state, in bytes.
+    pub needed_bytes: u64,
+    /// True while the cache is being filled after a start.
+    pub is_preloading: bool,
+    /// The number of checkpoints written.
+    pub checkpoints: u64,
+    /// The number of buckets (leaf pages) written, including those that garbage collection has moved.
+    pub buckets_written: u64,
+    /// The number of pages that were read from disk because they were not cached.
+    pub pages_missed: u64,
 }
 
 impl<H: BlockHistory> Reader<H> {
@@ -220,6 +239,21 @@ impl<H: BlockHistory> Reader<H> {
     #[doc(hidden)]
     pub fn state_bytes(&self) -> u64 {
         self.index().map_or(0, |index| index.version().bytes())
+    }
+
+    /// Returns the status of the state's cache. Without an index, all figures are zero.
+    #[doc(hidden)]
+    pub fn cache_status(&self) -> CacheStatus {
+        let Some(stored) = self.index().map(Index::version) else { return CacheStatus::default() };
+        let counters = stored.counters();
+        CacheStatus {
+            bytes: self.options.cache_bytes as u64,
+            needed_bytes: stored.shares().needed,
+            is_preloading: self.prefetcher.is_preloading(),
+            checkpoints: counters.checkpoints.load(Ordering::Relaxed),
+            buckets_written: counters.buckets_written.load(Ordering::Relaxed),
+            pages_missed: counters.pages_missed.load(Ordering::Relaxed),
+        }
     }
 
     pub(crate) fn index(&self) -> Option<&Index> {

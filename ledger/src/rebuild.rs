@@ -17,7 +17,6 @@ use crate::index::home::Home;
 use crate::index::sorted_tables::Part;
 use crate::index::writer::Writer;
 use crate::index::{Broken, Index};
-use crate::options::Options;
 use crate::reader::Reader;
 use crate::recent::{Executed, Extent, Recent};
 use crate::replay::replay_block;
@@ -83,8 +82,7 @@ impl<H: BlockHistory> Reader<H> {
         home: &dyn Home,
         keep_running: &dyn Fn() -> bool,
     ) -> Result<(), Failed> {
-        let options = Options { cache_bytes: self.options.cache_bytes / 4, ..(*self.options).clone() };
-        let scratch = Index::open(home, self.rules().genesis, options.cache().pages);
+        let scratch = Index::open(home, self.rules().genesis, self.options.cache_bytes / 4);
         let scratch = Arc::new(scratch.map_err(|(Broken::Accounts(error) | Broken::Tables(error))| error)?);
         let set = index.set()[kind];
         // Replay starts one block below the table. The lowest table is an exception, because only the hash
@@ -104,7 +102,7 @@ impl<H: BlockHistory> Reader<H> {
             }
         };
         scratch.forget_below(wanted, wanted);
-        self.execute_into(&scratch, start, Height(part.last), &options, keep_running)?;
+        self.execute_into(&scratch, start, Height(part.last), keep_running)?;
         scratch.failure().cloned().map_or(Ok(()), Err)?;
         if scratch.version().height().0 == part.last
             && let Some(draft) = set.draft_from(scratch.set()[kind], part, keep_running)?
@@ -153,7 +151,6 @@ impl<H: BlockHistory> Reader<H> {
         scratch: &Arc<Index>,
         start: Block,
         last: Height,
-        options: &Options,
         keep_running: &dyn Fn() -> bool,
     ) -> Result<(), Failed> {
         let from = start.height().0;
@@ -162,7 +159,7 @@ impl<H: BlockHistory> Reader<H> {
         for height in from.saturating_sub(BLOCK_HASHES) + 1..=from {
             older.push(self.header_at(Height(height))?.ok_or_else(|| missing(height))?.parent);
         }
-        let mut state = State::over(scratch.version(), options.cache().state)?;
+        let mut state = State::over(scratch.version())?;
         let no_window = Extent { blocks: 0, weight: 0 };
         let mut recent = Recent::new(no_window, Arc::new(Executed::loaded(start, state.view())), older);
         let mut writer = Writer::start(scratch, CHECKPOINT, false);
@@ -170,7 +167,7 @@ impl<H: BlockHistory> Reader<H> {
         for height in (from + 1..=last.0).take_while(|_| keep_running() && scratch.failure().is_none()) {
             let block = self.block_at(Height(height))?.ok_or_else(|| missing(height))?;
             let executed = replay_block::<H::Error>(&mut vm, self.rules(), &mut state, &recent, block)?;
-            push(Arc::new(executed), &mut recent, &state, Some((scratch, &mut writer)), options);
+            push(Arc::new(executed), &mut recent, &state, Some((scratch, &mut writer)));
         }
         Ok(())
     }

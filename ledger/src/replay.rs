@@ -3,7 +3,8 @@
 
 use std::sync::Arc;
 
-use synod_types::{Block, BlockHash, Header, Height, mutant};
+use synod_types::transaction::Body;
+use synod_types::{Address, Block, BlockHash, Header, Height, mutant};
 use synod_vm::Vm;
 
 use crate::block_log::BlockHistory;
@@ -14,13 +15,14 @@ use crate::index::writer::Writer;
 use crate::index::{Index, SharedPrefix};
 use crate::open_report::{IndexFound, OpenError, Unusable};
 use crate::options::Options;
+use crate::prefetch::{PreloadScope, Workers};
 use crate::recent::{Executed, Recent, included};
 use crate::snapshot::Base;
-use crate::state::item::changed_by;
-use crate::state::{State, leaves};
+use crate::state::State;
 use crate::store::StoreError;
 use crate::tree::{SharedTree, Tree};
-use crate::trie::{Change, Trie};
+use crate::tree_rebuild::rebuild_tree;
+use crate::trie::Trie;
 use crate::window::push;
 
 /// The inputs for reconstructing the state: the genesis, the block log and the ledger's options.
@@ -56,7 +58,7 @@ impl<H: BlockHistory> Source<'_, H> {
                 let header = *version.header();
                 let commitment = version.commitment().clone();
                 let block = Block { header, commitment, transactions: Vec::new() };
-                (found, (block, State::over(version, self.options.cache().state)?))
+                (found, (block, State::over(version)?))
             }
         };
         let from = block.height();
@@ -68,20 +70,39 @@ impl<H: BlockHistory> Source<'_, H> {
         let mut recent =
             Recent::new(self.options.window(), Arc::new(Executed::loaded(block, state.view())), older);
         let mut writer = index.map(|index| self.options.writer(index));
+        writer.iter_mut().for_each(Writer::postpone);
+        // The tree stays empty until all blocks are executed, so that a long replay hashes no paths.
+        let tree = SharedTree::new(Tree::new(Trie::default(), &state, from));
+        let mut workers = Workers::default();
+        workers.start_if_needed(&tree, self.options);
+        // Nothing announces the slots that contracts read, but their pages may already be cached. With one
+        // thread, this would take its time from the replay.
+        if self.options.threads > 1 {
+            workers.begin_preload(state.cache(), PreloadScope::Pages);
+        }
         let mut vm = Vm::new();
-        for height in (from.0 + 1..=to.0).map(Height) {
-            let executed = replay_block(&mut vm, self.rules, &mut state, &recent, self.read(height)?)?;
-            push(Arc::new(executed), &mut recent, &state, index.zip(writer.as_mut()), self.options);
+        let mut blocks = (from.0 + 1..=to.0).map(|height| self.read(Height(height))).peekable();
+        while let Some(block) = blocks.next() {
+            let block = block?;
+            workers.load_entries(senders_and_bodies(&block), &state.cache());
+            if let Some(Ok(next)) = blocks.peek() {
+                workers.prefetcher().hint_bodies(&mut senders_and_bodies(next));
+            }
+            let executed = replay_block(&mut vm, self.rules, &mut state, &recent, block)?;
+            let height = executed.height();
+            push(Arc::new(executed), &mut recent, &state, index.zip(writer.as_mut()));
             if let Some(failure) = index.and_then(|index| index.failure()) {
                 return Err(failure.clone().into());
             }
+            workers.start_if_needed(&tree, self.options);
             self.options.on_progress.tell(height, to);
         }
-        let tree = tree(&state, &recent, self.options);
+        rebuild_tree(&tree, &state, &recent, &workers, self.options.threads);
         if tree.lock().trie.root() != recent.head().commitment.state_root {
             let reason = "its state root differs from that of the replay".to_owned();
             return Err(OpenError::Broken { height: to, reason });
         }
+        writer.iter_mut().for_each(Writer::resume);
         Ok(Replayed { state, tree, recent, writer, from, found })
     }
 
@@ -250,23 +271,8 @@ fn missing<E>(height: Height) -> OpenError<E> {
     OpenError::Broken { height, reason: "it is missing".to_owned() }
 }
 
-/// Builds the in-memory Merkle tree of the state. If the whole state is in memory, the tree is complete.
-/// Otherwise it holds only the paths that changed since the state was last written to disk.
-fn tree(state: &State, recent: &Recent, options: &Options) -> SharedTree {
-    let shared = |trie| SharedTree::new(Tree::new(trie, state, recent.head().height(), options));
-    let cache = state.cache();
-    let Some(stored) = cache.stored().filter(|_| !cache.is_complete()) else {
-        return shared(leaves::tree(&state.view()));
-    };
-    let diffs = recent.diffs_above(stored.height());
-    let changes = changed_by(diffs.iter().map(Arc::as_ref)).into_iter();
-    let changes: Vec<_> =
-        changes.map(|(key, item)| Change { key, value: item.and_then(|item| item.value_hash()) }).collect();
-    let keys: Vec<_> = changes.iter().map(|change| change.key).collect();
-    let tree = shared(Trie::cold(stored.commitment().state_root));
-    tree.load_paths(&keys);
-    tree.lock().trie.try_apply(&changes, options.threads).expect("the paths were just loaded");
-    tree
+fn senders_and_bodies(block: &Block) -> impl Iterator<Item = (Address, Body<'_>)> {
+    block.transactions.iter().map(|one| (one.sender(), one.body()))
 }
 
 /// Executes a stored block on top of `state`, and checks that the receipts are those that the block commits to.

@@ -8,7 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use synod_types::{B256, Height};
 
-use crate::options::Options;
+use crate::state::cache_shares::size_after_eviction;
+use crate::state::item::{Item, leaves_of};
 use crate::state::{State, StateCache};
 use crate::trie::cold::Subtrees;
 use crate::trie::{Proof, Trie};
@@ -17,23 +18,23 @@ use crate::trie::{Proof, Trie};
 /// and holds the lock for a fraction of a millisecond.
 pub(crate) const PATHS_PER_BATCH: usize = if cfg!(test) { 4 } else { 128 };
 
+/// The most that the tree grows beyond the paths that cannot be evicted, if these exceed its share.
+const LARGEST_HEADROOM_BYTES: usize = 64 << 20;
+
 /// The state tree, with the state that it commits to.
 pub(crate) struct Tree {
     pub(crate) trie: Trie,
     pub(crate) cache: StateCache,
     /// The greatest height that the chain has had. The trie's clock ticks whenever this height grows.
     highest: Height,
-    /// The tree's share of the configured cache, in bytes.
-    budget_bytes: usize,
-    /// The size at which the next eviction runs, in bytes.
-    evict_at_bytes: usize,
+    /// The size of the paths that the last eviction had to keep, in bytes.
+    unwritten_bytes: usize,
 }
 
 impl Tree {
     /// Pairs `trie` with `state`. Both must be at the block `height`.
-    pub(crate) fn new(trie: Trie, state: &State, height: Height, options: &Options) -> Self {
-        let budget_bytes = options.cache().tree;
-        Self { trie, cache: state.cache(), highest: height, budget_bytes, evict_at_bytes: budget_bytes }
+    pub(crate) fn new(trie: Trie, state: &State, height: Height) -> Self {
+        Self { trie, cache: state.cache(), highest: height, unwritten_bytes: 0 }
     }
 
     /// Returns true if some paths or values are only on disk.
@@ -43,20 +44,36 @@ impl Tree {
 
     /// Returns true if the tree may grow by paths that no block needs yet.
     pub(crate) fn has_space_for_hints(&self) -> bool {
-        self.trie.filled_bytes() < self.budget_bytes.saturating_mul(2)
+        let shares = self.cache.stored().map(|stored| stored.shares());
+        shares.is_some_and(|shares| self.trie.filled_bytes() < shares.tree + shares.hinted_paths)
     }
 
-    /// Records that the block `head` was appended. If the tree is full, evicts the paths that were not used
-    /// after the block `checkpoint`, which the state must already read from.
+    /// Returns true if paths are missing, and loading more of them will not cause an eviction soon.
+    fn wants_preload(&self) -> bool {
+        self.trie.is_partial() && self.trie.filled_bytes() < self.share_bytes() / 16 * 15
+    }
+
+    /// Returns the tree's share of the cache.
+    fn share_bytes(&self) -> usize {
+        self.cache.stored().map_or(usize::MAX, |stored| stored.shares().tree)
+    }
+
+    /// Returns the size at which the next eviction runs. It leaves headroom above the paths that cannot be
+    /// evicted, so that an eviction does not run after every block.
+    fn evict_at_bytes(&self) -> usize {
+        self.share_bytes().max(self.unwritten_bytes + self.unwritten_bytes.min(LARGEST_HEADROOM_BYTES))
+    }
+
+    /// Records that the block `head` was appended. If the tree is full, evicts the excess from the paths
+    /// that were not used after the block `checkpoint`, which the state must already read from.
     pub(crate) fn advance(&mut self, head: Height, checkpoint: Height) {
         if head > self.highest {
             self.highest = head;
             self.trie.tick();
         }
-        if self.trie.filled_bytes() > self.evict_at_bytes {
-            self.trie.evict(self.highest.0 - checkpoint.0);
-            // Leave headroom above the retained size, so that eviction does not run again after every block.
-            self.evict_at_bytes = self.budget_bytes.max(2 * self.trie.filled_bytes());
+        if self.trie.filled_bytes() > self.evict_at_bytes() {
+            let goal_bytes = size_after_eviction(self.share_bytes());
+            self.unwritten_bytes = self.trie.evict(self.highest.0 - checkpoint.0, goal_bytes);
         }
     }
 
@@ -87,6 +104,22 @@ impl SharedTree {
         for batch in keys.chunks(PATHS_PER_BATCH) {
             self.load_batch(batch);
         }
+    }
+
+    /// Loads the paths to `items`, a run of consecutive entries of some checkpoint, if the tree has space. This
+    /// hashes each node once, and is therefore faster than [`Self::load_paths`].
+    pub(crate) fn preload(&self, items: &[Item]) {
+        if !self.lock().wants_preload() {
+            return;
+        }
+        let Some(leaves) = leaves_of(items) else { return };
+        let keys: Vec<B256> = leaves.iter().map(|leaf| leaf.key).collect();
+        let (Some(first), Some(last)) = (keys.first(), keys.last()) else { return };
+        // Afterwards, no cold link reaches beyond either end of the run.
+        self.load_batch(&[*first, *last]);
+        let gaps = self.lock().trie.gaps(&keys);
+        let subtrees = Subtrees::of_leaves(gaps, &leaves);
+        self.lock().trie.graft(&subtrees);
     }
 
     fn load_batch(&self, keys: &[B256]) {

@@ -8,17 +8,20 @@ use synod_types::Height;
 
 use crate::index::Index;
 use crate::index::writer::Writer;
-use crate::options::Options;
 use crate::recent::{Executed, Recent};
 use crate::state::State;
+use crate::state::cache_shares::CacheShares;
+use crate::state::stored::Version;
 
-/// The estimated cache size per leaf of the state tree, in bytes. It is used to decide whether the whole
-/// state fits in memory.
-const LEAF_BYTES: usize = 400;
-
-/// The extra replay cost that is estimated for each state entry that a block changes, if the state is too
-/// large for the cache. Replaying the block after a restart must then read each such entry from disk.
+/// The estimated cost of reading the page of one changed state entry from disk.
 const COLD_READ_WEIGHT: usize = 2_400;
+
+/// A replay begins with an empty cache, and may read every page once, even if all pages fit. Up to this many
+/// state entries, that takes at most about two seconds.
+const QUICKLY_READ_LEAVES: u64 = 2_000_000;
+/// The lowest weight of a changed entry in a larger state. It limits a replay to about as many page reads as a
+/// state of [`QUICKLY_READ_LEAVES`] has pages.
+const LARGE_STATE_WEIGHT: usize = 600;
 
 /// Adds a replayed block to the recent blocks in memory. If that exceeds their limit, the oldest blocks are
 /// queued to be written to the on-disk index.
@@ -27,12 +30,11 @@ pub(crate) fn push(
     recent: &mut Recent,
     state: &State,
     index: Option<(&Arc<Index>, &mut Writer)>,
-    options: &Options,
 ) {
-    let floors = raise(block, recent, index.as_ref().map(|(index, _)| &***index), options);
+    let floors = raise(block, recent, index.as_ref().map(|(index, _)| &***index));
     if let Some((index, writer)) = index {
         floors.into_iter().for_each(|(floor, weight)| writer.push(floor, weight));
-        follow(index, state, recent, options);
+        follow(index, state, recent);
     }
 }
 
@@ -42,12 +44,9 @@ pub(crate) fn raise(
     block: Arc<Executed>,
     recent: &mut Recent,
     index: Option<&Index>,
-    options: &Options,
 ) -> Vec<(Arc<Executed>, usize)> {
     let stored = index.map(Index::version);
-    let is_cold =
-        stored.as_ref().is_some_and(|stored| stored.leaves() > (options.cache_bytes / LEAF_BYTES) as u64);
-    let weight = block.weight(if is_cold { COLD_READ_WEIGHT } else { 0 });
+    let weight = block.weight(stored.as_deref().map_or(0, weight_of_a_change));
     recent.push(block, weight);
     let floors = std::iter::from_fn(|| recent.raise_floor()).collect();
     recent.release(stored.map_or(Height(u64::MAX), |stored| stored.height()));
@@ -56,9 +55,44 @@ pub(crate) fn raise(
 
 /// Makes cache misses in `state` read from the newest on-disk checkpoint, and returns the checkpoint's
 /// height.
-pub(crate) fn follow(index: &Index, state: &State, recent: &Recent, options: &Options) -> Height {
+pub(crate) fn follow(index: &Index, state: &State, recent: &Recent) -> Height {
     let version = index.version();
     let height = version.height();
-    state.follow(version, options.cache().state, || recent.diffs_above(height));
+    let block = recent.at(height).expect("a block is released only once a later one is written");
+    state.follow(version, &block.view, || recent.diffs_above(height));
     height
+}
+
+/// Returns the weight that a block gains for each state entry that it changes, on top of the checkpoint `stored`.
+pub(crate) fn weight_of_a_change(stored: &Version) -> usize {
+    weight_of_a_read(stored.leaves(), &stored.shares())
+}
+
+/// Only the pages that do not fit into the cache are charged. A higher charge would make checkpoints more
+/// frequent, and each of them rewrites the page of every changed entry.
+fn weight_of_a_read(leaves: u64, shares: &CacheShares) -> usize {
+    let missing_pages = CacheShares::ALL_PAGES - shares.fitting_pages;
+    let weight = COLD_READ_WEIGHT * missing_pages / CacheShares::ALL_PAGES;
+    if leaves > QUICKLY_READ_LEAVES { weight.max(LARGE_STATE_WEIGHT) } else { weight }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn weight(cache_bytes: usize, accounts: u64) -> usize {
+        weight_of_a_read(accounts, &CacheShares::new(cache_bytes, accounts, 35 * accounts))
+    }
+
+    #[test]
+    fn a_change_is_charged_for_the_pages_that_do_not_fit() {
+        assert_eq!(weight(256 << 20, 1_000_000), 0);
+        assert_eq!(weight(40_400_000, 1_000_000), COLD_READ_WEIGHT / 2);
+        assert_eq!(weight(0, 1_000_000), COLD_READ_WEIGHT);
+    }
+
+    #[test]
+    fn a_state_that_a_restart_cannot_read_quickly_is_charged_although_it_fits() {
+        assert_eq!(weight(1 << 40, 10_000_000), LARGE_STATE_WEIGHT);
+    }
 }

@@ -76,8 +76,8 @@ pub(crate) enum Broken {
 }
 
 impl Index {
-    /// Opens the index, and removes files left over by a crash. `cache_bytes` is the size of the cache for
-    /// account pages.
+    /// Opens the index, and removes files left over by a crash. `cache_bytes` is the size of the whole
+    /// cache, of which the account pages get a share.
     pub(crate) fn open(home: &dyn Home, genesis: B256, cache_bytes: usize) -> Result<Self, Broken> {
         let (files, first_failure) = home.tables().map_err(Broken::Tables)?;
         let set = |name| SortedTables::open(name, Arc::clone(&files), genesis).map_err(Broken::Tables);

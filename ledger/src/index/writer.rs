@@ -14,6 +14,8 @@ use crate::store::StoreError;
 /// Limits the queue of blocks that wait for the checkpoint writer thread, as a multiple of the number of
 /// blocks per checkpoint. At the limit, the ledger waits for the writer. Large blocks make it wait sooner.
 const BACKLOG_LIMIT: usize = 4;
+/// The number of checkpoints that a replay may postpone. A crash leaves at most two unwritten.
+const POSTPONED_LIMIT: usize = 3;
 /// The interval at which an idle checkpoint writer checks for tables to prune or merge.
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -26,6 +28,8 @@ pub(crate) struct Writer {
     every: Extent,
     waiting: Job,
     weight: usize,
+    /// True while checkpoints wait for the end of a replay.
+    is_postponed: bool,
     /// The job channel and handle of the background thread, or `None` if checkpoints are written
     /// synchronously.
     thread: Option<(SyncSender<Job>, JoinHandle<()>)>,
@@ -39,7 +43,26 @@ impl Writer {
             let thread = std::thread::Builder::new().name("checkpoints".to_owned());
             (jobs, thread.spawn(move || run(&index, &received)).expect("the system can start a thread"))
         });
-        Self { index: Arc::clone(index), every, waiting: Vec::new(), weight: 0, thread }
+        Self { index: Arc::clone(index), every, waiting: Vec::new(), weight: 0, is_postponed: false, thread }
+    }
+
+    /// Postpones the background checkpoints until [`Self::resume`], so that they do not delay a start. A replay
+    /// that is longer than any after a crash resumes them by itself.
+    pub(crate) fn postpone(&mut self) {
+        self.is_postponed = self.thread.is_some();
+    }
+
+    /// Begins to write the postponed blocks, as one checkpoint.
+    pub(crate) fn resume(&mut self) {
+        let is_due = self.waiting.len() >= self.every.blocks || self.weight >= self.every.weight;
+        if !std::mem::take(&mut self.is_postponed) || !is_due {
+            return;
+        }
+        // The excess counts towards the next checkpoint, so that no more than two are ever unwritten.
+        let excess = self.weight.saturating_sub(self.every.weight);
+        let job = std::mem::take(&mut self.waiting);
+        self.hand_over(job);
+        self.weight = excess;
     }
 
     /// Queues the block `floor` for the on-disk index, and starts a checkpoint if enough blocks are queued.
@@ -48,6 +71,14 @@ impl Writer {
         self.waiting.push(floor);
         self.weight += weight;
         let blocks = self.waiting.len();
+        if self.is_postponed {
+            if blocks / POSTPONED_LIMIT >= self.every.blocks * BACKLOG_LIMIT
+                || self.weight / POSTPONED_LIMIT >= self.every.weight
+            {
+                self.resume();
+            }
+            return;
+        }
         let is_heavy = self.weight >= self.every.weight;
         if blocks < self.every.blocks && !is_heavy {
             return;

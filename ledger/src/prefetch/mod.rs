@@ -11,8 +11,10 @@
 //! is in memory, no worker runs, and a hint costs one atomic read.
 //!
 //! Hints name the senders, recipients and access lists of payloads, imported or fetched blocks, and mining
-//! templates. A slot that a contract reads without an access list is still loaded on its own.
+//! templates, and of the blocks that a start replays. A slot that a contract reads without an access list is still
+//! loaded on its own. Idle workers [`preload`] the rest of the state.
 
+mod preload;
 mod queue;
 #[cfg(test)]
 mod tests;
@@ -23,6 +25,7 @@ use std::sync::Arc;
 use synod_types::transaction::Body;
 use synod_types::{Address, Bytes, VerifiedTransaction};
 
+pub(crate) use self::preload::PreloadScope;
 use self::queue::{Queue, Work};
 pub(crate) use self::workers::Workers;
 use crate::state::RecordKey;
@@ -43,13 +46,22 @@ pub struct Prefetcher(Arc<Queue>);
 impl Prefetcher {
     /// Starts loading the senders, recipients and access lists of `transactions`.
     pub fn hint<'a>(&self, transactions: impl IntoIterator<Item = &'a VerifiedTransaction>) {
+        self.hint_bodies(&mut transactions.into_iter().map(|one| (one.sender(), one.body())));
+    }
+
+    /// Like [`Self::hint`], for transactions that are each given as a sender and a body.
+    pub(crate) fn hint_bodies(&self, transactions: &mut dyn Iterator<Item = (Address, Body<'_>)>) {
         if !self.0.is_open() {
             return;
         }
-        let names = names_in(&mut transactions.into_iter().map(|one| (one.sender(), one.body())));
+        let names = names_in(transactions);
         if names.len() >= WORTH_A_WORKER {
             self.0.push_hint(Work::Names(names));
         }
+    }
+
+    pub(crate) fn is_preloading(&self) -> bool {
+        self.0.is_preloading()
     }
 
     /// Starts loading the state for an encoded block. Bytes that are not a block are ignored.

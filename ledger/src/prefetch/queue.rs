@@ -1,12 +1,15 @@
-//! Queues jobs for the prefetch workers. Jobs that the ledger waits for come before hints.
+//! Queues jobs for the prefetch workers. Jobs that the ledger waits for come before hints, and hints before
+//! the preload.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
 use synod_types::{B256, Bytes};
 
+use super::preload::{Preload, PreloadScope};
+use crate::state::StateCache;
 use crate::state::item::Name;
 
 /// The maximum total weight of the queued hints. Above it, the oldest hints are dropped, because the ledger
@@ -26,6 +29,8 @@ pub(super) enum Work {
     Entries(Vec<(B256, Name)>),
     /// Loads the paths to sorted keys that a block changes.
     Paths(Vec<B256>),
+    /// Loads the next part of the stored state.
+    Preload(Preload),
 }
 
 impl Work {
@@ -36,6 +41,7 @@ impl Work {
             Self::Names(names) => names.len(),
             Self::Entries(entries) => entries.len(),
             Self::Paths(keys) => keys.len(),
+            Self::Preload(_) => 0,
         }
     }
 }
@@ -49,6 +55,8 @@ pub(super) struct Queue {
     is_open: AtomicBool,
     jobs: Mutex<Jobs>,
     changed: Condvar,
+    /// A token of which each unfinished preload holds a clone.
+    preloading: Arc<()>,
 }
 
 #[derive(Debug, Default)]
@@ -57,6 +65,8 @@ struct Jobs {
     urgent: VecDeque<(Work, Waiter)>,
     hints: VecDeque<Work>,
     hint_weight: usize,
+    /// The unfinished preloads. After a deep rewind, that of the earlier state ends at its next step.
+    preloads: VecDeque<Preload>,
 }
 
 impl Queue {
@@ -87,6 +97,14 @@ impl Queue {
         self.changed.notify_one();
     }
 
+    pub(super) fn begin_preload(&self, cache: StateCache, scope: PreloadScope) {
+        self.push_parts(vec![Work::Preload(Preload::new(cache, scope, Arc::clone(&self.preloading)))], None);
+    }
+
+    pub(super) fn is_preloading(&self) -> bool {
+        Arc::strong_count(&self.preloading) > 1
+    }
+
     /// Has the workers do `parts` before any hint, and waits until they have finished. The queue must be open.
     pub(super) fn run_now(&self, parts: Vec<Work>) {
         let (waiter, finished) = sync_channel(0);
@@ -99,9 +117,12 @@ impl Queue {
     pub(super) fn push_parts(&self, parts: Vec<Work>, waiter: Option<&Waiter>) {
         let mut jobs = self.jobs();
         for part in parts.into_iter().rev() {
-            match waiter {
-                Some(waiter) => jobs.urgent.push_front((part, waiter.clone())),
-                None => {
+            match (part, waiter) {
+                // After the queue has closed, a preload would keep the database open.
+                (Work::Preload(_), _) if !self.is_open() => {}
+                (Work::Preload(preload), _) => jobs.preloads.push_back(preload),
+                (part, Some(waiter)) => jobs.urgent.push_front((part, waiter.clone())),
+                (part, None) => {
                     jobs.hint_weight += part.weight();
                     jobs.hints.push_front(part);
                 }
@@ -118,7 +139,7 @@ impl Queue {
             if let Some((work, waiter)) = jobs.urgent.pop_front() {
                 return Some((work, Some(waiter)));
             }
-            if let Some(work) = jobs.pop_hint() {
+            if let Some(work) = jobs.pop_hint().or_else(|| jobs.pop_preload()) {
                 return Some((work, None));
             }
             jobs = self.changed.wait(jobs).unwrap_or_else(PoisonError::into_inner);
@@ -132,12 +153,22 @@ impl Queue {
         self.jobs().pop_hint()
     }
 
+    /// Removes and returns the next step of a preload, so that a test can decide when it runs.
+    #[cfg(test)]
+    pub(super) fn take_preload(&self) -> Option<Work> {
+        self.jobs().pop_preload()
+    }
+
     fn jobs(&self) -> MutexGuard<'_, Jobs> {
         self.jobs.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Jobs {
+    fn pop_preload(&mut self) -> Option<Work> {
+        self.preloads.pop_front().map(Work::Preload)
+    }
+
     fn pop_hint(&mut self) -> Option<Work> {
         let work = self.hints.pop_front()?;
         self.hint_weight -= work.weight();

@@ -19,9 +19,9 @@ use crate::disk::{Choices, SimDisk};
 use crate::execution::Proposal;
 use crate::state::StateRead;
 use crate::state::item::keys_of;
-use crate::testing::{genesis, unsigned};
+use crate::testing::{genesis, log_of, unsigned};
 use crate::trie::cold::{ColdPart, Subtrees};
-use crate::{Ledger, MemoryHistory, Options, SimulatedIndex};
+use crate::{IndexFound, Ledger, MemoryHistory, Options, SimulatedIndex};
 
 /// The number of funded accounts. Payments also create half as many again.
 const ACCOUNTS: u64 = 600;
@@ -112,6 +112,9 @@ impl Pair {
         }
         let witness = address(self.choices.below(ACCOUNTS));
         assert_eq!(self.ledger.proof(&witness), self.oracle.proof(&witness));
+        if self.choices.below(25) == 0 {
+            assert_eq!(self.ledger.view().entries(), self.oracle.view().entries());
+        }
     }
 
     fn rewind(&mut self, blocks: u64) {
@@ -140,6 +143,23 @@ impl Pair {
         while let Some(work) = prefetcher.0.take_hint() {
             prefetcher.0.push_parts(perform(work, &self.ledger.tree), None);
         }
+    }
+
+    /// Performs up to `steps` steps of the queued preloads on this thread.
+    fn perform_preload(&self, prefetcher: &Prefetcher, steps: usize) {
+        for work in std::iter::from_fn(|| prefetcher.0.take_preload()).take(steps) {
+            prefetcher.0.push_parts(perform(work, &self.ledger.tree), None);
+        }
+    }
+
+    /// Runs a whole preload, and returns how many funded accounts still lack their value, and their path.
+    fn missing_after_preload(&self) -> (usize, usize) {
+        let prefetcher = without_workers();
+        prefetcher.0.begin_preload(self.ledger.state.cache(), PreloadScope::All);
+        assert!(prefetcher.is_preloading());
+        self.perform_preload(&prefetcher, usize::MAX);
+        assert!(!prefetcher.is_preloading());
+        self.missing(&(0..ACCOUNTS).map(|number| Name::Account(address(number))).collect::<Vec<_>>())
     }
 
     /// Returns how many of `names` lack their value in memory, and how many lack their path.
@@ -197,10 +217,86 @@ fn workers_that_race_the_ledger_change_no_block_and_no_proof() {
             let transactions = pair.payments(count);
             prefetcher.hint(&transactions);
             prefetcher.hint(&pair.payments(4));
+            if !prefetcher.is_preloading() {
+                pair.ledger.workers.begin_preload(pair.ledger.state.cache(), PreloadScope::All);
+            }
             pair.step(transactions);
         }
         pair.finish();
     }
+}
+
+/// Runs preloads between blocks, checkpoints, evictions and rewinds, with caches of several sizes.
+fn interleave_preloads() {
+    for cache_bytes in [30_000, 120_000, 200_000, 260_000] {
+        let options = Options { cache_bytes, checkpoint_every: 3, ..tight_options() };
+        let mut pair = Pair::open(simulated(options), 1);
+        let prefetcher = without_workers();
+        for _ in 0..200 {
+            if !prefetcher.is_preloading() {
+                prefetcher.0.begin_preload(pair.ledger.state.cache(), PreloadScope::All);
+            }
+            let steps = pair.choices.below(30) as usize;
+            pair.perform_preload(&prefetcher, steps);
+            let transactions = pair.payments(6);
+            pair.step(transactions);
+        }
+        pair.finish();
+    }
+}
+
+#[test]
+fn a_preload_changes_no_block_and_no_proof() {
+    interleave_preloads();
+}
+
+#[test]
+fn the_mutant_that_preloads_over_an_unwritten_change_dies() {
+    assert!(catch_unwind(|| mutant::with("preload-overwrites", interleave_preloads)).is_err());
+}
+
+#[test]
+fn a_start_after_many_changes_builds_the_whole_tree_and_after_few_only_their_paths() {
+    for (payments, is_whole) in [(3, false), (100, true)] {
+        let options = simulated(Options { cache_bytes: 200_000, ..tight_options() });
+        let mut pair = Pair::open(options.clone(), 0);
+        let transactions = pair.payments(payments);
+        let block = pair.oracle.build(pair.proposal(transactions), 0).block;
+        let genesis = Genesis::clone(pair.oracle.genesis());
+        drop(pair);
+        let (ledger, report) = Ledger::open(genesis, log_of(std::slice::from_ref(&block)), options).unwrap();
+        assert_eq!((report.hash, report.index), (block.hash(), IndexFound::Used { height: Height(0) }));
+        assert_eq!(ledger.tree.lock().trie.is_partial(), !is_whole);
+    }
+}
+
+#[test]
+fn a_preload_fills_the_pages_then_the_tree_and_then_the_maps() {
+    let open = |cache_bytes| Pair::open(simulated(Options { cache_bytes, ..tight_options() }), 0);
+    let pair = open(280_000);
+    assert_eq!(pair.missing_after_preload(), (0, 0));
+    assert!(!pair.ledger.tree.lock().trie.is_partial() && !pair.ledger.state.cache().is_complete());
+
+    let (values, paths) = open(180_000).missing_after_preload();
+    assert!(values > 300 && paths == 0, "{values} values and {paths} paths are missing");
+
+    let pair = open(100_000);
+    let (values, paths) = pair.missing_after_preload();
+    assert!(values > 400 && (200..500).contains(&paths), "{values} values and {paths} paths are missing");
+}
+
+#[test]
+fn an_eviction_from_the_tree_keeps_whole_paths_up_to_its_goal() {
+    let pair = Pair::open(simulated(Options { cache_bytes: 280_000, ..tight_options() }), 0);
+    pair.missing_after_preload();
+    let mut tree = pair.ledger.tree.lock();
+    let goal_bytes = tree.trie.filled_bytes() / 2;
+    tree.trie.tick();
+    assert_eq!(tree.trie.evict(0, goal_bytes), 0);
+    assert!(tree.trie.filled_bytes().abs_diff(goal_bytes) < 1_000);
+    let keys: Vec<_> = (0..ACCOUNTS).map(|number| Name::Account(address(number)).key()).collect();
+    let gaps = tree.trie.gaps(&keys).len();
+    assert!(gaps < 550, "{gaps} paths are incomplete");
 }
 
 #[test]
@@ -242,9 +338,11 @@ fn workers_run_only_from_the_first_eviction_until_the_ledger_closes() {
     let prefetcher = pair.ledger.reader().prefetcher();
     let transactions = pair.payments(10);
     prefetcher.hint(&transactions);
+    // Only the paths of the block will be recent.
+    pair.ledger.tree.lock().trie.tick();
     pair.ledger.extend(pair.proposal(transactions)).unwrap();
     assert!(!prefetcher.0.is_open() && prefetcher.0.take_hint().is_none());
-    pair.ledger.tree.lock().trie.evict(1);
+    pair.ledger.tree.lock().trie.evict(1, 0);
     pair.ledger.extend(pair.proposal(Vec::new())).unwrap();
     assert!(prefetcher.0.is_open());
     pair.ledger.close();
@@ -283,7 +381,9 @@ fn a_failed_database_stops_the_ledger_and_does_not_leave_it_waiting_for_workers(
     assert!(catch_unwind(AssertUnwindSafe(|| stored.differs())).is_err());
     let keys: Vec<_> = (0..50).map(B256::repeat_byte).collect();
     let transactions = pair.payments(20);
-    pair.ledger.workers.load_entries(&transactions, &pair.ledger.state.cache());
+    pair.ledger
+        .workers
+        .load_entries(transactions.iter().map(|one| (one.sender(), one.body())), &pair.ledger.state.cache());
     assert!(
         catch_unwind(AssertUnwindSafe(|| pair.ledger.workers.load_paths(&keys, &pair.ledger.tree))).is_err()
     );

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use foldhash::HashSet;
-use synod_types::{B256, Block, VerifiedTransaction};
+use synod_types::transaction::Body;
+use synod_types::{Address, B256, Block};
 
 use super::queue::{Queue, Work};
-use super::{Prefetcher, WORTH_A_WORKER, names_in};
+use super::{Prefetcher, PreloadScope, WORTH_A_WORKER, names_in};
 use crate::options::Options;
 use crate::state::StateCache;
 use crate::state::item::{Name, keys_of};
@@ -46,12 +47,22 @@ impl Workers {
         }
     }
 
-    /// Loads the entries that `transactions` name and `cache` lacks, if there are enough to share out.
-    pub(crate) fn load_entries(&self, transactions: &[VerifiedTransaction], cache: &StateCache) {
+    /// Makes the workers preload the state of `cache` whenever they are idle. Does nothing if no worker runs.
+    pub(crate) fn begin_preload(&self, cache: StateCache, scope: PreloadScope) {
+        self.queue.begin_preload(cache, scope);
+    }
+
+    /// Loads the entries that `transactions` name and `cache` lacks, if there are enough to share out. Each
+    /// transaction is given with its sender.
+    pub(crate) fn load_entries<'a>(
+        &self,
+        mut transactions: impl Iterator<Item = (Address, Body<'a>)>,
+        cache: &StateCache,
+    ) {
         if !self.queue.is_open() {
             return;
         }
-        let mut names = names_in(&mut transactions.iter().map(|one| (one.sender(), one.body())));
+        let mut names = names_in(&mut transactions);
         cache.retain_missing(&mut names);
         if names.len() >= WORTH_A_WORKER {
             self.queue.run_now(vec![Work::Names(names)]);
@@ -93,9 +104,9 @@ pub(super) fn perform(work: Work, tree: &SharedTree) -> Vec<Work> {
     match work {
         Work::Block(bytes) => {
             let Ok(block) = Block::from_bytes(&bytes) else { return Vec::new() };
-            divide(names_in(&mut block.transactions.iter().map(|one| (one.sender(), one.body()))))
+            divide(names_in(&mut block.transactions.iter().map(|one| (one.sender(), one.body()))), tree)
         }
-        Work::Names(names) => divide(names),
+        Work::Names(names) => divide(names, tree),
         Work::Entries(entries) => {
             load(&entries, tree);
             Vec::new()
@@ -104,11 +115,19 @@ pub(super) fn perform(work: Work, tree: &SharedTree) -> Vec<Work> {
             tree.load_paths(&keys);
             Vec::new()
         }
+        Work::Preload(preload) => preload.step(tree).map(Work::Preload).into_iter().collect(),
     }
 }
 
 /// Divides state entries into batches by tree key, so that two workers rarely need the same page.
-fn divide(names: Vec<Name>) -> Vec<Work> {
+fn divide(mut names: Vec<Name>, tree: &SharedTree) -> Vec<Work> {
+    let locked = tree.lock();
+    let cache = locked.cache.clone();
+    let has_all_paths = !locked.trie.is_partial();
+    drop(locked);
+    if has_all_paths {
+        cache.retain_missing(&mut names);
+    }
     let distinct: HashSet<&Name> = names.iter().collect();
     let distinct: Vec<Name> = distinct.into_iter().copied().collect();
     let mut entries: Vec<_> = keys_of(&distinct).into_iter().zip(distinct).collect();
@@ -119,12 +138,12 @@ fn divide(names: Vec<Name>) -> Vec<Work> {
 fn load(entries: &[(B256, Name)], tree: &SharedTree) {
     let locked = tree.lock();
     let cache = locked.cache.clone();
-    let has_space = locked.has_space_for_hints();
+    let wants_paths = locked.trie.is_partial() && locked.has_space_for_hints();
     drop(locked);
     for (key, name) in entries {
         cache.load(name, key);
     }
-    if has_space {
+    if wants_paths {
         let keys: Vec<B256> = entries.iter().map(|(key, _)| *key).collect();
         tree.load_paths(&keys);
     }

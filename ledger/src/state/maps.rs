@@ -12,15 +12,16 @@ use std::sync::{Arc, RwLock};
 use foldhash::{HashMap, HashSet};
 use synod_types::{Address, B256, Bytes, mutant};
 
+use super::cache_shares::{ACCOUNT_BYTES, size_after_eviction};
 use super::item::{Item, Name};
+use super::journal::Step;
 use super::stored::{Version, or_stop};
 use super::{Account, AccountChange, Diff, Record, RecordKey};
 
 /// The number of separately locked shards per map. A lock is held only for one lookup or for one block's
 /// changes to that shard, so threads rarely contend.
 pub(super) const SHARDS: usize = 256;
-/// The average memory use of a cached account in bytes, including the hash map's spare capacity.
-const ACCOUNT_BYTES: usize = 112;
+/// The average memory use of a cached slot or reward, in bytes.
 const RECORD_BYTES: usize = 192;
 
 type Shard<K, V> = RwLock<HashMap<K, V>>;
@@ -38,17 +39,29 @@ pub(super) struct Maps {
 /// The on-disk checkpoint that backs the in-memory maps, with the cache's bookkeeping.
 #[derive(Debug)]
 struct BackingStore {
-    version: RwLock<Arc<Version>>,
+    checkpoint: RwLock<Checkpoint>,
     /// True if the maps hold every account, slot and reward, so that a cache miss needs no disk read.
     is_complete: AtomicBool,
     /// The number of cache evictions so far. A reader compares this counter before and after loading a value
     /// from disk. If it changed, the value may be stale, and is not cached.
     evictions: AtomicU64,
-    room_bytes: AtomicUsize,
+    /// The maps' share of the cache, in bytes.
+    share_bytes: AtomicUsize,
+    /// The size of the entries that the last eviction had to keep, in bytes, or 0 if it freed enough.
+    unwritten_bytes: AtomicUsize,
+    /// The number of shards that evictions have emptied so far. They take the shards in turn.
+    emptied_shards: AtomicUsize,
+}
+
+/// A stored state, with its position in the journal. The later entries of the journal are unwritten.
+#[derive(Debug, Clone)]
+pub(super) struct Checkpoint {
+    pub(super) version: Arc<Version>,
+    pub(super) step: Arc<Step>,
 }
 
 /// A handle for filling the state's cache. Unlike a view, it returns no values and retains no diffs.
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub(crate) struct StateCache(pub(super) Arc<Maps>);
 
 impl StateCache {
@@ -60,6 +73,36 @@ impl StateCache {
     /// Returns true if every account, slot and reward is in memory.
     pub(crate) fn is_complete(&self) -> bool {
         self.0.rest().is_none()
+    }
+
+    /// Returns true if both handles fill the same cache.
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+
+    /// Returns the number of evictions so far, for [`Self::preload`].
+    pub(crate) fn evictions(&self) -> Option<u64> {
+        self.0.evictions()
+    }
+
+    /// Caches those stored `items` that are missing, while the maps stay clear of an eviction. `evictions` must
+    /// have been read before the items' checkpoint was.
+    pub(crate) fn preload(&self, items: Vec<Item>, evictions: Option<u64>) {
+        let maps = &*self.0;
+        let goal_bytes = maps.size_after_eviction();
+        for item in items.into_iter().take_while(|_| maps.bytes.load(SeqCst) < goal_bytes) {
+            match item {
+                Item::Account(address, account) => {
+                    let shard = &maps.accounts[account_shard(&address)];
+                    maps.cache_stored(shard, address, account, ACCOUNT_BYTES, evictions);
+                }
+                Item::Record(key, record) => {
+                    let shard = &maps.records[record_shard(&key)];
+                    maps.cache_stored(shard, key, Some(record), RECORD_BYTES, evictions);
+                }
+                Item::System(_) => {}
+            }
+        }
     }
 
     /// Removes the entries that can be read without the disk from `names`.
@@ -98,22 +141,28 @@ impl Maps {
         }
     }
 
-    /// Turns these in-memory maps into a cache of the on-disk state `version`, limited to `room_bytes`. If
-    /// `is_complete` is true, the maps must already hold that whole state. Otherwise they must be empty.
-    pub(super) fn before(self, version: Arc<Version>, is_complete: bool, room_bytes: usize) -> Self {
-        let version = RwLock::new(version);
-        let evictions = AtomicU64::new(0);
+    /// Turns these in-memory maps into a cache of the on-disk state `checkpoint`. If `is_complete` is true, the
+    /// maps must already hold that whole state. Otherwise they must be empty.
+    pub(super) fn before(self, checkpoint: Checkpoint, is_complete: bool) -> Self {
         let behind = BackingStore {
-            version,
+            share_bytes: checkpoint.version.shares().maps.into(),
+            checkpoint: RwLock::new(checkpoint),
             is_complete: is_complete.into(),
-            evictions,
-            room_bytes: room_bytes.into(),
+            evictions: AtomicU64::new(0),
+            unwritten_bytes: AtomicUsize::new(0),
+            emptied_shards: AtomicUsize::new(0),
         };
         Self { behind: Some(behind), ..self }
     }
 
     pub(super) fn stored(&self) -> Option<Arc<Version>> {
-        Some(Arc::clone(&self.behind.as_ref()?.version.read().expect(UNPOISONED)))
+        Some(Arc::clone(&self.behind.as_ref()?.checkpoint.read().expect(UNPOISONED).version))
+    }
+
+    /// Returns the checkpoint of [`Self::rest`].
+    pub(super) fn checkpoint_if_incomplete(&self) -> Option<Checkpoint> {
+        let behind = self.behind.as_ref().filter(|behind| !behind.is_complete.load(SeqCst))?;
+        Some(behind.checkpoint.read().expect(UNPOISONED).clone())
     }
 
     /// Returns the on-disk state to read on a cache miss, or `None` if the whole state is in memory.
@@ -121,33 +170,60 @@ impl Maps {
         self.behind.as_ref().filter(|behind| !behind.is_complete.load(SeqCst)).and_then(|_| self.stored())
     }
 
-    pub(super) fn follow(&self, version: Arc<Version>) {
-        if let Some(behind) = &self.behind {
-            *behind.version.write().expect(UNPOISONED) = version;
-        }
-    }
-
-    pub(super) fn is_full(&self) -> bool {
-        self.behind.as_ref().is_some_and(|behind| self.bytes.load(SeqCst) >= behind.room_bytes.load(SeqCst))
-    }
-
-    /// Evicts all cached state entries except those changed by `diffs`. `diffs` must cover every block that
-    /// is not yet written to disk, because those changes cannot be reloaded.
-    pub(super) fn evict(&self, diffs: &[Arc<Diff>], room_bytes: usize) {
+    pub(super) fn follow(&self, checkpoint: Checkpoint) {
         let Some(behind) = &self.behind else { return };
-        behind.is_complete.store(false, SeqCst);
+        behind.share_bytes.store(checkpoint.version.shares().maps, SeqCst);
+        let older = std::mem::replace(&mut *behind.checkpoint.write().expect(UNPOISONED), checkpoint);
+        // Freeing the written part of the journal takes a while, so it happens without the lock.
+        drop(older);
+    }
+
+    /// Returns true if the maps have reached their share. The limit is higher if the unwritten entries nearly
+    /// fill the share, because every block would otherwise trigger a futile eviction.
+    pub(super) fn is_full(&self) -> bool {
+        let Some(behind) = &self.behind else { return false };
+        let limit = behind.share_bytes.load(SeqCst).max(2 * behind.unwritten_bytes.load(SeqCst));
+        self.bytes.load(SeqCst) >= limit
+    }
+
+    pub(super) fn size_after_eviction(&self) -> usize {
+        self.behind.as_ref().map_or(0, |behind| size_after_eviction(behind.share_bytes.load(SeqCst)))
+    }
+
+    fn evictions(&self) -> Option<u64> {
+        self.behind.as_ref().map(|behind| behind.evictions.load(SeqCst))
+    }
+
+    /// Evicts the cached code, and then one shard after another until `goal_bytes` remain. The entries that
+    /// `diffs` changed stay. `diffs` must cover every block that is not yet written to disk, because those
+    /// changes cannot be reloaded.
+    pub(super) fn evict(&self, diffs: &[Arc<Diff>], goal_bytes: usize) {
+        let Some(behind) = &self.behind else { return };
         behind.evictions.fetch_add(1, SeqCst);
         let accounts = diffs.iter().flat_map(|diff| &diff.accounts).map(|change| &change.address).collect();
         let records = diffs.iter().flat_map(|diff| &diff.records).map(|change| &change.key).collect();
         let code = diffs.iter().flat_map(|diff| &diff.code).map(|(hash, _)| hash).collect();
-        keep(std::slice::from_ref(&self.code), &code);
-        let bytes = keep(&self.accounts, &accounts) * ACCOUNT_BYTES
-            + keep(&self.records, &records) * RECORD_BYTES
-            + self.code.read().expect(UNPOISONED).values().map(|code| code.len()).sum::<usize>();
-        self.bytes.store(bytes, SeqCst);
-        // Raise the limit if the retained entries nearly fill it. Otherwise every block would trigger a
-        // futile eviction.
-        behind.room_bytes.store(room_bytes.max(2 * bytes), SeqCst);
+        keep_only(&self.code, &code);
+        let mut bytes = self.count_bytes();
+        for _ in 0..SHARDS {
+            if bytes <= goal_bytes {
+                break;
+            }
+            behind.is_complete.store(false, SeqCst);
+            let shard = behind.emptied_shards.fetch_add(1, SeqCst) % SHARDS;
+            let freed = keep_only(&self.accounts[shard], &accounts) * ACCOUNT_BYTES
+                + keep_only(&self.records[shard], &records) * RECORD_BYTES;
+            bytes = bytes.saturating_sub(freed);
+        }
+        behind.unwritten_bytes.store(if bytes > goal_bytes { bytes } else { 0 }, SeqCst);
+        self.bytes.store(self.count_bytes(), SeqCst);
+    }
+
+    fn count_bytes(&self) -> usize {
+        let accounts: usize = self.accounts.iter().map(|shard| shard.read().expect(UNPOISONED).len()).sum();
+        let records: usize = self.records.iter().map(|shard| shard.read().expect(UNPOISONED).len()).sum();
+        let code_bytes: usize = self.code.read().expect(UNPOISONED).values().map(|code| code.len()).sum();
+        accounts * ACCOUNT_BYTES + records * RECORD_BYTES + code_bytes
     }
 
     pub(super) fn account(&self, address: &Address) -> Account {
@@ -207,21 +283,38 @@ impl Maps {
         key: &K,
         load: impl FnOnce() -> Option<(V, usize)>,
     ) -> Option<V> {
-        let evictions = || self.behind.as_ref().map(|behind| behind.evictions.load(SeqCst));
-        let before = evictions();
+        let evictions = self.evictions();
         if let Some(value) = shard.read().expect(UNPOISONED).get(key) {
             return Some(value.clone());
         }
         let (value, bytes) = load()?;
         if !self.is_full() {
-            let mut shard = shard.write().expect(UNPOISONED);
-            let is_current = evictions() == before || mutant!("prefetch-stale-value");
-            if is_current && !shard.contains_key(key) {
-                shard.insert(*key, value.clone());
-                self.bytes.fetch_add(bytes, SeqCst);
-            }
+            self.cache_stored(shard, *key, value.clone(), bytes, evictions);
         }
         Some(value)
+    }
+
+    /// Caches a value from a checkpoint, unless it may be stale. `evictions` is the counter from before that
+    /// checkpoint was taken.
+    fn cache_stored<K: Eq + Hash, V>(
+        &self,
+        shard: &Shard<K, V>,
+        key: K,
+        value: V,
+        bytes: usize,
+        evictions: Option<u64>,
+    ) {
+        let mut shard = shard.write().expect(UNPOISONED);
+        // Since then, the entry may have been changed, written and evicted.
+        if self.evictions() != evictions && !mutant!("prefetch-stale-value") {
+            return;
+        }
+        // An entry in memory may hold an unwritten change.
+        if shard.contains_key(&key) && !mutant!("preload-overwrites") {
+            return;
+        }
+        shard.insert(key, value);
+        self.bytes.fetch_add(bytes, SeqCst);
     }
 
     /// Returns all code that is in memory, with its hashes.
@@ -291,15 +384,13 @@ impl Maps {
     }
 }
 
-/// Removes all entries except `keys` from the shards, and returns the number of remaining entries.
-fn keep<K: Eq + Hash, V>(shards: &[Shard<K, V>], keys: &HashSet<&K>) -> usize {
-    let keep = |shard: &Shard<K, V>| {
-        let mut shard = shard.write().expect(UNPOISONED);
-        shard.retain(|key, _| keys.contains(key));
-        shard.shrink_to_fit();
-        shard.len()
-    };
-    shards.iter().map(keep).sum()
+/// Removes all entries except `keys` from a shard, and returns the number of removed entries.
+fn keep_only<K: Eq + Hash, V>(shard: &Shard<K, V>, keys: &HashSet<&K>) -> usize {
+    let mut shard = shard.write().expect(UNPOISONED);
+    let before = shard.len();
+    shard.retain(|key, _| keys.contains(key));
+    shard.shrink_to_fit();
+    before - shard.len()
 }
 
 const UNPOISONED: &str = "no code panics while it holds a shard's lock";
@@ -322,6 +413,9 @@ fn record_shard(key: &RecordKey) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use synod_types::hash::sha256;
+    use synod_types::{Genesis, U256};
+
     use super::*;
     use crate::disk::SimDisk;
     use crate::testing::{account, extend, genesis};
@@ -336,13 +430,29 @@ mod tests {
         let StateCache(maps) = ledger.state.cache();
         let address = account(0);
         let old = maps.account(&address);
-        maps.evict(&[], 1 << 20);
+        maps.evict(&[], 0);
         maps.read(&maps.accounts[account_shard(&address)], &address, || {
             extend(&mut ledger, 1, 0);
-            maps.evict(&[], 1 << 20);
+            maps.evict(&[], 0);
             Some((old, ACCOUNT_BYTES))
         });
         assert_eq!(maps.account(&address).nonce, 1);
+    }
+
+    #[test]
+    fn an_eviction_removes_only_the_excess_and_is_counted() {
+        let simulated = Some(SimulatedIndex(SimDisk::new(0)));
+        let options = Options { simulated, ..Options::new([1; 32]) };
+        let alloc = (0..2_000_u64).map(|number| sha256(&[&number.to_be_bytes()]));
+        let alloc = alloc.map(|hash| (Address::from_word(hash), U256::ONE)).collect();
+        let genesis = Genesis { alloc, ..genesis() };
+        let (ledger, _) = Ledger::open(genesis, MemoryHistory::default(), options).unwrap();
+        let cache = ledger.state.cache();
+        assert!(cache.is_complete());
+        cache.0.evict(&[], 1_500 * ACCOUNT_BYTES);
+        assert!((1_450..=1_500).contains(&(cache.0.count_bytes() / ACCOUNT_BYTES)));
+        assert_eq!((cache.is_complete(), cache.evictions()), (false, Some(1)));
+        assert_eq!(ledger.view().entries().accounts.len(), 2_000);
     }
 
     #[test]

@@ -9,27 +9,15 @@ use std::sync::{Arc, OnceLock};
 use synod_types::{Address, B256, Bytes};
 
 use super::item::{Item, Name};
-use super::maps::{Maps, StateCache};
+use super::journal::Step;
+use super::maps::{Checkpoint, Maps, StateCache};
 use super::stored::Version;
 use super::view::View;
 use super::{Account, Diff, Entries, Record, RecordKey, System};
 use crate::store::StoreError;
 
-/// An entry in the linked journal of state changes, which records that a block was applied or undone.
-#[derive(Debug)]
-pub(super) struct Step {
-    /// The block's state changes, or `None` for the initial entry that represents the loaded state.
-    pub(super) diff: Option<Arc<Diff>>,
-    /// True if this entry undid the diff instead of applying it.
-    pub(super) reversed: bool,
-    /// The base fee and coin supply totals after this state change.
-    pub(super) system: System,
-    /// The next newer journal entry, which is set when the state changes again.
-    pub(super) next: OnceLock<Arc<Step>>,
-}
-
 /// The maximum number of state entries for which startup loads the whole state into memory. Loading that many
-/// takes about 200 ms.
+/// takes about 200 ms. A larger state is loaded in the background (`prefetch/preload.rs`).
 const LOADED_AT_ONCE: u64 = 200_000;
 
 /// The writable handle to the current state. Readers use immutable views of it.
@@ -49,17 +37,19 @@ impl State {
         loading.finish(entries.system)
     }
 
-    /// Opens the state of the checkpoint `version`, with an in-memory cache of `room_bytes`.
-    pub(crate) fn over(version: Arc<Version>, room_bytes: usize) -> Result<Self, StoreError> {
+    /// Opens the state of the checkpoint `version`, with an in-memory cache in front of it.
+    pub(crate) fn over(version: Arc<Version>) -> Result<Self, StoreError> {
         let Some(Item::System(system)) = version.item(&Name::System)? else {
             return Err(StoreError::Damaged("the accounts lack the system record"));
         };
         let mut loading = Loading::default();
-        let is_complete = version.leaves() <= LOADED_AT_ONCE.min(room_bytes as u64 / 256);
+        let is_complete = version.leaves() <= LOADED_AT_ONCE.min(version.shares().maps as u64 / 256);
         for entry in version.items().take_while(|_| is_complete) {
             loading.item(entry?.1);
         }
-        Ok(Loading(loading.0.before(version, is_complete, room_bytes)).finish(system))
+        let tip = Step::first(system);
+        let maps = loading.0.before(Checkpoint { version, step: Arc::clone(&tip) }, is_complete);
+        Ok(Self { maps: Arc::new(maps), tip })
     }
 
     /// Returns a handle through which other threads can fill the state's cache.
@@ -67,18 +57,18 @@ impl State {
         StateCache(Arc::clone(&self.maps))
     }
 
-    /// Makes cache misses read from `version`, a newer on-disk checkpoint of the state. If the cache is full,
-    /// also evicts every entry that can be reloaded from there. `since` returns the diffs of the later
-    /// blocks, whose entries must stay in memory.
+    /// Makes cache misses read from `version`, a newer on-disk checkpoint of the state in `written`. If the cache
+    /// is full, also evicts the excess from the entries that can be reloaded from there. `since` returns the diffs
+    /// of the later blocks, whose entries must stay in memory.
     pub(crate) fn follow(
         &self,
         version: Arc<Version>,
-        room_bytes: usize,
+        written: &View,
         since: impl FnOnce() -> Vec<Arc<Diff>>,
     ) {
-        self.maps.follow(version);
+        self.maps.follow(Checkpoint { version, step: Arc::clone(&written.step) });
         if self.maps.is_full() {
-            self.maps.evict(&since(), room_bytes);
+            self.maps.evict(&since(), self.maps.size_after_eviction());
         }
     }
 
@@ -157,18 +147,6 @@ impl Loading {
 
     /// Returns the loaded state, with `system` as its base fee and coin supply totals.
     pub fn finish(self, system: System) -> State {
-        let tip = Step { diff: None, reversed: false, system, next: OnceLock::new() };
-        State { maps: Arc::new(self.0), tip: Arc::new(tip) }
-    }
-}
-
-impl Drop for Step {
-    /// Drops the linked list of state changes iteratively. A long-lived state view may be the last owner of
-    /// thousands of list entries, and dropping them recursively would overflow the stack.
-    fn drop(&mut self) {
-        let mut next = self.next.take();
-        while let Some(mut step) = next.and_then(Arc::into_inner) {
-            next = step.next.take();
-        }
+        State { maps: Arc::new(self.0), tip: Step::first(system) }
     }
 }

@@ -16,9 +16,11 @@
 //! account's code hash.
 
 mod account;
+pub(crate) mod cache_shares;
 mod diff;
 mod frozen;
 pub(crate) mod item;
+mod journal;
 pub mod leaves;
 mod maps;
 mod memory;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use synod_types::{Address, B256, Bytes, Height, U256};
 
 use super::item::{Item, Name, sorted};
+use super::journal::{ONLY_THE_FIRST, Step};
 use super::maps::{Maps, SHARDS};
-use super::memory::Step;
 use super::stored::or_stop;
 use super::{Account, Diff, Frozen, Record, RecordKey, Reward, StateRead, System};
 use crate::store::StoreError;
@@ -119,7 +119,7 @@ impl View {
             None => {}
         }
         let now = self.maps.record(key);
-        let later = self.later().find_map(|(diff, reversed)| {
+        let later = self.step.later().find_map(|(diff, reversed)| {
             diff.record(key).map(|change| if reversed { change.after } else { change.before })
         });
         later.unwrap_or(now)
@@ -174,20 +174,29 @@ impl View {
 
     /// Captures the state at this view's block for a long-running reader, such as the snapshot writer.
     ///
-    /// Blocks may be applied during the call. The cache is therefore read first, then the on-disk checkpoint,
-    /// and last the list of later changes, which undoes any newer values that were read.
+    /// Blocks may be applied during the call. The current values are therefore read first, and then the list of
+    /// later changes, which undoes any newer values that were read.
     #[doc(hidden)]
     pub fn freeze(&self) -> Frozen {
-        let copies: Vec<_> = (0..SHARDS).map(|shard| self.maps.shard(shard)).collect();
+        let mut current = Vec::new();
+        if self.maps.rest().is_none() {
+            current.extend((0..SHARDS).flat_map(|shard| self.maps.shard(shard)));
+        }
         let mut code: HashMap<B256, Bytes> = self.maps.all_code().into_iter().collect();
-        let rest = self.maps.rest();
+        // This check comes after the copy, which an eviction may have made incomplete. Of an incomplete state,
+        // only the unwritten changes are copied, because the cache may be large.
+        let checkpoint = self.maps.checkpoint_if_incomplete();
+        if let Some(checkpoint) = &checkpoint {
+            current = changed_since(&checkpoint.step);
+        }
+        let rest = checkpoint.map(|checkpoint| checkpoint.version);
         let stored = self.maps.stored();
         let mut first: HashMap<Name, Option<Item>> = HashMap::from([Item::system(self.system())]);
         // Later changes are visited oldest first, so the first old value seen for a key is its value in this
         // view.
         let mut note = |(name, item)| _ = first.entry(name).or_insert(item);
         self.earlier.iter().for_each(|earlier| or_stop(earlier.each(&mut note)));
-        for (diff, reversed) in self.later() {
+        for (diff, reversed) in self.step.later() {
             for change in &diff.accounts {
                 note(Item::account(change.address, if reversed { &change.after } else { &change.before }));
             }
@@ -197,7 +206,7 @@ impl View {
         }
         code.extend(self.undone_code().cloned());
         code.extend(self.earlier.iter().flat_map(|earlier| or_stop(earlier.all_code())));
-        let unchanged = copies.into_iter().flatten().filter(|(name, _)| !first.contains_key(name));
+        let unchanged = current.into_iter().filter(|(name, _)| !first.contains_key(name));
         let newer = sorted(unchanged.chain(first.iter().map(|(name, item)| (*name, item.clone()))));
         Frozen { rest, newer, stored, code }
     }
@@ -230,7 +239,7 @@ impl View {
 
     /// Reverts `account` from its current value to its value at this view's block.
     fn undo(&self, address: &Address, account: &mut Account) {
-        let later = self.later().find_map(|(diff, reversed)| {
+        let later = self.step.later().find_map(|(diff, reversed)| {
             diff.account(address).map(|change| if reversed { &change.after } else { &change.before })
         });
         if let Some(then) = later {
@@ -247,19 +256,23 @@ impl View {
             above = if *reversed { above.saturating_sub(1) } else { above + 1 };
             is_own
         };
-        self.later().filter(is_own).flat_map(|(diff, _)| &diff.code)
-    }
-
-    /// Iterates over the diffs recorded after this view, oldest first, each with a flag that is true if the
-    /// diff was undone.
-    fn later(&self) -> impl Iterator<Item = (&Diff, bool)> {
-        let mut step = &self.step;
-        std::iter::from_fn(move || {
-            step = step.next.get()?;
-            let diff = step.diff.as_deref().expect(ONLY_THE_FIRST);
-            Some((diff, step.reversed))
-        })
+        self.step.later().filter(is_own).flat_map(|(diff, _)| &diff.code)
     }
 }
 
-const ONLY_THE_FIRST: &str = "only the journal's first entry has no diff";
+/// Returns the newest value of each entry that has changed since the journal entry `written`.
+fn changed_since(written: &Step) -> Vec<(Name, Option<Item>)> {
+    let mut newest = HashMap::new();
+    for (diff, reversed) in written.later() {
+        for change in &diff.accounts {
+            newest.extend([Item::account(
+                change.address,
+                if reversed { &change.before } else { &change.after },
+            )]);
+        }
+        for change in &diff.records {
+            newest.extend([Item::record(change.key, if reversed { change.before } else { change.after })]);
+        }
+    }
+    newest.into_iter().collect()
+}

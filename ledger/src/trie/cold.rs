@@ -13,7 +13,7 @@ use synod_types::{B256, mutant};
 use super::forest::{Forest, ForestNode, HashedForest};
 use super::piece::{Piece, Prefix};
 use super::proof::{End, Proof, Step};
-use super::{Link, Slot, Trie, bit};
+use super::{Leaf, Link, Slot, Trie, bit, key_order};
 
 /// Decides how much of a subtree stays in memory when it is loaded from disk. If it has at most this many
 /// leaves and child subtrees, only the path to the requested key is kept. Loading and hashing such a small
@@ -72,19 +72,36 @@ impl Subtrees {
         }
         Self { forest, loaded, keys }
     }
+
+    /// Builds the whole subtrees of the sorted `gaps` from sorted `leaves`. The leaves may be outdated or
+    /// incomplete, because [`Trie::graft`] skips a subtree that does not have its cold link's hash.
+    pub(crate) fn of_leaves(mut gaps: Vec<Gap>, leaves: &[Leaf]) -> Self {
+        gaps.dedup_by_key(|gap| gap.prefix);
+        let pieces: Vec<_> = leaves.iter().copied().map(Piece::Leaf).collect();
+        let mut forest = Forest::with_capacity(pieces.len());
+        let mut loaded = Vec::with_capacity(gaps.len());
+        for gap in gaps {
+            let first = leaves.partition_point(|leaf| key_order(&leaf.key) < key_order(&gap.prefix.bits));
+            let count = leaves[first..].partition_point(|leaf| gap.prefix.covers(&leaf.key));
+            if let Some(root) = forest.add(&pieces[first..first + count]) {
+                loaded.push(Subtree { gap, root, is_small: false });
+            }
+        }
+        Self { forest: forest.hashed(), loaded, keys: Vec::new() }
+    }
 }
 
 impl Trie {
     /// Creates a trie with the given root hash and no loaded nodes.
     pub(crate) fn cold(root: B256) -> Self {
-        let mut trie = Self { root_hash: root, is_partial: true, ..Self::default() };
+        let mut trie = Self { root_hash: root, ..Self::default() };
         trie.root = Some(trie.add(&Piece::Cold(Prefix::default(), root)));
         trie
     }
 
-    /// Returns true if some subtrees may not be loaded.
+    /// Returns true if some subtrees are not loaded.
     pub(crate) fn is_partial(&self) -> bool {
-        self.is_partial
+        self.cold_links > 0
     }
 
     /// Returns the cold links on the paths to `keys`, and marks the paths as used.
@@ -105,6 +122,7 @@ impl Trie {
             let is_current = hash == forest.hash(*root) || mutant!("prefetch-stale-subtree");
             if prefix == gap.prefix && is_current {
                 self.free_leaves.push(link.index() as u32);
+                self.cold_links -= 1;
                 let copy = self.copy(forest, *root, is_small.then_some(&gap.key));
                 self.set_link(slot, copy);
             }
@@ -183,10 +201,11 @@ impl Trie {
 
     fn add(&mut self, piece: &Piece) -> Link {
         let link = self.new_leaf(piece.to_leaf());
-        match piece {
-            Piece::Leaf(_) => link,
-            Piece::Cold(..) => link.cold(),
+        if let Piece::Leaf(_) = piece {
+            return link;
         }
+        self.cold_links += 1;
+        link.cold()
     }
 
     fn piece(&self, link: Link) -> Piece {

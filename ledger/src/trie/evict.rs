@@ -4,7 +4,7 @@
 //! clock wraps around, which can make an old node look recent, but never a recent node look old.
 
 use super::piece::{Piece, Prefix};
-use super::{Link, Slot, Trie};
+use super::{BYTES_PER_LEAF, Link, Node, Slot, Trie};
 
 impl Trie {
     /// Advances the clock that measures the age of nodes.
@@ -12,33 +12,57 @@ impl Trie {
         self.clock = self.clock.wrapping_add(1);
     }
 
-    /// Evicts the subtrees that were last used more than `max_age` ticks ago. All changes of that age must
-    /// be on disk. The trie keeps its allocations, because it is about to grow again.
-    pub(crate) fn evict(&mut self, max_age: u64) {
-        let Some(root) = self.root else { return };
-        self.is_partial = true;
+    /// Evicts the least recently used subtrees, until about `goal_bytes` remain. Subtrees that were used within
+    /// the last `unwritten_age` ticks stay, and all older changes must be on disk. Returns the size of the
+    /// subtrees that had to stay. The trie keeps its allocations, because it is about to grow again.
+    pub(crate) fn evict(&mut self, unwritten_age: u64, goal_bytes: usize) -> usize {
+        let Some(root) = self.root else { return 0 };
+        let (oldest_age, mut oldest_count) = self.oldest_kept(goal_bytes / BYTES_PER_LEAF);
         let mut is_node_kept = vec![false; self.nodes.len()];
         let mut is_leaf_kept = vec![false; self.leaves.len()];
-        // The nodes are visited one level at a time, so that their CPU cache misses overlap.
-        let mut level = vec![(Slot::Root, root)];
-        let mut below = Vec::new();
-        while !level.is_empty() {
-            for (slot, link) in level.drain(..) {
-                let index = link.index();
-                if link.is_leaf() {
-                    is_leaf_kept[index] = true;
-                } else if u64::from(self.clock.wrapping_sub(self.nodes[index].used_at)) > max_age {
-                    is_leaf_kept[self.make_cold(slot, link).index()] = true;
-                } else {
-                    is_node_kept[index] = true;
-                    for (side, child) in self.nodes[index].children.into_iter().enumerate() {
-                        below.push((Slot::Child { node: index, side }, child));
-                    }
-                }
+        let mut unwritten_nodes = 0;
+        self.cold_links = 0;
+        // The search is depth-first, so that nodes of one age are kept as whole subtrees. Keeping only the upper
+        // levels would leave every path incomplete.
+        let mut ahead = vec![(Slot::Root, root)];
+        while let Some((slot, link)) = ahead.pop() {
+            let index = link.index();
+            if link.is_leaf() {
+                is_leaf_kept[index] = true;
+                self.cold_links += usize::from(link.is_cold());
+                continue;
             }
-            std::mem::swap(&mut level, &mut below);
+            let age = self.age(&self.nodes[index]);
+            if u64::from(age) <= unwritten_age {
+                unwritten_nodes += 1;
+            } else if age == oldest_age && oldest_count > 0 {
+                oldest_count -= 1;
+            } else if age >= oldest_age {
+                is_leaf_kept[self.make_cold(slot, link).index()] = true;
+                self.cold_links += 1;
+                continue;
+            }
+            is_node_kept[index] = true;
+            for (side, child) in self.nodes[index].children.into_iter().enumerate() {
+                ahead.push((Slot::Child { node: index, side }, child));
+            }
         }
         self.compact(&is_node_kept, &is_leaf_kept);
+        unwritten_nodes * BYTES_PER_LEAF
+    }
+
+    fn age(&self, node: &Node) -> u16 {
+        self.clock.wrapping_sub(node.used_at)
+    }
+
+    /// Returns the age at which the youngest `count` nodes end, and how many of them have that age.
+    fn oldest_kept(&self, count: usize) -> (u16, usize) {
+        if count >= self.nodes.len() {
+            return (u16::MAX, usize::MAX);
+        }
+        let mut ages: Vec<u16> = self.nodes.iter().map(|node| self.age(node)).collect();
+        let (younger, oldest, _) = ages.select_nth_unstable(count);
+        (*oldest, younger.iter().filter(|age| **age == *oldest).count())
     }
 
     /// Replaces the inner node in `slot` with a cold link, which reuses the subtree's leftmost leaf.

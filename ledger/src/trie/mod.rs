@@ -73,8 +73,8 @@ pub struct Trie {
     leaves: Vec<Leaf>,
     free_nodes: Vec<u32>,
     free_leaves: Vec<u32>,
-    /// True if some subtrees may not be loaded, and are represented only by their hashes.
-    is_partial: bool,
+    /// The number of subtrees that are not loaded, and are represented only by their hashes.
+    cold_links: usize,
     /// The current time for `Node::used_at`, in ticks (`evict.rs`).
     clock: u16,
 }
@@ -93,6 +93,9 @@ struct Node {
 /// marks a leaf that stands for an unloaded subtree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Link(u32);
+
+/// The memory that each leaf takes together with its inner node, in bytes.
+pub(crate) const BYTES_PER_LEAF: usize = size_of::<Leaf>() + size_of::<Node>() + size_of::<[B256; 2]>();
 
 const LEAF_BIT: u32 = 1 << 31;
 const COLD_BIT: u32 = 1 << 30;

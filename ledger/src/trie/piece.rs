@@ -1,8 +1,8 @@
 //! Describes parts of a trie as sorted lists of leaves and subtree hashes, the form in which they are stored.
 
 use serde::{Deserialize, Serialize};
-use synod_types::B256;
 use synod_types::codec::fixed;
+use synod_types::{B256, U256};
 
 use super::{Leaf, bit, first_difference};
 
@@ -30,6 +30,12 @@ impl Prefix {
         let whole = usize::from(self.length / 8);
         key[whole] & !(0xff >> (self.length % 8)) == self.bits[whole]
             && (0..whole).all(|at| key[at] == self.bits[at])
+    }
+
+    /// Returns the lowest key above all keys with this prefix, or `None` if there is none.
+    pub(crate) fn first_key_after(&self) -> Option<B256> {
+        let last_key = U256::from_be_bytes(self.bits.0) | (U256::MAX >> usize::from(self.length));
+        last_key.checked_add(U256::ONE).map(B256::from)
     }
 
     /// Returns the leading bytes that contain the prefix's bits.

@@ -40,8 +40,8 @@ struct Group<'a> {
     items: &'a [u8],
 }
 
-impl Group<'_> {
-    fn items(&self) -> impl Iterator<Item = Item> {
+impl<'a> Group<'a> {
+    fn items(&self) -> impl Iterator<Item = Item> + use<'a> {
         let mut input = Input(self.items);
         std::iter::from_fn(move || Item::read(&mut input))
     }
@@ -105,6 +105,10 @@ impl Bucket {
 impl<B: AsRef<[u8]>> Bucket<B> {
     pub(super) fn leaves(&self) -> usize {
         self.groups().map(|group| usize::from(group.leaves)).sum()
+    }
+
+    pub(super) fn items(&self) -> impl Iterator<Item = Item> {
+        self.groups().flat_map(|group| group.items())
     }
 
     pub(super) fn entries(&self) -> Vec<Entry> {

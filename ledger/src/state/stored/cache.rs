@@ -74,11 +74,18 @@ pub(super) struct Cache {
     branch_bytes: usize,
     bucket_bytes: usize,
     room_bytes: usize,
+    /// The nominal size of each chunk, or 0 if the cache is disabled.
+    chunk_bytes: usize,
 }
 
 impl Cache {
     pub(super) fn new(room_bytes: usize) -> Self {
-        Self { room_bytes, ..Self::default() }
+        Self { room_bytes, chunk_bytes: CHUNK_BYTES.min(room_bytes / 4), ..Self::default() }
+    }
+
+    /// Changes the size up to which the cache may grow. Chunks that it already has stay.
+    pub(super) fn set_room(&mut self, room_bytes: usize) {
+        self.room_bytes = room_bytes.max(self.chunk_bytes);
     }
 
     pub(super) fn get(&mut self, link: &Link) -> Option<&[u8]> {
@@ -118,13 +125,14 @@ impl Cache {
     /// disabled.
     ///
     /// If the current buffer is full, the cache allocates another, provided that its size limit allows it and
-    /// cached pages occupy at least two thirds of the existing buffers. Otherwise it makes space by
-    /// compacting the oldest buffers.
+    /// the existing buffers are nearly full. Otherwise it makes space by compacting the oldest buffers.
     fn chunk_with_room(&mut self) -> Option<u32> {
-        let size = Some(CHUNK_BYTES.min(self.room_bytes / 4)).filter(|size| *size > 0)?;
+        let size = self.chunk_bytes;
+        if size == 0 {
+            return None;
+        }
         while self.order.back().is_none_or(|last| self.chunks[*last as usize].bytes.len() >= size) {
-            let taken = self.chunks.len() * size;
-            if taken + size <= self.room_bytes && 2 * taken <= 3 * (self.branch_bytes + self.bucket_bytes) {
+            if self.allocated_bytes() + size <= self.room_bytes && self.is_nearly_full() {
                 self.order.push_back(self.chunks.len() as u32);
                 self.chunks
                     .push(Chunk { bytes: Vec::with_capacity(size + OVERHANG_BYTES), pages: Vec::new() });
@@ -136,14 +144,23 @@ impl Cache {
         self.order.back().copied()
     }
 
+    fn allocated_bytes(&self) -> usize {
+        self.chunks.len() * self.chunk_bytes
+    }
+
+    /// Returns true if cached pages occupy at least seven eighths of the chunks.
+    fn is_nearly_full(&self) -> bool {
+        8 * (self.branch_bytes + self.bucket_bytes) >= 7 * self.allocated_bytes()
+    }
+
     /// Frees space in one memory buffer (chunk) of the cache, by evicting the pages that were not read since
     /// the buffer was last compacted.
     ///
-    /// There are two exceptions. No page is evicted while the cache is less than two thirds full. Inner tree
+    /// There are two exceptions. No page is evicted unless the cache is nearly full. Inner tree
     /// pages are not evicted while they occupy less than half of the cache.
     fn compact(&mut self, chunk: u32) {
-        let keeps_branches = self.branch_bytes < self.room_bytes / 2;
-        let keeps_all = self.branch_bytes + self.bucket_bytes < self.room_bytes / 3 * 2;
+        let keeps_branches = self.branch_bytes < self.allocated_bytes() / 2;
+        let keeps_all = !self.is_nearly_full();
         let mut end = 0;
         for (key, start) in std::mem::take(&mut self.chunks[chunk as usize].pages) {
             let is_here = |place: &&mut Place| place.chunk == chunk && place.start == start;

@@ -23,6 +23,7 @@ mod tests;
 mod update;
 mod versions;
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
@@ -30,11 +31,12 @@ use synod_types::codec::{self, fixed};
 use synod_types::{B256, Bytes, Commitment, Header, Height};
 
 use self::branch::Link;
-use self::bucket::{Bucket, Entry, GROUP_LEAVES, USUAL_GROUPS};
+use self::bucket::{BUCKET_LEAVES, Bucket, Entry, GROUP_LEAVES, USUAL_GROUPS};
 use self::cache::Cache;
 use self::pack::{FIRST_PACK, Packs};
 pub(crate) use self::update::Update;
 pub(crate) use self::versions::Versions;
+use super::cache_shares::CacheShares;
 use super::item::{Item, Name, leaves_of};
 use crate::store::{Pages, StoreError, VALUE_LIMIT};
 use crate::trie::cold::{ColdPart, Gap};
@@ -48,6 +50,17 @@ const MANIFEST_KEY: &[u8] = b"manifest";
 struct Store {
     pages: Arc<dyn Pages>,
     cache: Mutex<Cache>,
+    /// The size of the whole cache, of which the pages get a share.
+    cache_bytes: usize,
+    counters: StoreCounters,
+}
+
+/// The work of the database since it was opened, as described in [`crate::reader::CacheStatus`].
+#[derive(Default)]
+pub(crate) struct StoreCounters {
+    pub(crate) checkpoints: AtomicU64,
+    pub(crate) buckets_written: AtomicU64,
+    pub(crate) pages_missed: AtomicU64,
 }
 
 impl Store {
@@ -61,6 +74,7 @@ impl Store {
         if let Some(page) = self.cache().get(link) {
             return Ok(read(page));
         }
+        self.counters.pages_missed.fetch_add(1, Ordering::Relaxed);
         let page = match link.is_branch {
             true => branch::encode(link.prefix, &self.load_branch(link)?),
             false => self.load(link, |bytes| {
@@ -174,6 +188,23 @@ impl std::fmt::Debug for Version {
 }
 
 impl Version {
+    /// Creates the newest checkpoint, and gives the page cache the share that its state needs.
+    fn newest(store: &Arc<Store>, manifest: Manifest) -> Arc<Self> {
+        let version = Self { store: Arc::clone(store), manifest };
+        let shares = version.shares();
+        store.cache().set_room(shares.pages + shares.page_copies);
+        Arc::new(version)
+    }
+
+    /// Returns the division of the cache that suits the state of this checkpoint.
+    pub(crate) fn shares(&self) -> CacheShares {
+        CacheShares::new(self.store.cache_bytes, self.manifest.leaves, self.manifest.bytes)
+    }
+
+    pub(crate) fn counters(&self) -> &StoreCounters {
+        &self.store.counters
+    }
+
     pub(crate) fn height(&self) -> Height {
         self.manifest.commitment.height
     }
@@ -219,11 +250,32 @@ impl Version {
 
     /// Returns the entry `name`, whose tree key is `key`.
     pub(crate) fn item_at(&self, name: &Name, key: B256) -> Result<Option<Item>, StoreError> {
+        self.store.read_bucket(&self.bucket_of(key)?, |bucket| bucket.item(name, &key))
+    }
+
+    /// Reads up to `buckets` consecutive buckets through the page cache, beginning with that of `key`. Returns
+    /// their entries in key order, and the first key after them, if any.
+    pub(crate) fn items_from(
+        &self,
+        mut key: B256,
+        buckets: usize,
+    ) -> Result<(Vec<Item>, Option<B256>), StoreError> {
+        let mut items = Vec::with_capacity(buckets * BUCKET_LEAVES);
+        for _ in 0..buckets {
+            let link = self.bucket_of(key)?;
+            self.store.read_bucket(&link, |bucket| items.extend(bucket.items()))?;
+            let Some(next) = link.prefix.first_key_after() else { return Ok((items, None)) };
+            key = next;
+        }
+        Ok((items, Some(key)))
+    }
+
+    fn bucket_of(&self, key: B256) -> Result<Link, StoreError> {
         let mut link = self.manifest.top;
         while link.is_branch {
             link = self.store.child(&link, key)?;
         }
-        self.store.read_bucket(&link, |bucket| bucket.item(name, &key))
+        Ok(link)
     }
 
     pub(crate) fn code(&self, hash: &B256) -> Result<Option<Bytes>, StoreError> {

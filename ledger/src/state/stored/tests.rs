@@ -97,7 +97,7 @@ fn a_cold_trie_has_the_roots_and_proofs_of_a_whole_one() {
             }
             cold.apply(&changes);
             if round % 3 == 0 {
-                cold.evict(0);
+                cold.evict(0, round as usize % 4 * 2_000);
             }
             let key = Name::Account(pick()).key();
             assert_eq!((cold.root(), cold.prove_through(&key, &*before)), (whole.root(), whole.prove(&key)));

@@ -1,5 +1,7 @@
 //! Writes a new checkpoint (version) of the stored state, and garbage-collects old pages along the way.
 
+use std::sync::atomic::Ordering;
+
 use synod_types::{B256, Commitment, Header, mutant};
 
 use super::branch::{self, LINK_BYTES, Link};
@@ -197,6 +199,7 @@ impl Update<'_> {
         let page = cleaned.iter().find(|page| page.pack == link.pack && page.prefix == link.prefix);
         let page = page.ok_or_else(|| self.versions.store.damaged())?;
         self.append(link.prefix, &[page.bytes])?;
+        self.versions.store.counters.buckets_written.fetch_add(1, Ordering::Relaxed);
         Ok(Link { pack: self.packs.next, ..link })
     }
 
@@ -267,6 +270,7 @@ impl Update<'_> {
     fn write_bucket(&mut self, prefix: Prefix, bucket: &Bucket, hash: B256) -> Result<Link, StoreError> {
         self.bytes += self.append(prefix, &bucket.encoded())?;
         self.leaves += bucket.leaves() as u64;
+        self.versions.store.counters.buckets_written.fetch_add(1, Ordering::Relaxed);
         let link = Link { prefix, is_branch: false, pack: self.packs.next, hash };
         self.versions.store.cache().put(&link, &bucket.0);
         Ok(link)

@@ -2,13 +2,14 @@
 //! no reader uses them.
 
 use std::collections::VecDeque;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, Weak};
 
 use synod_types::B256;
 
 use super::cache::{Cache, Key};
 use super::pack::{self, FIRST_PACK};
-use super::{MANIFEST_KEY, Manifest, Store, Version};
+use super::{MANIFEST_KEY, Manifest, Store, StoreCounters, Version};
 use crate::store::{Pages, StoreError};
 
 /// The number of obsolete packs (database values that hold state tree pages) to delete in one write batch.
@@ -46,8 +47,9 @@ impl Versions {
         }
         let stored_from = manifest.as_ref().map_or(FIRST_PACK, |manifest| manifest.packs.stored_from);
         let older = Mutex::new(Older { versions: VecDeque::new(), stored_from });
-        let store = Arc::new(Store { pages, cache: Mutex::new(Cache::new(cache_bytes)) });
-        let newest = manifest.map(|manifest| Arc::new(Version { store: Arc::clone(&store), manifest }));
+        let cache = Mutex::new(Cache::new(cache_bytes));
+        let store = Arc::new(Store { pages, cache, cache_bytes, counters: StoreCounters::default() });
+        let newest = manifest.map(|manifest| Version::newest(&store, manifest));
         Ok(Self { store, genesis, newest: RwLock::new(newest), older })
     }
 
@@ -65,12 +67,13 @@ impl Versions {
         let mut older = self.older();
         manifest.packs.stored_from = older.stored_from;
         self.pages().write(vec![(MANIFEST_KEY.to_vec(), Some(synod_types::codec::encode(&manifest)))])?;
-        let version = Arc::new(Version { store: Arc::clone(&self.store), manifest });
+        let version = Version::newest(&self.store, manifest);
         if let Some(before) = self.newest.write().unwrap_or_else(PoisonError::into_inner).replace(version) {
             let version = Arc::downgrade(&before);
             let first_pack = before.manifest.packs.first;
             older.versions.push_back(Replaced { version, first_pack, pages: replaced });
         }
+        self.store.counters.checkpoints.fetch_add(1, Ordering::Relaxed);
         Ok(())
     }
 
