@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
+use std::time::Instant;
 
 use crossbeam_channel::{Receiver, Sender, select};
 use synod_consensus_core::{Input, Protocol};
@@ -167,6 +168,7 @@ where
                 self.drain()?;
                 self.context.commit()
             });
+            self.context.intake.execution.stop(Instant::now());
             if let Err(error) = committed {
                 self.stop.fail(error.to_string());
                 return;

@@ -2,6 +2,7 @@
 //! into new payloads.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use alloy_primitives::Bytes;
 use crossbeam_channel::Sender;
@@ -91,7 +92,10 @@ impl LedgerWorker for CommitteeExecutor {
         context: &mut CommitteeContext,
     ) -> Result<(), ExecutionError> {
         match task {
-            CommitteeTask::Append { position, body, digest } => self.append(position, &body, digest, context),
+            CommitteeTask::Append { position, body, digest } => {
+                context.intake.execution.start(Instant::now());
+                self.append(position, &body, digest, context)
+            }
             CommitteeTask::Assemble { max_bytes, max_transactions } => {
                 let payload = self.assemble(max_bytes, max_transactions, context);
                 let is_given = payload.is_some();
@@ -116,6 +120,7 @@ impl LedgerWorker for CommitteeExecutor {
                 Ok(())
             }
             CommitteeTask::Install { blocks, reply } => {
+                context.intake.execution.start(Instant::now());
                 let signatures = Arc::clone(&context.intake.signatures);
                 let prefetcher = context.ledger.reader().prefetcher();
                 let install = |checked: &dyn AlreadyVerified| self.install(&blocks, checked, context);

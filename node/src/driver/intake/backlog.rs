@@ -9,7 +9,8 @@
 //! (*quiet* senders) go first and have reserved capacity, so that a flood cannot lock out a single payment.
 //!
 //! If blocks include nothing for [`STALL`], the cause is not load: members are missing, or the leader is
-//! censoring. Only the mempool's own limits apply then.
+//! censoring. Only the mempool's own limits apply then. Time in which this node executes decided blocks does not
+//! count, up to [`LONGEST_EXCUSE`]. Slow execution is a sign of load, and admitting everything would slow it further.
 //!
 //! Only this node's clients are delayed. Transactions from peers are limited by the gossip rate and the
 //! mempool's capacity instead. Transactions with a high gas limit wait in a queue of their own, so that they
@@ -34,8 +35,12 @@ const RESERVE: usize = 64;
 /// If no block includes any of the clients' waiting transactions for this long, backpressure is switched off.
 /// The cause is then a stalled or censoring committee rather than overload.
 const STALL: Duration = Duration::from_millis(1_500);
+/// The most execution time that is added to [`STALL`]. A leader that censors with heavy blocks, or a hung ledger,
+/// keeps backpressure on for no longer than the sum, which is shorter than [`STUCK`].
+const LONGEST_EXCUSE: Duration = Duration::from_secs(3);
 /// How long backpressure may delay a client's submission before it is rejected. If the chain stalls,
-/// backpressure is switched off after the shorter time [`STALL`], so a stall causes no rejections.
+/// backpressure is switched off after the shorter time [`STALL`], so a stall causes rejections only while
+/// slow execution excuses it.
 const HOLD: Duration = Duration::from_secs(2);
 /// The maximum number of submissions that backpressure delays in each of two queues. One queue is for senders
 /// that have submitted recently, and the other is for all other senders.
@@ -82,6 +87,10 @@ pub(super) struct Backlog<T> {
     /// The last time that a block included a transaction of this node's clients, or that such a transaction
     /// arrived while none was waiting. Used to detect a stalled chain.
     progress: Instant,
+    /// The total time that the node has spent on executing decided blocks.
+    execution_time: Duration,
+    /// The value of `execution_time` at the time `progress`.
+    execution_time_at_progress: Duration,
     /// The moving average of the time that verifying, inserting and syncing a batch takes.
     admission_time: Duration,
     /// The upper bound of [`Self::linger`], which is low if the last block was small or came quickly.
@@ -100,6 +109,8 @@ impl<T> Backlog<T> {
             entered: VecDeque::new(),
             inclusions: VecDeque::new(),
             progress: now,
+            execution_time: Duration::ZERO,
+            execution_time_at_progress: Duration::ZERO,
             admission_time: Duration::ZERO,
             longest_linger: Duration::ZERO,
             senders: Default::default(),
@@ -158,9 +169,8 @@ impl<T> Backlog<T> {
     /// no recent submissions, and those from recently active senders.
     fn next_group(&self, now: Instant) -> (usize, usize) {
         let limit = self.inclusions.iter().map(|(_, count)| count).sum::<usize>().max(MIN_BACKLOG);
-        let is_stalled = !self.is_empty() && self.progress + STALL <= now;
         let counted = self.entered.len() + self.verifying.len();
-        let room = if is_stalled { GROUP } else { limit.saturating_sub(counted).min(GROUP) };
+        let room = if self.is_stalled(now) { GROUP } else { limit.saturating_sub(counted).min(GROUP) };
         // Quiet senders leave half of the capacity to busy senders, which a flood of new accounts would
         // otherwise starve.
         let mut quiet = self.quiet.len().min(room - self.busy.len().min(room / 2));
@@ -173,9 +183,25 @@ impl<T> Backlog<T> {
         (quiet, busy)
     }
 
+    /// Returns true if clients' transactions have waited so long for a block that load is not the cause.
+    fn is_stalled(&self, now: Instant) -> bool {
+        let excuse = self.execution_time.saturating_sub(self.execution_time_at_progress).min(LONGEST_EXCUSE);
+        !self.is_empty() && self.progress + STALL + excuse <= now
+    }
+
+    fn note_progress(&mut self, now: Instant) {
+        self.progress = now;
+        self.execution_time_at_progress = self.execution_time;
+    }
+
+    /// Records the total time that the node has spent on executing decided blocks.
+    pub(super) fn note_execution_time(&mut self, total: Duration) {
+        self.execution_time = total;
+    }
+
     /// Removes and returns the submissions that have timed out while waiting for capacity.
     pub(super) fn take_overdue(&mut self, now: Instant) -> Vec<T> {
-        if self.is_empty() || self.progress + STALL <= now {
+        if self.is_empty() || self.is_stalled(now) {
             return Vec::new();
         }
         let overdue = [&mut self.quiet, &mut self.busy]
@@ -194,7 +220,7 @@ impl<T> Backlog<T> {
         now: Instant,
     ) {
         if self.is_empty() {
-            self.progress = now;
+            self.note_progress(now);
         }
         self.entered.push_back((now, client, id));
         self.senders[0].insert(sender);
@@ -209,7 +235,7 @@ impl<T> Backlog<T> {
         let count = before - self.entered.len();
         self.inclusions.drain(..self.inclusions.partition_point(|(at, _)| *at + HORIZON <= now));
         self.inclusions.push_back((now, count));
-        self.progress = now;
+        self.note_progress(now);
         self.longest_linger = ((now - oldest) / 4).min(Duration::from_millis(count as u64 / 2)).min(LINGER);
     }
 

@@ -54,6 +54,12 @@ impl Node {
         taken
     }
 
+    /// Spends one tick on executing a decided block that includes none of the clients' transactions.
+    fn execute_slowly(&mut self) {
+        self.backlog.note_execution_time(self.backlog.execution_time + TICK);
+        self.block(0);
+    }
+
     /// Ten seconds in which twice as much is offered as blocks take.
     fn flooded(room: usize) -> Self {
         let mut node = Self::new();
@@ -105,6 +111,40 @@ fn a_committee_that_stands_still_refuses_nothing() {
     }
     assert_eq!((node.admitted, node.refused.len()), (20_000, 0));
     assert!(node.backlog.entered.len() <= 10_000);
+}
+
+#[test]
+fn slow_execution_keeps_backpressure_on_for_a_bounded_time() {
+    let mut node = Node::flooded(300);
+    node.submit([]);
+    let begun = node.now;
+    let admitted = node.admitted;
+    while node.admitted == admitted {
+        node.execute_slowly();
+        node.submit([FLOODER; 200]);
+    }
+    let waited = node.now - begun;
+    assert!((2 * STALL..=STALL + LONGEST_EXCUSE).contains(&waited), "{waited:?}");
+}
+
+#[test]
+fn earlier_execution_does_not_excuse_a_stall() {
+    let mut node = Node::flooded(300);
+    node.backlog.note_execution_time(LONGEST_EXCUSE);
+    node.block(300);
+    node.now += STALL;
+    node.submit([FLOODER; 200]);
+    assert!(node.backlog.busy.is_empty());
+}
+
+#[test]
+fn a_lone_payment_is_admitted_at_once_while_a_leader_censors_with_heavy_blocks() {
+    let mut node = Node::flooded(300);
+    for sender in LONE..LONE + 40 {
+        node.execute_slowly();
+        node.submit([sender]);
+        assert!(node.pool.iter().any(|(_, pending)| *pending == sender), "sender {sender} waits");
+    }
 }
 
 #[test]

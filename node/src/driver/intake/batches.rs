@@ -11,6 +11,7 @@ use synod_types::codec;
 
 use super::EncodeBatch;
 use super::direct::{CurrentProposer, DirectBatches, OutgoingTransaction, ProposerRoute};
+use super::execution_timer::ExecutionTimer;
 use super::shared_pool::SharedPool;
 use crate::driver::stop::StopHandle;
 use crate::network::{Network, Topic};
@@ -28,6 +29,7 @@ pub(super) struct BatchForwarder {
     pub(super) network: Network,
     pub(super) encode: EncodeBatch,
     pub(super) route: Arc<ProposerRoute>,
+    pub(super) execution: Arc<ExecutionTimer>,
     pub(super) pool: Arc<SharedPool>,
 }
 
@@ -57,6 +59,7 @@ impl BatchForwarder {
     fn send(&self, batch: Vec<OutgoingTransaction>, direct: &mut DirectBatches) {
         let now = Instant::now();
         let proposer = self.route.proposer(now);
+        direct.note_execution_time(self.execution.total(now));
         let keep_waiting = |batch: &mut Vec<OutgoingTransaction>| {
             let pool = self.pool.lock();
             batch.retain(|(id, _)| pool.has(*id));

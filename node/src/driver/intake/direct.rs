@@ -7,7 +7,8 @@
 //! all of them. A transaction is therefore gossiped if it is still pending after [`HOLD`], whatever has been
 //! proposed in the meantime, or if the proposer changes or falls silent. It stays in this node's `pool.log`
 //! until a block includes it. If most of a batch times out, the links or the leader are slow, and all
-//! transactions are gossiped for a while.
+//! transactions are gossiped for a while. That does not apply if this node has spent much of the time on executing
+//! decided blocks, up to [`LONGEST_EXCUSE`], because gossip would only slow the execution further.
 //!
 //! Non-voting nodes always gossip, as do all nodes under proof of work, Fast Paxos and EPaxos. Gossiping
 //! every transaction and proposing only the ids would save less work, and members would need a way to fetch
@@ -34,6 +35,8 @@ const LONGEST_BLOCK_INTERVAL: Duration = Duration::from_millis(400);
 /// If the block proposer fails to include directly sent transactions in time, the node gossips all
 /// transactions for this long before it tries direct sending again.
 const DISTRUST: Duration = Duration::from_secs(30);
+/// How long this node's slow execution may excuse late batches, if no batch in between is included in time.
+const LONGEST_EXCUSE: Duration = Duration::from_secs(10);
 /// The load threshold for sending transactions directly to the proposer, as (transaction count, time window).
 /// Under backpressure, transactions arrive in one burst per block, so the window must span several blocks.
 const LOAD: (usize, Duration) = (512, Duration::from_secs(1));
@@ -96,16 +99,40 @@ impl ProposerRoute {
 
 /// Tracks the transaction batches that were sent only to the proposer, oldest first.
 pub(super) struct DirectBatches {
-    held: VecDeque<(Instant, CurrentProposer, Vec<OutgoingTransaction>)>,
+    held: VecDeque<DirectBatch>,
     bytes: usize,
     /// The time and transaction count of each batch within the [`LOAD`] window.
     recent: VecDeque<(Instant, usize)>,
     distrusts_until: Instant,
+    /// The total time that the node has spent on executing decided blocks.
+    execution_time: Duration,
+    /// The time since which all batches have been late.
+    late_since: Option<Instant>,
+}
+
+struct DirectBatch {
+    sent_at: Instant,
+    /// The value of [`DirectBatches::execution_time`] when the batch was sent.
+    execution_time: Duration,
+    proposer: CurrentProposer,
+    transactions: Vec<OutgoingTransaction>,
 }
 
 impl DirectBatches {
     pub(in crate::driver) fn new(now: Instant) -> Self {
-        Self { held: VecDeque::new(), bytes: 0, recent: VecDeque::new(), distrusts_until: now }
+        Self {
+            held: VecDeque::new(),
+            bytes: 0,
+            recent: VecDeque::new(),
+            distrusts_until: now,
+            execution_time: Duration::ZERO,
+            late_since: None,
+        }
+    }
+
+    /// Records the total time that the node has spent on executing decided blocks.
+    pub(super) fn note_execution_time(&mut self, total: Duration) {
+        self.execution_time = total;
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -125,7 +152,12 @@ impl DirectBatches {
     /// Records a batch that was sent only to `proposer`, so that it can be gossiped later if necessary.
     pub(super) fn hold(&mut self, batch: Vec<OutgoingTransaction>, proposer: CurrentProposer, now: Instant) {
         self.bytes += size(&batch);
-        self.held.push_back((now, proposer, batch));
+        self.held.push_back(DirectBatch {
+            sent_at: now,
+            execution_time: self.execution_time,
+            proposer,
+            transactions: batch,
+        });
     }
 
     /// Returns the next batch that was sent only to the block proposer and must now be gossiped, because it
@@ -137,18 +169,33 @@ impl DirectBatches {
         now: Instant,
         keep_waiting: impl Fn(&mut Vec<OutgoingTransaction>),
     ) -> Option<Vec<OutgoingTransaction>> {
+        // Execution time never postpones this. Only gossip shows the other members a withheld payment, and a
+        // Byzantine leader could otherwise hide one behind heavy blocks.
+        let is_due =
+            |batch: &mut DirectBatch| batch.sent_at + HOLD <= now || Some(batch.proposer) != proposer;
         loop {
-            let (at, _, mut batch) =
-                self.held.pop_front_if(|(at, to, _)| *at + HOLD <= now || Some(*to) != proposer)?;
-            let sent = batch.len();
-            self.bytes -= size(&batch);
-            keep_waiting(&mut batch);
-            if at + HOLD <= now && 2 * batch.len() > sent {
-                self.distrusts_until = now + DISTRUST;
+            let mut batch = self.held.pop_front_if(is_due)?;
+            let sent = batch.transactions.len();
+            self.bytes -= size(&batch.transactions);
+            keep_waiting(&mut batch.transactions);
+            if 2 * batch.transactions.len() <= sent {
+                self.late_since = None;
+            } else if batch.sent_at + HOLD <= now {
+                self.note_late(&batch, now);
             }
-            if !batch.is_empty() {
-                return Some(batch);
+            if !batch.transactions.is_empty() {
+                return Some(batch.transactions);
             }
+        }
+    }
+
+    /// Stops sending directly for a while, unless this node's own execution explains why `batch` is late.
+    fn note_late(&mut self, batch: &DirectBatch, now: Instant) {
+        let was_executing = self.execution_time.saturating_sub(batch.execution_time) >= HOLD / 2;
+        let late_since = *self.late_since.get_or_insert(now);
+        if !was_executing || late_since + LONGEST_EXCUSE <= now {
+            self.distrusts_until = now + DISTRUST;
+            self.late_since = None;
         }
     }
 }
@@ -249,5 +296,43 @@ mod tests {
         assert_eq!(direct.next_due(LEADER, now + HOLD, executed(4)), Some(batch(4..10)));
         assert!(!is_used(&mut direct, now + HOLD));
         assert!(is_used(&mut direct, now + HOLD + DISTRUST));
+    }
+
+    /// Sends a batch at `now`, and executes heavy blocks for all of [`HOLD`]. They include the transactions
+    /// numbered below `included`. Returns what is gossiped then.
+    fn wait_behind_heavy_blocks(
+        direct: &mut DirectBatches,
+        now: &mut Instant,
+        included: u8,
+    ) -> Option<Vec<OutgoingTransaction>> {
+        direct.hold(batch(0..10), CurrentProposer::Peer(PeerName::from_bytes([1; 32])), *now);
+        *now += HOLD;
+        direct.note_execution_time(direct.execution_time + HOLD);
+        direct.next_due(LEADER, *now, executed(included))
+    }
+
+    #[test]
+    fn heavy_blocks_do_not_postpone_gossip_and_excuse_the_proposer_for_a_bounded_time() {
+        let begun = Instant::now();
+        let mut now = begun;
+        let mut direct = DirectBatches::new(now);
+        while is_used(&mut direct, now) && now < begun + DISTRUST {
+            assert_eq!(wait_behind_heavy_blocks(&mut direct, &mut now, 0), Some(batch(0..10)));
+        }
+        assert!((LONGEST_EXCUSE..=LONGEST_EXCUSE + 2 * HOLD).contains(&(now - begun)), "{:?}", now - begun);
+
+        now += DISTRUST;
+        wait_behind_heavy_blocks(&mut direct, &mut now, 0);
+        assert!(is_used(&mut direct, now), "the next attempt has an excuse of its own");
+    }
+
+    #[test]
+    fn a_batch_that_is_included_in_time_renews_the_excuse() {
+        let mut now = Instant::now();
+        let mut direct = DirectBatches::new(now);
+        for included in [0, 0, 0, 10].repeat(10) {
+            wait_behind_heavy_blocks(&mut direct, &mut now, included);
+            assert!(is_used(&mut direct, now));
+        }
     }
 }

@@ -25,6 +25,7 @@ mod backlog;
 mod batches;
 mod demand;
 mod direct;
+mod execution_timer;
 pub(super) mod fuzzing;
 mod pipeline;
 mod pool_sync;
@@ -49,6 +50,7 @@ use self::batches::BatchForwarder;
 pub(super) use self::demand::DemandReport;
 use self::direct::OutgoingTransaction;
 pub(super) use self::direct::{CurrentProposer, ProposerRoute};
+use self::execution_timer::ExecutionTimer;
 use self::pipeline::Pipeline;
 use self::pool_sync::PoolSync;
 pub(super) use self::shared_pool::{SharedPool, SubmitError};
@@ -74,6 +76,7 @@ pub(super) struct Intake {
     pub(super) pool: Arc<SharedPool>,
     pub(super) demand: Arc<DemandReport>,
     pub(super) route: Arc<ProposerRoute>,
+    pub(super) execution: Arc<ExecutionTimer>,
     network: Network,
     /// The input queue of the [`submissions`] thread.
     submissions: Sender<QueuedSubmission>,
@@ -134,6 +137,7 @@ impl Intake {
             pool,
             demand,
             route: Arc::default(),
+            execution: Arc::default(),
             network: network.clone(),
             submissions,
             running,
@@ -144,6 +148,7 @@ impl Intake {
             encode,
             network: network.clone(),
             route: Arc::clone(&intake.route),
+            execution: Arc::clone(&intake.execution),
             pool: Arc::clone(&intake.pool),
         };
         let batches = batches.spawn(queued, stop.clone())?;

@@ -156,6 +156,8 @@ impl SubmissionThread {
         // Submissions are collected until this time, because larger batches are cheaper to verify and sync.
         let mut collect_until = Instant::now();
         while !self.stop.is_stopping() {
+            let execution_time = self.intake.execution.total(Instant::now());
+            self.backlogs.iter_mut().for_each(|backlog| backlog.note_execution_time(execution_time));
             if moves.try_recv().is_ok() {
                 self.note_tip();
             }
