@@ -35,7 +35,7 @@ fn transfers_are_counted_again_in_the_chain_and_nothing_is_left_behind() {
     let folder = home.folder().join("network");
     let line =
         ["bench", "transfers", "--rate", "300", "--for", "2", "--senders", "30", "--no-sync", "--json"];
-    let line = [&line[..], &["--folder", folder.to_str().unwrap()]].concat();
+    let line = [&line[..], &["--cache", "64MiB", "--folder", folder.to_str().unwrap()]].concat();
     let result = measure(&home, &line, each_step_commits);
     let step = &result["steps"][0];
     assert_eq!((&step["sent"], &step["counted"]), (&760.into(), &760.into()), "with ten lone ones: {result}");
@@ -43,6 +43,7 @@ fn transfers_are_counted_again_in_the_chain_and_nothing_is_left_behind() {
     assert!(result["limit_per_second"].as_f64() > Some(0.0), "{result}");
     assert_eq!((&step["twice"], &step["lost"]), (&0.into(), &0.into()), "{result}");
     assert_eq!(step["untaken"], 0, "{result}");
+    assert_eq!((&result["cache_bytes"], step["storage"].is_object()), (&(64 << 20).into(), true), "{result}");
     assert_eq!(step["cpu"].as_array().unwrap().len(), 4, "{result}");
     assert!(step["final_after"]["p50"].as_u64() <= step["final_after"]["p99"].as_u64(), "{result}");
     assert!(!folder.join("testnet/endpoints.json").exists(), "the network is gone");
@@ -341,8 +342,8 @@ fn a_single_member_with_many_accounts_reports_its_rules_and_processor_time() {
 #[test]
 fn a_running_network_cannot_be_resized() {
     let node = support::node::FakeNode::start();
-    for flag in ["--nodes", "--accounts"] {
-        let ran = Home::beside(&node).run(&["bench", "transfers", flag, "4"]);
+    for (flag, value) in [("--nodes", "4"), ("--accounts", "4"), ("--cache", "1GiB")] {
+        let ran = Home::beside(&node).run(&["bench", "transfers", flag, value]);
         assert!(ran.code == 2 && ran.stderr.contains("running network"), "{ran:?}");
     }
 }

@@ -633,6 +633,7 @@ impl State {
             started_at: UnixMillis(0),
             tokens: false,
             test_time: None,
+            cache: None,
             ready: true,
             reason: None,
             concerns: Vec::new(),

@@ -32,8 +32,8 @@ const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Measure a node's startup time, memory, disk use and reads with a long chain and many accounts
 ///
-/// The benchmark writes a data directory directly, without a network. It needs 2 kB of disk space per block
-/// and 1 kB per account.
+/// The benchmark writes a data directory directly, without a network. It needs 2 kB of disk space per block,
+/// 1 kB per account, and 500 MB for its load.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  synod bench growth --blocks 1000000 --accounts 1000000 --folder /mnt/disk/growth"
@@ -73,7 +73,7 @@ struct UnderLoad {
 struct GrowthResult {
     blocks: u64,
     accounts: u64,
-    /// The time from starting the node until its first RPC response, after a `kill -9` under load.
+    /// The time from starting the node until its first RPC response, after a `kill -9` at the worst moment.
     start_ms: u64,
     /// The node's resident memory right after startup.
     memory_bytes: u64,
@@ -203,11 +203,12 @@ impl GrowthResult {
         let megabytes = |bytes: u64| bytes / 1_000_000;
         format!(
             "{} blocks, {} accounts\n\
-             start     {} ms after kill -9 under load, for a member whose votes/ is full\n\
+             start     {} ms after kill -9 at the worst moment, for a member whose votes/ is full\n\
              memory    {} MB after the start; the ledger's peak under load is {}\n\
              disk      {} MB, of which {} MB are accounts; {} bytes for a transfer in a full block, {} for a lone one\n\
              transfer  {:.1} µs among a thousand accounts, {:.1} µs between any two (processor time, without signatures)\n\
              execution {:.1} µs and {:.1} µs of that on the execution thread; {:.1} µs and {:.1} µs with its waits for other threads\n\
+             pages     {:.2} buckets written and {:.2} pages missed per transfer between any two, over {} transfers\n\
              reads     a balance at an old height {:.0} µs, {:.0} µs without the system's cache\n\
              SLOADs    a full block of them {:.0} ms for absent slots, {:.0} ms for filled ones\n\
              catch up  an import takes {:.0} transfers a second in full blocks, {:.0} lone ones (a thousand accounts)",
@@ -226,6 +227,9 @@ impl GrowthResult {
             load.any_execution_us,
             load.warm_elapsed_us,
             load.any_elapsed_us,
+            load.any_buckets_written,
+            load.any_pages_missed,
+            load.any_transfers,
             load.old_balance_us,
             load.old_balance_uncached_us,
             load.reading_block_ms,

@@ -17,6 +17,7 @@ use serde::Serialize;
 use serde_json::json;
 use synod_api::codes;
 use synod_api::types::StatusView;
+use synod_node::config::Size;
 use synod_testnet::plan::MOST_NODES;
 use synod_types::TransactionId;
 use synod_types::genesis::Ordering;
@@ -28,6 +29,7 @@ use super::load::lane::Item;
 use super::load::network::Network;
 use super::load::payers::{Payers, Terms};
 use super::load::step::{Step, StepResult};
+use super::load::storage_work;
 use super::{DiskSync, Figures, Scratch};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
@@ -49,6 +51,8 @@ const LONE_SENDERS: u32 = 30 * LONE_RATE;
 /// The number of times that signature throughput is sampled before the load, and again after it. Single
 /// samples vary by a third on a shared machine.
 const READINGS: usize = 5;
+/// The number of transfers after which the nodes have begun to write checkpoints.
+const WARM_UP_TRANSFERS: u32 = 120_000;
 
 /// Measure the throughput and time to finality of signed transfers on a whole network
 ///
@@ -56,13 +60,13 @@ const READINGS: usize = 5;
 /// nodes divide the cores among them, unless SYNOD_THREADS is set.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod bench transfers\n  synod bench transfers --rate 5000,15000 --for 60 --no-sync --json\n  synod bench transfers --token --rate 12000\n  synod bench transfers --nodes 1 --rate 40000 --for 10\n  synod bench transfers --accounts 1000000 --rate 8000\n  synod bench transfers --rpc http://127.0.0.1:8545"
+    after_help = "Examples:\n  synod bench transfers\n  synod bench transfers --rate 5000,15000 --for 60 --no-sync --json\n  synod bench transfers --token --rate 12000\n  synod bench transfers --nodes 1 --rate 40000 --for 10\n  synod bench transfers --accounts 1000000 --cache 1GiB --rate 15000\n  synod bench transfers --rpc http://127.0.0.1:8545"
 )]
 pub(crate) struct Transfers {
     /// Transfers to send per second; each value is one load step
     #[arg(long, value_delimiter = ',', default_values_t = [5_000, 10_000, 15_000, 20_000], value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     rate: Vec<u32>,
-    /// How long to measure each step, after a short warm-up
+    /// How long to measure each step, after a warm-up
     #[arg(long = "for", default_value = "30", value_name = "TIME", value_parser = crate::duration::of_a_bench)]
     length: Duration,
     /// Number of sending accounts
@@ -74,6 +78,9 @@ pub(crate) struct Transfers {
     /// Add this many accounts to the state, and pay each of them in turn [default: the senders pay each other]
     #[arg(long, conflicts_with = "token", value_parser = clap::value_parser!(u32).range(1..=2_000_000))]
     accounts: Option<u32>,
+    /// Each node's `storage.cache` [default: 256 MiB]
+    #[arg(long, value_name = "SIZE")]
+    cache: Option<Size>,
     /// Send ERC-20 transfers in Ethereum transactions, instead of SYN in native transactions
     #[arg(long)]
     token: bool,
@@ -94,6 +101,8 @@ struct TransfersResult {
     senders: u32,
     /// The number of genesis accounts that receive the transfers, or `None` if the senders pay each other.
     accounts: Option<u32>,
+    /// The first node's `storage.cache`, if the node reports it.
+    cache_bytes: Option<u64>,
     /// The raised gas rules, or `None` if the benchmark did not start the network.
     rules: Option<FeeRules>,
     /// True if the load consists of ERC-20 token transfers.
@@ -142,9 +151,11 @@ impl Transfers {
         let scratch = Scratch::new(self.folder.clone())?;
         let disk = DiskSync::measure(&scratch)?;
         let named = context.named_nodes()?;
-        if !named.is_empty() && (self.nodes.is_some() || self.accounts.is_some()) {
-            let failure =
-                Failure::usage(codes::BENCH, "--nodes and --accounts cannot change a running network");
+        if !named.is_empty() && (self.nodes.is_some() || self.accounts.is_some() || self.cache.is_some()) {
+            let failure = Failure::usage(
+                codes::BENCH,
+                "--nodes, --accounts and --cache cannot change a running network",
+            );
             return Err(
                 failure.hint("omit --rpc and unset SYNOD_RPC, so that the benchmark starts a network")
             );
@@ -156,7 +167,14 @@ impl Transfers {
         let network = if named.is_empty() {
             progress.say("starting the members");
             let ordering = if is_small { Ordering::Paxos } else { Ordering::Pbft };
-            Network::start_with_accounts(&scratch.path, ordering, Some(nodes), !self.no_sync, accounts)?
+            Network::start_with_accounts(
+                &scratch.path,
+                ordering,
+                Some(nodes),
+                !self.no_sync,
+                accounts,
+                self.cache,
+            )?
         } else {
             Network::running(named.iter().map(|node| node.url().clone()).collect())
         };
@@ -175,9 +193,10 @@ impl Transfers {
         };
         let mut payers = funded(self.senders, accounts)?;
         if accounts > 0 {
-            // A node that has just built its genesis state may still have all accounts in memory.
-            progress.say("restarting the members with empty caches");
+            // A node that has just built its genesis state still has the memory that this took.
+            progress.say("restarting the members");
             network.restart()?;
+            storage_work::await_preload(&network)?;
         }
         // Every node verifies every signature, and the local nodes share this machine's cores.
         let read_limit = || {
@@ -192,7 +211,7 @@ impl Transfers {
         for rate in self.rate.iter().copied() {
             progress.say(format!("signing transfers for {rate} per second"));
             let steady = self.length;
-            let warm_up = (steady / 4).min(Duration::from_secs(2));
+            let warm_up = self.warm_up(rate);
             let [count, lone] =
                 [rate, LONE_RATE].map(|rate| (f64::from(rate) * (warm_up + steady).as_secs_f64()) as u32);
             let (mut lanes, mut ids) =
@@ -224,6 +243,7 @@ impl Transfers {
             synced: named.is_empty().then_some(!self.no_sync),
             senders: self.senders,
             accounts: self.accounts,
+            cache_bytes: status.cache.map(|cache| cache.bytes),
             rules: named.is_empty().then(FeeRules::raised),
             token: self.token,
             seconds: self.length,
@@ -262,11 +282,23 @@ impl Transfers {
         );
         if accounts > 0 {
             text.push_str(&format!("\n{} senders paid {accounts} other accounts in turn", self.senders));
+            if result.steps.iter().filter_map(|step| step.storage.as_ref()).any(|work| !work.is_steady()) {
+                text.push_str("\na step had fewer than three checkpoints: for a steady figure, raise --for");
+            }
         }
         if let Some(rules) = &result.rules {
             text.push_str(&format!("\n{rules}"));
         }
         Ok(Figures::new(&result, text))
+    }
+
+    /// Returns the length of the warm-up before a step of `rate` transfers per second.
+    fn warm_up(&self, rate: u32) -> Duration {
+        if self.accounts.is_none() {
+            return (self.length / 4).min(Duration::from_secs(2));
+        }
+        // A large state is faster than usual until its checkpoints begin.
+        (Duration::from_secs(WARM_UP_TRANSFERS.into()) / rate).min(self.length / 2)
     }
 }
 

@@ -220,6 +220,7 @@ mod tests {
             started_at: UnixMillis(0),
             tokens: false,
             test_time: None,
+            cache: None,
             ready: true,
             reason: None,
             concerns: Vec::new(),

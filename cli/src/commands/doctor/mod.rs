@@ -9,6 +9,7 @@
 //! - [`mined`] has the checks for proof-of-work networks.
 //! - [`committee`] has the checks for committee networks.
 
+mod cache;
 mod catalogue;
 mod committee;
 mod folders;
@@ -89,6 +90,7 @@ impl Doctor {
         let names = members(&answering);
         let witnesses = survey::query_all(context, &answering, &names, &mut warnings)?;
         warnings.extend(catalogue::warnings(context, &answering, &witnesses));
+        warnings.extend(cache::warnings(&witnesses));
         let now = now();
         let mut found = of_network(&witnesses, &names, now);
         let is_down =

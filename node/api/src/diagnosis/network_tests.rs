@@ -59,6 +59,7 @@ pub(in crate::diagnosis) fn node(number: usize) -> StatusView {
         started_at: UnixMillis(0),
         tokens: false,
         test_time: None,
+        cache: None,
         ready: true,
         reason: None,
         concerns: Vec::new(),

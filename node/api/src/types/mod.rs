@@ -52,7 +52,9 @@ pub use event::{Cursor, Event, EventKind, SubscribeOptions, Topic, TransactionOu
 pub use inclusion::InclusionView;
 pub use mining::{SolveOutcome, SolveView, TemplateView};
 pub use no_vote::{NoVote, Remedy};
-pub use node::{Concern, FeesView, MempoolSummary, MiningView, StatusView, SyncView, TestTimeView};
+pub use node::{
+    CacheView, Concern, FeesView, MempoolSummary, MiningView, StatusView, SyncView, TestTimeView,
+};
 pub use peer::{LinkView, NatView, PeerView, ReachView, ReachedFrom};
 pub use pool::{PoolEntry, PoolView, SubmitOutcome, SubmitView};
 pub use precompile::precompile_name;

@@ -110,6 +110,26 @@ pub struct StatusView {
     /// The clock offset of a test network. Other networks and earlier releases omit it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test_time: Option<TestTimeView>,
+    /// The cache of the state. Releases before 0.7.0 omit it, and so does a node that has not opened its ledger.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cache: Option<CacheView>,
+}
+
+/// The size of a node's state cache, and the work of its account database since the node started.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct CacheView {
+    /// The setting `storage.cache`, in bytes.
+    pub bytes: u64,
+    /// The size of a cache that would hold the whole state, in bytes.
+    pub needed_bytes: u64,
+    /// True while the node fills its cache in the background.
+    pub preloading: bool,
+    /// How often the node has written the state's changes to the database.
+    pub checkpoints: u64,
+    /// The number of buckets written. A bucket is a page of up to 32 state entries.
+    pub buckets_written: u64,
+    /// The number of pages that were read from disk because they were not cached.
+    pub pages_missed: u64,
 }
 
 /// The offset that `synod testnet time` has applied to a test network's clocks. The status's `clock` includes

@@ -153,6 +153,7 @@ impl Backend for RepairBackend {
             started_at: self.started_at,
             tokens: self.has_tokens,
             test_time: self.genesis.testnet.then(|| Clock::start().test_time()),
+            cache: None,
             ready: false,
             reason: Some(self.reason.borrow().clone()),
             concerns: self.concerns.clone(),

@@ -20,7 +20,7 @@ use crate::driver::views;
 use crate::faults;
 use crate::free_space::free_bytes;
 use crate::network::LinkInfo;
-use crate::rpc::types::{Concern, LinkView, MempoolSummary, StatusView, SyncView};
+use crate::rpc::types::{CacheView, Concern, LinkView, MempoolSummary, StatusView, SyncView};
 
 /// A node that is further behind than this many blocks counts as synchronising.
 pub(super) const SYNC_LAG_BLOCKS: u64 = 6;
@@ -118,9 +118,22 @@ impl NodeBackend {
                 started_at: self.started_at,
                 tokens: self.config.rpc.tokens_file.is_some(),
                 test_time: genesis.testnet.then(|| self.clock.test_time()),
+                cache: Some(self.cache_view()),
             };
         self.add_mining_facts(&mut status);
         status
+    }
+
+    fn cache_view(&self) -> CacheView {
+        let status = self.chain.reader().cache_status();
+        CacheView {
+            bytes: status.bytes,
+            needed_bytes: status.needed_bytes,
+            preloading: status.is_preloading,
+            checkpoints: status.checkpoints,
+            buckets_written: status.buckets_written,
+            pages_missed: status.pages_missed,
+        }
     }
 
     /// Adds the pace of the blocks, and whether the first download is running, to a proof-of-work node's status.

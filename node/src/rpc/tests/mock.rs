@@ -224,6 +224,7 @@ impl Backend for Mock {
             started_at: NOW,
             tokens: false,
             test_time: None,
+            cache: None,
             ready: true,
             reason: None,
             concerns: Vec::new(),

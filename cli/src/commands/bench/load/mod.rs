@@ -28,4 +28,5 @@ pub(super) mod network;
 pub(super) mod payers;
 pub(super) mod recipients;
 pub(super) mod step;
+pub(super) mod storage_work;
 pub(super) mod window;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use synod_api::codes;
-use synod_node::config::Span;
+use synod_node::config::{Size, Span};
 use synod_node::ports::block;
 use synod_testnet::folder::{Endpoint, Folder};
 use synod_testnet::network::Testnet;
@@ -50,10 +50,10 @@ impl Network {
         nodes: Option<usize>,
         sync: bool,
     ) -> Outcome<Self> {
-        Self::start_with_accounts(folder, ordering, nodes, sync, 0)
+        Self::start_with_accounts(folder, ordering, nodes, sync, 0, None)
     }
 
-    /// Like [`Network::start`], but adds `accounts` [`recipients`] to the genesis.
+    /// Like [`Network::start`], but adds `accounts` [`recipients`] to the genesis, and sets `storage.cache`.
     ///
     /// # Errors
     /// Fails if the members do not start.
@@ -63,10 +63,15 @@ impl Network {
         nodes: Option<usize>,
         sync: bool,
         accounts: u32,
+        cache: Option<Size>,
     ) -> Outcome<Self> {
         let options = options(ordering, nodes.unwrap_or_else(|| usual_members(ordering)), sync)?;
-        let own =
-            Own::create(folder, &options, |plan| plan.genesis.alloc.extend(recipients::balances(accounts)))?;
+        let own = Own::create(folder, &options, |plan| {
+            plan.genesis.alloc.extend(recipients::balances(accounts));
+            for node in &mut plan.nodes {
+                node.config.storage.cache = cache;
+            }
+        })?;
         if accounts > 0 {
             own.start_large()?;
         }
@@ -114,7 +119,7 @@ impl Network {
         Ok(Self { nodes, own: Some(own) })
     }
 
-    /// Restarts the nodes that the benchmark started, which empties their caches.
+    /// Restarts the nodes that the benchmark started.
     ///
     /// # Errors
     /// Fails if a node does not stop or start.

@@ -16,6 +16,7 @@ use super::connection::Connection;
 use super::follower::Follower;
 use super::lane::{self, Item, Sent};
 use super::network::{Network, go_on};
+use super::storage_work::{self, StorageWork};
 use crate::failure::{Failure, Outcome};
 
 /// How long the benchmark waits for transactions that are not final yet. The timeout starts when the last
@@ -87,6 +88,8 @@ pub(crate) struct StepResult {
     pub(crate) load_cpu: f64,
     /// The members' CPU time per transfer, in total and by thread, or `None` if it could not be measured.
     pub(crate) busy: Option<Busy>,
+    /// The work of the nodes' account databases, or `None` if a node does not report it.
+    pub(crate) storage: Option<StorageWork>,
 }
 
 /// A node's CPU use.
@@ -124,11 +127,12 @@ impl StepResult {
             .map_or("processor time per transfer: not available".to_owned(), Busy::to_string);
         let new_line = "\n                   ";
         let busy = busy.replace('\n', new_line);
+        let storage = self.storage.as_ref().map_or(String::new(), |work| format!("{new_line}{work}"));
         format!(
             "{:>7}/s offered: {:>8.0}/s final, p50 {:.1} ms, p99 {:.1} ms; {} of {} counted in {} \
              blocks, {} twice, {} lost{untaken}\n                   a lone payment p50 {:.1} ms, \
              longest {:.1} ms; {} temporary rejections\n                   submit p99 {:.1} ms, \
-             other calls p50 {:.2} ms, p99 {:.1} ms; processors: {cpu}{new_line}{busy}",
+             other calls p50 {:.2} ms, p99 {:.1} ms; processors: {cpu}{storage}{new_line}{busy}",
             self.offered_per_second,
             self.committed_per_second,
             ms(self.final_after.p50),
@@ -180,6 +184,8 @@ impl Step<'_> {
 
         let mut threads_before = Vec::new();
         let mut threads_after = Vec::new();
+        let mut storage_before = Vec::new();
+        let mut storage_after = Vec::new();
         let (sent, probes, cpu, load_cpu) = std::thread::scope(|scope| {
             let sending: Vec<_> = self
                 .lanes
@@ -198,10 +204,12 @@ impl Step<'_> {
             let nodes_before = self.network.cpu();
             let load_before = own_cpu();
             threads_before = busy::read(self.network);
+            storage_before = storage_work::read(self.network)?;
             sleep_until(to)?;
             let nodes_after = self.network.cpu();
             let load_after = own_cpu();
             threads_after = busy::read(self.network);
+            storage_after = storage_work::read(self.network)?;
             let share = |before: Duration, after: Duration| {
                 after.saturating_sub(before).as_secs_f64() / self.steady.as_secs_f64()
             };
@@ -259,6 +267,7 @@ impl Step<'_> {
             cpu,
             load_cpu,
             busy: Busy::between(&threads_before, &threads_after, self.steady, steady),
+            storage: StorageWork::between(&storage_before, &storage_after, steady),
         })
     }
 

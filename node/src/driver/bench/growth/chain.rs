@@ -16,7 +16,7 @@ use synod_ledger::execution::Proposal;
 use synod_ledger::log::blocks::OpenedBlocks;
 use synod_ledger::state::StateRead;
 use synod_ledger::testing::{deploying, key, unsigned};
-use synod_ledger::{Ledger, Options};
+use synod_ledger::{Ledger, OpenError, Options};
 use synod_types::address::address_of;
 use synod_types::amount::{GWEI, SYN};
 use synod_types::genesis::{Member, Ordering};
@@ -187,7 +187,11 @@ impl GrowingChain {
             extended.left_out[0].1
         );
         self.ledger.commit()?;
-        Ok(())
+        // The benchmark waits for checkpoints, and none follows a failure, such as a full disk.
+        match self.ledger.index_failure() {
+            Some(failure) => Err(OpenError::Index(failure.clone()).into()),
+            None => Ok(()),
+        }
     }
 
     /// Adds a finality certificate for the head block. Its signatures are blank unless signing is enabled or

@@ -75,6 +75,15 @@ pub struct Loaded {
     /// The elapsed time on the execution thread per transfer between random accounts, in µs.
     #[serde(default)]
     pub any_elapsed_us: f64,
+    /// The number of measured transfers between random accounts, which span at least three checkpoints.
+    #[serde(default)]
+    pub any_transfers: u64,
+    /// The buckets (leaf pages of the stored state) written per transfer between random accounts.
+    #[serde(default)]
+    pub any_buckets_written: f64,
+    /// The pages read from disk per transfer between random accounts.
+    #[serde(default)]
+    pub any_pages_missed: f64,
     /// The time to execute a block that spends all its gas on reading empty storage slots, in ms.
     pub reading_block_ms: f64,
     /// The time to execute a block that spends all its gas on reading non-empty storage slots, in ms. The
@@ -146,8 +155,8 @@ pub fn write(
     })
 }
 
-/// Measures the ledger's performance, and leaves the data directory as `kill -9` would. The process must exit
-/// afterwards.
+/// Measures the ledger's performance, and leaves the data directory as `kill -9` would at the worst moment.
+/// The process must exit afterwards.
 ///
 /// # Errors
 /// Fails on an I/O error.
@@ -163,6 +172,7 @@ pub fn load(config: &Config, accounts: u64) -> Result<Loaded, NodeError> {
     let reading_block_ms = chain.reading_block(config, 0);
     let warm = transfers::measure(&mut chain, REGULARS.min(accounts))?;
     let any = transfers::measure(&mut chain, accounts)?;
+    transfers::reach_longest_replay(&mut chain, accounts)?;
     chain.certify(true)?;
     chain.fill_votes(&config.folder)?;
     std::mem::forget(chain);
@@ -173,6 +183,9 @@ pub fn load(config: &Config, accounts: u64) -> Result<Loaded, NodeError> {
         any_execution_us: any.execution_us,
         warm_elapsed_us: warm.elapsed_us,
         any_elapsed_us: any.elapsed_us,
+        any_transfers: any.transfers,
+        any_buckets_written: any.buckets_written,
+        any_pages_missed: any.pages_missed,
         reading_block_ms,
         reading_filled_block_ms,
         old_balance_us,

@@ -1,7 +1,11 @@
-//! Measures the cost of a transfer in full blocks, with the state prefetched as on a busy committee member:
+//! Measures the steady cost of a transfer in full blocks, with the state prefetched as on a busy committee member:
 //! each payload is announced to the ledger just before the preceding payload is executed.
+//!
+//! Much of the cost lies in the checkpoints. The measurement therefore begins and ends just after a checkpoint, and
+//! follows a warm-up in which the caches fill and the garbage collection of old pages begins.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
 use synod_types::VerifiedTransaction;
@@ -10,50 +14,111 @@ use super::FULL;
 use super::chain::GrowingChain;
 use crate::driver::error::NodeError;
 
-const BLOCKS: usize = 40;
+const WARM_UP: Period = Period { checkpoints: 1, transfers: 150_000 };
+const MEASUREMENT: Period = Period { checkpoints: 3, transfers: 150_000 };
 
-/// The time that one transfer takes, in µs.
+/// The shortest length of a phase, which must reach both counts.
+#[derive(Clone, Copy)]
+struct Period {
+    checkpoints: u64,
+    transfers: u64,
+}
+
+/// The cost of one transfer, as the mean of a period.
 pub(super) struct TransferCost {
-    /// The CPU time of all threads, including the time to generate the transfer.
+    /// The number of transfers in the period.
+    pub(super) transfers: u64,
+    /// The CPU time of all threads in µs, including the time to generate the transfer.
     pub(super) total_us: f64,
-    /// The CPU time of the thread that executes and commits the blocks.
+    /// The CPU time of the thread that executes and commits the blocks, in µs.
     pub(super) execution_us: f64,
-    /// The elapsed time of executing and committing, including all waits for other threads.
+    /// The elapsed time of executing and committing in µs, including all waits for other threads.
     pub(super) elapsed_us: f64,
+    pub(super) buckets_written: f64,
+    pub(super) pages_missed: f64,
 }
 
 /// Measures random transfers among the first `accounts` accounts.
 pub(super) fn measure(chain: &mut GrowingChain, accounts: u64) -> Result<TransferCost, NodeError> {
-    let prefetcher = chain.ledger.reader().prefetcher();
-    let mut nonces = BTreeMap::new();
-    let mut announce = |chain: &mut GrowingChain| -> Vec<VerifiedTransaction> {
-        let payments = chain.random_payments(accounts, FULL);
-        let payload = chain.signed(chain.transfers(payments.into_iter(), &mut nonces));
-        prefetcher.hint(&payload);
-        payload
-    };
-    let total_start_us = now_us(ClockId::ProcessCPUTime);
-    let mut execution_us = 0.0;
-    let mut elapsed_us = 0.0;
-    let mut next = announce(chain);
-    for number in 1..=BLOCKS {
-        let proposal = chain.proposal(std::mem::take(&mut next));
-        if number < BLOCKS {
-            next = announce(chain);
-        }
-        let execution_start_us = now_us(ClockId::ThreadCPUTime);
-        let elapsed_start_us = now_us(ClockId::Monotonic);
-        chain.execute(proposal)?;
-        execution_us += now_us(ClockId::ThreadCPUTime) - execution_start_us;
-        elapsed_us += now_us(ClockId::Monotonic) - elapsed_start_us;
-        chain.certify(false)?;
+    while chain.ledger.reader().cache_status().is_preloading {
+        std::thread::sleep(Duration::from_millis(10));
     }
-    let transfers = (BLOCKS * FULL) as f64;
-    Ok(TransferCost {
-        total_us: (now_us(ClockId::ProcessCPUTime) - total_start_us) / transfers,
-        execution_us: execution_us / transfers,
-        elapsed_us: elapsed_us / transfers,
-    })
+    let mut load = RandomTransfers::begin(chain, accounts);
+    load.run(WARM_UP)?;
+    load.run(MEASUREMENT)
+}
+
+/// Appends random transfers among the first `accounts` accounts, until a restart has as much to replay as it ever
+/// can: the recent blocks, and those of two unwritten checkpoints.
+pub(super) fn reach_longest_replay(chain: &mut GrowingChain, accounts: u64) -> Result<(), NodeError> {
+    chain.ledger.suspend_checkpoints();
+    while !chain.ledger.has_longest_replay() {
+        chain.pay_among(accounts, FULL)?;
+    }
+    Ok(())
+}
+
+/// An endless sequence of full blocks.
+struct RandomTransfers<'a> {
+    chain: &'a mut GrowingChain,
+    accounts: u64,
+    nonces: BTreeMap<u64, u64>,
+    /// The payload that was announced, and is executed next.
+    next: Vec<VerifiedTransaction>,
+}
+
+impl<'a> RandomTransfers<'a> {
+    fn begin(chain: &'a mut GrowingChain, accounts: u64) -> Self {
+        let mut load = Self { chain, accounts, nonces: BTreeMap::new(), next: Vec::new() };
+        load.announce();
+        load
+    }
+
+    /// Announces a new payload, and returns the previous one.
+    fn announce(&mut self) -> Vec<VerifiedTransaction> {
+        let payments = self.chain.random_payments(self.accounts, FULL);
+        let payload = self.chain.signed(self.chain.transfers(payments.into_iter(), &mut self.nonces));
+        self.chain.ledger.reader().prefetcher().hint(&payload);
+        std::mem::replace(&mut self.next, payload)
+    }
+
+    /// Executes blocks until the first checkpoint that completes `period`.
+    fn run(&mut self, period: Period) -> Result<TransferCost, NodeError> {
+        let reader = self.chain.ledger.reader();
+        let first = reader.cache_status();
+        let total_start_us = now_us(ClockId::ProcessCPUTime);
+        let mut execution_us = 0.0;
+        let mut elapsed_us = 0.0;
+        let mut transfers = 0;
+        let mut last = first;
+        loop {
+            let payload = self.announce();
+            let proposal = self.chain.proposal(payload);
+            let execution_start_us = now_us(ClockId::ThreadCPUTime);
+            let elapsed_start_us = now_us(ClockId::Monotonic);
+            self.chain.execute(proposal)?;
+            execution_us += now_us(ClockId::ThreadCPUTime) - execution_start_us;
+            elapsed_us += now_us(ClockId::Monotonic) - elapsed_start_us;
+            self.chain.certify(false)?;
+            transfers += FULL as u64;
+
+            let previous = std::mem::replace(&mut last, reader.cache_status());
+            let has_enough =
+                last.checkpoints - first.checkpoints >= period.checkpoints && transfers >= period.transfers;
+            if has_enough && last.checkpoints > previous.checkpoints {
+                break;
+            }
+        }
+        let count = transfers as f64;
+        Ok(TransferCost {
+            transfers,
+            total_us: (now_us(ClockId::ProcessCPUTime) - total_start_us) / count,
+            execution_us: execution_us / count,
+            elapsed_us: elapsed_us / count,
+            buckets_written: (last.buckets_written - first.buckets_written) as f64 / count,
+            pages_missed: (last.pages_missed - first.pages_missed) as f64 / count,
+        })
+    }
 }
 
 fn now_us(clock: ClockId) -> f64 {
