@@ -3,7 +3,9 @@
 //! [`NodeBackend`] implements [`crate::rpc::Backend`]. It reads the state that the consensus thread and the
 //! ledger's thread publish. Only proofs and mining templates are produced on the ledger's thread itself.
 //!
-//! - [`backend`] serves accounts, blocks, transactions and the mempool.
+//! - [`backend`] passes each request to its module, and answers the shortest itself.
+//! - [`accounts`], [`blocks`] and [`transactions`] read these three; the last also serves the mempool.
+//! - [`events`] builds the events of subscriptions.
 //! - [`status`], [`history`] and [`rules`] implement `synod_status`, `synod_history` and `synod_rules`.
 //! - [`contracts`] serves calls, gas estimates, logs and storage, and [`traces`] runs calls under a tracer.
 //! - [`active_blocks`] finds the newest blocks with transactions.
@@ -17,12 +19,15 @@
 //! - [`peer_history`] records whether the node has ever had a peer.
 //! - [`warning_log`] logs the status's warnings.
 
+mod accounts;
 mod active_blocks;
 mod any_backend;
 mod backend;
+mod blocks;
 mod code_size;
 mod console;
 mod contracts;
+mod events;
 mod health;
 mod history;
 mod metrics;
@@ -34,6 +39,7 @@ mod refusals;
 mod rules;
 mod status;
 mod traces;
+mod transactions;
 mod warning_log;
 
 pub(super) use any_backend::AnyBackend;

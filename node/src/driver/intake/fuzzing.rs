@@ -3,7 +3,7 @@
 
 use synod_types::codec;
 
-use super::pool_sync::{ANSWER_LIMIT, IdPage, MempoolRequest, TransactionPiece};
+use super::pool_sync::messages::{ANSWER_LIMIT, IdPage, MempoolRequest, TransactionPiece};
 use crate::network::REQUEST_LIMIT;
 
 /// Reads a request for transaction IDs or transactions.

@@ -1,5 +1,7 @@
-//! Provides the rest of the node with read access to the chain: the ledger's reader, the cumulative work by
-//! height, and tip notifications for subscribers.
+//! Tracks how far the best chain is durable, safe and settled, and notifies subscribers when that changes.
+//!
+//! No block is reported before it is synced to this node's disk. Under proof of work, blocks settle by the
+//! cumulative work, so this module tracks that too.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering as Atomic};
@@ -9,41 +11,18 @@ use alloy_primitives::U256;
 use synod_consensus_core::pow::Target;
 use synod_consensus_core::pow::settlement::{SettledHeights, Settlement};
 use synod_ledger::Reader;
-use synod_ledger::block_log::HistoryError;
-use synod_types::{Block, BlockHash, Header, Height};
+use synod_types::{Header, Height};
 use tokio::sync::watch;
 
-use super::abandoned::AbandonedBranches;
-use super::clock::Clock;
-use super::recent::RecentChanges;
-use super::storage::block_log::SharedBlocks;
-use super::storage::disk::NodeDisk;
-use super::storage::jobs::JobTracker;
-use super::storage::watched::WatchedFiles;
+use super::SharedChain;
+use crate::driver::clock::Clock;
+use crate::driver::storage::block_log::SharedBlocks;
+use crate::driver::storage::disk::NodeDisk;
+use crate::driver::storage::watched::WatchedFiles;
 use crate::rpc::backend::Tips;
-use crate::rpc::changes::BlockTree;
-use crate::rpc::types::Cursor;
-
-/// Read access to the chain, shared between the node's threads.
-pub(super) struct SharedChain {
-    reader: Reader<SharedBlocks<NodeDisk>>,
-    blocks: SharedBlocks<NodeDisk>,
-    tips: watch::Sender<Tips>,
-    /// Serialises the notifications of the head block and the last settled block. Both the consensus thread
-    /// and the execution thread send them, and an older value must not overwrite a newer one.
-    publishing: Mutex<()>,
-    settling: SettlementRule,
-    /// The height up to which the best chain is synced to disk. Readers see a block before its sync.
-    durable: AtomicU64,
-    /// The recent leader changes and recently reverted blocks.
-    pub(super) recent: RecentChanges,
-    pub(super) abandoned: AbandonedBranches,
-    /// Tracks failures of the background storage jobs.
-    pub(super) jobs: JobTracker,
-}
 
 /// The rule that decides when a block counts as settled.
-enum SettlementRule {
+pub(super) enum SettlementRule {
     /// Under proof of work, blocks settle by depth and work, which does not prevent a deeper reorganisation.
     Mined(Box<PowSettlement>),
     /// Under a committee, blocks are final up to this height, which is that of the latest certificate.
@@ -51,7 +30,7 @@ enum SettlementRule {
 }
 
 /// The state of settling under proof of work.
-struct PowSettlement {
+pub(super) struct PowSettlement {
     /// Covers all appended blocks, even before they are durable.
     settlement: RwLock<Settlement>,
     /// The heights as of the last commit.
@@ -77,7 +56,7 @@ impl PowSettlement {
     }
 
     /// Applies the rule to the chain in `reader`, whose `headers` begin at height 1.
-    fn open(reader: &Reader<SharedBlocks<NodeDisk>>, headers: &[Header], folder: &Path) -> Self {
+    pub(super) fn open(reader: &Reader<SharedBlocks<NodeDisk>>, headers: &[Header], folder: &Path) -> Self {
         let (watched_files, settlement) = WatchedFiles::open(folder, reader.genesis(), headers);
         Self {
             reported: Mutex::new(settlement.heights()),
@@ -88,75 +67,15 @@ impl PowSettlement {
 }
 
 impl SharedChain {
-    /// Creates a view of the chain in `reader`, whose data directory is `folder`. Under proof of work, `headers`
-    /// must contain all headers from height 1 on.
-    pub(super) fn new(
-        reader: Reader<SharedBlocks<NodeDisk>>,
-        blocks: SharedBlocks<NodeDisk>,
-        headers: &[Header],
-        folder: &Path,
-    ) -> Self {
-        let settling = match reader.rules().ordering.has_committee() {
-            true => SettlementRule::Certified(AtomicU64::new(0)),
-            false => SettlementRule::Mined(Box::new(PowSettlement::open(&reader, headers, folder))),
-        };
-        let head = reader.head();
-        let start = Cursor { height: head.height(), hash: head.hash };
-        let chain = Self {
-            reader,
-            blocks,
-            tips: watch::channel(Tips { head: start, settled: start }).0,
-            publishing: Mutex::default(),
-            settling,
-            durable: AtomicU64::new(start.height.0),
-            recent: RecentChanges::default(),
-            abandoned: AbandonedBranches::default(),
-            jobs: JobTracker::default(),
-        };
-        chain.publish();
-        chain
-    }
-
-    /// Returns the ledger's reader.
-    pub(super) fn reader(&self) -> &Reader<SharedBlocks<NodeDisk>> {
-        &self.reader
-    }
-
-    /// Returns the block log.
-    pub(super) fn blocks(&self) -> &SharedBlocks<NodeDisk> {
-        &self.blocks
-    }
-
-    /// Returns the height above which this node has all blocks and receipts. Never waits for the disk.
-    pub(super) fn base(&self) -> Height {
-        self.reader.base_with(self.blocks.base_height().unwrap_or_default())
-    }
-
-    /// Returns the lowest height whose state is available. Never waits for the disk.
-    pub(super) fn state_base(&self) -> Height {
-        self.reader.state_base_with(self.blocks.base_height().unwrap_or_default())
-    }
-
     /// Updates the cumulative work after a block was appended.
-    pub(super) fn on_appended(&self, header: &Header, clock: &Clock) {
+    pub(in crate::driver) fn on_appended(&self, header: &Header, clock: &Clock) {
         if let SettlementRule::Mined(mined) = &self.settling {
             mined.settlement_mut().append(header, clock.now(), clock.wall());
         }
     }
 
-    /// Captures the logs of the blocks above `fork`. This must precede the rewind, which deletes their receipts.
-    pub(super) fn abandon_above(&self, fork: BlockHash) {
-        let head = self.reader.head();
-        let Some((fork_height, _)) = self.parent(fork) else { return };
-        // An unreadable block is skipped. A client that needs its logs then gets an error.
-        let blocks = (fork_height.0 + 1..=head.height().0).rev().map(Height).filter_map(|height| {
-            Some((self.reader.block_at(height).ok()??, self.reader.receipts(height).ok()??))
-        });
-        self.abandoned.record(Cursor { height: head.height(), hash: head.hash }, blocks);
-    }
-
     /// Updates the cumulative work and the settled heights after all blocks above `height` were reverted.
-    pub(super) fn on_rewound(&self, height: Height) {
+    pub(in crate::driver) fn on_rewound(&self, height: Height) {
         self.durable.fetch_min(height.0, Atomic::AcqRel);
         let SettlementRule::Mined(mined) = &self.settling else { return };
         mined.settlement_mut().rewind(height);
@@ -171,7 +90,7 @@ impl SharedChain {
 
     /// Records that all appended blocks are durable, and notifies subscribers. Only the thread that owns the
     /// ledger may call this.
-    pub(super) fn on_committed(&self) {
+    pub(in crate::driver) fn on_committed(&self) {
         self.durable.store(self.reader.head().height().0, Atomic::Release);
         if let SettlementRule::Mined(mined) = &self.settling {
             // Only this thread takes the write lock, so the read lock delays nobody while the disk is busy.
@@ -182,12 +101,12 @@ impl SharedChain {
     }
 
     /// Returns the height of the last block that would survive a power failure.
-    pub(super) fn durable_height(&self) -> Height {
+    pub(in crate::driver) fn durable_height(&self) -> Height {
         self.reader.head().height().min(Height(self.durable.load(Atomic::Acquire)))
     }
 
     /// Notifies subscribers if the last durable or the last settled block has changed.
-    fn publish(&self) {
+    pub(super) fn publish(&self) {
         let _alone = self.publishing.lock().unwrap_or_else(PoisonError::into_inner);
         let previous = *self.tips.borrow();
         let settled = self.cursor_at(self.settled_height()).unwrap_or(previous.settled);
@@ -201,12 +120,12 @@ impl SharedChain {
     }
 
     /// Subscribes to changes of the head and the last settled block.
-    pub(super) fn tips(&self) -> watch::Receiver<Tips> {
+    pub(in crate::driver) fn tips(&self) -> watch::Receiver<Tips> {
         self.tips.subscribe()
     }
 
     /// Returns the height of the last settled block.
-    pub(super) fn settled_height(&self) -> Height {
+    pub(in crate::driver) fn settled_height(&self) -> Height {
         match &self.settling {
             SettlementRule::Mined(mined) => mined.reported().settled.min(self.durable_height()),
             // The other members can certify a block before this node has synced it. A power failure would then
@@ -218,7 +137,7 @@ impl SharedChain {
     }
 
     /// Returns the height of the last settled block, without those that proof of work has settled only by time.
-    pub(super) fn firmly_settled_height(&self) -> Height {
+    pub(in crate::driver) fn firmly_settled_height(&self) -> Height {
         match &self.settling {
             SettlementRule::Mined(mined) => mined.reported().settled_by_work.min(self.durable_height()),
             SettlementRule::Certified(_) => self.settled_height(),
@@ -226,7 +145,7 @@ impl SharedChain {
     }
 
     /// Returns the height of the `safe` block, which under a committee is the last certified block.
-    pub(super) fn safe_height(&self) -> Height {
+    pub(in crate::driver) fn safe_height(&self) -> Height {
         match &self.settling {
             SettlementRule::Mined(mined) => mined.reported().safe.min(self.durable_height()),
             SettlementRule::Certified(_) => self.settled_height(),
@@ -235,19 +154,19 @@ impl SharedChain {
 
     /// Estimates for how many seconds of mining some blocks will have the settled depth, but lack the work. Returns
     /// `None` if there are no such blocks.
-    pub(super) fn low_work_seconds(&self) -> Option<u64> {
+    pub(in crate::driver) fn low_work_seconds(&self) -> Option<u64> {
         let SettlementRule::Mined(mined) = &self.settling else { return None };
         mined.settlement().low_work_seconds()
     }
 
     /// Returns the mean gap between the recently mined blocks, without pauses.
-    pub(super) fn recent_gap_seconds(&self) -> Option<u64> {
+    pub(in crate::driver) fn recent_gap_seconds(&self) -> Option<u64> {
         let SettlementRule::Mined(mined) = &self.settling else { return None };
         mined.settlement().recent_gap_seconds()
     }
 
     /// Records that the committee has certified all blocks up to `height`, and notifies subscribers.
-    pub(super) fn on_certified(&self, height: Height) {
+    pub(in crate::driver) fn on_certified(&self, height: Height) {
         if let SettlementRule::Certified(known) = &self.settling
             && known.fetch_max(height.0, Atomic::AcqRel) < height.0
         {
@@ -256,7 +175,7 @@ impl SharedChain {
     }
 
     /// Returns the cumulative work of the best chain up to `height`.
-    pub(super) fn work_at(&self, height: Height) -> Option<U256> {
+    pub(in crate::driver) fn work_at(&self, height: Height) -> Option<U256> {
         let SettlementRule::Mined(mined) = &self.settling else { return Some(U256::ZERO) };
         let settlement = mined.settlement();
         let recorded = height.min(settlement.height());
@@ -265,56 +184,6 @@ impl SharedChain {
         // Readers see new blocks a moment before their work is recorded.
         let add = |sum: U256, height| Some(sum.saturating_add(work_of(&self.header_at(Height(height))?)));
         (recorded.0 + 1..=height.0).try_fold(below, add)
-    }
-
-    /// Returns a cursor (height and hash) for the best chain's block at `height`.
-    pub(super) fn cursor_at(&self, height: Height) -> Option<Cursor> {
-        self.hash_at(height).map(|hash| Cursor { height, hash })
-    }
-
-    /// Returns the hash of the best chain's block at `height`.
-    pub(super) fn hash_at(&self, height: Height) -> Option<BlockHash> {
-        if let Some(block) = self.reader.recent_block_at(height) {
-            return Some(block.hash);
-        }
-        self.header_at(height).map(|header| header.hash())
-    }
-
-    /// Returns the header of the best chain's block at `height`.
-    pub(super) fn header_at(&self, height: Height) -> Option<Header> {
-        self.reader.header_at(height).ok().flatten()
-    }
-}
-
-impl SharedChain {
-    /// Looks up a block by hash, including reverted blocks that are still in the log.
-    ///
-    /// # Errors
-    /// Fails if the block log cannot be read.
-    pub(super) fn block(&self, hash: BlockHash) -> Result<Option<Block>, HistoryError> {
-        match self.reader.block(&hash)? {
-            Some(block) => Ok(Some(block)),
-            None => Ok(self.blocks.any_block(hash)?.filter(|block| block.height() > self.reader.base())),
-        }
-    }
-
-    /// Returns true if the block is on the best chain.
-    pub(super) fn is_best(&self, height: Height, hash: BlockHash) -> bool {
-        self.hash_at(height) == Some(hash)
-    }
-}
-
-impl BlockTree for SharedChain {
-    fn parent(&self, hash: BlockHash) -> Option<(Height, BlockHash)> {
-        if let Some(block) = self.reader.recent_block(&hash) {
-            return Some((block.height(), block.header.parent));
-        }
-        let block = self.block(hash).ok().flatten()?;
-        Some((block.height(), block.header.parent))
-    }
-
-    fn best_at(&self, height: Height) -> Option<BlockHash> {
-        self.hash_at(height)
     }
 }
 

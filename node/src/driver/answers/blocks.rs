@@ -1,0 +1,125 @@
+//! Resolves block references, and reads blocks, headers and receipts.
+
+use alloy_primitives::U256;
+use synod_types::block::HEADER_LENGTH;
+use synod_types::{Block, BlockHash, Height, Receipt};
+
+use super::backend::NodeBackend;
+use super::refusals;
+use crate::rpc::backend::lowest_above;
+use crate::rpc::types::{BlockReference, BlockView, Refusal};
+
+impl NodeBackend {
+    /// Returns a block with its depth, work and reward.
+    pub(super) fn block_view(&self, reference: BlockReference, full: bool) -> Result<BlockView, Refusal> {
+        let (height, hash) = self.resolve_block(reference)?;
+        let block = self.block_of(height, hash)?;
+        let is_best = self.chain.is_best(height, hash);
+        let tip = self.chain.reader().head().height();
+        let depth = if is_best { tip.0.saturating_sub(height.0) + 1 } else { 0 };
+        let settled = is_best && height <= self.chain.settled_height();
+        let work = if is_best { self.chain.work_at(height).unwrap_or_default() } else { U256::ZERO };
+        let rules = self.chain.reader().rules();
+        let reward = if rules.ordering.has_committee() { U256::ZERO } else { rules.pow.reward_at(height.0) };
+        Ok(BlockView { depth, settled, work, reward, ..BlockView::new(&block, full, self.genesis_hash()) })
+    }
+
+    /// Returns the receipts of a block. Fails if the block is not on the best chain.
+    pub(super) fn receipts_on_best_chain(&self, block: &Block) -> Result<Vec<Receipt>, Refusal> {
+        let height = block.height();
+        let hash = block.hash();
+        let receipts = self.receipts(height)?.unwrap_or_default();
+        // Checked after the read: the receipts belong to this block only if it is still on the best chain.
+        if self.chain.is_best(height, hash) { Ok(receipts) } else { Err(refusals::not_on_best_chain(hash)) }
+    }
+
+    /// Returns up to `count` encoded headers of the best chain, beginning at `from`.
+    pub(super) fn read_headers(&self, from: Height, count: u32) -> Result<Vec<[u8; HEADER_LENGTH]>, Refusal> {
+        let tip = self.chain.reader().head().height();
+        let end = from.0.saturating_add(u64::from(count)).min(tip.0.saturating_add(1));
+        let mut headers = Vec::new();
+        if let Some(kept) = self.oldest_kept_height().filter(|kept| from < *kept && end > from.0.max(1)) {
+            return Err(refusals::pruned(kept));
+        }
+        for height in from.0..end {
+            let header = self.chain.reader().header_at(Height(height)).map_err(refusals::internal)?;
+            let Some(header) = header else { break };
+            headers.push(header.to_bytes());
+        }
+        Ok(headers)
+    }
+
+    /// Resolves a block reference to a height and a hash.
+    pub(super) fn resolve_block(&self, reference: BlockReference) -> Result<(Height, BlockHash), Refusal> {
+        let height = match reference {
+            BlockReference::Latest => {
+                let head = self.chain.reader().head();
+                return Ok((head.height(), head.hash));
+            }
+            BlockReference::Safe => self.chain.safe_height(),
+            BlockReference::Settled => self.chain.settled_height(),
+            BlockReference::Genesis => Height(0),
+            BlockReference::Height(height) => height,
+            BlockReference::Hash(hash) => {
+                // Ethereum tools show block hashes in reverse byte order, so accept both orders.
+                for hash in [hash, hash.reversed()] {
+                    if let Some(block) = self.chain.block(hash).map_err(refusals::internal)? {
+                        return Ok((block.height(), hash));
+                    }
+                }
+                let damage = self.chain.reader().damaged_table();
+                return Err(damage.map_or_else(|| self.missing_block_error(&reference), refusals::internal));
+            }
+        };
+        let is_kept = || height == Height(0) || height >= self.chain.base();
+        let header = self.chain.reader().header_at(height).map_err(refusals::internal)?;
+        match header {
+            Some(header) if is_kept() => Ok((height, header.hash())),
+            _ => Err(self.missing_block_error(&BlockReference::Height(height))),
+        }
+    }
+
+    /// Returns the height of the oldest stored block, or `None` if this node has the whole chain (GEN-13).
+    pub(super) fn oldest_kept_height(&self) -> Option<Height> {
+        Some(lowest_above(self.chain.base())).filter(|lowest| *lowest > Height(0))
+    }
+
+    /// Returns the RPC error for a block that is pruned or unknown.
+    fn missing_block_error(&self, reference: &BlockReference) -> Refusal {
+        match (self.oldest_kept_height(), reference) {
+            (Some(kept), BlockReference::Height(height)) if *height < kept => refusals::pruned(kept),
+            (Some(kept), BlockReference::Hash(_)) => {
+                let refusal = refusals::no_block(reference);
+                let message = format!("{} from height {kept} on; earlier blocks are pruned", refusal.message);
+                Refusal { message, ..refusal }.hint("query a node that has the whole chain")
+            }
+            _ => refusals::no_block(reference),
+        }
+    }
+
+    pub(super) fn receipts(&self, height: Height) -> Result<Option<Vec<Receipt>>, Refusal> {
+        self.chain.reader().receipts(height).map_err(refusals::internal)
+    }
+
+    /// Reads the block with this height and hash. Tries the faster lookup by height first, since most
+    /// requested blocks are on the best chain.
+    pub(super) fn block_of(&self, height: Height, hash: BlockHash) -> Result<Block, Refusal> {
+        let reader = self.chain.reader();
+        if (Height(1)..=reader.base()).contains(&height) {
+            return Err(self.missing_block_error(&BlockReference::Height(height)));
+        }
+        match reader.block_at(height).map_err(refusals::internal)? {
+            Some(block) if block.hash() == hash => Ok(block),
+            _ => self.read_block(hash),
+        }
+    }
+
+    pub(super) fn read_block(&self, hash: BlockHash) -> Result<Block, Refusal> {
+        let block = self.chain.block(hash).map_err(refusals::internal)?;
+        block.ok_or_else(|| {
+            // For the block of the snapshot that the node started from, only the header is stored.
+            let height = self.chain.reader().recent_block(&hash).map(|block| block.height());
+            self.missing_block_error(&height.map_or(BlockReference::Hash(hash), BlockReference::Height))
+        })
+    }
+}

@@ -1,0 +1,89 @@
+//! Selects the pending transactions that this node lists or sends to a peer.
+
+use alloy_primitives::Bytes;
+use synod_types::{TransactionId, UnixMillis, codec};
+
+use super::messages::{ASKED, IdPage, LISTED, MempoolRequest, PIECE_BYTES, TransactionPiece};
+use crate::mempool::{Listed, Origin, Pool};
+use crate::network::REQUEST_LIMIT;
+
+/// The size of a page while this node has a long download. On a slow link, full pages for several peers would delay
+/// this node's own request for so long that its receiver seems silent, and a second peer then sends the same piece.
+pub(super) const LISTED_WHILE_DOWNLOADING: usize = 32;
+/// The minimum age of a transaction before it is listed to peers, in milliseconds. The delay gives gossip
+/// time to deliver it.
+pub(super) const GRACE_MS: u64 = 1_000;
+
+/// Responds to a peer's mempool synchronisation request. Returns `None` if the request is malformed.
+pub(in crate::driver::intake) fn answer(
+    pool: &Pool,
+    query: &[u8],
+    now: UnixMillis,
+    is_downloading: bool,
+) -> Option<Bytes> {
+    let page_size = if is_downloading { LISTED_WHILE_DOWNLOADING } else { LISTED };
+    match codec::decode::<MempoolRequest, REQUEST_LIMIT>(query).ok()? {
+        MempoolRequest::List { after } => Some(codec::encode(&list(pool, after, now, page_size)).into()),
+        MempoolRequest::Give(ids) => Some(codec::encode(&requested_transactions(pool, &ids)).into()),
+    }
+}
+
+pub(super) fn list(pool: &Pool, after: u64, now: UnixMillis, page_size: usize) -> IdPage {
+    let mut old = pool.arrivals(after).take_while(|(_, listed)| has_waited(listed, now));
+    let entries: Vec<_> =
+        old.by_ref().take(page_size).map(|(place, listed)| (place, listed.transaction.id())).collect();
+    IdPage { entries, more: old.next().is_some() }
+}
+
+fn has_waited(listed: &Listed<'_>, now: UnixMillis) -> bool {
+    listed.received.0.saturating_add(GRACE_MS) <= now.0
+}
+
+fn requested_transactions(pool: &Pool, ids: &[TransactionId]) -> TransactionPiece {
+    let mut transactions = Vec::new();
+    let mut room = PIECE_BYTES;
+    let mut done = 0;
+    for id in ids.iter().take(ASKED) {
+        if let Some(listed) = pool.find(*id) {
+            let Some(left) = room.checked_sub(listed.bytes) else { break };
+            room = left;
+            transactions.push(listed.transaction.transaction().to_bytes().into());
+        }
+        done += 1;
+    }
+    TransactionPiece { transactions, done }
+}
+
+/// Builds batches of locally submitted transactions for a peer that runs Synod's first release, which cannot
+/// request them itself. Takes up to `PIECE_BYTES` of the transactions whose arrival sequence number is above
+/// `after`. Each batch is paired with its last sequence number.
+pub(super) fn batches(
+    pool: &Pool,
+    after: u64,
+    now: UnixMillis,
+    batch_bytes: usize,
+) -> Vec<(u64, Vec<Bytes>)> {
+    let mut batches = Vec::<(u64, Vec<Bytes>)>::new();
+    let mut total = 0;
+    let mut room = 0;
+    let old = pool.arrivals(after).take_while(|(_, listed)| has_waited(listed, now));
+    for (place, listed) in old.filter(|(_, listed)| listed.origin == Origin::Local) {
+        total += listed.bytes;
+        if total > PIECE_BYTES {
+            break;
+        }
+        let bytes = Bytes::from(listed.transaction.transaction().to_bytes());
+        match batches.last_mut() {
+            Some((last, batch)) if listed.bytes <= room => {
+                room -= listed.bytes;
+                *last = place;
+                batch.push(bytes);
+            }
+            _ => {
+                room = batch_bytes.saturating_sub(listed.bytes);
+                batches.push((place, vec![bytes]));
+            }
+        }
+    }
+    batches
+}

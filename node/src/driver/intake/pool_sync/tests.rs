@@ -1,0 +1,197 @@
+//! Tests both sides of mempool synchronisation together, without a network.
+
+use std::time::{Duration, Instant};
+
+use alloy_primitives::Bytes;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use synod_types::{Gas, Transaction, UnixMillis, codec};
+
+use super::messages::{ANSWER_LIMIT, ASKED, IdPage, LISTED, MempoolRequest, PIECE_BYTES, TransactionPiece};
+use super::schedule::{LONGEST_ROUND, PAUSE, PeerSync, ROUND, finish_step};
+use super::serving::{GRACE_MS, LISTED_WHILE_DOWNLOADING, answer, batches, list};
+use super::step::{RequestedIds, SyncStepResult};
+use crate::mempool::fixture::{Accounts, CHAIN, NOW, Terms, pool, verified};
+use crate::mempool::{Origin, Pool, PoolLimits};
+
+const LATER: UnixMillis = UnixMillis(NOW.0 + GRACE_MS);
+
+/// Returns a mempool with `count` transactions of `data` bytes each, from 30 senders.
+fn full(count: u64, data: usize) -> Pool {
+    let mut pool = pool(PoolLimits::default());
+    for number in 0..count {
+        let terms = Terms { sender: (number % 30) as u8, nonce: number / 30, data, ..Terms::default() };
+        pool.insert(verified(&terms), Origin::Local, NOW, &Accounts::rich()).unwrap();
+    }
+    pool
+}
+
+fn asked<T: Serialize + DeserializeOwned>(there: &Pool, query: &MempoolRequest) -> T {
+    let answer = answer(there, &codec::encode(query), LATER, false).unwrap();
+    codec::decode::<T, ANSWER_LIMIT>(&answer).unwrap()
+}
+
+/// Runs one list-and-fetch exchange like `SyncStep::run`, but without a network.
+fn fetch(here: &mut Pool, there: &Pool, after: u64) -> SyncStepResult {
+    let listing: IdPage = asked(there, &MempoolRequest::List { after });
+    let lacking: Vec<_> =
+        listing.entries.iter().filter(|(_, id)| here.find(*id).is_none()).copied().collect();
+    if lacking.is_empty() {
+        return SyncStepResult::of_known(&listing, after);
+    }
+    let ids = lacking.iter().take(ASKED).map(|(_, id)| *id).collect();
+    let piece: TransactionPiece = asked(there, &MempoolRequest::Give(ids));
+    assert!(piece.transactions.iter().map(|one| one.len()).sum::<usize>() <= PIECE_BYTES);
+    for bytes in &piece.transactions {
+        let one = Transaction::from_bytes(bytes).unwrap().verify(&CHAIN).unwrap();
+        here.insert(one, Origin::Network, LATER, &Accounts::rich()).unwrap();
+    }
+    let turn = SyncStepResult::of_piece(&listing, &lacking, ASKED, &piece).unwrap();
+    SyncStepResult { admitted: turn.fetched, ..turn }
+}
+
+#[test]
+fn all_that_waits_comes_in_pieces_and_what_is_known_does_not_come_again() {
+    // 9 MB of large transactions, then more small ones than one listing holds.
+    for (count, data) in [(100, 90_000), (LISTED as u64 / 3 + 300, 0)] {
+        let there = full(count, data);
+        let mut here = full(count / 3, data);
+        let mut after = 0;
+        let mut turns = 0;
+        let mut fetched = 0;
+        loop {
+            let turn = fetch(&mut here, &there, after);
+            assert!(turn.cursor > after || turn.reached_end, "it makes progress: {turn:?}");
+            after = turn.cursor;
+            turns += 1;
+            fetched += turn.fetched;
+            if turn.reached_end {
+                break;
+            }
+        }
+        assert_eq!((here.len(), fetched as u64), (there.len(), count - count / 3));
+        assert!(turns > 1);
+        assert_eq!(fetch(&mut here, &there, 0).fetched, 0);
+    }
+}
+
+#[test]
+fn what_one_peer_was_asked_for_is_asked_of_no_other_meanwhile() {
+    let there = full(5, 0);
+    let under_way = RequestedIds::default();
+    let lacking = list(&there, 0, LATER, LISTED).entries;
+    let first = under_way.claim(&lacking[2..4]);
+    assert_eq!(first.ids.len(), 2);
+    let second = under_way.claim(&lacking);
+    assert_eq!(second.ids.len(), 2, "the two before them");
+    assert!(under_way.claim(&lacking).ids.is_empty());
+    drop((first, second));
+    assert_eq!(under_way.claim(&lacking).ids.len(), 5);
+    assert!(under_way.lock().is_empty());
+}
+
+#[test]
+fn a_page_of_ids_is_kept_until_it_is_used_up() {
+    let there = full(5, 0);
+    let places: Vec<u64> = list(&there, 0, LATER, LISTED).entries.iter().map(|(cursor, _)| *cursor).collect();
+    let unread_after = |cursor, reached_end| {
+        let mut sync = PeerSync::new(Duration::ZERO, Instant::now());
+        finish_step(
+            &mut sync,
+            Ok((
+                SyncStepResult { cursor, fetched: 0, admitted: 0, reached_end },
+                list(&there, 0, LATER, LISTED),
+            )),
+        );
+        sync.unread.map(|listing| listing.entries.len())
+    };
+    assert_eq!(unread_after(0, false), Some(5));
+    assert_eq!(unread_after(places[1], false), Some(3));
+    assert_eq!(unread_after(places[4], false), None);
+    assert_eq!(unread_after(places[1], true), None);
+}
+
+#[test]
+fn a_node_with_a_long_download_lists_its_mempool_in_short_pages() {
+    let there = full(100, 0);
+    let query = codec::encode(&MempoolRequest::List { after: 0 });
+    for (is_downloading, length, more) in [(false, 100, false), (true, LISTED_WHILE_DOWNLOADING, true)] {
+        let response = answer(&there, &query, LATER, is_downloading).unwrap();
+        let page = codec::decode::<IdPage, ANSWER_LIMIT>(&response).unwrap();
+        assert_eq!((page.entries.len(), page.more), (length, more));
+    }
+}
+
+#[test]
+fn gossip_has_its_time_before_a_transaction_is_listed() {
+    let there = full(1, 0);
+    assert_eq!(list(&there, 0, NOW, LISTED).entries, []);
+    assert_eq!(list(&there, 0, LATER, LISTED).entries.len(), 1);
+    assert!(batches(&there, 0, NOW, 60_000).is_empty());
+    assert!(answer(&there, b"no question", LATER, false).is_none());
+}
+
+#[test]
+fn answers_that_do_not_fit_the_question_are_found_out() {
+    let there = full(3, 0);
+    let listing = list(&there, 0, LATER, LISTED);
+    let lacking = &listing.entries[1..];
+    let of_piece = |transactions: usize, done| {
+        let piece = TransactionPiece { transactions: vec![Bytes::new(); transactions], done };
+        SyncStepResult::of_piece(&listing, lacking, ASKED, &piece).map(|turn| (turn.cursor, turn.reached_end))
+    };
+    assert_eq!(of_piece(1, 1), Some((lacking[0].0, false)));
+    assert_eq!(of_piece(0, 2), Some((lacking[1].0, true)), "they are in a block by now");
+    for (transactions, done) in [(0, 0), (2, 1), (0, 3), (0, u32::MAX)] {
+        assert_eq!(of_piece(transactions, done), None);
+    }
+}
+
+/// A peer that runs Synod's first release cannot request transactions. Locally submitted ones are
+/// therefore pushed to it in arrival order, at most `PIECE_BYTES` at a time.
+#[test]
+fn peers_of_the_first_release_are_told_in_pieces() {
+    let here = full(60, 50_000);
+    let mut after = 0;
+    let mut sent = 0;
+    loop {
+        let batches = batches(&here, after, LATER, 120_000);
+        let Some((last, _)) = batches.last() else { break };
+        let bytes: Vec<usize> =
+            batches.iter().map(|(_, batch)| batch.iter().map(|one| one.len()).sum()).collect();
+        assert!(bytes.iter().sum::<usize>() <= PIECE_BYTES && bytes.iter().all(|bytes| *bytes <= 120_000));
+        sent += batches.iter().map(|(_, batch)| batch.len()).sum::<usize>();
+        assert!(*last > after);
+        after = *last;
+    }
+    assert_eq!(sent, 60);
+    let foreign = Terms { gas: Gas(21_000).0, ..Terms::default() };
+    let mut pool = pool(PoolLimits::default());
+    pool.insert(verified(&foreign), Origin::Network, NOW, &Accounts::rich()).unwrap();
+    assert!(
+        super::batches(&pool, 0, LATER, 60_000).is_empty(),
+        "the nodes where they were submitted send them"
+    );
+}
+
+#[test]
+fn a_pool_is_gone_through_again_ever_more_seldom_while_that_brings_nothing() {
+    let start = Instant::now();
+    let mut sync = PeerSync::new(Duration::ZERO, start);
+    let through = |admitted| SyncStepResult { cursor: 7, fetched: admitted, admitted, reached_end: true };
+    sync.advance(&through(3), start);
+    assert_eq!((sync.cursor, sync.next), (7, start + PAUSE));
+    sync.advance(&through(0), start + ROUND);
+    assert_eq!((sync.cursor, sync.round), (0, ROUND), "this round brought something");
+    let mut now = start + ROUND;
+    for _ in 0..9 {
+        now = sync.round_ends;
+        sync.advance(&through(0), now);
+    }
+    assert_eq!(sync.round, LONGEST_ROUND);
+    let piece = |admitted| SyncStepResult { cursor: 9, fetched: 2, admitted, reached_end: false };
+    sync.advance(&piece(2), now);
+    assert!(sync.is_due(now), "the next piece is asked for at once");
+    sync.advance(&piece(0), now);
+    assert!(!sync.is_due(now), "after a piece that was refused here there is a pause");
+}
