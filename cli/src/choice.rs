@@ -5,6 +5,7 @@ use std::ffi::OsStr;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Arg, Command};
+use synod_node::attack::Attack;
 use synod_types::ForkName;
 use synod_types::genesis::Ordering;
 
@@ -23,6 +24,11 @@ pub(crate) fn one_of<T: Copy, N: Into<PossibleValue>>(
 /// The manual calls the protocol `paxos` by its full name, so every list of protocols accepts that name too.
 fn with_alias(name: PossibleValue) -> PossibleValue {
     if name.get_name() == Ordering::Paxos.name() { name.alias("multi-paxos") } else { name }
+}
+
+/// Returns a parser for attack names. The help text describes each attack.
+pub(crate) fn attacks() -> Choice<Attack> {
+    one_of(Attack::ALL, |attack| PossibleValue::new(attack.name()).help(attack.does()))
 }
 
 /// Returns a parser for a command-line value that must be one of the strings in `words`.

@@ -115,13 +115,18 @@ fn has_flag(command: &Command, flag: &str) -> bool {
     command.get_arguments().any(is_it) || command.get_subcommands().any(|below| has_flag(below, flag))
 }
 
-/// The group of commands whose code is in this file, or all of them.
+/// The group of commands whose code is in this file, or all of them. Shared code counts as that of its main user.
 fn owner<'a>(synod: &'a Command, path: &Path) -> &'a Command {
-    let group = path
-        .iter()
-        .skip_while(|part| *part != "commands")
-        .nth(1)
-        .and_then(|part| Path::new(part).file_stem());
+    let mut below = path.iter().skip_while(|part| *part != "cli").skip(2);
+    let group = match below.next().and_then(|part| Path::new(part).file_stem()?.to_str()) {
+        Some("commands") => below.next().and_then(|part| Path::new(part).file_stem()?.to_str()),
+        Some("committee") => Some("validator"),
+        Some("node_start") => Some("node"),
+        Some("paying") => Some("wallet"),
+        Some("setup") => Some("init"),
+        Some("testnet_errors") => Some("testnet"),
+        _ => None,
+    };
     group.and_then(|group| synod.find_subcommand(group)).unwrap_or(synod)
 }
 

@@ -8,6 +8,7 @@
 pub(crate) mod access;
 pub(crate) mod checks;
 pub(crate) mod interrupt;
+pub(crate) mod local_address;
 pub(crate) mod local_node;
 pub(crate) mod locate;
 

@@ -23,12 +23,13 @@ use synod_node::network::{Endpoint, Invitation, PeerAddress, PeerName, Scope, in
 use synod_node::{discovery, home, port_mapping};
 use synod_types::{B256, Genesis};
 
-use super::local_address::local_url;
-use super::node;
 use crate::client::Node;
+use crate::client::local_address::local_url;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::node_start;
 use crate::reach::{lost_port_warning, nat_advice};
+use crate::setup::invited::refuse_testnet;
 use crate::wallet::password::PasswordSource;
 
 /// The maximum number of the node's own addresses in an invitation code, not counting one extra IPv6 address.
@@ -77,8 +78,8 @@ impl Invite {
     /// # Errors
     /// Fails if the node's files cannot be read, or if the node has no usable address.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
-        let (mut config, genesis) = node::read(&self.config)?;
-        super::init::invited::refuse_testnet(&genesis)?;
+        let (mut config, genesis) = node_start::read(&self.config)?;
+        refuse_testnet(&genesis)?;
         let mut others = discovery::read_book(&config.folder, genesis.hash()).reachable_by_name();
         // The invited node keeps these as configured peers. Shuffle them so that a chosen key cannot secure a
         // place, and take only two so that untrusted peers fill at most a quarter of the outbound
@@ -223,7 +224,7 @@ impl Invite {
         let same = usual.as_ref().filter(|one| one.status.name == config.name);
         let name: PeerName = match same.and_then(|one| one.status.peer_id.parse().ok()) {
             Some(name) => name,
-            None => node::peer_name(config, &self.password.ask("the node's key")?)?,
+            None => node_start::peer_name(config, &self.password.ask("the node's key")?)?,
         };
         let mut all = usual.into_iter().chain(context.named_nodes()?.into_iter().filter_map(ask));
         Ok((name, all.find(|one| one.status.peer_id == name.to_string())))

@@ -1,8 +1,11 @@
-//! Provides the clap parsers and help texts for the values of `--wait`, `--kind` and `--decimal`.
+//! Provides the clap parsers and help texts for the values of `--wait`, `--kind` and `--decimal`, and the
+//! parser of transaction ids.
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use synod_types::TransactionId;
 
 use super::mnemonic::Kind;
+use super::names::as_meant;
 use super::payments::engine::Wait;
 use crate::table::Mark;
 
@@ -33,6 +36,18 @@ pub(crate) fn mark() -> impl TypedValueParser<Value = Mark> {
         Mark::Point => PossibleValue::new("point").alias(".").help("1,234.50"),
         Mark::Comma => PossibleValue::new("comma").alias(",").help("1.234,50"),
     })
+}
+
+/// Parses a transaction id.
+///
+/// # Errors
+/// Fails unless the text is `0x` followed by 64 hex digits.
+pub(crate) fn parse_id(text: &str) -> Result<TransactionId, String> {
+    let text = &as_meant(text);
+    let digits = text.strip_prefix("0x").filter(|digits| digits.len() == 64);
+    digits
+        .and_then(|_| text.parse().ok())
+        .ok_or_else(|| "a transaction id must be 0x followed by 64 hex digits".to_owned())
 }
 
 fn one_of<T: Copy + Send + Sync + 'static, const N: usize>(

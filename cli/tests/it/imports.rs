@@ -1,4 +1,5 @@
-//! Checks the architecture inside each crate: sibling modules do not import each other in a cycle.
+//! Checks the architecture inside each crate: sibling modules do not import each other in a cycle, and the
+//! commands do not import each other at all.
 //!
 //! The check reads the `crate::` and `super::` paths in the source text, and follows re-exports of a parent module. Test code
 //! and the modules named `deprecated` are left out.
@@ -45,10 +46,24 @@ fn no_crate_has_a_new_cycle_among_its_top_level_modules() {
 }
 
 #[test]
-fn the_commands_have_no_cycle() {
+fn no_command_imports_another() {
     let imports = Modules::read("cli").imports_below("crate::commands");
-    assert!(imports["join"].contains("node"));
-    assert_eq!(cycles(&imports), BTreeSet::new());
+    assert!(imports.contains_key("wallet"));
+    for (command, imported) in imports {
+        assert!(
+            imported.is_empty(),
+            "{command} imports {imported:?}: move the shared code out of `commands`"
+        );
+    }
+}
+
+#[test]
+fn no_shared_module_of_the_cli_imports_a_command() {
+    let imports = Modules::read("cli").imports_below("crate");
+    assert!(imports["commands"].contains("paying"));
+    for (module, imported) in imports {
+        assert!(!imported.contains("commands"), "{module} imports a command");
+    }
 }
 
 #[test]

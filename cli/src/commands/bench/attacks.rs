@@ -23,10 +23,11 @@ use super::load::payers::{Payers, Terms};
 use super::load::step::{agree, sleep_until, tip};
 use super::load::window::{self, Timed};
 use super::{Figures, Micros, Scratch};
+use crate::choice::attacks as kinds;
 use crate::choice::one_of;
-use crate::commands::testnet::{failure, kinds};
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
+use crate::testnet_errors::failure;
 
 /// The time allowed for the honest members to replace a Byzantine leader. Latency percentiles exclude this
 /// initial period.

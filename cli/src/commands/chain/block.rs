@@ -12,9 +12,9 @@ use synod_types::{Position, U256};
 
 use super::status::block_age;
 use crate::client::checks::{CheckFlags, or_not_checked, remark};
-use crate::commands::wallet::payment::finality_words;
 use crate::context::{Context, Reading, has_committee};
 use crate::failure::Outcome;
+use crate::formats::finality_words;
 
 /// The maximum number of transactions listed in the text output. The JSON output lists all of them.
 const LISTED: usize = 20;

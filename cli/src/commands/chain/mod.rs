@@ -6,11 +6,11 @@ mod certificate;
 mod connections;
 mod diff;
 mod evidence;
-pub(crate) mod peers;
+mod peers;
 mod proof;
 mod rules;
 mod set_aside;
-pub(crate) mod status;
+mod status;
 mod stored;
 mod transaction;
 mod validators;
@@ -21,8 +21,6 @@ use clap::Subcommand;
 
 use crate::context::Context;
 use crate::failure::Outcome;
-
-pub(crate) use status::hash_rate;
 
 /// The subcommands of `synod chain`.
 #[derive(Debug, Subcommand)]

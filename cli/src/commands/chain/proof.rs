@@ -13,10 +13,10 @@ use synod_types::address::format_address;
 use synod_types::{BlockHash, Bytes, Height, TransactionId};
 
 use crate::client::Settle;
-use crate::commands::wallet::payment::parse_id;
 use crate::context::{Context, Session};
 use crate::failure::{Failure, Outcome};
 use crate::output::shell_word;
+use crate::wallet::values::parse_id;
 
 /// Fetch a proof of an account's balance or of a payment, for `synod chain verify`
 #[derive(Debug, Args)]

@@ -12,6 +12,7 @@ use synod_types::{U256, UnixMillis};
 use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::Outcome;
+use crate::formats::{ago, hash_rate};
 use crate::output::{count, row, shown};
 use crate::reach;
 use crate::wallet::network::Network;
@@ -227,29 +228,6 @@ pub(super) fn block_age(time: UnixMillis, ahead_ms: u64) -> String {
     ago(UnixMillis(time.0.saturating_sub(ahead_ms)))
 }
 
-/// Formats `time` relative to the local clock, such as `5 min ago`.
-pub(crate) fn ago(time: UnixMillis) -> String {
-    let now = crate::date::now().seconds();
-    match now.checked_sub(time.seconds()) {
-        None => format!("{} s in the future", time.seconds() - now),
-        Some(seconds @ 0..120) => format!("{seconds} s ago"),
-        Some(seconds @ 120..7200) => format!("{} min ago", seconds / 60),
-        Some(seconds @ 7200..172_800) => format!("{} h ago", seconds / 3600),
-        Some(seconds) => format!("{} days ago", seconds / 86_400),
-    }
-}
-
-/// Formats a hash rate with a unit prefix, such as `33.2 MH/s`.
-pub(crate) fn hash_rate(rate: u64) -> String {
-    let scaled = |unit: u64, name: &str| format!("{}.{} {name}/s", rate / unit, rate % unit * 10 / unit);
-    match rate {
-        0..1_000 => format!("{rate} H/s"),
-        1_000..1_000_000 => scaled(1_000, "kH"),
-        1_000_000..1_000_000_000 => scaled(1_000_000, "MH"),
-        _ => scaled(1_000_000_000, "GH"),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -262,12 +240,5 @@ mod tests {
         let told = facts([("fast_commits", 19), ("slow_commits", 1), ("interfering", 2)]);
         assert!(told.contains("20 payloads") && told.contains("95 %") && told.contains("10 %"), "{told}");
         assert!(facts([("fast_commits", 0), ("slow_commits", 0), ("interfering", 0)]).contains("nothing"));
-    }
-
-    #[test]
-    fn rates_have_one_decimal() {
-        assert_eq!(hash_rate(999), "999 H/s");
-        assert_eq!(hash_rate(33_290_000), "33.2 MH/s");
-        assert_eq!(hash_rate(1_000), "1.0 kH/s");
     }
 }

@@ -16,15 +16,16 @@ use synod_types::TransactionId;
 use self::report::Reporter;
 use crate::client::Node;
 use crate::client::checks::CheckFlags;
-use crate::commands::wallet::payment::{finality_words, parse_id};
 use crate::context::{Context, Reading, has_committee};
 use crate::decoder::Decoder;
 use crate::failure::{Failure, Outcome};
+use crate::formats::finality_words;
 use crate::wallet::names::Names;
 use crate::wallet::names::directory::Directory;
 use crate::wallet::network::Network;
 use crate::wallet::payments::alerts::replacement;
 use crate::wallet::payments::store::Store;
+use crate::wallet::values::parse_id;
 
 /// Show a transaction, its state and its result
 #[derive(Debug, Args)]

@@ -12,13 +12,13 @@ use synod_types::{Bytes, U256};
 
 use super::{Asked, ContractSession, Found, Target, proxy};
 use crate::client::Settle;
-use crate::commands::wallet::dry_run::{no_code, runs_code};
 use crate::console;
 use crate::context::Context;
 use crate::contract::interface::functions;
 use crate::contract::show;
 use crate::decoder::Decoder;
 use crate::failure::{Exit, Failure, Outcome};
+use crate::paying::dry_run::{no_code, runs_code};
 
 /// Call a contract function without sending a transaction
 ///

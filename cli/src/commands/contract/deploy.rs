@@ -10,13 +10,13 @@ use synod_types::address::format_address;
 
 use super::ContractSession;
 use super::transact::{Effects, Transact, TransactOptions};
-use crate::commands::wallet::payment::Paid;
 use crate::context::Context;
 use crate::contract::artifact::Artifact;
 use crate::contract::interface::creation;
 use crate::contract::library::Library;
 use crate::failure::{Failure, Outcome};
 use crate::output::briefly;
+use crate::paying::payment::Paid;
 use crate::wallet::names::book::{Book, Entry};
 use crate::wallet::names::{Account, Name};
 use crate::wallet::payments::payer::Payer;

@@ -9,10 +9,10 @@ use synod_types::U256;
 
 use super::transact::{Effects, Transact, TransactOptions};
 use super::{ContractSession, Target};
-use crate::commands::wallet::payment::Paid;
 use crate::context::Context;
 use crate::contract::interface::{Call, functions};
 use crate::failure::Outcome;
+use crate::paying::payment::Paid;
 use crate::wallet::names::Account;
 use crate::wallet::tokens::Token;
 

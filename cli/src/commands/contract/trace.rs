@@ -12,12 +12,12 @@ use synod_types::amount::format_syn;
 
 use super::{ContractSession, interface_of};
 use crate::client::Settle;
-use crate::commands::wallet::payment::parse_id;
 use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::decoder::{Callee, CodeMatch, DecodedCall, Decoder, Emitter, EventLine};
 use crate::failure::Outcome;
 use crate::output::{count, shown};
+use crate::wallet::values::parse_id;
 
 /// Show a transaction's call tree
 ///

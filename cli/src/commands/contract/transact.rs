@@ -16,15 +16,15 @@ use synod_types::{Bytes, U256};
 
 use super::ContractSession;
 use crate::client::Settle;
-use crate::commands::wallet::dry_run::Trial;
-use crate::commands::wallet::intent::{Intent, Reference, SendOptions};
-use crate::commands::wallet::payment::{Paid, Payment, Sent};
 use crate::console;
 use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::decoder::{Callee, Emitter, EventLine};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::shown;
+use crate::paying::dry_run::Trial;
+use crate::paying::intent::{Intent, Reference, SendOptions};
+use crate::paying::payment::{Paid, Payment, Sent};
 use crate::wallet::draft::both;
 use crate::wallet::names::{Account, Signer};
 

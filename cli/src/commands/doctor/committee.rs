@@ -11,9 +11,9 @@ use synod_types::genesis::Ordering;
 
 use super::{Healthy, behind_or_not_ready, folders, ill_of, now};
 use crate::client::Settle;
-use crate::commands::chain::peers::members_that_stay_apart;
 use crate::context::{Answering, Context};
 use crate::failure::Outcome;
+use crate::members::connections::members_that_stay_apart;
 use crate::output::{shell_word, shown};
 
 /// The grace period in which members may connect to each other before the doctor reports them as

@@ -11,9 +11,9 @@ use synod_types::{Address, U256};
 
 use super::ethereum_genesis;
 use crate::amount::doubt;
-use crate::commands::settings::recipient;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::settings::recipient;
 use crate::table::Mark;
 
 /// The maximum size of an allocation file, in bytes. This is enough for two million accounts.

@@ -15,8 +15,8 @@ use synod_types::committee::{FaultModel, Quorums, fault_model};
 use synod_types::genesis::{Member, Ordering};
 
 use crate::choice::orderings;
-use crate::commands::members::{parse_key, too_many};
 use crate::failure::{Failure, Outcome};
+use crate::members::{parse_key, too_many};
 use crate::wallet::names::{Name, NameError};
 
 /// The `synod init` flags that select the consensus protocol and the first committee.

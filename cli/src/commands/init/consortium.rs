@@ -5,11 +5,11 @@ use synod_api::codes;
 use synod_types::rules::{Consortium, NodeId, Role, Setting, Settings, Who};
 use synod_types::{ForkName, Genesis};
 
-use crate::commands::settings::recipient;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
 use crate::rules::{parse_node_name, parse_peer, setting};
+use crate::settings::recipient;
 
 /// The `synod init` flags for allowlists, fees and block limits.
 #[derive(Debug, Default, PartialEq, Args)]

@@ -11,20 +11,15 @@
 //! - [`network`] builds the genesis.
 //! - [`allocation`] collects the initial balances, and [`ethereum_genesis`] imports them from geth or Besu.
 //! - [`machine`] sets the EVM rules, and [`consortium`] sets the remaining rules.
-//! - [`state`] imports the accounts and rules of a network that has ended.
-//! - [`nodes`] writes the data directories and configurations, and [`keys`] writes the encrypted keys.
-//! - [`invited`] obtains the genesis for an invitation.
+//!
+//! [`crate::setup`] writes the data directories.
 
 mod allocation;
 mod committee;
 mod consortium;
 mod ethereum_genesis;
-pub(crate) mod invited;
-pub(crate) mod keys;
 mod machine;
 mod network;
-pub(crate) mod nodes;
-pub(crate) mod state;
 mod table;
 
 use std::collections::BTreeMap;
@@ -34,29 +29,28 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
-use synod_consensus::pow::{Rules, Target};
 use synod_node::network::{Endpoint, Invitation};
 use synod_types::amount::format_syn;
 use synod_types::committee::{FaultModel, Quorums, fault_model};
 use synod_types::genesis::{Member, Ordering};
-use synod_types::rules::{Consortium, is_node_name};
+use synod_types::rules::Consortium;
 use synod_types::{Address, B256, ForkName, Genesis};
 
 use self::committee::CommitteeOptions;
 use self::consortium::RuleOptions;
 use self::machine::MachineOptions;
 use self::network::NetworkOptions;
-pub(crate) use self::network::refuse_mining;
-use self::nodes::{NodeAddress, Nodes};
-use self::state::StateFile;
-use super::settings::SettingsOptions;
 use crate::client::local_node::{self, LocalNode};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::genesis::read_genesis;
 use crate::output::{count, shell_word, shown};
 use crate::ownership::keeping_owner;
 use crate::review::{AccountKind, Review, check_native_payer};
+use crate::settings::SettingsOptions;
+use crate::setup::checks::{check, joined_genesis, refuse_mining};
+use crate::setup::nodes::{MadeNode, NodeAddress, Nodes};
+use crate::setup::state::StateFile;
+use crate::setup::{allow_command, invited};
 use crate::wallet::draft::Wei;
 use crate::wallet::password::PasswordSource;
 
@@ -124,7 +118,7 @@ struct Made {
     contracts: usize,
     #[serde(skip_serializing_if = "Consortium::is_default")]
     consortium: Consortium,
-    nodes: Vec<nodes::MadeNode>,
+    nodes: Vec<MadeNode>,
     /// The RPC URL of the node that will run on this machine, if that is known.
     rpc: Option<String>,
     /// The command that switches the wallet to this network, once the node is running.
@@ -329,32 +323,6 @@ fn account_kinds(context: &Context) -> BTreeMap<Address, AccountKind> {
     kinds
 }
 
-/// Reads the genesis of a network to join.
-fn joined_genesis(path: &Path) -> Outcome<Genesis> {
-    let refused = |problem: String| Failure::usage(codes::GENESIS, problem);
-    let genesis = read_genesis(path, refused)?;
-    if genesis.testnet {
-        return Err(refused(format!("{} is the genesis of a test network", path.display()))
-            .hint("use `synod testnet up` for test networks; it creates the data directories itself"));
-    }
-    Ok(genesis)
-}
-
-/// Validates the genesis as a node does at startup, and returns the initial mining target.
-pub(crate) fn check(genesis: &Genesis) -> Outcome<Target> {
-    let refused = |problem: String| Failure::usage(codes::GENESIS, problem);
-    genesis.check().map_err(|error| refused(error.to_string()))?;
-    let block = synod_ledger::execution::genesis_block(genesis);
-    let rules = Rules::new(&genesis.pow, &block.header).map_err(|error| refused(error.to_string()))?;
-    Ok(rules.asert.anchor_target)
-}
-
-/// Returns the command that a member runs to add a node to a closed network's allowlist.
-pub(crate) fn allow_command(name: &str, peer_id: &str) -> String {
-    let name = if is_node_name(name) { name } else { "NAME" };
-    format!("synod validator allow node {name} --peer {peer_id} --out change.json --member FOLDER")
-}
-
 /// Returns a message if the genesis funds a test account whose private key is publicly known.
 fn public_money(genesis: &Genesis) -> Option<String> {
     let address = genesis.alloc.keys().find(|address| synod_testnet::accounts::is_public(address))?;
@@ -448,8 +416,7 @@ impl Made {
             writeln!(formatter, "To print an invitation code for other nodes:")?;
             writeln!(formatter, "  synod invite --config {}", shell_word(&node.config))?;
         }
-        let first =
-            self.nodes.first().map(nodes::MadeNode::shown_address).map(shell_word).unwrap_or_default();
+        let first = self.nodes.first().map(MadeNode::shown_address).map(shell_word).unwrap_or_default();
         write!(
             formatter,
             "To add a node later, give it {} and an address:\n  synod init FOLDER --genesis genesis.json --bootstrap {first}",

@@ -20,9 +20,10 @@ use synod_types::genesis::{CHAIN_ID_LIMIT, Fees, Genesis, Limits, Member, Orderi
 use synod_types::{B256, ForkName, U256, UnixMillis};
 
 use super::allocation::Allocation;
-use crate::commands::chain::hash_rate;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::formats::hash_rate;
+use crate::setup::checks::refuse_mining;
 use crate::wallet::keystore::random;
 
 /// The duration of the hash rate benchmark that determines the initial difficulty.
@@ -194,23 +195,6 @@ impl NetworkOptions {
         let threads = if miners == 1 { "one thread".to_owned() } else { format!("{miners} threads") };
         let measured = format!("for {threads} at this machine's {}", hash_rate(one as u64));
         Ok((of_difficulty(U256::from(hashes as u64)), Some(measured)))
-    }
-}
-
-/// Rejects mining flags on a committee network.
-///
-/// # Errors
-/// Fails if the user passed any of `flags`.
-pub(crate) fn refuse_mining(ordering: Ordering, flags: &[(&'static str, bool)]) -> Outcome<()> {
-    match flags.iter().find(|(_, given)| *given) {
-        None => Ok(()),
-        Some((flag, _)) => Err(Failure::usage(
-            codes::NO_MINING,
-            format!(
-                "{flag} needs proof of work, but this network is ordered by {ordering}: its blocks are made on demand"
-            ),
-        )
-        .hint(format!("omit {flag}, or create a proof-of-work network with --ordering pow"))),
     }
 }
 

@@ -10,9 +10,9 @@ use synod_types::address::format_address;
 use synod_types::{Address, U256};
 
 use crate::amount::Units;
-use crate::commands::settings::recipient;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::settings::recipient;
 use crate::table::{Mark, Reader, Table};
 
 /// The maximum number of accounts in an allocation table.

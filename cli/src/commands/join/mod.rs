@@ -24,15 +24,15 @@ use synod_node::network::{Endpoint, Invitation, listen};
 use synod_types::Genesis;
 
 use self::report::Joined;
-use super::init::nodes::{CONFIG_FILE, Nodes, PEER_PORT, all_interfaces};
-use super::init::{self, invited};
-use super::local_address::local_url;
-use super::node;
-use super::settings::{SettingsOptions, reward_variable};
+use crate::client::local_address::local_url;
 use crate::client::local_node;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::node_start;
 use crate::ownership::keeping_owner;
+use crate::settings::{SettingsOptions, reward_variable};
+use crate::setup::nodes::{CONFIG_FILE, Nodes, PEER_PORT, all_interfaces};
+use crate::setup::{checks, invited};
 use crate::wallet::keystore::random_secret;
 use crate::wallet::network::{Network, Pin};
 use crate::wallet::password::{Password, PasswordSource};
@@ -84,7 +84,7 @@ impl Join {
         reward_variable(context, false)?;
         settings.announce.extend(self.address.as_ref().map(Endpoint::to_string));
         if home::is_locked(&folder) {
-            return Err(node::failure(&NodeError::from(HomeError::Locked(folder)).into()));
+            return Err(node_start::failure(&NodeError::from(HomeError::Locked(folder)).into()));
         }
         // The genesis is written last, so its presence normally means that an earlier run created the node.
         let kept = Some(folder.join(GENESIS_FILE)).filter(|file| file.exists());
@@ -102,10 +102,10 @@ impl Join {
             None => self.make_folder(context, &folder, &genesis)?,
         };
 
-        let (mut config, _) = node::read(&folder.join(CONFIG_FILE))?;
+        let (mut config, _) = node_start::read(&folder.join(CONFIG_FILE))?;
         config.apply(settings);
         // A newer invitation may list this node among its peers, and the node must not dial itself.
-        let name = node::peer_name(&config, &password)?;
+        let name = node_start::peer_name(&config, &password)?;
         let others = self.invitation.configured_peers().filter(|peer| peer.name != name);
         let invited_peers: Vec<_> = others.map(ToString::to_string).collect();
         // The invitation's addresses are dialled first, even if an older invitation has already named them.
@@ -120,13 +120,13 @@ impl Join {
         config
             .check()
             .and_then(|()| config.check_with(&genesis))
-            .map_err(|error| node::failure(&error.into()))?;
+            .map_err(|error| node_start::failure(&error.into()))?;
         config.check_addresses().map_err(|error| {
             let failure = Failure::failed(codes::CANNOT_LISTEN, error.to_string()).hint(format!(
                 "change the port in {}, or for one run with --p2p-listen, --rpc-listen or --web-listen",
                 folder.join(CONFIG_FILE).display()
             ));
-            node::with_testnet_hint(failure, &config)
+            node_start::with_testnet_hint(failure, &config)
         })?;
         if self.invitation.peers.first().is_some_and(|inviter| inviter.name == name) {
             context.output.warning(
@@ -149,18 +149,18 @@ impl Join {
             // This sender is dropped when the node stops, which ends the reporting thread.
             let _running = running;
             synod_node::run::run(config, Some(password), Some(Path::new(&joined.log)))
-                .map_err(|error| node::failure(&error))
+                .map_err(|error| node_start::failure(&error))
         })
     }
 
     /// Creates the data directory like `synod init`, but picks free ports. Returns the password of the node's
     /// keys.
     fn make_folder(&self, context: &Context, folder: &Path, genesis: &Genesis) -> Outcome<Password> {
-        init::check(genesis)?;
+        checks::check(genesis)?;
         let mut options = self.settings.clone();
         let usual = Config::default();
         if genesis.ordering.has_committee() {
-            init::refuse_mining(genesis.ordering, &options.of_mining())?;
+            checks::refuse_mining(genesis.ordering, &options.of_mining())?;
         }
         if self.folder.is_none() {
             // A node is normally named after its directory, but the default directory has the same name on

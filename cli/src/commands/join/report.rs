@@ -17,12 +17,12 @@ use synod_types::{Address, B256, Genesis, Height};
 use synod_wallet::text::bar;
 
 use crate::client::Node;
-use crate::commands::init::{allow_command, nodes::CONFIG_FILE};
-use crate::commands::local_address::local_url;
-use crate::commands::mine::earnings::Earnings;
+use crate::client::local_address::local_url;
+use crate::mining::earnings::Earnings;
 use crate::notices::{Notice, Notices, name_directory};
 use crate::output::{Output, count, shell_word};
 use crate::reach::{ASK_FOR_BLOCKS, left_behind, lowest_peer};
+use crate::setup::{allow_command, nodes::CONFIG_FILE};
 use crate::wallet::draft::Wei;
 
 /// The number of genesis balances listed in the network summary.

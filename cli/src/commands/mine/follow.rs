@@ -9,9 +9,9 @@ use synod_api::types::{BlockReference, BlockView, ErrorCode, StatusView, Templat
 use synod_node::miner::Report;
 use synod_types::{Address, B256, Height, U256};
 
-use super::earnings::Earnings;
 use crate::client::{CallError, Node};
 use crate::failure::{Exit, Failure};
+use crate::mining::earnings::Earnings;
 
 /// The delay before retrying after every node has failed to provide a block template.
 const RETRY: Duration = Duration::from_secs(1);

@@ -13,12 +13,12 @@ use synod_node::miner::{HashRate, JobId, Miner, Report, Snapshot, Solution, Star
 use synod_types::address::format_address;
 use synod_types::{Address, U256, UnixMillis};
 
-use super::earnings::Earnings;
 use super::follow::Event;
 use super::report::{self, Found, Mined, MiningProgress, NodeChanged, Stale};
 use crate::client::{CallError, Node, interrupt, is_passing};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::mining::earnings::Earnings;
 use crate::mining::job::{self, EXTRA_NONCES};
 use crate::notices::{Notices, name_local_directory};
 use crate::progress::Progress;

@@ -3,13 +3,11 @@
 //! - [`follow`] runs a thread that long-polls the first responsive node for block templates.
 //! - [`main_loop`] is the main loop, which feeds the mining threads, submits their solutions and prints progress.
 //! - [`report`] defines the output.
-//! - [`earnings`] sums the account's rewards.
 //!
 //! A solution counts as accepted once its block is on the node's chain. Once mining has begun, the miner
 //! waits out every restart or error of a node. It exits only if its only node rejects the access token or has
 //! an invalid certificate, or if a template or a solution is invalid.
 
-pub(super) mod earnings;
 mod follow;
 mod main_loop;
 mod report;
@@ -25,13 +23,14 @@ use synod_node::miner::{Kernel, Miner, Settings, Share};
 use synod_types::B256;
 use synod_types::address::format_address;
 
-use self::earnings::Earnings;
 use self::follow::{Event, Follower};
 use self::main_loop::MiningLoop;
 use self::report::Started;
 use crate::client::{Node, interrupt};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::mining::earnings::Earnings;
+use crate::testnet_errors::anew;
 
 /// The polling interval for the node's status, which is also the timeout of each status request.
 const STATUS_INTERVAL: Duration = Duration::from_secs(2);
@@ -83,7 +82,7 @@ impl Mine {
             let hint = match session.network.testnet {
                 true => format!(
                     "payments become final without mining; for a mined network, {}",
-                    super::testnet::anew("--ordering pow")
+                    anew("--ordering pow")
                 ),
                 false => "payments become final without mining; members earn the tips".to_owned(),
             };

@@ -5,9 +5,9 @@ use std::fmt::{self, Display, Formatter};
 
 use serde::Serialize;
 
-use super::earnings::Earnings;
-use crate::commands::chain::hash_rate;
 use crate::context::Context;
+use crate::formats::hash_rate;
+use crate::mining::earnings::Earnings;
 use crate::output::{count, shown};
 use crate::progress::Progress;
 use crate::wallet::draft::Wei;

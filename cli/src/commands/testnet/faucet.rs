@@ -12,11 +12,11 @@ use synod_types::{Bytes, U256};
 
 use super::payer::payer;
 use crate::client::Settle;
-use crate::commands::wallet::dry_run::{Trial, runs_code};
-use crate::commands::wallet::intent::{Intent, SendOptions};
-use crate::commands::wallet::payment::{Paid, Payment, WaitOptions};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
+use crate::paying::dry_run::{Trial, runs_code};
+use crate::paying::intent::{Intent, SendOptions};
+use crate::paying::payment::{Paid, Payment, WaitOptions};
 use crate::wallet::draft::Wei;
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
 use crate::wallet::names::Account;

@@ -14,6 +14,7 @@ use synod_types::rules::Consortium;
 use crate::choice::{forks, orderings};
 use crate::failure::{Failure, Outcome};
 use crate::rules::parse_code_bytes;
+use crate::testnet_errors::anew;
 
 /// The offset of a node's getwork port from its RPC port. Networks with different RPC ports thus get
 /// different getwork ports too.
@@ -276,11 +277,4 @@ impl Flags {
         ];
         flags.into_iter().flatten().collect()
     }
-}
-
-/// Returns a hint to recreate the network with `synod testnet reset` and the given flags.
-pub(crate) fn anew(flags: &str) -> String {
-    format!(
-        "make a new one, which keeps the other options and deletes the chain: synod testnet reset {flags}"
-    )
 }

@@ -32,21 +32,18 @@ mod summary;
 mod time;
 mod up;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Subcommand;
 use synod_api::client::Url;
 use synod_api::codes;
-use synod_node::config::Config;
-use synod_testnet::error::TestnetError;
 use synod_testnet::listen::Listen;
 use synod_testnet::network::Testnet;
 
-pub(crate) use self::attack::kinds;
-pub(crate) use self::flags::anew;
 use crate::client::CallError;
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
+use crate::failure::{Failure, Outcome};
+use crate::testnet_errors::failure;
 
 /// Run a local network of real nodes
 #[derive(Debug, Subcommand)]
@@ -141,51 +138,4 @@ fn admitted<'a>(testnet: &'a Testnet, context: &Context) -> Outcome<&'a Testnet>
         }
     }
     Ok(testnet)
-}
-
-/// Converts a test network error into a CLI failure with a stable code and, where possible, a hint.
-pub(super) fn failure(error: TestnetError) -> Failure {
-    let message = error.to_string();
-    match error {
-        TestnetError::NodeCount { .. } => Failure::usage(codes::NODE_COUNT, message),
-        TestnetError::NoSuchNode { .. } => Failure::usage(codes::NO_SUCH_NODE, message),
-        TestnetError::NoNetwork(_) => Failure::failed(codes::NO_NETWORK, message),
-        TestnetError::NotRunning => {
-            Failure::failed(codes::NOT_RUNNING, message).hint("start it with `synod testnet up`")
-        }
-        TestnetError::NoProxy => Failure::failed(codes::NO_PROXY, message).hint(anew("--faults")),
-        TestnetError::Committee(_) => Failure::failed(codes::TESTNET, message)
-            .hint("with --ordering paxos, zab or pow, even a single node runs"),
-        TestnetError::NotStopped { .. } => Failure::failed(codes::NOT_STOPPED, message),
-        TestnetError::Paused { .. } => Failure::failed(codes::PAUSED, message),
-        TestnetError::TooFar(_) => Failure::usage(codes::TOO_FAR, message),
-        TestnetError::Rpc { .. } => Failure::new(Exit::Unreachable, codes::UNREACHABLE, message),
-        TestnetError::Died { ref log, .. } if has_taken_port(log) => {
-            Failure::failed(codes::NODE_DIED, message)
-                .hint("if another program uses the port, `synod testnet up` chooses a free one")
-        }
-        TestnetError::Died { .. } => Failure::failed(codes::NODE_DIED, message),
-        TestnetError::Busy(_) => Failure::failed(codes::BUSY, message),
-        TestnetError::NoPort(_) => Failure::failed(codes::NO_PORT, message),
-        TestnetError::File { .. } => Failure::failed(codes::FILE, message),
-        TestnetError::Damaged { .. } => Failure::failed(codes::DAMAGED, message),
-        TestnetError::Slow { .. } => Failure::failed(codes::TOO_SLOW, message),
-        TestnetError::Proxy(_) => Failure::failed(codes::PROXY, message),
-        TestnetError::SnapshotName(_) => Failure::usage(codes::BAD_NAME, message),
-        TestnetError::SnapshotExists(_) => Failure::failed(codes::NAME_TAKEN, message),
-        TestnetError::NoSnapshot { .. } => Failure::usage(codes::NO_SNAPSHOT, message),
-        TestnetError::SnapshotUnusable { .. } => Failure::failed(codes::SNAPSHOT_UNUSABLE, message),
-        TestnetError::NoSpace { .. } => Failure::failed(codes::NO_SPACE, message)
-            .hint("`synod testnet snapshot --delete NAME` deletes a snapshot"),
-        TestnetError::NotRestored(_) => Failure::failed(codes::NOT_RESTORED, message),
-        TestnetError::Interrupted => Failure::new(Exit::Interrupted, codes::INTERRUPTED, message),
-        _ => Failure::failed(codes::TESTNET, message),
-    }
-}
-
-/// Returns true if the stopped node that wrote `log`, in the folder `logs` of its data directory, cannot bind a port.
-fn has_taken_port(log: &Path) -> bool {
-    let Some(logs) = log.parent() else { return false };
-    Config::read_with(&logs.with_file_name("node.toml"), |_| None)
-        .is_ok_and(|config| config.check_addresses().is_err())
 }

@@ -18,7 +18,7 @@ use super::fault::name_ended;
 use super::leader::{LEADER, find_node};
 use crate::client::locate::Located;
 use crate::client::{CallError, Node};
-use crate::commands::validator::admit_local_node;
+use crate::committee::amend::admit_local_node;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::{count, shown};

@@ -21,12 +21,12 @@ use synod_testnet::rival::RivalNode;
 use synod_types::{B256, BlockHash, Height, TransactionId, UnixMillis};
 
 use super::nodes::{self, ask_all, located};
-use super::{anew, failure};
 use crate::client::{Node, Settle, interrupt};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::mining::on_demand;
 use crate::output::{count, row};
+use crate::testnet_errors::{anew, failure};
 use crate::wallet::text::bar;
 
 /// The maximum depth. Nodes can report the events of this many blocks as removed.

@@ -24,6 +24,7 @@ use super::summary::{Ready, Renewed};
 use crate::client::local_node::switch_command;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::testnet_errors::anew;
 use crate::wallet::network::Pin;
 
 /// The duration of the hash rate measurement that determines a new network's initial difficulty.
@@ -111,7 +112,7 @@ impl Up {
         }
         let to_mine = match flags.ordering {
             None => format!("{} --ordering pow", flags.anew(made).trim_end()),
-            Some(_) => super::anew("--ordering pow"),
+            Some(_) => anew("--ordering pow"),
         };
         flags.check(made.ordering, &to_mine)?;
         let endpoints = Folder::lock(testnet.root()).and_then(|folder| folder.endpoints());

@@ -18,12 +18,12 @@ use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 use synod_types::{Address, B256, Height, U256};
 
-use super::change::folder_of_node;
-use crate::commands::settings::recipient;
+use crate::committee::change::folder_of_node;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::{count, shell_word};
 use crate::ownership::keeping_owner;
+use crate::settings::recipient;
 use crate::wallet::draft::Wei;
 
 /// The hint shown when the account balances cannot be read from the directory that the user named.

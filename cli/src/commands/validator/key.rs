@@ -11,11 +11,11 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_types::PublicKey;
 
-use crate::commands::init::keys::{KEY_FILES, NodeKeys};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::shell_word;
 use crate::ownership::keeping_owner;
+use crate::setup::keys::{KEY_FILES, NodeKeys};
 use crate::wallet::password::PasswordSource;
 
 /// Generate a member's keys before its network is created

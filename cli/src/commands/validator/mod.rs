@@ -3,48 +3,35 @@
 //! A quorum of the members signs a change, and any account can then submit it. The block that includes the
 //! change ends the epoch. On a test network, all members' keys are on this machine, so one command does
 //! everything. On a production network, the members pass the change around as a file: `--out` writes it,
-//! `sign` adds a member's approval, and `submit` sends it.
+//! `sign` adds a member's approval, and `submit` sends it. [`crate::committee`] implements these steps.
 //!
 //! - [`key`] generates a member's keys on its own machine.
-//! - [`change`] builds a change and signs it with the members' keys.
-//! - [`ready`] checks whether the members are ready for a change.
-//! - [`submission`] submits a change and waits for the next epoch.
 //! - [`order`] switches the consensus protocol, and [`replace`] replaces a member's key.
 //! - [`rejoin`] readmits a member that lost its vote journal.
 //! - [`amend`] changes the rules and allowlists, and mints coins.
-//! - [`mod@file`] reads and writes change files.
-//! - [`change_status`] determines whether a change is pending, in effect or void.
+//! - [`mod@file`] signs and submits change files.
 //! - [`state`] and [`balances`] export the state for a new network when the committee has permanently lost
 //!   its quorum.
 
 mod amend;
 mod balances;
-mod change;
-mod change_status;
 mod file;
 mod key;
-mod mints;
 mod order;
-mod ready;
 mod rejoin;
 mod replace;
-mod saving;
 mod state;
-mod submission;
-
-use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use synod_types::PublicKey;
-use synod_types::committee::{CommitteeChange, SignedChange};
 
-pub(crate) use self::amend::admit_local_node;
-use self::change::{Approvers, CurrentCommittee};
 use self::rejoin::Rejoin;
-use self::submission::SubmissionOptions;
-use super::members::parse_key;
+use crate::committee::change::{self, CurrentCommittee};
+use crate::committee::options::ChangeOptions;
+use crate::committee::ready;
 use crate::context::Context;
 use crate::failure::Outcome;
+use crate::members::parse_key;
 
 /// Change the committee's members, keys and consensus protocol, and the chain's rules and allowlists
 #[derive(Debug, Subcommand)]
@@ -80,7 +67,7 @@ pub(crate) enum Validator {
 )]
 pub(crate) struct Add {
     /// Name of the new member; on a test network, a local node's name also supplies the key
-    #[arg(value_parser = super::settings::new_name)]
+    #[arg(value_parser = crate::settings::new_name)]
     name: String,
     /// Validator public key (64 hex digits), as printed by `synod init --genesis` or `synod validator key`
     #[arg(long, value_name = "KEY", value_parser = parse_key)]
@@ -97,23 +84,6 @@ pub(crate) struct Remove {
     name: String,
     #[command(flatten)]
     options: ChangeOptions,
-}
-
-/// The flags shared by all commands that create a committee change.
-#[derive(Debug, Args)]
-pub(crate) struct ChangeOptions {
-    /// Write the change to a file for other members to sign, instead of submitting it
-    #[arg(long, value_name = "FILE")]
-    out: Option<PathBuf>,
-    /// Overwrite the --out file even if it holds a pending signed change or other data
-    #[arg(long, requires = "out")]
-    overwrite: bool,
-    #[command(flatten)]
-    approvers: Approvers,
-    #[command(flatten)]
-    force: ready::Force,
-    #[command(flatten)]
-    submission: SubmissionOptions,
 }
 
 impl Validator {
@@ -186,29 +156,5 @@ impl Remove {
         let name = members.remove(at).name;
         let change = current.change(members)?;
         self.options.sign_and_submit(context, current, change, &format!("remove {name}"))
-    }
-}
-
-impl ChangeOptions {
-    fn sign_and_submit(
-        self,
-        context: &Context,
-        current: CurrentCommittee,
-        change: CommitteeChange,
-        what: &str,
-    ) -> Outcome<()> {
-        // With `--out`, readiness problems are only warnings, because `submit` checks again. A protocol
-        // switch is the exception, and is rejected immediately.
-        let is_binding = self.out.is_none() || change::ordering_of(&change) != current.record.ordering;
-        let mut signed = match &self.out {
-            Some(path) if !self.overwrite => file::in_place_of(path, &current, change)?,
-            _ => SignedChange::new(change),
-        };
-        ready::check(context, &current, &signed.change, self.force, is_binding)?;
-        self.approvers.approve(context, &current, &mut signed, what)?;
-        match &self.out {
-            Some(path) => file::write(context, path, &current, &signed, what),
-            None => self.submission.submit_change(context, &current, &signed, what),
-        }
     }
 }

@@ -7,12 +7,14 @@ use synod_api::codes;
 use synod_types::committee::Member;
 use synod_types::genesis::Ordering;
 
-use super::change::{self, CurrentCommittee};
+use crate::committee::change::{self, CurrentCommittee};
 
-use super::{ChangeOptions, parse_key};
 use crate::choice::committees;
+use crate::committee::options::ChangeOptions;
+use crate::committee::ready;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::members::parse_key;
 use crate::output::shown;
 
 /// Switch the ordering (consensus protocol)
@@ -80,5 +82,5 @@ fn joining(context: &Context, current: &CurrentCommittee, text: &str) -> Outcome
         Some((name, key)) => (name, parse_key(key).map_err(|problem| Failure::usage(codes::KEY, problem))?),
         None => (text, change::key_of_node(context, text, "as --add NAME=KEY")?),
     };
-    super::ready::newcomer(context, current, &change::full_name(name), key)
+    ready::newcomer(context, current, &change::full_name(name), key)
 }

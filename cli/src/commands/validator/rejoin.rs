@@ -9,8 +9,8 @@ use synod_node::driver::{RejoinError, is_lying, prepare_rejoin};
 use synod_node::identity::KeyPaths;
 use synod_node::lean_genesis;
 
-use super::ChangeOptions;
-use super::change::{self, CurrentCommittee};
+use crate::committee::change::{self, CurrentCommittee};
+use crate::committee::options::ChangeOptions;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{shell_word, shown};

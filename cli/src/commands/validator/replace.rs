@@ -17,10 +17,12 @@ use synod_node::home::read_genesis;
 use synod_node::identity::{self, KeyPaths};
 use synod_types::{Epoch, PublicKey, SecretKey};
 
-use super::change::{self, CurrentCommittee};
-use super::{ChangeOptions, parse_key};
+use crate::committee::change::{self, CurrentCommittee};
+use crate::committee::options::ChangeOptions;
+use crate::committee::ready;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::members::parse_key;
 use crate::output::{shell_word, shown};
 use crate::ownership::keeping_owner;
 use crate::wallet::keystore::{random_secret, seal};
@@ -87,7 +89,7 @@ impl Replace {
             )
             .hint("generate a new key on the member's machine with `synod validator key FOLDER --next`"));
         }
-        members[at] = super::ready::newcomer(context, &current, &name, key)?;
+        members[at] = ready::newcomer(context, &current, &name, key)?;
         let change = current.change(members)?;
         self.options.sign_and_submit(
             context,

@@ -13,11 +13,11 @@ use synod_types::amount::format_syn;
 use synod_types::{B256, Height};
 
 use super::balances::{stopped_folder, unreadable};
-use crate::commands::init::state::StateFile;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::{count, shell_word};
 use crate::ownership::keeping_owner;
+use crate::setup::state::StateFile;
 use crate::wallet::draft::Wei;
 
 /// Export the complete latest state and rules, to start a new network with them

@@ -12,8 +12,6 @@ use synod_api::codes;
 use synod_types::TransactionId;
 use synod_types::address::format_address;
 
-use super::hints::{LIST_UNRESOLVED, Rerun, explain};
-use super::payment::{Payment, open};
 use super::payment_id::PaymentId;
 use super::payments::Row;
 use super::replace::{Change, Replacement};
@@ -24,6 +22,8 @@ use crate::context::{Context, Session};
 use crate::failure::{Failure, Outcome};
 use crate::node_flags::with_node_flags;
 use crate::output::count;
+use crate::paying::hints::{LIST_UNRESOLVED, Rerun, explain};
+use crate::paying::payment::{Payment, open};
 use crate::wallet::fees::{TRANSFER_GAS, random_salt, suggested};
 use crate::wallet::list::runs::parse_name;
 use crate::wallet::payments::engine::{Settings, filler_recipient};

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use synod_api::codes;
 use synod_types::TransactionId;
 
-use super::hints::LIST_UNRESOLVED;
-use super::payment::parse_id;
 use crate::context::{Context, Session};
 use crate::failure::{Failure, Outcome};
+use crate::paying::hints::LIST_UNRESOLVED;
 use crate::wallet::names::as_meant;
 use crate::wallet::payments::journal::Journal;
 use crate::wallet::payments::store::Store;
+use crate::wallet::values::parse_id;
 
 /// The fewest hex digits of a prefix. With fewer, a typing error could select another payment.
 const SHORTEST_PREFIX: usize = 4;

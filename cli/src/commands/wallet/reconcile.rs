@@ -5,12 +5,12 @@ use std::time::Duration;
 use clap::Args;
 use synod_wallet::session::demand_no_lag;
 
-use super::hints::explain;
 use super::payments::{Listing, Row};
 use super::source::Source;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
+use crate::paying::hints::explain;
 use crate::wallet::network::{Network, Pin, proven_folder};
 use crate::wallet::payments::payer::Payer;
 

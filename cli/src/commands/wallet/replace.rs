@@ -9,13 +9,13 @@ use synod_api::codes;
 use synod_types::address::format_address;
 use synod_types::{Address, Bytes, Gas, TransactionId};
 
-use super::dry_run::renew_gas;
-use super::hints::{Rerun, explain};
-use super::payment::{Framing, Payment, Sent, WaitOptions, open};
 use super::payment_id::PaymentId;
 use super::source::Source;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
+use crate::paying::dry_run::renew_gas;
+use crate::paying::hints::{Rerun, explain};
+use crate::paying::payment::{Framing, Payment, Sent, WaitOptions, open};
 use crate::wallet::draft::{Unsigned, Wei};
 use crate::wallet::fees::{FeeOptions, Fees, TRANSFER_GAS, random_salt, suggested};
 use crate::wallet::password::PasswordSource;

@@ -10,12 +10,12 @@ use clap::{ArgGroup, Args};
 use serde::Serialize;
 use synod_wallet::{Decision, PaymentState};
 
-use super::hints::explain;
 use super::payment_id::PaymentId;
 use super::runs::payer_of_run;
 use crate::context::Context;
 use crate::failure::Outcome;
 use crate::output::{count, quoted};
+use crate::paying::hints::explain;
 use crate::wallet::list::runs::parse_name;
 use crate::wallet::payments::payer::Payer;
 use crate::wallet::payments::store::Store;

@@ -4,14 +4,14 @@ use clap::Args;
 use synod_api::types::CallRequest;
 use synod_types::address::format_address;
 
-use super::dry_run::{payment_gas, token_gas};
-use super::hints::Rerun;
-use super::intent::{Intent, SendOptions};
 use super::payment_id::PaymentId;
 use super::source::Source;
 use super::sweep::Sweep;
 use crate::context::Context;
 use crate::failure::Outcome;
+use crate::paying::dry_run::{payment_gas, token_gas};
+use crate::paying::hints::Rerun;
+use crate::paying::intent::{Intent, SendOptions};
 use crate::wallet::names::book::{Book, Entry};
 use crate::wallet::payments::record::Call;
 use crate::wallet::payments::store::Store;

@@ -6,10 +6,10 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::codes;
 
-use super::hints::explain;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
+use crate::paying::hints::explain;
 use crate::wallet::payments::payer::{Payer, Salvaged};
 
 /// Repair a payment journal that is damaged, missing, or restored from a backup

@@ -14,13 +14,13 @@ use synod_client::Check;
 use synod_types::amount::parse_amount;
 use synod_types::{Bytes, U256};
 
-use super::dry_run::{payment_gas, request_for, token_gas, token_warning};
-use super::intent::{Intent, Reference, SendOptions};
-use super::payment::{Paid, Payment, Sent, verdict};
 use super::sweep::Sweep;
 use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
+use crate::paying::dry_run::{payment_gas, request_for, token_gas, token_warning};
+use crate::paying::intent::{Intent, Reference, SendOptions};
+use crate::paying::payment::{Paid, Payment, Sent, verdict};
 use crate::wallet::asset::Transfer;
 use crate::wallet::draft::{Wei, both};
 use crate::wallet::names::{Account, Signer};

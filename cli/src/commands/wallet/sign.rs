@@ -11,13 +11,13 @@ use synod_types::address::format_address;
 use synod_types::amount::parse_amount;
 use synod_types::{Bytes, U256};
 
-use super::dry_run::demand_gas_offline;
-use super::payment::open;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
 use crate::node_flags::with_node_flags;
 use crate::output::shell_word;
+use crate::paying::dry_run::demand_gas_offline;
+use crate::paying::payment::open;
 use crate::wallet::draft::{Draft, Unsigned, Wei};
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
 use crate::wallet::names::Names;

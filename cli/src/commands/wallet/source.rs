@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use synod_types::Address;
 
-use super::hints::first_step;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Outcome};
 use crate::home::Home;
+use crate::paying::hints::first_step;
 use crate::wallet::asset::{Assets, Transfer};
 use crate::wallet::names::{Account, Names};
 use crate::wallet::network::{Network, Pin};

@@ -8,11 +8,11 @@ use synod_node::files;
 use synod_types::Transaction;
 use synod_types::address::format_address;
 
-use super::dry_run::demand_success;
-use super::hints::Rerun;
-use super::payment::{Framing, Payment, Sent, WaitOptions};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
+use crate::paying::dry_run::demand_success;
+use crate::paying::hints::Rerun;
+use crate::paying::payment::{Framing, Payment, Sent, WaitOptions};
 use crate::wallet::draft::{Draft, Unsigned};
 use crate::wallet::payments::engine::{Settings, Signed};
 use crate::wallet::payments::signing;

@@ -4,9 +4,9 @@ use synod_client::Checked;
 use synod_types::amount::format_syn;
 use synod_types::{Bytes, U256};
 
-use super::intent::{Intent, SendOptions, lack_of_funds};
-use super::payment::{Payment, Sent};
 use crate::failure::{Failure, Outcome};
+use crate::paying::intent::{Intent, SendOptions, lack_of_funds};
+use crate::paying::payment::{Payment, Sent};
 use crate::wallet::draft::both;
 use crate::wallet::fees::{TRANSFER_GAS, random_salt, suggested};
 use crate::wallet::names::{Account, Signer};

@@ -9,7 +9,7 @@ use super::treasurer::{Trouble, follow_each_offer};
 use crate::support::office::{Handling, Office, person};
 use crate::support::{Home, ask};
 
-const HINTS: &str = include_str!("../../../src/commands/wallet/hints.rs");
+const HINTS: &str = include_str!("../../../src/paying/hints.rs");
 
 /// Defines a test for each remedy. The words identify the remedy's hint.
 macro_rules! remedies {

@@ -17,7 +17,6 @@ use std::fmt;
 use std::time::Duration;
 
 use clap::Args;
-use clap::builder::PossibleValue;
 use serde::Serialize;
 use synod_api::codes;
 use synod_node::attack::Attack;
@@ -29,7 +28,7 @@ use self::witness::{Seen, Witness};
 use super::failure;
 use super::leader::find_node;
 use super::nodes::client;
-use crate::choice::{Choice, one_of};
+use crate::choice::attacks;
 use crate::client::{CallError, Settle, interrupt};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
@@ -52,7 +51,7 @@ pub(crate) struct AttackCommand {
     #[arg(required_unless_present_any = ["all", "split"], conflicts_with_all = ["all", "split"])]
     node: Option<String>,
     /// Kind of attack
-    #[arg(required_unless_present_any = ["all", "split"], value_parser = kinds())]
+    #[arg(required_unless_present_any = ["all", "split"], value_parser = attacks())]
     kind: Option<Attack>,
     /// Duration of the attack, such as 60s or 5m [default: until you stop the node; with --all, 5s for each
     /// kind]
@@ -62,7 +61,7 @@ pub(crate) struct AttackCommand {
     #[arg(long)]
     all: bool,
     /// With --all, run only these kinds of attack, separated by commas
-    #[arg(long, value_name = "KINDS", requires = "all", value_delimiter = ',', value_parser = kinds())]
+    #[arg(long, value_name = "KINDS", requires = "all", value_delimiter = ',', value_parser = attacks())]
     only: Vec<Attack>,
     /// Use more Byzantine members than the committee tolerates, so that two blocks become final at one height
     #[arg(long, conflicts_with_all = ["all", "length"])]
@@ -70,11 +69,6 @@ pub(crate) struct AttackCommand {
     /// Attack even if the committee cannot tolerate it; the members may disagree permanently
     #[arg(long)]
     force: bool,
-}
-
-/// Returns a parser for attack names. The help text describes each attack.
-pub(crate) fn kinds() -> Choice<Attack> {
-    one_of(Attack::ALL, |attack| PossibleValue::new(attack.name()).help(attack.does()))
 }
 
 impl AttackCommand {

@@ -5,9 +5,9 @@ use synod_types::amount::format_syn;
 use synod_types::{Address, U256};
 
 use crate::amount::decimal;
-use crate::commands::wallet::payment::depth_words;
 use crate::date;
 use crate::failure::Outcome;
+use crate::formats::depth_words;
 use crate::output::{briefly, in_quotes, shown};
 use crate::wallet::statements::book::Book;
 

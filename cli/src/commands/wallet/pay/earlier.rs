@@ -8,9 +8,9 @@ use synod_api::codes;
 use synod_api::types::AccountView;
 
 use super::Paying;
-use crate::commands::wallet::hints::Rerun;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, quoted, shell_word};
+use crate::paying::hints::Rerun;
 use crate::table::ranges;
 use crate::wallet::list::RunPayment;
 use crate::wallet::list::matching::{pending_twins, twins};

@@ -154,7 +154,7 @@ fn is_forbidden_deployment(view: &CallView) -> bool {
 ///
 /// # Errors
 /// Unless `force` is set, fails if the payment would fail, or if a saved contract's address has no code.
-pub(super) fn payment_gas(
+pub(crate) fn payment_gas(
     payment: &Payment<'_>,
     from: Address,
     to: &Account,
@@ -186,7 +186,7 @@ pub(super) fn payment_gas(
 ///
 /// # Errors
 /// Fails if the transfer would fail, unless `force` is set.
-pub(super) fn token_gas(
+pub(crate) fn token_gas(
     payment: &Payment<'_>,
     request: CallRequest,
     fees: &FeeOptions,
@@ -200,7 +200,7 @@ pub(super) fn token_gas(
 }
 
 /// Builds the simulation request for a `transfer` from the account `from`.
-pub(super) fn request_for(from: Address, transfer: &Transfer) -> CallRequest {
+pub(crate) fn request_for(from: Address, transfer: &Transfer) -> CallRequest {
     let (to, value, data) = asset::call(transfer.token, transfer.to, transfer.amount);
     CallRequest { from: Some(from), to: Some(to), value, data, ..CallRequest::default() }
 }
@@ -209,7 +209,7 @@ pub(super) fn request_for(from: Address, transfer: &Transfer) -> CallRequest {
 ///
 /// # Errors
 /// Fails if the transfer would move no tokens, unless `force` is set.
-pub(super) fn token_warning(
+pub(crate) fn token_warning(
     token: &Token,
     transfer: &Transfer,
     trial: &CallView,

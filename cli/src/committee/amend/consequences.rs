@@ -17,7 +17,7 @@ use synod_types::committee::{COMMITTEE_ADDRESS, CommitteeChange};
 use synod_types::rules::{Amendment, Role, RuleError, Setting, Who};
 
 use crate::client::Settle;
-use crate::commands::validator::change::CurrentCommittee;
+use crate::committee::change::CurrentCommittee;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, shown};
@@ -25,7 +25,7 @@ use crate::review::{Review, cost_of_change};
 use crate::wallet::names::Signer;
 
 /// The chain's rules before and after a proposed set of amendments.
-pub(in crate::commands::validator) struct Amended {
+pub(in crate::committee) struct Amended {
     before: RulesView,
     after: Constitution,
     amendments: Vec<Amendment>,
@@ -33,7 +33,7 @@ pub(in crate::commands::validator) struct Amended {
 
 /// Returns warnings about the chain rules and allowlists that would apply after the committee change, such as
 /// fees that no account can afford. Rules that the change leaves as they are get checked too.
-pub(in crate::commands::validator) fn review(
+pub(in crate::committee) fn review(
     current: &CurrentCommittee,
     change: &CommitteeChange,
     amended: Option<&Amended>,
@@ -64,7 +64,7 @@ impl Amended {
     ///
     /// # Errors
     /// Fails if the ledger would reject the amendments.
-    pub(in crate::commands::validator) fn by(
+    pub(in crate::committee) fn by(
         current: &CurrentCommittee,
         change: &CommitteeChange,
     ) -> Outcome<Option<Self>> {
@@ -95,13 +95,13 @@ impl Amended {
     }
 
     /// Returns a human-readable description of the proposed changes to the chain's rules.
-    pub(in crate::commands::validator) fn words(&self, current: &CurrentCommittee) -> String {
+    pub(in crate::committee) fn words(&self, current: &CurrentCommittee) -> String {
         super::descriptions::of(current, &self.before, &self.amendments)
     }
 
     /// Rejects a rule change if a validator that stays in the committee runs a Synod release that does not
     /// support it. Also warns about non-voting nodes and accounts that would lose access.
-    pub(in crate::commands::validator) fn check(
+    pub(in crate::committee) fn check(
         &self,
         context: &Context,
         told: &ReadinessView,
@@ -222,7 +222,7 @@ impl Amended {
     /// Checks that `payer` could still pay for a transaction that reverts this rule change. Without this
     /// check, raising fees or disabling Ethereum transactions could leave no account able to change the rules
     /// again.
-    pub(in crate::commands::validator) fn demand_way_back(
+    pub(in crate::committee) fn demand_way_back(
         &self,
         current: &CurrentCommittee,
         payer: &Signer,

@@ -1,34 +1,36 @@
 //! `synod node`: runs a node, or checks its configuration.
+//!
+//! [`mod@probe`] checks a running node. The subcommands [`password`] and [`token`] manage its keys and its callers.
+
+mod password;
+mod probe;
+mod token;
 
 use std::fmt;
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use synod_api::codes;
 use synod_node::attack::Attack;
-use synod_node::config::{Config, ConfigError, LogFormat};
+use synod_node::config::{Config, LogFormat};
 use synod_node::driver::{Node, NodeError};
-use synod_node::files::FileError;
-use synod_node::home::{self, HomeError};
-use synod_node::identity::{IdentityError, KeyPaths};
-use synod_node::keyfile::KeyFileError;
-use synod_node::network::PeerName;
+use synod_node::home;
+use synod_node::identity::KeyPaths;
 use synod_node::run::{self, RunError};
 use synod_types::Genesis;
 
-use super::local_address::local_url;
-use super::node_probe::{ProbeKind, probe};
-use super::settings::SettingsOptions;
-use super::testnet::kinds;
-use crate::client::local_node::{self, LocalNode};
+use self::probe::{ProbeKind, probe};
+use crate::choice::attacks;
+use crate::client::local_address::local_url;
+use crate::client::local_node;
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::home::Home;
+use crate::failure::{Failure, Outcome};
+use crate::node_start::{CHECK, failure, read, with_testnet_hint};
 use crate::output::{count, shell_word, shown};
 use crate::ownership::keeping_owner;
-use crate::wallet::password::{Password, PasswordSource};
+use crate::settings::{SettingsOptions, reward_variable};
+use crate::wallet::password::PasswordSource;
 
 /// Run a node
 ///
@@ -68,7 +70,7 @@ pub(crate) struct NodeCommand {
     #[arg(long, value_name = "FILE")]
     log_file: Option<PathBuf>,
     /// Act as a Byzantine member of a local test network (internal, for `synod testnet attack`)
-    #[arg(long, hide = true, value_name = "KIND", value_parser = kinds())]
+    #[arg(long, hide = true, value_name = "KIND", value_parser = attacks())]
     attack: Option<Attack>,
     #[command(flatten)]
     password: PasswordSource,
@@ -81,13 +83,9 @@ pub(crate) struct NodeCommand {
 /// The subcommands of `synod node`, which manage a node without running it.
 #[derive(Debug, Subcommand)]
 enum Other {
-    Password(super::node_password::ChangePassword),
-    Token(super::node_token::Token),
+    Password(password::ChangePassword),
+    Token(token::Token),
 }
-
-/// The hint shown after a configuration error.
-const CHECK: &str =
-    "after a change, check the file without starting the node: synod node --check --config FILE";
 
 #[derive(Debug, Serialize)]
 struct Checked {
@@ -134,7 +132,7 @@ impl NodeCommand {
             // The log goes to standard error, where a caller that passed --json expects only JSON.
             settings.log_format.get_or_insert(LogFormat::Json);
         }
-        super::settings::reward_variable(context, genesis.testnet)?;
+        reward_variable(context, genesis.testnet)?;
         config.apply(settings);
         config.p2p.attack = self.attack;
         config.rpc.unlock_test_accounts = self.unlock_test_accounts;
@@ -189,103 +187,6 @@ impl NodeCommand {
                 .map_err(|error| with_testnet_hint(failure(&error), &config))
         })
     }
-}
-
-/// Reads a node's configuration and its genesis.
-pub(super) fn read(path: &Path) -> Outcome<(Config, Genesis)> {
-    let config = Config::read(path).map_err(|error| failure(&error.into()))?;
-    let genesis = synod_node::lean_genesis::read(&config.folder)
-        .map_err(|error| failure(&NodeError::from(error).into()))?;
-    Ok((config, genesis))
-}
-
-/// Decrypts the node key of a production node, and returns its peer id.
-pub(super) fn peer_name(config: &Config, password: &Password) -> Outcome<PeerName> {
-    let key = KeyPaths::of(config).open_node(false, &[0; 32], Some(password));
-    Ok(PeerName::from_bytes(key.map_err(|error| failure(&NodeError::from(error).into()))?.public().0))
-}
-
-/// Converts a node error into a CLI failure with a stable code. Configuration errors are usage errors,
-/// because retrying without a change cannot succeed.
-pub(super) fn failure(error: &RunError) -> Failure {
-    let message = error.to_string();
-    let start = match error {
-        RunError::Config(ConfigError::File(FileError::Read { .. })) => {
-            let step = match LocalNode::of_wallet().and_then(|node| node.config()) {
-                Some(file) => format!("your node's file is {}", shell_word(file.display())),
-                None => "`synod init FOLDER` creates one".to_owned(),
-            };
-            return Failure::usage(codes::CONFIG, message)
-                .hint(format!("specify the node's configuration file with --config FILE; {step}"));
-        }
-        RunError::Config(ConfigError::Environment { variable, .. }) => {
-            return Failure::usage(codes::CONFIG, message)
-                .hint(format!("correct or unset the environment variable {variable}"));
-        }
-        RunError::Config(_) | RunError::Logging(_) => return misconfigured(message),
-        RunError::System(_) | RunError::Stopped(_) => return Failure::failed(codes::NODE, message),
-        RunError::Forked(_) => {
-            return Failure::new(Exit::Forked, codes::FORKED, message)
-                .hint("a restart does not help: follow \"After a fork\" in docs/recovery.md");
-        }
-        RunError::Start(start) => start,
-    };
-    match start {
-        NodeError::Home(HomeError::Genesis { .. } | HomeError::Text(_) | HomeError::Ethereum(_))
-        | NodeError::Rules(_) => Failure::usage(codes::GENESIS, message)
-            .hint("all nodes of a network have the same genesis.json: copy it from another node"),
-        NodeError::Home(HomeError::File { source, .. }) if source.kind() == ErrorKind::NotFound => {
-            Failure::failed(codes::FILE, message).hint(
-                "create a data directory, including genesis.json and node.toml, with `synod init \
-                     FOLDER`",
-            )
-        }
-        NodeError::Home(HomeError::File { .. }) | NodeError::Folder { .. } => {
-            Failure::failed(codes::FILE, message).hint(
-                "check that the node's user can write to the data directory, and that the disk is \
-                     not full",
-            )
-        }
-        NodeError::Home(HomeError::Locked(_)) => Failure::failed(codes::NODE_RUNNING, message),
-        NodeError::Identity(IdentityError::Sealed { source: KeyFileError::Password, .. }) => {
-            Failure::failed(codes::WRONG_PASSWORD, message)
-        }
-        NodeError::Identity(IdentityError::PasswordNeeded(_)) => {
-            Failure::usage(codes::PASSWORD_NEEDED, message)
-        }
-        NodeError::Identity(_) => Failure::usage(codes::NODE_KEY, message),
-        NodeError::Config(_) | NodeError::Peer(_) => misconfigured(message),
-        NodeError::Network(_) | NodeError::Rpc(_) | NodeError::Getwork(_) | NodeError::Web(_) => {
-            Failure::failed(codes::CANNOT_LISTEN, message)
-        }
-        NodeError::Attack(_) => Failure::new(Exit::Refused, codes::NO_ATTACK, message),
-        NodeError::Damaged(_) => Failure::new(Exit::Failed, codes::BLOCKS_DAMAGED, message),
-        _ => Failure::failed(codes::NODE, message),
-    }
-}
-
-/// Adds a hint to a `cannot_listen` failure if a running node of the local test network occupies one of the
-/// ports in `config`.
-pub(super) fn with_testnet_hint(failure: Failure, config: &Config) -> Failure {
-    if failure.code() != codes::CANNOT_LISTEN {
-        return failure;
-    }
-    let wanted: Vec<u16> = config.listeners().map(|(_, address)| address.port()).collect();
-    let holds_port = |folder: PathBuf| {
-        let Ok(other) = Config::read(&folder.join("node.toml")) else { return false };
-        home::is_locked(&folder) && other.listeners().any(|(_, address)| wanted.contains(&address.port()))
-    };
-    let Some(nodes) = Home::locate().ok().and_then(|home| home.testnet().read_dir().ok()) else {
-        return failure;
-    };
-    if nodes.flatten().map(|entry| entry.path()).any(holds_port) {
-        return failure.hint("your local test network holds this port; stop it with `synod testnet down`");
-    }
-    failure
-}
-
-fn misconfigured(message: String) -> Failure {
-    Failure::usage(codes::CONFIG, message).hint(CHECK)
 }
 
 impl Checked {

@@ -54,13 +54,13 @@ impl StateFile {
 
     /// Returns true if `path` is an exported state file. Pipes are not inspected, because they can be read
     /// only once.
-    pub(super) fn is_at(path: &Path) -> bool {
+    pub(crate) fn is_at(path: &Path) -> bool {
         path.is_file()
             && files::read_text(path, GENESIS_LIMIT).is_ok_and(|text| text.contains("\"synod_state\""))
     }
 
     /// Reads a state file, and verifies its version and checksum.
-    pub(super) fn read(path: &Path) -> Outcome<Self> {
+    pub(crate) fn read(path: &Path) -> Outcome<Self> {
         let refused = |problem: &dyn std::fmt::Display| {
             Failure::usage(
                 codes::BAD_STATE,
@@ -96,7 +96,7 @@ impl StateFile {
     ///
     /// # Errors
     /// Fails if the new network reuses the old chain id.
-    pub(super) fn apply(self, genesis: &mut Genesis) -> Outcome<Vec<String>> {
+    pub(crate) fn apply(self, genesis: &mut Genesis) -> Outcome<Vec<String>> {
         let mut warnings = vec![self.warning()];
         let mut state = self.state;
         if genesis.chain_id == state.chain_id {

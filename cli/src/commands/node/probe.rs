@@ -13,7 +13,7 @@ use synod_node::home;
 use synod_node::web::{INSTANCE_HEADER, Probe};
 use synod_testnet::process::http_get;
 
-use super::local_address::{local, local_url};
+use crate::client::local_address::{local, local_url};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::shown;

@@ -1,5 +1,4 @@
-//! Implements `synod validator set`, `allow`, `deny` and `mint`, which amend the chain's rules without
-//! changing the members.
+//! Turns a request to amend the chain's rules, allowlists or coin supply into a committee change.
 //!
 //! - [`descriptions`] describes amendments to the members that sign them.
 //! - [`consequences`] rejects amendments that would disable the committee, and warns about lost access.
@@ -7,121 +6,25 @@
 pub(super) mod consequences;
 pub(super) mod descriptions;
 
-use clap::{Args, Subcommand};
 use synod_api::codes;
 use synod_api::types::RulesView;
-use synod_types::amount::parse_amount;
 use synod_types::committee::CHANGE_LIMIT;
 use synod_types::rules::{Amendment, NodeId, Role, Setting, Terms, Who};
 use synod_types::{Address, U256};
 
-use super::ChangeOptions;
 use super::change::{CurrentCommittee, full_name};
-use crate::commands::wallet::intent::Reference;
+use super::options::ChangeOptions;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::shown;
-use crate::rules::{RULES, parse_node_name, parse_peer, parse_setting};
+use crate::rules::parse_peer;
 
 /// The encoded size of one member's approval of a committee change, in bytes.
 const APPROVAL_BYTES: usize = 65;
 
-/// Change the chain's rules, starting with the next epoch
-///
-/// `synod chain rules` shows the current rules. Every member and follower must run a release that supports
-/// the new rules. A node on an older release stops just before the change.
-#[derive(Debug, Args)]
-#[command(after_help = format!(
-    "Rules:\n  {RULES}\n\nExamples:\n  synod validator set closed=true\n  synod validator set block_gas=30000000 base_fee_floor=2gwei\n  synod validator set fork=osaka --out change.json --member /srv/synod"
-))]
-pub(crate) struct Set {
-    /// Rules to change, with their new values
-    #[arg(required = true, value_name = "KEY=VALUE", value_parser = parse_setting)]
-    settings: Vec<Setting>,
-    #[command(flatten)]
-    options: ChangeOptions,
-}
-
-/// Add a node or accounts to the allowlist
-#[derive(Debug, Subcommand)]
-#[command(
-    after_help = "Examples:\n  synod validator allow node auditor --peer 12D3KooW…\n  synod validator allow account alice --deploy"
-)]
-pub(crate) enum Allow {
-    /// Allow a node to connect to a closed network
-    #[command(after_help = "Example:\n  synod validator allow node auditor --peer 12D3KooW…")]
-    Node {
-        /// Name for the node in the allowlist; on a test network, a local node's name also supplies the peer
-        /// id
-        #[arg(value_parser = parse_node_name)]
-        name: String,
-        /// Peer id or peer address of the node, as printed by `synod init` and in the log of a rejected node
-        #[arg(long, value_name = "ID", value_parser = parse_peer)]
-        peer: Option<NodeId>,
-        #[command(flatten)]
-        options: ChangeOptions,
-    },
-    /// Allow accounts to send transactions when senders are restricted
-    #[command(
-        after_help = "Examples:\n  synod validator allow account alice bob\n  synod validator allow account carol --deploy"
-    )]
-    Account {
-        /// Accounts to allow (names or addresses)
-        #[arg(required = true, value_name = "ACCOUNT")]
-        accounts: Vec<String>,
-        /// Also allow the accounts to deploy contracts; omitting this flag revokes that permission
-        #[arg(long)]
-        deploy: bool,
-        #[command(flatten)]
-        options: ChangeOptions,
-    },
-}
-
-/// Remove a node or accounts from the allowlist
-#[derive(Debug, Subcommand)]
-#[command(
-    after_help = "Examples:\n  synod validator deny node auditor\n  synod validator deny account alice"
-)]
-pub(crate) enum Deny {
-    /// Remove a node from the allowlist, which disconnects it from a closed network
-    #[command(after_help = "Example:\n  synod validator deny node auditor")]
-    Node {
-        /// Name of the node, as shown by `synod chain rules`
-        #[arg(value_parser = parse_node_name)]
-        name: String,
-        #[command(flatten)]
-        options: ChangeOptions,
-    },
-    /// Remove accounts from the allowlist; they keep their balances and can still receive payments
-    #[command(after_help = "Example:\n  synod validator deny account alice")]
-    Account {
-        /// Accounts to remove (names or addresses)
-        #[arg(required = true, value_name = "ACCOUNT")]
-        accounts: Vec<String>,
-        #[command(flatten)]
-        options: ChangeOptions,
-    },
-}
-
-/// Issue new coins, on a network created with --mintable
-#[derive(Debug, Args)]
-#[command(after_help = "Example:\n  synod validator mint 1000 --to alice")]
-pub(crate) struct Mint {
-    /// Amount to mint, in SYN unless a unit is given
-    #[arg(value_parser = parse_amount)]
-    amount: U256,
-    /// Account that receives the new coins
-    #[arg(long, value_name = "ACCOUNT")]
-    to: String,
-    #[command(flatten)]
-    reference: Reference,
-    #[command(flatten)]
-    options: ChangeOptions,
-}
-
 /// The change to the chain's rules, allowlists or coin supply that the user requested on the command line.
 #[derive(Debug)]
-enum Request {
+pub(crate) enum Request {
     Set(Vec<Setting>),
     AllowNode(String, Option<NodeId>),
     DenyNode(String),
@@ -129,49 +32,6 @@ enum Request {
     /// from the allowlist.
     Accounts(Vec<String>, Option<Role>),
     Mint(U256, String),
-}
-
-impl Set {
-    pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        Request::Set(self.settings).run(context, self.options)
-    }
-}
-
-impl Allow {
-    pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        match self {
-            Self::Node { name, peer, options } => Request::AllowNode(name, peer).run(context, options),
-            Self::Account { accounts, deploy, options } => {
-                Request::Accounts(accounts, Some(if deploy { Role::Deploy } else { Role::Send }))
-                    .run(context, options)
-            }
-        }
-    }
-}
-
-impl Deny {
-    pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        match self {
-            Self::Node { name, options } => Request::DenyNode(name).run(context, options),
-            Self::Account { accounts, options } => Request::Accounts(accounts, None).run(context, options),
-        }
-    }
-}
-
-impl Mint {
-    pub(super) fn run(mut self, context: &Context) -> Outcome<()> {
-        if self.reference.name.is_some() && self.options.out.is_some() {
-            return Err(Failure::usage(
-                codes::USAGE,
-                "--reference names a mint that this command sends, but --out only writes a file",
-            )
-            .hint(
-                "omit --reference: a change file can take effect only once, however often it is submitted",
-            ));
-        }
-        self.options.submission.reference = self.reference;
-        Request::Mint(self.amount, self.to).run(context, self.options)
-    }
 }
 
 /// Adds a node of the local test network to the node allowlist. Does nothing if the network lets any node
@@ -193,7 +53,7 @@ pub(crate) fn admit_local_node(context: &Context, name: &str) -> Outcome<()> {
 }
 
 impl Request {
-    fn run(self, context: &Context, mut options: ChangeOptions) -> Outcome<()> {
+    pub(crate) fn run(self, context: &Context, mut options: ChangeOptions) -> Outcome<()> {
         if options.out.is_none() && options.submission.resume(context, self.request())? {
             return Ok(());
         }

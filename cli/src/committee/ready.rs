@@ -38,7 +38,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// The `--force` flag, which overrides the readiness checks for a committee change.
 #[derive(Debug, Clone, Copy, Default, Args)]
-pub(super) struct Force {
+pub(crate) struct Force {
     /// Proceed even if too few members are online for a quorum afterwards, or a member is proven Byzantine
     #[arg(long)]
     force: bool,
@@ -50,7 +50,7 @@ pub(super) struct Force {
 ///
 /// # Errors
 /// Fails with an error that describes the problem and the members involved.
-pub(super) fn check(
+pub(crate) fn check(
     context: &Context,
     current: &CurrentCommittee,
     change: &CommitteeChange,
@@ -117,7 +117,7 @@ pub(super) fn check(
 /// Builds the committee entry for a validator that joins with `key`. The entry's incarnation number must
 /// match the validator's vote journal (its on-disk record of votes). It is 0 for a new validator, and is
 /// taken from the existing journal for a returning one.
-pub(super) fn newcomer(
+pub(crate) fn newcomer(
     context: &Context,
     current: &CurrentCommittee,
     name: &str,

@@ -21,19 +21,17 @@ use crate::client::interrupt;
 use crate::context::{Context, Session};
 use crate::date;
 use crate::failure::{Exit, Failure, Outcome};
+use crate::formats::depth_words;
 use crate::node_flags::with_node_flags;
 use crate::wallet::asset::Transfer;
 use crate::wallet::draft::Wei;
 use crate::wallet::effect::Effect;
-use crate::wallet::names::{Signer, as_meant};
+use crate::wallet::names::Signer;
 use crate::wallet::password::PasswordSource;
 use crate::wallet::payments::engine::{Request, RequestKind, Settings, Signed, Wait};
 use crate::wallet::payments::payer::{DEFAULT_TIMEOUT, Payer};
 use crate::wallet::payments::record::{self, Call, PaymentKey};
 use crate::wallet::tokens::{Token, TokenAmount};
-
-/// The number of confirmations after which a mined block is considered safe.
-const SAFE_DEPTH: u64 = 6;
 
 /// The flags that control how long a command waits for its transaction.
 #[derive(Debug, Clone, Args)]
@@ -60,18 +58,18 @@ impl WaitOptions {
 pub(crate) struct Payment<'a> {
     pub(crate) context: &'a Context,
     pub(crate) session: &'a Session,
-    pub(super) sender: Address,
-    pub(super) rerun: Rerun,
-    pub(super) reference: Option<String>,
+    pub(crate) sender: Address,
+    pub(crate) rerun: Rerun,
+    pub(crate) reference: Option<String>,
     /// True if the user has passed `--retry-now`.
-    pub(super) retries_now: bool,
-    pub(super) framing: Framing,
+    pub(crate) retries_now: bool,
+    pub(crate) framing: Framing,
     options: &'a WaitOptions,
 }
 
 /// What a receipt must say beyond the content of its transaction.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Framing {
+pub(crate) enum Framing {
     Payment,
     /// The empty transaction cancels the payment with this description.
     Cancellation(String),
@@ -81,7 +79,7 @@ pub(super) enum Framing {
 
 /// A submitted payment: its key in the payment journal, and the `Payer` that polls the nodes for its outcome.
 pub(crate) struct Sent<'a> {
-    pub(super) payer: Payer<'a>,
+    pub(crate) payer: Payer<'a>,
     pub(crate) key: PaymentKey,
 }
 
@@ -117,7 +115,7 @@ impl<'a> Payment<'a> {
     ///
     /// # Errors
     /// Fails if responses must be verified but no node provides the genesis.
-    pub(super) fn new(
+    pub(crate) fn new(
         context: &'a Context,
         session: &'a Session,
         sender: Address,
@@ -149,7 +147,7 @@ impl<'a> Payment<'a> {
 
     /// Returns a `Payer` that reads the sender's payment journal, but neither locks the account nor writes to
     /// disk.
-    pub(super) fn reader(&self) -> Outcome<Payer<'a>> {
+    pub(crate) fn reader(&self) -> Outcome<Payer<'a>> {
         let mut payer =
             Payer::reader(self.session, &self.context.wallet()?, self.sender, &self.context.output)?;
         payer.set_timeout(self.options.timeout.map(Duration::from_secs));
@@ -157,13 +155,13 @@ impl<'a> Payment<'a> {
     }
 
     /// Prints a warning, and saves it for the command's JSON output.
-    pub(super) fn warn(&self, warning: String) {
+    pub(crate) fn warn(&self, warning: String) {
         self.session.node.warn(warning);
     }
 
     /// Submits a signed transaction. If the signing `key` is given, the wallet also sends empty transactions
     /// to fill any nonce gaps that its earlier payments have left below this one.
-    pub(super) fn submit(
+    pub(crate) fn submit(
         &self,
         payer: &mut Payer<'_>,
         transaction: Signed,
@@ -188,13 +186,13 @@ impl<'a> Payment<'a> {
     ///
     /// # Errors
     /// Fails if [`Self::watch`] would fail, or if the transaction was included in a block but failed.
-    pub(super) fn finish(&self, sent: &mut Sent<'_>) -> Outcome<()> {
+    pub(crate) fn finish(&self, sent: &mut Sent<'_>) -> Outcome<()> {
         self.wait(sent)?;
         self.print_receipt(sent)
     }
 
     /// Prints the payment's outcome as currently recorded in the journal, without waiting.
-    pub(super) fn print_receipt(&self, sent: &mut Sent<'_>) -> Outcome<()> {
+    pub(crate) fn print_receipt(&self, sent: &mut Sent<'_>) -> Outcome<()> {
         let (view, paid) = self.receipt(sent)?;
         if let Some(transfer @ Transfer { token: Some(contract), .. }) = sent.call(&view).transfer()
             && let Some(token) = Token::ask(self.session, &[contract])
@@ -321,7 +319,7 @@ impl<'a> Payment<'a> {
 }
 
 /// Returns an error if the transaction was included in a block but failed.
-pub(super) fn verdict(view: &TransactionStatusView) -> Outcome<()> {
+pub(crate) fn verdict(view: &TransactionStatusView) -> Outcome<()> {
     view.receipt.as_ref().map_or(Ok(()), verdict_of)
 }
 
@@ -330,7 +328,7 @@ pub(super) fn verdict(view: &TransactionStatusView) -> Outcome<()> {
 ///
 /// # Errors
 /// Fails if the password is wrong.
-pub(super) fn open(context: &Context, signer: &Signer, password: &PasswordSource) -> Outcome<AccountKey> {
+pub(crate) fn open(context: &Context, signer: &Signer, password: &PasswordSource) -> Outcome<AccountKey> {
     match signer {
         Signer::Stored(key) => {
             if let Some(exposure) = context.keystore()?.exposure(&key.name) {
@@ -456,25 +454,6 @@ fn status_word(view: &TransactionStatusView) -> &'static str {
     }
 }
 
-/// Describes a mined block's depth, such as `1 of 6 confirmations`, `12 deep` or `settled (100 deep)`.
-pub(crate) fn depth_words(depth: u64, settled: bool) -> String {
-    match depth {
-        _ if settled => format!("settled ({depth} deep)"),
-        0..SAFE_DEPTH => format!("{depth} of {SAFE_DEPTH} confirmations"),
-        _ => format!("{depth} deep"),
-    }
-}
-
-/// Describes a block's finality: `final` or `not final yet` under a committee, and its depth under proof of
-/// work.
-pub(crate) fn finality_words(depth: u64, settled: bool, has_committee: bool) -> String {
-    match (has_committee, settled) {
-        (true, true) => "final".to_owned(),
-        (true, false) => "not final yet".to_owned(),
-        (false, _) => depth_words(depth, settled),
-    }
-}
-
 impl fmt::Display for Paid {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let title = &self.title;
@@ -523,16 +502,4 @@ impl fmt::Display for TokenPaid {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.paid.fmt(formatter)
     }
-}
-
-/// Parses a transaction id.
-///
-/// # Errors
-/// Fails unless the text is `0x` followed by 64 hex digits.
-pub(crate) fn parse_id(text: &str) -> Result<TransactionId, String> {
-    let text = &as_meant(text);
-    let digits = text.strip_prefix("0x").filter(|digits| digits.len() == 64);
-    digits
-        .and_then(|_| text.parse().ok())
-        .ok_or_else(|| "a transaction id must be 0x followed by 64 hex digits".to_owned())
 }

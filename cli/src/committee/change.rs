@@ -12,9 +12,9 @@ use synod_types::committee::{ChangeError, CommitteeChange, EpochRecord, Member, 
 use synod_types::{Address, B256, PublicKey, SecretKey};
 
 use crate::client::{CallError, Settle};
-use crate::commands::members::too_many;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
+use crate::members::too_many;
 use crate::output::{in_quotes, quoted, shown};
 use crate::wallet::password::PasswordSource;
 
@@ -25,10 +25,10 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// The current committee and its quorum size, with the node session that reported them.
-pub(super) struct CurrentCommittee {
-    pub(super) session: Session,
-    pub(super) record: EpochRecord,
-    pub(super) quorum: usize,
+pub(crate) struct CurrentCommittee {
+    pub(crate) session: Session,
+    pub(crate) record: EpochRecord,
+    pub(crate) quorum: usize,
 }
 
 /// The hint shown when the password of a validator key is missing. It names `--member-password-file`, because
@@ -38,7 +38,7 @@ const MEMBERS_PASSWORD: &str = "pass a file with the password of the members' ke
 
 /// The flags that select the validator keys with which a change is approved.
 #[derive(Debug, Args)]
-pub(super) struct Approvers {
+pub(crate) struct Approvers {
     /// Approve with the validator.key in this member's data directory; can be repeated [default on a test
     /// network: all members]
     #[arg(long = "member", value_name = "FOLDER")]
@@ -54,7 +54,7 @@ impl CurrentCommittee {
     ///
     /// # Errors
     /// Fails if no node responds, or if the network has no committee.
-    pub(super) fn ask(context: &Context) -> Outcome<Self> {
+    pub(crate) fn ask(context: &Context) -> Outcome<Self> {
         let session = context.session()?;
         let begun = Instant::now();
         loop {
@@ -96,7 +96,7 @@ impl CurrentCommittee {
     ///
     /// # Errors
     /// Fails in the same cases as [`CurrentCommittee::ask`], and if no quorum responds.
-    pub(super) fn ask_quorum(context: &Context) -> Outcome<Self> {
+    pub(crate) fn ask_quorum(context: &Context) -> Outcome<Self> {
         let begun = Instant::now();
         loop {
             let session = context.session()?;
@@ -113,13 +113,13 @@ impl CurrentCommittee {
         }
     }
 
-    pub(super) fn genesis(&self) -> B256 {
+    pub(crate) fn genesis(&self) -> B256 {
         self.session.network.genesis_hash
     }
 
     /// Returns the rules that apply to the next block. If `only` is set, the account allowlist is filtered to
     /// that address.
-    pub(super) fn rules(&self, only: Option<Address>) -> Outcome<RulesView> {
+    pub(crate) fn rules(&self, only: Option<Address>) -> Outcome<RulesView> {
         match self.session.node.rules(only, None) {
             Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => {
                 let message =
@@ -133,19 +133,19 @@ impl CurrentCommittee {
 
     /// Returns the index of the member called `name`. `3` is short for `node3`, but is rejected as ambiguous
     /// if a different member has index 3.
-    pub(super) fn find(&self, name: &str) -> Outcome<usize> {
+    pub(crate) fn find(&self, name: &str) -> Outcome<usize> {
         find(&self.record.members, name)
     }
 
     /// Builds a committee change that makes `members` the validator set, and keeps the current consensus
     /// protocol. Fails if the members do not form a valid committee.
-    pub(super) fn change(&self, members: Vec<Member>) -> Outcome<CommitteeChange> {
+    pub(crate) fn change(&self, members: Vec<Member>) -> Outcome<CommitteeChange> {
         self.change_to(&self.record.ordering, members)
     }
 
     /// Builds a committee change that makes `members` the validator set, and `ordering` the consensus
     /// protocol. Fails if the members do not form a valid committee for that protocol.
-    pub(super) fn change_to(&self, ordering: &str, members: Vec<Member>) -> Outcome<CommitteeChange> {
+    pub(crate) fn change_to(&self, ordering: &str, members: Vec<Member>) -> Outcome<CommitteeChange> {
         if let Some(problem) = too_many(ordering, members.len()) {
             return Err(Failure::usage(codes::BAD_COMMITTEE, problem));
         }
@@ -157,7 +157,7 @@ impl CurrentCommittee {
 }
 
 /// Returns the name of the consensus protocol that `change` selects, without any rule amendments.
-pub(super) fn ordering_of(change: &CommitteeChange) -> String {
+pub(crate) fn ordering_of(change: &CommitteeChange) -> String {
     change.terms().map_or_else(|| change.ordering.clone(), |terms| terms.ordering)
 }
 
@@ -193,7 +193,7 @@ fn find(members: &[Member], name: &str) -> Outcome<usize> {
 }
 
 /// Fails if `key` already belongs to one of the `members`.
-pub(super) fn check_is_new(members: &[Member], key: &PublicKey) -> Outcome<()> {
+pub(crate) fn check_is_new(members: &[Member], key: &PublicKey) -> Outcome<()> {
     match members.iter().find(|member| member.key == *key) {
         Some(member) => {
             Err(Failure::usage(codes::IS_MEMBER, format!("{} is a member already", shown(&member.name)))
@@ -203,18 +203,18 @@ pub(super) fn check_is_new(members: &[Member], key: &PublicKey) -> Outcome<()> {
     }
 }
 
-pub(super) fn refused(error: &ChangeError) -> Failure {
+pub(crate) fn refused(error: &ChangeError) -> Failure {
     Failure::new(Exit::Refused, codes::BAD_CHANGE, error.to_string())
 }
 
 /// Expands a number such as `2` to the local node name `node2`. Other names are returned unchanged.
-pub(super) fn full_name(name: &str) -> String {
+pub(crate) fn full_name(name: &str) -> String {
     let is_number = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_digit());
     if is_number { format!("node{name}") } else { name.to_owned() }
 }
 
 /// Returns the data directory of the named node on the local test network.
-pub(super) fn folder_of_node(context: &Context, name: &str) -> Outcome<PathBuf> {
+pub(crate) fn folder_of_node(context: &Context, name: &str) -> Outcome<PathBuf> {
     let folder = context.home()?.testnet().join(full_name(name));
     if folder.is_dir() {
         return Ok(folder);
@@ -224,7 +224,7 @@ pub(super) fn folder_of_node(context: &Context, name: &str) -> Outcome<PathBuf> 
 
 /// Returns the validator public key of the named local node. `otherwise` completes the error hint, and says
 /// how to pass a key explicitly.
-pub(super) fn key_of_node(context: &Context, name: &str, otherwise: &str) -> Outcome<PublicKey> {
+pub(crate) fn key_of_node(context: &Context, name: &str, otherwise: &str) -> Outcome<PublicKey> {
     let hint = format!("pass the node's validator public key {otherwise}");
     let folder = folder_of_node(context, name).map_err(|failure| failure.hint(&hint))?;
     let key = identity::open_validator(&folder, true, None)
@@ -238,7 +238,7 @@ pub(super) fn key_of_node(context: &Context, name: &str, otherwise: &str) -> Out
 impl Approvers {
     /// Signs the change with the validator key in each selected data directory. The description `what` is
     /// printed before any password prompt.
-    pub(super) fn approve(
+    pub(crate) fn approve(
         &self,
         context: &Context,
         current: &CurrentCommittee,

@@ -1,4 +1,9 @@
-//! Checks on committee members that both `synod init` and `synod validator` apply.
+//! Checks on committee members that both `synod init` and `synod validator` apply. [`connections`] finds
+//! the members that do not reach each other.
+
+pub(crate) mod connections;
+#[cfg(test)]
+pub(crate) mod fixture;
 
 use synod_consensus::epaxos;
 use synod_types::genesis::Ordering;

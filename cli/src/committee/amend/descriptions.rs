@@ -6,12 +6,12 @@ use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 use synod_types::rules::{Amendment, Role, Setting, Who};
 
-use crate::commands::validator::change::CurrentCommittee;
+use crate::committee::change::CurrentCommittee;
 use crate::rules::value;
 
 /// Describes how the amendments would change the current `rules`. The text completes the prompt "Let the
 /// committee …".
-pub(in crate::commands::validator) fn of(
+pub(in crate::committee) fn of(
     current: &CurrentCommittee,
     rules: &RulesView,
     amendments: &[Amendment],

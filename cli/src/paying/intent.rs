@@ -58,7 +58,7 @@ pub(crate) struct SendOptions {
     #[command(flatten)]
     pub(crate) fees: FeeOptions,
     #[command(flatten)]
-    pub(super) password: PasswordSource,
+    pub(crate) password: PasswordSource,
 }
 
 impl SendOptions {
@@ -71,7 +71,7 @@ impl SendOptions {
     }
 
     /// Returns true if `--yes` or `--json` skips the confirmation prompt.
-    pub(super) fn is_confirmed(&self, context: &Context) -> bool {
+    pub(crate) fn is_confirmed(&self, context: &Context) -> bool {
         self.yes || context.output.is_json()
     }
 
@@ -240,7 +240,7 @@ impl<'a> Payment<'a> {
     }
 
     /// Warns if the journal may lack a payment that the command is about to make again.
-    pub(super) fn warn_of_unexplained_nonces(
+    pub(crate) fn warn_of_unexplained_nonces(
         &self,
         payer: &mut Payer<'_>,
         account: &AccountView,
@@ -274,7 +274,7 @@ impl Intent<'_> {
 
 /// Fails if the account's balance is below `needed`. Checking locally avoids signing a transaction that the
 /// node would reject.
-pub(super) fn demand_funds(
+pub(crate) fn demand_funds(
     session: &Session,
     from: &Account,
     needed: U256,
@@ -327,7 +327,7 @@ fn funding_hint(session: &Session, account: &Account, lacking: U256) -> Option<S
 }
 
 /// Builds an `insufficient_funds` error, marked "not checked" if the balance could not be verified.
-pub(super) fn lack_of_funds(message: String, check: &Check) -> Failure {
+pub(crate) fn lack_of_funds(message: String, check: &Check) -> Failure {
     let failure = Failure::new(Exit::Refused, codes::INSUFFICIENT_FUNDS, message);
     if let Check::Unproven(reason) = check { failure.at(&format!("not checked ({reason})")) } else { failure }
 }

@@ -12,8 +12,8 @@ use crate::output::{count, shell_word};
 
 use crate::wallet::payments::error::{PaymentError, Remedy};
 
-pub(super) const CONTINUE_LIST: &str = "run the same command again to continue (no row is paid twice)";
-pub(super) const LIST_UNRESOLVED: &str = "`synod wallet payments` lists what is still unresolved";
+pub(crate) const CONTINUE_LIST: &str = "run the same command again to continue (no row is paid twice)";
+pub(crate) const LIST_UNRESOLVED: &str = "`synod wallet payments` lists what is still unresolved";
 
 /// What happens if the user repeats a payment command after a timeout or Ctrl-C. This determines the advice
 /// in error messages.
@@ -35,7 +35,7 @@ pub(crate) enum Rerun {
 
 impl Rerun {
     /// Returns advice on how to keep waiting for the payment `id` without paying twice.
-    pub(super) fn advice(self, id: TransactionId) -> String {
+    pub(crate) fn advice(self, id: TransactionId) -> String {
         match self {
             Self::Resumes | Self::Resubmits => {
                 "run the same command again to wait for this payment (it does not pay twice)".to_owned()
@@ -50,7 +50,7 @@ impl Rerun {
     }
 
     /// Returns advice on how to retry the payment `id` before its block is settled.
-    pub(super) fn early_retry(self, id: TransactionId) -> String {
+    pub(crate) fn early_retry(self, id: TransactionId) -> String {
         let command = match self {
             Self::Resumes | Self::ContinuesList => "repeat the command with --retry-now".to_owned(),
             _ => format!("run `synod wallet resume {id} --retry-now`"),
@@ -59,7 +59,7 @@ impl Rerun {
     }
 
     /// Converts the error of a single payment into a user-facing error with a hint.
-    pub(super) fn explain(self, error: PaymentError) -> Failure {
+    pub(crate) fn explain(self, error: PaymentError) -> Failure {
         if let Some(hint) = self.whole_hint(&error) {
             return error.failure.hint(hint);
         }
@@ -85,7 +85,7 @@ impl Rerun {
     }
 
     /// Returns the hint for a remedy that must not simply be followed by the same command.
-    pub(super) fn whole_hint(self, error: &PaymentError) -> Option<String> {
+    pub(crate) fn whole_hint(self, error: &PaymentError) -> Option<String> {
         let Some(id) = error.pending else {
             let has_nothing_to_repeat = *error.remedy == Remedy::SendAgain && self == Self::Replaces;
             return has_nothing_to_repeat.then(|| LIST_UNRESOLVED.to_owned());
@@ -134,12 +134,12 @@ impl Rerun {
 }
 
 /// Converts the error of a command that has no payment in flight.
-pub(super) fn explain(error: PaymentError) -> Failure {
+pub(crate) fn explain(error: PaymentError) -> Failure {
     Rerun::Resumes.explain(error)
 }
 
 /// Returns the hint for a stopped list, which ends with its repetition unless `step` already asks for that.
-pub(super) fn continue_list_after(step: &str) -> String {
+pub(crate) fn continue_list_after(step: &str) -> String {
     match step.split_once("repeat the request") {
         Some((before, after)) => format!("{before}run the same command again{after} (no row is paid twice)"),
         None => format!("{step}; then {CONTINUE_LIST}"),
@@ -147,7 +147,7 @@ pub(super) fn continue_list_after(step: &str) -> String {
 }
 
 /// Adds the way out to the warning that the journal does not explain all nonces of `sender`.
-pub(super) fn with_salvage_advice(warning: &str, sender: Address) -> String {
+pub(crate) fn with_salvage_advice(warning: &str, sender: Address) -> String {
     format!(
         "{warning}; to compare new names with those transactions, first run `synod wallet salvage --from {}`; \
          to end this warning instead, add --finish to that command",
@@ -156,7 +156,7 @@ pub(super) fn with_salvage_advice(warning: &str, sender: Address) -> String {
 }
 
 /// Returns the action that the user should take before repeating the command, if any.
-pub(super) fn first_step(error: &PaymentError) -> Option<String> {
+pub(crate) fn first_step(error: &PaymentError) -> Option<String> {
     Some(match *error.remedy {
         Remedy::AsHinted => return error.failure.next_step().map(str::to_owned),
         // These arise only while a payment is pending, and have whole hints.

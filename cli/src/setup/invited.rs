@@ -9,6 +9,7 @@ use synod_node::home::GENESIS_LIMIT;
 use synod_node::network::{FetchError, Invitation, NetworkKey, PeerName, PeerProblem, RequestError, Scope};
 use synod_types::{Genesis, Height};
 
+use super::checks::joined_genesis;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::keystore::random_secret;
@@ -24,7 +25,7 @@ pub(crate) fn genesis(
     file: Option<&Path>,
 ) -> Outcome<(Genesis, Option<Height>)> {
     if let Some(path) = file {
-        let genesis = super::joined_genesis(path)?;
+        let genesis = joined_genesis(path)?;
         if genesis.hash() != invitation.genesis {
             let message = format!("{} belongs to another network than the invitation", path.display());
             return Err(Failure::new(Exit::Verification, codes::WRONG_NETWORK, message)

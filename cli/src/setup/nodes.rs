@@ -13,10 +13,10 @@ use synod_node::network::{Endpoint, PeerAddress};
 use synod_types::{Genesis, PublicKey};
 
 use super::keys::{KEY_FILES, NodeKeys};
-use crate::commands::local_address::local_url;
-use crate::commands::settings::{SettingsOptions, new_name};
+use crate::client::local_address::local_url;
 use crate::failure::{Failure, Outcome};
 use crate::home::private_folder;
+use crate::settings::{SettingsOptions, new_name};
 use crate::wallet::names::{Name, NameError};
 use crate::wallet::password::{Password, PasswordSource};
 

@@ -1,4 +1,4 @@
-//! A node's settings: the flags that `synod node` and `synod init` share.
+//! A node's settings: the flags that `synod node`, `synod init` and `synod join` share.
 
 use std::net::SocketAddr;
 
@@ -141,7 +141,7 @@ pub(crate) fn recipient(context: &Context, text: &str, testnet: bool) -> Outcome
 }
 
 /// Returns the account in `SYNOD_REWARD_TO`, validated in the same way as `--reward-to`.
-pub(super) fn reward_variable(context: &Context, testnet: bool) -> Outcome<Option<Address>> {
+pub(crate) fn reward_variable(context: &Context, testnet: bool) -> Outcome<Option<Address>> {
     let text = std::env::var("SYNOD_REWARD_TO").unwrap_or_default();
     Some(text.trim())
         .filter(|text| !text.is_empty())

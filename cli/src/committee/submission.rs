@@ -20,13 +20,13 @@ use super::change::CurrentCommittee;
 use super::change_status::{unless_pending, unless_without_effect};
 use super::mints::{SentMint, mints};
 use crate::client::Settle;
-use crate::commands::chain::peers::members_that_stay_apart;
-use crate::commands::wallet::intent::{Intent, Reference, SendOptions};
-use crate::commands::wallet::payment::{Paid, Payment, Sent};
 use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::failure::{Exit, Failure, Outcome};
+use crate::members::connections::members_that_stay_apart;
 use crate::output::quoted;
+use crate::paying::intent::{Intent, Reference, SendOptions};
+use crate::paying::payment::{Paid, Payment, Sent};
 use crate::wallet::fees::TRANSFER_GAS;
 use crate::wallet::names::{Account, Signer};
 use crate::wallet::payments::engine::Wait;
@@ -39,7 +39,7 @@ const REPORTS: Duration = Duration::from_secs(5);
 
 /// The flags for the transaction that submits a committee change.
 #[derive(Debug, Args)]
-pub(super) struct SubmissionOptions {
+pub(crate) struct SubmissionOptions {
     /// Account that pays the transaction fee [default on a test network: dev0]
     #[arg(long, value_name = "ACCOUNT")]
     from: Option<String>,
@@ -51,7 +51,7 @@ pub(super) struct SubmissionOptions {
     request: Option<String>,
     /// The idempotency key given with `validator mint --reference`.
     #[arg(skip)]
-    pub(super) reference: Reference,
+    pub(crate) reference: Reference,
     /// The signed committee changes from earlier attempts at this command whose transactions were rejected.
     /// Anyone can submit a signed change, so a node may have made one of them take effect anyway.
     #[arg(skip)]
@@ -82,7 +82,7 @@ impl SubmissionOptions {
     ///
     /// Call this before building the change. Building fails if the change has already taken effect, for
     /// example because the member to add is now in the committee.
-    pub(super) fn resume(&mut self, context: &Context, request: String) -> Outcome<bool> {
+    pub(crate) fn resume(&mut self, context: &Context, request: String) -> Outcome<bool> {
         self.request = Some(request.clone());
         // Always wait for the receipt. Nothing else shows that this change, and not a competing one, started
         // the next epoch.
@@ -133,7 +133,7 @@ impl SubmissionOptions {
 
     /// Submits a committee change that a quorum of validators has signed, and waits until it takes effect in
     /// the next epoch.
-    pub(super) fn submit_change(
+    pub(crate) fn submit_change(
         &self,
         context: &Context,
         current: &CurrentCommittee,

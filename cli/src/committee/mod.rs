@@ -1,0 +1,18 @@
+//! Builds, signs and submits committee changes, for `synod validator` and `synod testnet join`.
+//!
+//! - [`options`] defines the shared flags, and takes a change through the following steps.
+//! - [`change`] builds a change and signs it with the members' keys, and [`amend`] adds amendments of the rules.
+//! - [`ready`] checks whether the members are ready for a change.
+//! - [`mod@file`] reads and writes change files, and [`saving`] makes the writes safe.
+//! - [`submission`] submits a change and waits for the next epoch. [`mints`] keeps a mint from being made twice.
+//! - [`change_status`] determines whether a change is pending, in effect or void.
+
+pub(crate) mod amend;
+pub(crate) mod change;
+mod change_status;
+pub(crate) mod file;
+mod mints;
+pub(crate) mod options;
+pub(crate) mod ready;
+mod saving;
+pub(crate) mod submission;

@@ -1,0 +1,158 @@
+//! Finds the pairs of running members that are not connected, from the lists of connections that the members sign.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use synod_api::types::{CommitteeView, MemberView};
+
+use crate::failure::Outcome;
+use crate::output::shown;
+
+/// The polling interval while waiting for members to connect to each other.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// Returns a message with advice for each pair of running members that remain disconnected.
+///
+/// Members report their connections about once a second, and dial each other within seconds of a start or a
+/// committee change. This function therefore polls until all members are connected or `time_limit` expires. A
+/// new epoch starts without reports, so it also waits for every member to report. That wait is limited to
+/// `reports`, because a member may be down.
+///
+/// # Errors
+/// Fails if `ask` fails.
+pub(crate) fn members_that_stay_apart(
+    mut ask: impl FnMut() -> Outcome<CommitteeView>,
+    time_limit: Duration,
+    reports: Duration,
+) -> Outcome<Vec<String>> {
+    let begun = Instant::now();
+    loop {
+        let view = ask()?;
+        let apart = members_apart(&view);
+        let waited = begun.elapsed();
+        let is_known = waited >= reports || view.members.iter().all(|member| member.connected_to.is_some());
+        if waited >= time_limit || apart.is_empty() && is_known {
+            return Ok(apart);
+        }
+        std::thread::sleep(PAUSE);
+    }
+}
+
+/// Returns a message for each pair of running members that are currently disconnected. The list is also empty
+/// if no member has reported its connections.
+pub(crate) fn members_apart(view: &CommitteeView) -> Vec<String> {
+    let running = running(view);
+    let members: Vec<&MemberView> =
+        view.members.iter().filter(|member| running.contains(&member.index)).collect();
+    let pairs = members
+        .iter()
+        .enumerate()
+        .flat_map(|(at, first)| members[at + 1..].iter().map(move |second| (*first, *second)));
+    pairs
+        .filter(|(first, second)| are_apart(first, second))
+        .map(|(first, second)| sentence(first, second))
+        .collect()
+}
+
+/// Returns the indexes of the members known to be running: the queried node, and every member reachable from
+/// it through reported connections. The stale report of an unreachable member is ignored.
+pub(crate) fn running(view: &CommitteeView) -> BTreeSet<u8> {
+    let is_here = |member: &&MemberView| member.this_node || member.connected || member.votes.is_some();
+    let mut running: BTreeSet<u8> = view.members.iter().filter(is_here).map(|member| member.index).collect();
+    let mut waiting: Vec<u8> = running.iter().copied().collect();
+    while let Some(index) = waiting.pop() {
+        let told = view.members.get(usize::from(index)).and_then(|member| member.connected_to.as_ref());
+        let exists = |other: &&u8| usize::from(**other) < view.members.len();
+        waiting.extend(told.into_iter().flatten().filter(exists).filter(|other| running.insert(**other)));
+    }
+    running
+}
+
+/// Returns true if at least one of the two members has reported its connections, and neither lists the other.
+fn are_apart(first: &MemberView, second: &MemberView) -> bool {
+    let names = |one: &MemberView, other: &MemberView| {
+        let is_heard = one.this_node && other.connected;
+        is_heard || one.connected_to.as_ref().is_some_and(|others| others.contains(&other.index))
+    };
+    let is_known = first.connected_to.is_some() || second.connected_to.is_some();
+    is_known && !names(first, second) && !names(second, first)
+}
+
+fn sentence(first: &MemberView, second: &MemberView) -> String {
+    let one = shown(&first.name);
+    let other = shown(&second.name);
+    let help = match (first.addresses.first(), second.addresses.first()) {
+        (None, None) => {
+            "neither announces an address: start one of them with `synod node --p2p-announce HOST:PORT`, or set \
+                         p2p.announce in its node.toml"
+                .to_owned()
+        }
+        (Some(address), _) => {
+            format!("{one} announces the address {address}: check that {other}'s machine can connect to it")
+        }
+        (None, Some(address)) => {
+            format!("{other} announces the address {address}: check that {one}'s machine can connect to it")
+        }
+    };
+    format!("{one} and {other} are not connected to each other; {help}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::members::fixture::{committee, member};
+
+    #[test]
+    fn members_that_still_connect_are_not_named() {
+        let view = |of_rome: &[u8]| {
+            committee(vec![
+                member(0, "paris", Some(&[1, 2])),
+                member(1, "oslo", Some(&[0])),
+                member(2, "rome", Some(of_rome)),
+            ])
+        };
+        let mut asked = 0;
+        let connecting = || {
+            asked += 1;
+            Ok(view(if asked < 3 { &[0] } else { &[0, 1] }))
+        };
+        let minute = Duration::from_secs(60);
+        assert_eq!(members_that_stay_apart(connecting, minute, Duration::ZERO), Ok(Vec::new()));
+        let apart = members_that_stay_apart(|| Ok(view(&[0])), Duration::ZERO, Duration::ZERO).unwrap();
+        assert!(apart[0].starts_with("oslo and rome are not connected"), "{apart:?}");
+    }
+
+    /// At the start of an epoch, no member has reported its connections yet. The lack of reports must not be
+    /// taken to mean that all members are connected.
+    #[test]
+    fn members_that_have_not_reported_are_waited_for() {
+        let mut asked = 0;
+        let reporting = || {
+            asked += 1;
+            let others: Option<&[u8]> = match asked {
+                1 | 2 => None,
+                3 => Some(&[0]),
+                _ => Some(&[0, 1, 2]),
+            };
+            Ok(committee(vec![
+                member(0, "paris", Some(&[1, 2])),
+                member(1, "oslo", others),
+                member(2, "rome", others),
+            ]))
+        };
+        let minute = Duration::from_secs(60);
+        assert_eq!(members_that_stay_apart(reporting, minute, minute), Ok(Vec::new()));
+        assert_eq!(asked, 4, "it asks until all have reported, and are connected");
+    }
+
+    #[test]
+    fn members_of_an_older_release_are_known_by_what_others_say() {
+        let mut old = [member(1, "oslo", None), member(2, "rome", None)];
+        old.iter_mut().for_each(|member| member.connected = true);
+        let [oslo, rome] = old;
+        let mut view = committee(vec![member(0, "paris", Some(&[1, 2])), oslo, rome]);
+        assert_eq!(members_apart(&view), Vec::<String>::new(), "nobody knows of oslo and rome");
+        view.members[1].connected_to = Some(vec![0]);
+        assert_eq!(members_apart(&view).len(), 1, "oslo is upgraded, and does not reach rome");
+    }
+}
