@@ -1,7 +1,7 @@
 //! Converts the remedy attached to a payment error into a hint with concrete commands and flags.
 //!
 //! Following a hint must never pay a debt twice. A hint therefore offers `--again` or a new name only "for a
-//! separate" or "for a second" payment. The tests in `cli/tests/it/advice` run the hints as they are printed.
+//! separate" or "for a second" payment. The tests in `cli/tests/it/wallet/advice` run the hints as they are printed.
 
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};

@@ -1,78 +1,22 @@
 //! Integration tests that run the `synod` binary as its users do.
+//!
+//! A test belongs in the module of the command that it checks. `general` has the tests that concern all commands, and
+//! `repository` those that check the source and the manual.
 
 #![allow(clippy::unwrap_used)]
 
-mod access;
-mod advice;
-mod architecture;
-mod attack;
-mod audit;
 mod bench;
-mod books;
-mod bpcon;
-mod changes;
-mod code_size;
-mod committee;
-mod consortium;
-mod contacts;
-mod damage;
-mod decoding;
-mod developer;
-mod docs;
-mod early_retries;
-mod epaxos;
-mod epochs;
-mod errors;
-mod fast_paxos;
-mod faults;
-mod fees;
-mod hash_split;
-mod health;
-mod hints;
-mod imports;
+mod chain;
+mod contract;
+mod doctor;
+mod general;
 mod init;
-mod isolation;
 mod join;
-mod keys;
-#[cfg(target_os = "linux")]
-mod laptops;
-mod limits;
-mod lists;
-mod macos;
-mod mistakes;
-mod mounted_keys;
-mod mutants;
-mod newcomer;
-mod operator;
-mod owed_payments;
-mod page;
-mod passwords;
-mod pauses;
-mod paxos;
-mod payment_warnings;
-mod payments;
-mod peers;
-mod play;
-mod probes;
-mod process;
-mod recovery;
-mod release;
-mod restore;
-mod show;
+mod node;
+mod repository;
 mod sim;
-mod snapshots;
 #[path = "../support/mod.rs"]
 mod support;
-mod switch;
-mod threads;
-mod tokens;
-mod tools;
-mod treasurer;
-mod trust;
-mod unruly_treasurer;
-mod verify;
-mod walk;
-mod wallet_recovery;
-mod watch;
-mod years;
-mod zab;
+mod testnet;
+mod validator;
+mod wallet;

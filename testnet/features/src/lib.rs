@@ -3,4 +3,4 @@
 //! Cargo enables only the features that the selected crates request, and recompiles a library for each
 //! distinct feature set. Every workspace crate has this crate as a dev-dependency, and this crate depends on
 //! the libraries that enable features of other libraries. The feature set is therefore always the same.
-//! `cli/tests/it/architecture.rs` fails if a library is missing here.
+//! `cli/tests/it/repository/architecture.rs` fails if a library is missing here.

@@ -8,7 +8,7 @@ use super::no_mutants;
 use crate::failure::{Failure, Outcome};
 use crate::output::briefly;
 
-/// The names in all `mutant!` calls, one per line. A test in `cli/tests/it/mutants.rs` generates the file.
+/// The names in all `mutant!` calls, one per line. A test in `cli/tests/it/sim/mutants.rs` generates the file.
 const NAMES: &str = if HAS_MUTANTS { include_str!("mutant_names.txt") } else { "" };
 
 pub(super) fn check(name: Option<&str>) -> Outcome<()> {

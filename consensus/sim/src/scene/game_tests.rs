@@ -208,7 +208,7 @@ fn the_work_of_a_game_is_limited() {
     assert!(refusal.reason.contains("too long"), "{refusal}");
 }
 
-/// `cli/tests/it/play.rs` checks the same for a network's first committee.
+/// `cli/tests/it/sim/play.rs` checks the same for a network's first committee.
 #[test]
 fn a_real_committee_cannot_change_to_pbft_with_majority_quorums() {
     let (committee, _) = known_committee_with_model([0; 32].into(), 3, "paxos", FaultModel::Crash);

@@ -4,7 +4,7 @@
 //! The tests of this module's parent also check that every puzzle's solution wins, that each companion scene
 //! stops its attack, that every offered move can be played, and that seeded random games within a protocol's
 //! assumptions never disagree. `.ci/long` plays 384 more games, and solves a Paxos, a PBFT and a mining
-//! puzzle in Chromium by clicks alone (`cli/tests/it/play.rs`).
+//! puzzle in Chromium by clicks alone (`cli/tests/it/sim/play.rs`).
 
 use synod_consensus_core::Random;
 use synod_types::mutant;

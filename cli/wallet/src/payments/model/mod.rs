@@ -33,7 +33,7 @@
 //! The model leaves out concurrent commands, signatures, proofs, tokens, the journal's file, salvages, linked
 //! networks, `pay --again`, and equal rows within one list. After a rollback, no node prunes, and only
 //! transactions that had succeeded are replayed. A reported success is believed once every node has pruned
-//! its block. The model never sees the text of a hint, so `cli/tests/it/advice` runs the printed commands.
+//! its block. The model never sees the text of a hint, so `cli/tests/it/wallet/advice` runs the printed commands.
 
 mod advice;
 mod commands;

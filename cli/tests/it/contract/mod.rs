@@ -1,0 +1,5 @@
+//! Tests `synod contract`, and the decoding of transactions. `tests/mined/contracts.rs` has more.
+
+mod decoding;
+mod development;
+mod untrusted_input;

@@ -1,0 +1,6 @@
+//! Tests what concerns all commands: errors, hints, platforms and the first steps in the manual.
+
+mod errors;
+mod hints;
+mod macos;
+mod newcomer;

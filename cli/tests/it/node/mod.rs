@@ -1,0 +1,17 @@
+//! Tests `synod node`: the process, its servers and its data.
+
+mod access;
+mod damage;
+mod ethereum_tools;
+mod explorer;
+mod fees;
+mod hash_split;
+mod health;
+mod mounted_keys;
+mod orderings;
+mod peers;
+mod probes;
+mod process;
+mod recovery;
+pub(crate) mod snapshots;
+mod threads;

@@ -1,0 +1,6 @@
+//! Tests `synod sim`.
+
+mod mutants;
+mod play;
+mod show;
+mod teaching;

@@ -1,0 +1,6 @@
+//! Tests `synod testnet`.
+
+mod attack;
+mod faults;
+mod random_commands;
+mod restore;

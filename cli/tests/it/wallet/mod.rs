@@ -1,0 +1,17 @@
+//! Tests `synod wallet`.
+
+mod advice;
+pub(crate) mod bookkeeping;
+mod contacts;
+mod early_retries;
+mod false_responses;
+mod keys;
+mod owed_payments;
+mod passwords;
+mod payment_lists;
+mod payment_warnings;
+mod payments;
+mod recovery;
+mod tokens;
+mod treasurer;
+mod unruly_treasurer;

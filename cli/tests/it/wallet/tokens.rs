@@ -1,0 +1,139 @@
+//! Tests that the wallet reports accurately on non-standard tokens, dangerous recipients and contracts that
+//! make payments, on a real network.
+
+use serde_json::{Value, json};
+use synod_types::Address;
+use synod_vm::bench::assembler::assemble;
+
+use crate::support::net::Net;
+use crate::support::token::{IGNORES, KEEPS_A_FEE, MURKY, SAYS_FALSE, SILENT, balance, deploy};
+use crate::support::{Ran, ran};
+use crate::wallet::bookkeeping::{said, statement, write};
+
+const ANN: Address = Address::repeat_byte(0x11);
+
+#[test]
+fn the_wallet_says_what_happened() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3", "--no-sync"]);
+    no_transaction_that_succeeded_is_repeated(&net);
+    a_failure_by_the_word_of_an_earlier_release_is_read_again(&net);
+    dangerous_recipients_get_warnings(&net);
+    a_statement_names_the_real_payer(&net);
+
+    net.json(&["validator", "allow", "account", "dev0"]);
+    net.json(&["validator", "set", "senders=listed"]);
+    assert_eq!(pay(&net, "SYN", &["--dry-run"]).error_code(3), "not_permitted");
+    net.json(&["testnet", "stop", "1"]);
+    net.json(&["testnet", "stop", "2"]);
+    for line in [&["wallet", "balance", "dev5"][..], &["wallet", "history", "dev5", "--csv"]] {
+        net.until("a node that is cut off gets a warning", || said(&net, line).contains("may be behind"));
+    }
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn a_list_stops_after_an_unclear_outcome() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3", "--no-sync"]);
+    let token = deploy(&net, "murky", MURKY);
+    let list = write(&net, "list.csv", &format!("{ANN},10\n").repeat(1_100));
+    let ended = ran(net.synod(&["wallet", "pay", &list, "--from", "dev5", "--token", "murky"]));
+    assert!(ended.code == 5 && ended.stderr.contains("1100 stayed unsent"), "{ended:?}");
+    // At most a thousand rows are on their way at once.
+    assert!(balance(&net, Some(token), ANN, None) <= 9_000);
+}
+
+fn pay(net: &Net, asset: &str, more: &[&str]) -> Ran {
+    let list = write(net, "list.csv", &format!("to,amount,token\n{ANN},10,{asset}\n"));
+    ran(net.synod(&[&["wallet", "pay", &list, "--from", "dev5", "--json"], more].concat()))
+}
+
+fn no_transaction_that_succeeded_is_repeated(net: &Net) {
+    for (name, habit, code, result, arrived) in [
+        ("liar", SAYS_FALSE, 0, "paid", Some("10")),
+        ("taxed", KEEPS_A_FEE, 0, "paid", Some("9")),
+        ("silent", SILENT, 0, "paid", Some("10")),
+        ("deaf", IGNORES, 3, "failed", None),
+        ("murky", MURKY, 5, "unclear", None),
+    ] {
+        deploy(net, name, habit);
+        assert_eq!(pay(net, name, &["--dry-run"]).code == 3, name == "deaf");
+        let [first, second] = [(); 2].map(|()| {
+            let ended = pay(net, name, &["--force"]);
+            let row = serde_json::from_str::<Value>(&ended.stdout).unwrap()["rows"][0].take();
+            assert_eq!(
+                (ended.code, row["result"].as_str(), row["arrived"].as_str()),
+                (code, Some(result), arrived)
+            );
+            row["id"].clone()
+        });
+        assert_eq!(first, second, "{name}");
+        let sent = ran(net.synod(&[
+            "wallet", "send", "--from", "dev5", "--to", "dev6", "--token", name, "10", "--force", "--json",
+        ]));
+        assert_eq!(
+            (sent.code, serde_json::from_str::<Value>(&sent.stdout).unwrap()["arrived"].as_str()),
+            (code, arrived)
+        );
+    }
+}
+
+fn a_failure_by_the_word_of_an_earlier_release_is_read_again(net: &Net) {
+    let paid = pay(net, "liar", &[]).json();
+    let row = &paid["rows"][0];
+    let transaction = net.json(&["chain", "tx", row["id"].as_str().unwrap()])["transaction"].take();
+    let transfer = json!({"token": row["token"], "to": row["to"], "amount": row["amount"]});
+    let nonce = &transaction["nonce"];
+    let signed = json!({"signed": [{"nonce": nonce, "id": row["id"], "transfer": transfer, "gas": 1, "max_fee": "1", "max_tip": "1"}]});
+    let taken = json!({"taken": [{"nonce": nonce, "id": row["id"], "height": 1, "fee": "1", "succeeded": false, "settled": true}]});
+    let wallet = net.0.path().join("wallet");
+    let lists = std::fs::read_dir(wallet.join("lists")).unwrap().next().unwrap().unwrap().path();
+    std::fs::remove_dir_all(wallet.join("payments")).unwrap();
+    std::fs::write(
+        lists.join(format!("{}.jsonl", paid["from"].as_str().unwrap())),
+        format!("{signed}\n{taken}\n"),
+    )
+    .unwrap();
+    let row = pay(net, "liar", &[]).json()["rows"][0].take();
+    assert_eq!([&row["result"], &row["run"]], ["paid", "before-runs"]);
+    assert_eq!(balance(net, row["token"].as_str().unwrap().parse().ok(), ANN, None), 10);
+}
+
+fn dangerous_recipients_get_warnings(net: &Net) {
+    let send = |from, to: &str, amount| {
+        said(net, &["wallet", "send", "--from", from, "--to", to, "--token", "liar", amount])
+    };
+    let [real, alike] = ["1", "2"].map(|middle| format!("0x1234{}5678", middle.repeat(32)));
+    assert!(!send("dev5", &real, "1").contains("looks like"));
+    assert!(send("dev5", &alike, "0").contains(&format!("only looks like {real}")));
+    let list = write(net, "list.csv", &format!("{alike},1\nliar,1\n{},1\n{real},1\n", Address::ZERO));
+    let told = said(net, &["wallet", "pay", &list, "--from", "dev5", "--token", "liar", "--dry-run"]);
+    for warning in ["only looks like", "the token's own contract", "the zero address"] {
+        assert_eq!(told.matches(warning).count(), 1, "{told}");
+    }
+    let is_marked = || said(net, &["wallet", "history", "dev5", "--limit", "1"]).contains("a third party");
+    assert!(!is_marked());
+    send("dev6", "dev5", "0");
+    assert!(is_marked());
+}
+
+/// Money passes through a relay, and a second payment is reverted.
+fn a_statement_names_the_real_payer(net: &Net) {
+    let deploy = |name, source: String| {
+        let code = assemble(&source);
+        let bytes = format!("0x60{:02x}8060095f395ff3{}", code.len(), &code.to_string()[2..]);
+        let made =
+            net.json(&["contract", "deploy", &bytes, "--name", name, "--value", "1", "--from", "dev5"]);
+        made["contract"].as_str().unwrap().to_owned()
+    };
+    let pass_on = |to: &str| format!("0 0 0 0 CALLVALUE {to} GAS CALL POP ");
+    let relay = deploy("relay", pass_on(&ANN.to_string()));
+    let undone = deploy("undone", pass_on(&ANN.to_string()) + "0 0 REVERT");
+    deploy("shop", pass_on(&undone) + &pass_on(&relay));
+    net.json(&["wallet", "send", "--from", "dev5", "--to", "shop", "3", "--gas-limit", "500000"]);
+    let coins = |account: &str| {
+        let rows = statement(net, &[account]).into_iter().filter(|row| row["kind"] == "contract");
+        Vec::from_iter(rows.map(|row| format!("{} {}", row["amount"], row["name"])))
+    };
+    assert_eq!(coins(&ANN.to_string()), ["3 relay"]);
+    assert_eq!(coins("relay"), ["1 dev5", "3 shop", "-3 "]);
+}
