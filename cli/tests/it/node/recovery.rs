@@ -91,8 +91,8 @@ fn gen_3_a_restored_member_is_detected_when_its_peers_start_after_its_timeout() 
     copy(&backup, &net.folder(1));
 
     net.json(&["testnet", "start", "1"]);
-    // The end of the 5 s timeout is not visible from outside.
-    std::thread::sleep(std::time::Duration::from_secs(6));
+    // The protocol starts only when the wait for peers has timed out. Finding no leader, it then probes for a quorum.
+    net.until_fact(1, "phase", "probing");
     net.json(&["testnet", "start", "0"]);
     net.until("the journal to be put aside", || net.folder(1).join("votes.outdated").exists());
 }
