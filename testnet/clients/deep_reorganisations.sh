@@ -2,6 +2,11 @@
 # viem clients follow events through `synod testnet reorg` at depths 1, 5 and 50. Needs Node.js with npm, and Python 3.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
+# shellcheck source=testnet/clients/versions.sh
+. "$root/testnet/clients/versions.sh"
+# shellcheck source=testnet/require.sh
+. "$root/testnet/require.sh"
+require node npm python3
 unset RPC
 set -- --ordering pow --mine 0 --nodes 3 --no-sync
 # shellcheck source=testnet/clients/network.sh
@@ -9,5 +14,5 @@ set -- --ordering pow --mine 0 --nodes 3 --no-sync
 
 cp "$root/testnet/clients/deep_reorganisations.mjs" "$folder"
 cd "$folder"
-npm install --silent --no-audit --no-fund --prefix . viem@2
+npm install --silent --no-audit --no-fund --prefix . "$viem_package"
 node deep_reorganisations.mjs

@@ -3,12 +3,17 @@
 # Needs Node.js with npm, and Python 3.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
+# shellcheck source=testnet/clients/versions.sh
+. "$root/testnet/clients/versions.sh"
+# shellcheck source=testnet/require.sh
+. "$root/testnet/require.sh"
+require node npm python3
 set -- --free "$@"
 . "$root/testnet/clients/network.sh"
 
 cp -R "$root"/testnet/clients/suites/. "$root/testnet/clients/free.cjs" "$folder"
 cd "$folder"
-npm install --silent --no-audit --no-fund ethers viem
+npm install --silent --no-audit --no-fund "$ethers_package" "$viem_package"
 PATH="$folder/node_modules/.bin:$PATH"
 KEY="$(cast keccak "an account without money")"
 me="$(cast wallet address "$KEY")"

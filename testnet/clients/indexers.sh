@@ -4,15 +4,21 @@
 # ANVIL_PORT sets anvil's port (default 8600); network.sh describes the other options.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
+# shellcheck source=testnet/clients/versions.sh
+. "$root/testnet/clients/versions.sh"
+# shellcheck source=testnet/require.sh
+. "$root/testnet/require.sh"
+require node npm
+require_venv
 . "$root/testnet/clients/network.sh"
 
 cp -R "$root"/testnet/clients/indexers/. "$folder"
 cd "$folder"
 npm install --silent --no-audit --no-fund --ignore-scripts --prefix . \
-  @foundry-rs/anvil@1.7.1 @subsquid/evm-processor@1.27 viem@2
+  "$anvil_package" "$subsquid_package" "$viem_package"
 python3 -m venv python
 # ethereum-etl's dependencies import pkg_resources, which newer versions of setuptools lack.
-python/bin/pip install --quiet --disable-pip-version-check ethereum-etl==2.4.2 'setuptools<80'
+python/bin/pip install --quiet --disable-pip-version-check ethereum-etl==2.4.2 setuptools==79.0.1
 # They also select parsimonious 0.8, which does not run on Python 3.11 or later.
 python/bin/pip install --quiet --disable-pip-version-check --no-warn-conflicts parsimonious==0.9.0
 

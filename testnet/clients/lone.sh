@@ -3,11 +3,16 @@
 # Needs Node.js with npm, and Python 3. ANVIL_PORT is anvil's port (23745).
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
+# shellcheck source=testnet/clients/versions.sh
+. "$root/testnet/clients/versions.sh"
+# shellcheck source=testnet/require.sh
+. "$root/testnet/require.sh"
+require node npm python3
 . "$root/testnet/clients/network.sh"
 
 cp "$root/testnet/clients/lone.cjs" "$folder"
 cd "$folder"
-npm install --silent --no-audit --no-fund ethers @foundry-rs/anvil
+npm install --silent --no-audit --no-fund "$ethers_package" "$anvil_package"
 port="${ANVIL_PORT:-23745}"
 # The binary itself: npm's wrapper would leave it running at the end.
 "$(find node_modules/@foundry-rs -path '*/anvil-*/bin/anvil' | head -n 1)" --silent --port "$port" &

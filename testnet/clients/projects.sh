@@ -3,10 +3,12 @@
 # and the explorer decode its transactions. Needs Node.js with npm, Python 3, and Chromium or Chrome on the PATH.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
-if ! BROWSER="$(command -v google-chrome || command -v chromium)"; then
-  echo "skipped: neither google-chrome nor chromium is on the PATH" >&2
-  exit 77
-fi
+# shellcheck source=testnet/clients/versions.sh
+. "$root/testnet/clients/versions.sh"
+# shellcheck source=testnet/require.sh
+. "$root/testnet/require.sh"
+require node npm python3
+BROWSER="$(command -v google-chrome || command -v chromium)" || skip "google-chrome or chromium"
 unset RPC
 set -- --ordering paxos --nodes 1 --no-sync
 # shellcheck source=testnet/clients/network.sh
@@ -16,9 +18,9 @@ cd "$root/testnet/clients"
 cp -R projects/. suites/foundry.toml suites/hardhat.config.js suites/package.json suites/solc "$folder"
 cd "$folder"
 # Hardhat needs a newer Node.js than many systems have.
-npm install --silent --no-audit --no-fund --prefix newer node@22
+npm install --silent --no-audit --no-fund --prefix newer "$node_package"
 PATH="$folder/node_modules/.bin:$folder/newer/node_modules/.bin:$PATH"
-npm install --silent --no-audit --no-fund playwright-core forge-std@1.1.2 solady@0.1.26
+npm install --silent --no-audit --no-fund "$playwright_package" forge-std@1.1.2 solady@0.1.26
 # Hardhat expects the layout of forge-std's repository, which the npm package lacks.
 mkdir node_modules/forge-std/src
 cp node_modules/forge-std/console2.sol node_modules/forge-std/src

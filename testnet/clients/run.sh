@@ -9,20 +9,26 @@
 set -eu
 if [ -n "${SCHEMAS:-}" ]; then SCHEMAS="$(cd "$SCHEMAS" && pwd)"; fi
 root="$(cd "$(dirname "$0")/../.." && pwd)"
+# shellcheck source=testnet/clients/versions.sh
+. "$root/testnet/clients/versions.sh"
+# shellcheck source=testnet/require.sh
+. "$root/testnet/require.sh"
+require node npm
+require_venv
 . "$root/testnet/clients/network.sh"
 
 cp "$root"/testnet/clients/*.* "$folder"
 cd "$folder"
-npm install --silent --no-audit --no-fund ethers viem solc
+npm install --silent --no-audit --no-fund "$ethers_package" "$viem_package" "$solc_package"
 python3 -m venv python
-python/bin/pip install --quiet web3
+python/bin/pip install --quiet "$web3_package"
 node compile.js
 node ethers.js
 node viem.mjs
 node development.mjs
 python/bin/python web3_client.py
 if [ -n "${SCHEMAS:-}" ]; then
-  python/bin/pip install --quiet jsonschema pyyaml
+  python/bin/pip install --quiet jsonschema==4.26.0 pyyaml==6.0.5
   python/bin/python schemas.py "$SCHEMAS"
 else
   echo "schemas: SKIPPED, because SCHEMAS is not set"

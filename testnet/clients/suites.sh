@@ -4,13 +4,18 @@
 # Needs Node.js with npm, and Python 3. `--ordering pow` takes miners instead of a committee; network.sh has more.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
+# shellcheck source=testnet/clients/versions.sh
+. "$root/testnet/clients/versions.sh"
+# shellcheck source=testnet/require.sh
+. "$root/testnet/require.sh"
+require node npm python3
 set -- --native-as-type-2 "$@"
 . "$root/testnet/clients/network.sh"
 
 cp -R "$root"/testnet/clients/suites/. "$folder"
 cd "$folder"
 # Hardhat and its parts need a newer Node.js than many systems have.
-npm install --silent --no-audit --no-fund --prefix newer node@22
+npm install --silent --no-audit --no-fund --prefix newer "$node_package"
 PATH="$folder/node_modules/.bin:$folder/newer/node_modules/.bin:$PATH"
 npm install --silent --no-audit --no-fund
 # The first account that Hardhat and anvil fund; its key is public.

@@ -43,7 +43,7 @@ done
 if [ ${#targets[@]} -eq 0 ]; then targets=("${all[@]}"); fi
 
 cd "$root"
-if ! cargo fuzz --version >/dev/null 2>&1; then
+if ! cargo fuzz --version >/dev/null 2>&1 || ! command -v "${CXX:-c++}" >/dev/null; then
   echo "skipped: fuzzing needs a C++ compiler and cargo-fuzz (cargo install cargo-fuzz --locked)" >&2
   exit 77
 fi

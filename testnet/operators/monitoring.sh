@@ -7,7 +7,9 @@
 # SynodHashSplit, are tested with promtool on synthetic series instead.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
-command -v prometheus >/dev/null || { echo "this needs Prometheus: apt-get install prometheus" >&2; exit 2; }
+# shellcheck source=testnet/require.sh
+. "$root/testnet/require.sh"
+require prometheus promtool python3
 promtool test rules "$root/testnet/operators/slow-alerts.yml"
 unset RPC SYNOD_RPC SYNOD_RPC_TOKEN_FILE
 set -- --faults "$@"

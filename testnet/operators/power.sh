@@ -37,10 +37,8 @@
 # the exhaustive searches check that a vote is sent after its sync.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
-skip() {
-  echo "skipped: the power loss test needs $1"
-  exit 77
-}
+# shellcheck source=testnet/require.sh
+. "$root/testnet/require.sh"
 # Prints the path of the binary $2, which the variable $1 names.
 binary() {
   command -v "$2" || {
@@ -48,6 +46,8 @@ binary() {
     exit 2
   }
 }
+require cc ip mkfs.ext4 python3 unshare
+[ -n "${SYNOD_0_4:-}" ] || require_commit 4b2b94d
 [ "$(id -u)" = 0 ] || skip "root, to mount disk images"
 [ -e /dev/loop-control ] || skip "Linux with loop devices"
 unshare --mount --net --pid --fork --mount-proc true || skip "the right to create namespaces"

@@ -3,8 +3,10 @@
 # Needs nginx, openssl, curl and Python 3.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
+# shellcheck source=testnet/require.sh
+. "$root/testnet/require.sh"
 PATH="$PATH:/usr/sbin"
-command -v nginx >/dev/null || { echo "this needs nginx: apt-get install nginx-light" >&2; exit 2; }
+require curl nginx openssl python3
 unset RPC SYNOD_RPC SYNOD_RPC_TOKEN_FILE SYNOD_RPC_CA
 . "$root/testnet/clients/network.sh"
 proxy=

@@ -3,7 +3,10 @@
 # iproute2, curl and Python 3. SYNOD names the binary; without it, the script builds one.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
-unshare --net true || { echo "this needs the right to create network namespaces: run it as root" >&2; exit 2; }
+# shellcheck source=testnet/require.sh
+. "$root/testnet/require.sh"
+require curl ip python3 tc unshare
+unshare --net --pid --fork --mount-proc true || skip "root, to create namespaces"
 if [ -z "${SYNOD:-}" ]; then
   cargo build --locked --manifest-path "$root/Cargo.toml" --bin synod
   SYNOD="${CARGO_TARGET_DIR:-$root/target}/debug/synod"

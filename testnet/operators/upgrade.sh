@@ -5,6 +5,10 @@
 # OLD=PATH and SYNOD=PATH take commands that are built already. The arguments go to `synod testnet up`.
 set -euo pipefail
 root="$(cd "$(dirname "$0")/../.." && pwd)"
+# shellcheck source=testnet/require.sh
+. "$root/testnet/require.sh"
+require python3
+[ -n "${OLD:-}" ] || require_commit 728a9f0
 if [ -n "${SYNOD:-}" ]; then synod="$(realpath "$(command -v "$SYNOD")")"; else . "$root/testnet/build.sh"; fi
 if [ -z "${OLD:-}" ]; then
   mkdir -p "$root/target/728a9f0"

@@ -4,14 +4,14 @@
 # it, the script builds one. `--seed N` chooses the gaps between the blocks. week/main.py tells the story.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
-for program in unshare ip cc python3; do
-  command -v "$program" >/dev/null || { echo "skipped: $program is not installed" >&2; exit 77; }
-done
+# shellcheck source=testnet/require.sh
+. "$root/testnet/require.sh"
+require cc ip python3 unshare
 # The commands use their default ports. The process namespace ends every node with the test.
 isolated() {
   unshare --map-root-user --net --pid --fork --kill-child --mount-proc "$@"
 }
-isolated ip link set lo up || { echo "skipped: this needs the right to create namespaces" >&2; exit 77; }
+isolated ip link set lo up || skip "the right to create namespaces"
 if [ -z "${SYNOD:-}" ]; then
   cargo build --locked --manifest-path "$root/Cargo.toml" --bin synod
   SYNOD="${CARGO_TARGET_DIR:-$root/target}/debug/synod"

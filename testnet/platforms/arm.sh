@@ -10,14 +10,10 @@
 # SYNOD names the native binary. The script builds it if the variable is unset.
 set -euo pipefail
 root="$(cd "$(dirname "$0")/../.." && pwd)"
+# shellcheck source=testnet/require.sh
+. "$root/testnet/require.sh"
 triple=aarch64-unknown-linux-gnu
-skip() {
-  echo "skipped: the ARM test needs $1"
-  exit 77
-}
-for tool in qemu-aarch64 aarch64-linux-gnu-gcc python3; do
-  command -v "$tool" >/dev/null || skip "$tool"
-done
+require aarch64-linux-gnu-gcc python3 qemu-aarch64
 
 build=(cargo build --locked --bin synod --target "$triple")
 if [ ! -d "$(rustc --print target-libdir --target "$triple")" ]; then

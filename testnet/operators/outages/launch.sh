@@ -2,13 +2,9 @@
 # Runs the soak in the Python file $main, inside private namespaces. The caller sets $root to the repository's directory.
 : "${root:?}" "${main:?}"
 sources="$root/testnet/operators/outages"
-skip() {
-  echo "skipped: the soak needs $1"
-  exit 77
-}
-for tool in python3 cc ip ss tc nft nsenter; do
-  command -v "$tool" >/dev/null || skip "the program $tool"
-done
+# shellcheck source=testnet/require.sh
+. "$root/testnet/require.sh"
+require cc ip nft nsenter python3 ss tc
 python3 -c 'import cryptography' 2>/dev/null || skip "the Python package cryptography"
 
 export PYTHONPATH="$sources"
