@@ -5,7 +5,7 @@ set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 # shellcheck source=testnet/require.sh
 . "$root/testnet/require.sh"
-require curl ip python3 tc unshare
+require curl ip nsenter python3 tc unshare
 unshare --net --pid --fork --mount-proc true || skip "root, to create namespaces"
 if [ -z "${SYNOD:-}" ]; then
   cargo build --locked --manifest-path "$root/Cargo.toml" --bin synod
