@@ -1,0 +1,333 @@
+//! Defines the flags and prompts shared by all commands that sign and send a transaction.
+//!
+//! The payment engine first runs without a key, so resuming a payment needs no simulation, password or
+//! confirmation. Only if the engine needs a signature does the command check the balance, decrypt the key,
+//! show the transaction and ask for confirmation.
+
+use clap::Args;
+use synod_api::codes;
+use synod_api::types::AccountView;
+use synod_client::{Check, Checked};
+use synod_testnet::accounts::dev_accounts;
+use synod_types::amount::{SYN, format_syn};
+use synod_types::{Address, Bytes, Gas, U256};
+
+use super::hints::{Rerun, with_salvage_advice};
+use super::payment::{Payment, Sent, WaitOptions, open};
+use crate::client::interrupt;
+use crate::context::{Context, Session};
+use crate::date;
+use crate::failure::{Exit, Failure, Outcome};
+use crate::wallet::draft::{Draft, Unsigned};
+use crate::wallet::fees::{FeeOptions, Fees, random_salt, suggested};
+use crate::wallet::list::runs;
+use crate::wallet::maturity::Maturity;
+use crate::wallet::names::{Account, Signer};
+use crate::wallet::password::PasswordSource;
+use crate::wallet::payments::engine::{Request, RequestKind, Settings, filler_recipient};
+use crate::wallet::payments::payer::Payer;
+use crate::wallet::payments::record::{self, Call, PaymentKey, Purpose, Reporting, Status};
+
+// The flag of the commands that take an idempotency key.
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct Reference {
+    /// Idempotency key, such as invoice-17: the wallet pays only once under this name
+    ///
+    /// Repeating the command with the same reference resumes the payment or shows its receipt.
+    #[arg(id = "reference", long, value_name = "NAME", value_parser = runs::parse_name, conflicts_with = "again")]
+    pub(crate) name: Option<String>,
+}
+
+/// The flags shared by all commands that sign and send a transaction.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct SendOptions {
+    /// Send a new transaction instead of resuming an identical one that timed out or was interrupted
+    #[arg(long)]
+    pub(crate) again: bool,
+    /// Retry a cancelled, failed or displaced payment before its mined block is settled
+    ///
+    /// The retry keeps the payment's reference or row. Both transactions can be executed only if a reorganisation
+    /// drops that block.
+    #[arg(long)]
+    pub(crate) retry_now: bool,
+    /// Do not ask for confirmation (implied on test networks)
+    #[arg(long, short)]
+    yes: bool,
+    #[command(flatten)]
+    pub(crate) waiting: WaitOptions,
+    #[command(flatten)]
+    pub(crate) fees: FeeOptions,
+    #[command(flatten)]
+    pub(crate) password: PasswordSource,
+}
+
+impl SendOptions {
+    /// Returns the default send options for a command that pays from a test network's prefunded account, such
+    /// as the faucet.
+    pub(crate) fn of_testnet(waiting: WaitOptions, again: bool, retry_now: bool) -> Self {
+        let fees = FeeOptions::default();
+        let password = PasswordSource::from_file(None);
+        Self { again, retry_now, yes: true, waiting, fees, password }
+    }
+
+    /// Returns true if `--yes` or `--json` skips the confirmation prompt.
+    pub(crate) fn is_confirmed(&self, context: &Context) -> bool {
+        self.yes || context.output.is_json()
+    }
+
+    /// Prepares a payment from the account `sender`.
+    ///
+    /// # Errors
+    /// Fails if the home directory cannot be determined.
+    pub(crate) fn payment<'a>(
+        &'a self,
+        context: &'a Context,
+        session: &'a Session,
+        sender: Address,
+    ) -> Outcome<Payment<'a>> {
+        let rerun = if self.again { Rerun::PaysAgain } else { Rerun::Resumes };
+        let mut payment = Payment::new(context, session, sender, &self.waiting, rerun)?;
+        payment.retries_now = self.retry_now;
+        Ok(payment)
+    }
+}
+
+/// A transaction that the user wants to send, before it has a nonce or a signature.
+pub(crate) struct Intent<'a> {
+    /// The account that signs the transaction and pays for it.
+    pub(crate) signer: &'a Signer,
+    /// The recipient or the called contract; `None` creates a contract.
+    pub(crate) to: Option<&'a Account>,
+    /// The amount to send, in wei.
+    pub(crate) value: U256,
+    /// The call data, or the bytecode that creates the contract.
+    pub(crate) data: &'a Bytes,
+    /// A human-readable description of the contract call or committee change.
+    pub(crate) action: Option<&'a str>,
+    /// A canonical form of the command's arguments, by which a repeated command finds and resumes this
+    /// payment. Needed when the repeat would build a different transaction, as "send all" does once the
+    /// balance has changed.
+    pub(crate) request: Option<&'a str>,
+    /// The exact fees to sign with, including the random adjustment that makes the transaction unique. Set
+    /// when the amount depends on the fees, as when sending the whole balance.
+    pub(crate) fees: Option<Fees>,
+    /// The confirmation prompt, which is shown only on production networks.
+    pub(crate) question: &'a str,
+    /// The command's fee, wait, password and confirmation flags.
+    pub(crate) options: &'a SendOptions,
+}
+
+impl<'a> Payment<'a> {
+    /// Attaches the `--reference` idempotency key, under which the wallet pays at most once.
+    pub(crate) fn with_reference(mut self, reference: &Reference) -> Self {
+        self.reference.clone_from(&reference.name);
+        self
+    }
+
+    /// Signs and submits `intent`, or resumes an identical payment from an earlier command. `prepare` returns
+    /// the gas limit, and runs only if a transaction must be signed.
+    ///
+    /// # Errors
+    /// Fails if the payment cannot be submitted. Nothing was sent unless the error says otherwise.
+    pub(crate) fn make(
+        &self,
+        intent: &Intent<'_>,
+        prepare: impl FnOnce() -> Outcome<u64>,
+    ) -> Outcome<Sent<'a>> {
+        let mut payer = self.payer()?;
+        let request = self.request(intent.call(), intent.purpose());
+        let key = match self.try_without_key(&mut payer, request.clone())? {
+            Some(key) => key,
+            None => self.sign_and_submit(&mut payer, intent, request, prepare()?)?,
+        };
+        Ok(Sent { payer, key })
+    }
+
+    /// Resumes a payment that an earlier command with the same arguments (`request`) started, without
+    /// rebuilding the transaction. Returns `None` if there is no such payment.
+    pub(crate) fn resume(&self, request: &str) -> Outcome<Option<Sent<'a>>> {
+        let mut payer = self.payer()?;
+        let purpose = Purpose { request: request.to_owned(), action: String::new() };
+        let key = self.try_without_key(&mut payer, self.request(Call::default(), Some(purpose)))?;
+        Ok(key.map(|key| Sent { payer, key }))
+    }
+
+    fn request(&self, call: Call, purpose: Option<Purpose>) -> Request {
+        let (kind, reporting) = match self.reference {
+            Some(_) => (RequestKind::Reference, Reporting::ByName),
+            None if let Rerun::ResumesById(id) = self.rerun => (RequestKind::Resume(id), Reporting::Awaited),
+            None if self.rerun == Rerun::PaysAgain => (RequestKind::SendAgain, Reporting::Awaited),
+            None => (RequestKind::Send, Reporting::Awaited),
+        };
+        let origin = self.reference.as_deref().map(runs::origin_of_reference);
+        let note = self.reference.clone().unwrap_or_default();
+        let payment = record::Payment {
+            call,
+            purpose,
+            origin,
+            note,
+            reporting,
+            created_at: date::now(),
+            ..record::Payment::default()
+        };
+        Request { payment, gas_limit: Gas::default(), kind }
+    }
+
+    fn try_without_key(&self, payer: &mut Payer<'_>, request: Request) -> Outcome<Option<PaymentKey>> {
+        if self.retries_now && request.kind == RequestKind::SendAgain {
+            let message = "--again makes a second payment, so it cannot be combined with --retry-now";
+            return Err(Failure::usage(codes::USAGE, message).hint("to retry a payment, leave out --again"));
+        }
+        let is_plain = request.kind == RequestKind::Send;
+        let settings = Settings { retries_now: self.retries_now, ..Settings::default() };
+        let key = payer.pay(request, settings, None).map_err(|error| self.rerun.explain(error))?;
+        if let Some(key) = key {
+            interrupt::arm();
+            // After a failure, the user would take --again for a way to retry.
+            if is_plain && !matches!(payer.journal().status(key), Status::Failed(_)) {
+                self.context
+                    .output
+                    .note("this command has made no new payment; for a second payment, add --again");
+            }
+        }
+        Ok(key)
+    }
+
+    fn sign_and_submit(
+        &self,
+        payer: &mut Payer<'_>,
+        intent: &Intent<'_>,
+        request: Request,
+        gas_limit: u64,
+    ) -> Outcome<PaymentKey> {
+        let Self { context, session, .. } = *self;
+        let options = intent.options;
+        let seen = suggested(&session.node)?;
+        let fees = intent.fees.map_or_else(|| options.fees.decide(Some(&seen), gas_limit), Ok)?;
+        let account = session.node.account(self.sender)?;
+        demand_funds(
+            session,
+            &intent.signer.account(),
+            intent.value.saturating_add(fees.most_at(seen.next_base_fee)),
+            &account,
+        )?;
+        let relies_on_journal =
+            request.payment.origin.is_some() || !payer.engine().retried_records(0).is_empty();
+        if relies_on_journal && payer.engine().payment(0).is_none() {
+            self.warn_of_unexplained_nonces(payer, &account)?;
+        }
+        let key = open(context, intent.signer, &options.password)?;
+
+        // The account is not locked during the prompt, so another command may take this nonce.
+        let expected_nonce = payer.engine().payment(0).map_or(account.pending_nonce, |earlier| earlier.nonce);
+        self.show(intent, expected_nonce, &fees);
+        context.confirm(intent.question, session.network.testnet || options.is_confirmed(context))?;
+
+        interrupt::arm();
+        let salted = fees.salted(random_salt()?, !intent.signer.signs_as_ethereum(), seen.next_base_fee);
+        let settings = Settings {
+            fees: intent.fees.unwrap_or(salted),
+            filler_recipient: filler_recipient(&account),
+            retries_now: self.retries_now,
+            ..Settings::default()
+        };
+        let paid = payer.pay(Request { gas_limit: fees.gas_limit, ..request }, settings, Some(&key));
+        let payment = paid.map_err(|error| self.rerun.explain(error))?.expect("the engine has a key");
+        if payment.nonce != expected_nonce {
+            context.output.note(format_args!("the payment has the nonce {} instead", payment.nonce));
+        }
+        Ok(payment)
+    }
+
+    /// Warns if the journal may lack a payment that the command is about to make again.
+    pub(crate) fn warn_of_unexplained_nonces(
+        &self,
+        payer: &mut Payer<'_>,
+        account: &AccountView,
+    ) -> Outcome<()> {
+        if let Some(warning) = payer.unexplained_nonce_warning(account)? {
+            self.warn(with_salvage_advice(&warning, self.sender));
+        }
+        Ok(())
+    }
+
+    fn show(&self, intent: &Intent<'_>, nonce: u64, fees: &Fees) {
+        self.context.output.note(Draft {
+            network: &self.session.network,
+            from: &intent.signer.account(),
+            to: intent.to,
+            action: intent.action,
+            transaction: &Unsigned::new(self.sender, nonce, intent.call(), fees),
+        });
+    }
+}
+
+impl Intent<'_> {
+    fn call(&self) -> Call {
+        Call { to: self.to.map(|account| account.address), value: self.value, data: self.data.clone() }
+    }
+
+    fn purpose(&self) -> Option<Purpose> {
+        Some(Purpose { request: self.request?.to_owned(), action: self.action?.to_owned() })
+    }
+}
+
+/// Fails if the account's balance is below `needed`. Checking locally avoids signing a transaction that the
+/// node would reject.
+pub(crate) fn demand_funds(
+    session: &Session,
+    from: &Account,
+    needed: U256,
+    held: &AccountView,
+) -> Outcome<()> {
+    if held.balance >= needed {
+        return Ok(());
+    }
+    // The first balance was only the node's claim. Request a proof before reporting insufficient funds.
+    let Checked { value: held, check } = &session.node.checked_account(from.address, false)?;
+    if held.balance >= needed {
+        return Ok(());
+    }
+    let name = from.short();
+    let has = format_syn(held.balance);
+    let immature = held.immature;
+    let message =
+        format!("{name} can spend {has} SYN, but this needs {} SYN with the fee", format_syn(needed));
+    let failure = lack_of_funds(message, check)
+        .details(serde_json::json!({"balance": held.balance.to_string(), "needed": needed.to_string()}));
+    Err(match (Maturity::ask(session, held)?, session.network.testnet) {
+        (Some(maturity), _) => {
+            failure.hint(format!("another {} SYN are mining rewards, which {maturity}", format_syn(immature)))
+        }
+        (None, true) => {
+            let lacking = needed.saturating_add(held.pending_out).saturating_sub(held.balance);
+            let hint = funding_hint(session, from, lacking);
+            failure
+                .hint(hint.as_deref().unwrap_or("send less, because no test account has enough to fund this"))
+        }
+        (None, false) => failure,
+    })
+}
+
+/// Returns a command with which a test account pays what `account` lacks, if one of them has enough.
+fn funding_hint(session: &Session, account: &Account, lacking: U256) -> Option<String> {
+    // One spare SYN covers a rise of the fee.
+    let coin = U256::from(SYN);
+    let amount = lacking.div_ceil(coin).saturating_add(U256::ONE).saturating_mul(coin);
+    let can_pay = |address: Address| {
+        session.node.account(address).is_ok_and(|source| source.balance > amount.saturating_add(coin))
+    };
+    let source =
+        dev_accounts().iter().position(|(_, address)| *address != account.address && can_pay(*address))?;
+    Some(format!(
+        "fund the account from dev{source}: synod wallet send --from dev{source} --to {} {}",
+        account.short(),
+        format_syn(amount)
+    ))
+}
+
+/// Builds an `insufficient_funds` error, marked "not checked" if the balance could not be verified.
+pub(crate) fn lack_of_funds(message: String, check: &Check) -> Failure {
+    let failure = Failure::new(Exit::Refused, codes::INSUFFICIENT_FUNDS, message);
+    if let Check::Unproven(reason) = check { failure.at(&format!("not checked ({reason})")) } else { failure }
+}

@@ -1,0 +1,268 @@
+//! Tracks how far the best chain is durable, safe and settled, and notifies subscribers when that changes.
+//!
+//! No block is reported before it is synced to this node's disk. Under proof of work, blocks settle by the
+//! cumulative work, so this module tracks that too.
+
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering as Atomic};
+use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use alloy_primitives::U256;
+use synod_consensus_core::pow::Target;
+use synod_consensus_core::pow::settlement::{SettledHeights, Settlement};
+use synod_ledger::Reader;
+use synod_types::{Header, Height};
+use tokio::sync::watch;
+
+use super::SharedChain;
+use crate::driver::clock::Clock;
+use crate::driver::storage::block_log::SharedBlocks;
+use crate::driver::storage::disk::NodeDisk;
+use crate::driver::storage::watched::WatchedFiles;
+use crate::rpc::backend::Tips;
+
+/// The rule that decides when a block counts as settled.
+pub(super) enum SettlementRule {
+    /// Under proof of work, blocks settle by depth and work, which does not prevent a deeper reorganisation.
+    Mined(Box<PowSettlement>),
+    /// Under a committee, blocks are final up to this height, which is that of the latest certificate.
+    Certified(AtomicU64),
+}
+
+/// The state of settling under proof of work.
+pub(super) struct PowSettlement {
+    /// Covers all appended blocks, even before they are durable.
+    settlement: RwLock<Settlement>,
+    /// The heights as of the last commit.
+    reported: Mutex<SettledHeights>,
+    watched_files: Mutex<WatchedFiles>,
+}
+
+impl PowSettlement {
+    fn reported(&self) -> MutexGuard<'_, SettledHeights> {
+        self.reported.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn settlement(&self) -> RwLockReadGuard<'_, Settlement> {
+        self.settlement.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn settlement_mut(&self) -> RwLockWriteGuard<'_, Settlement> {
+        self.settlement.write().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn watched_files(&self) -> MutexGuard<'_, WatchedFiles> {
+        self.watched_files.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Applies the rule to the chain in `reader`, whose `headers` begin at height 1.
+    pub(super) fn open(reader: &Reader<SharedBlocks<NodeDisk>>, headers: &[Header], folder: &Path) -> Self {
+        let (watched_files, settlement) = WatchedFiles::open(folder, reader.genesis(), headers);
+        Self {
+            reported: Mutex::new(settlement.heights()),
+            settlement: RwLock::new(settlement),
+            watched_files: Mutex::new(watched_files),
+        }
+    }
+}
+
+impl SharedChain {
+    /// Updates the cumulative work after a block was appended.
+    pub(in crate::driver) fn on_appended(&self, header: &Header, clock: &Clock) {
+        if let SettlementRule::Mined(mined) = &self.settling {
+            mined.settlement_mut().append(header, clock.now(), clock.wall());
+        }
+    }
+
+    /// Updates the cumulative work and the settled heights after all blocks above `height` were reverted.
+    pub(in crate::driver) fn on_rewound(&self, height: Height) {
+        self.durable.fetch_min(height.0, Atomic::AcqRel);
+        let SettlementRule::Mined(mined) = &self.settling else { return };
+        mined.settlement_mut().rewind(height);
+        mined.watched_files().note_rewind();
+        // The remaining blocks need not be durable yet, so no height may rise here.
+        let left = mined.settlement().heights();
+        let mut reported = mined.reported();
+        reported.safe = reported.safe.min(left.safe);
+        reported.settled = reported.settled.min(left.settled);
+        reported.settled_by_work = reported.settled_by_work.min(left.settled_by_work);
+    }
+
+    /// Records that all appended blocks are durable, and notifies subscribers. Only the thread that owns the
+    /// ledger may call this.
+    pub(in crate::driver) fn on_committed(&self) {
+        self.durable.store(self.reader.head().height().0, Atomic::Release);
+        if let SettlementRule::Mined(mined) = &self.settling {
+            // Only this thread takes the write lock, so the read lock delays nobody while the disk is busy.
+            mined.watched_files().store(&mined.settlement(), |height| self.hash_at(height));
+            *mined.reported() = mined.settlement().heights();
+        }
+        self.publish();
+    }
+
+    /// Returns the height of the last block that would survive a power failure.
+    pub(in crate::driver) fn durable_height(&self) -> Height {
+        self.reader.head().height().min(Height(self.durable.load(Atomic::Acquire)))
+    }
+
+    /// Notifies subscribers if the last durable or the last settled block has changed.
+    pub(super) fn publish(&self) {
+        let _alone = self.publishing.lock().unwrap_or_else(PoisonError::into_inner);
+        let previous = *self.tips.borrow();
+        let settled = self.cursor_at(self.settled_height()).unwrap_or(previous.settled);
+        let head = self.cursor_at(self.durable_height()).unwrap_or(previous.head);
+        let tips = Tips { head, settled };
+        self.tips.send_if_modified(|current| {
+            let moved = *current != tips;
+            *current = tips;
+            moved
+        });
+    }
+
+    /// Subscribes to changes of the head and the last settled block.
+    pub(in crate::driver) fn tips(&self) -> watch::Receiver<Tips> {
+        self.tips.subscribe()
+    }
+
+    /// Returns the height of the last settled block.
+    pub(in crate::driver) fn settled_height(&self) -> Height {
+        match &self.settling {
+            SettlementRule::Mined(mined) => mined.reported().settled.min(self.durable_height()),
+            // The other members can certify a block before this node has synced it. A power failure would then
+            // take a block from this node that it has reported as final.
+            SettlementRule::Certified(height) => {
+                self.durable_height().min(Height(height.load(Atomic::Acquire)))
+            }
+        }
+    }
+
+    /// Returns the height of the last settled block, without those that proof of work has settled only by time.
+    pub(in crate::driver) fn firmly_settled_height(&self) -> Height {
+        match &self.settling {
+            SettlementRule::Mined(mined) => mined.reported().settled_by_work.min(self.durable_height()),
+            SettlementRule::Certified(_) => self.settled_height(),
+        }
+    }
+
+    /// Returns the height of the `safe` block, which under a committee is the last certified block.
+    pub(in crate::driver) fn safe_height(&self) -> Height {
+        match &self.settling {
+            SettlementRule::Mined(mined) => mined.reported().safe.min(self.durable_height()),
+            SettlementRule::Certified(_) => self.settled_height(),
+        }
+    }
+
+    /// Estimates for how many seconds of mining some blocks will have the settled depth, but lack the work. Returns
+    /// `None` if there are no such blocks.
+    pub(in crate::driver) fn low_work_seconds(&self) -> Option<u64> {
+        let SettlementRule::Mined(mined) = &self.settling else { return None };
+        mined.settlement().low_work_seconds()
+    }
+
+    /// Returns the mean gap between the recently mined blocks, without pauses.
+    pub(in crate::driver) fn recent_gap_seconds(&self) -> Option<u64> {
+        let SettlementRule::Mined(mined) = &self.settling else { return None };
+        mined.settlement().recent_gap_seconds()
+    }
+
+    /// Records that the committee has certified all blocks up to `height`, and notifies subscribers.
+    pub(in crate::driver) fn on_certified(&self, height: Height) {
+        if let SettlementRule::Certified(known) = &self.settling
+            && known.fetch_max(height.0, Atomic::AcqRel) < height.0
+        {
+            self.publish();
+        }
+    }
+
+    /// Returns the cumulative work of the best chain up to `height`.
+    pub(in crate::driver) fn work_at(&self, height: Height) -> Option<U256> {
+        let SettlementRule::Mined(mined) = &self.settling else { return Some(U256::ZERO) };
+        let settlement = mined.settlement();
+        let recorded = height.min(settlement.height());
+        let below = settlement.work_at(recorded)?.0;
+        drop(settlement);
+        // Readers see new blocks a moment before their work is recorded.
+        let add = |sum: U256, height| Some(sum.saturating_add(work_of(&self.header_at(Height(height))?)));
+        (recorded.0 + 1..=height.0).try_fold(below, add)
+    }
+}
+
+fn work_of(header: &Header) -> U256 {
+    Target::from_compact(header.bits).map_or(U256::ZERO, |target| target.work().0)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use synod_ledger::execution::Proposal;
+    use synod_ledger::log::blocks::BlockLog;
+    use synod_ledger::log::{LogOptions, Salt};
+    use synod_ledger::{Ledger, LoggedHistory, Options, testing};
+    use synod_types::genesis::{Member, Ordering};
+    use synod_types::{Address, Genesis};
+
+    use super::*;
+
+    type Blocks = SharedBlocks<NodeDisk>;
+
+    fn open_ledger(folder: &tempfile::TempDir) -> (Ledger<Blocks>, Blocks) {
+        let member = |number| Member { name: format!("m{number}"), key: testing::key(number).public() };
+        let genesis =
+            Genesis { ordering: Ordering::Pbft, members: (0..4).map(member).collect(), ..testing::genesis() };
+        let options =
+            LogOptions { segment_bytes: 1 << 20, step_bytes: 4_096, ..LogOptions::blocks(Salt([1; 16])) };
+        let log = BlockLog::create(NodeDisk::open(folder.path(), false).unwrap(), options).unwrap();
+        let blocks = SharedBlocks::new(LoggedHistory::new(log, &genesis));
+        let ledger = Ledger::open(genesis, blocks.clone(), Options::new([1; 32])).unwrap().0;
+        (ledger, blocks)
+    }
+
+    fn append_empty_block(ledger: &mut Ledger<Blocks>) {
+        let time = ledger.head().time();
+        let proposer = Address::ZERO;
+        ledger
+            .extend(Proposal { time, proposer, fee_recipient: proposer, transactions: Vec::new() })
+            .unwrap();
+    }
+
+    #[test]
+    fn a_certified_block_is_neither_final_nor_announced_before_its_sync() {
+        let folder = tempfile::tempdir().unwrap();
+        let (mut ledger, blocks) = open_ledger(&folder);
+        let chain = SharedChain::new(ledger.reader(), blocks, &[], folder.path());
+        let reported = || {
+            let tips = *chain.tips().borrow();
+            [chain.settled_height(), chain.safe_height(), tips.settled.height, tips.head.height]
+        };
+        append_empty_block(&mut ledger);
+        chain.on_certified(Height(1));
+        assert_eq!(reported(), [Height(0); 4]);
+        ledger.commit().unwrap();
+        chain.on_committed();
+        assert_eq!(reported(), [Height(1); 4]);
+    }
+
+    #[test]
+    fn a_certified_block_stays_settled_while_another_thread_publishes() {
+        let folder = tempfile::tempdir().unwrap();
+        let (mut ledger, blocks) = open_ledger(&folder);
+        for _ in 0..200 {
+            append_empty_block(&mut ledger);
+            ledger.commit().unwrap();
+        }
+        for _ in 0..200 {
+            let chain = SharedChain::new(ledger.reader(), blocks.clone(), &[], folder.path());
+            std::thread::scope(|scope| {
+                let ordering = scope.spawn(|| {
+                    for height in (1..=200).map(Height) {
+                        chain.on_certified(height);
+                        assert_eq!(chain.tips().borrow().settled.height, height);
+                    }
+                });
+                while !ordering.is_finished() {
+                    chain.publish();
+                }
+            });
+        }
+    }
+}
