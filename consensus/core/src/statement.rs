@@ -55,8 +55,10 @@ fn payload(digest: Option<B256>) -> String {
 }
 
 fn attestation(statement: &SignedStatement) -> Option<Described> {
-    let is_one = statement.tag[..] == *ATTESTATION_TAG;
-    let Attested { position, height, block_hash } = decode(statement).filter(|_| is_one)?;
+    if statement.tag[..] != *ATTESTATION_TAG {
+        return None;
+    }
+    let Attested { position, height, block_hash } = decode(statement)?;
     let fields = vec![field("slot", position.slot), field("height", height), field("block", block_hash)];
     Some(Described { kind: "ATTESTATION".to_owned(), fields })
 }
@@ -83,8 +85,11 @@ fn in_view<P: Phase, C: Carried + DeserializeOwned>(
         });
     }
     // The content is the view, and the hashes of the view changes and of the proposals.
+    if tag != C::NEW_VIEW_TAG {
+        return None;
+    }
     let (view, hashes) = statement.content.split_first_chunk::<8>()?;
-    let (changes, proposals) = hashes.split_at_checked(32).filter(|_| tag == C::NEW_VIEW_TAG)?;
+    let (changes, proposals) = hashes.split_at_checked(32)?;
     let fields = vec![
         field(words.view, u64::from_be_bytes(*view)),
         field("follows from", hex::encode_prefixed(changes)),

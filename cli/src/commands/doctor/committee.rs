@@ -83,8 +83,8 @@ pub(super) fn examine(
             && concern.advises_rejoin
         {
             concern.hint = against(&view, liar);
-        } else if let Some(mending) =
-            mending.filter(|_| [codes::MEMBER_MISSING, codes::NO_QUORUM].contains(&concern.code.as_str()))
+        } else if let Some(mending) = mending
+            && [codes::MEMBER_MISSING, codes::NO_QUORUM].contains(&concern.code.as_str())
         {
             mending.clone_into(&mut concern.hint);
         }

@@ -74,7 +74,10 @@ fn next_block(status: &StatusView, recent_gap: Option<u64>) -> Option<u64> {
 pub(super) fn gets_blocks(status: &StatusView, lowest_peer: Option<Height>) -> Outcome<()> {
     // Without headers that prove the peers' heights, one false claim would fail the check.
     let lowest_peer = lowest_peer.map(|claimed| claimed.min(status.proven_height().unwrap_or(claimed)));
-    match left_behind(status, lowest_peer).filter(|_| status.ready) {
+    if !status.ready {
+        return Ok(());
+    }
+    match left_behind(status, lowest_peer) {
         Some(behind) => Err(ill(codes::LEFT_BEHIND, format!("this node is {behind}")).hint(ASK_FOR_BLOCKS)),
         None => Ok(()),
     }

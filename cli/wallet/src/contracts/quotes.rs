@@ -77,7 +77,7 @@ fn places(text: &str, mark: char, is_object: bool) -> Result<Vec<usize>, String>
             continue;
         }
         let is_quote = begins || letter == '"';
-        closing = closers(letter).filter(|_| is_quote);
+        closing = if is_quote { closers(letter) } else { None };
         match letter {
             '[' => open.push(']'),
             '(' => open.push(')'),

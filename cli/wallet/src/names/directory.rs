@@ -52,7 +52,9 @@ impl<'a> Directory<'a> {
         address: Option<Address>,
         interface: Option<&JsonAbi>,
     ) -> Reason {
-        if let Some(why) = stopped.filter(|_| output.is_empty()) {
+        if let Some(why) = stopped
+            && output.is_empty()
+        {
             return Reason::halted(why);
         }
         let interfaces = interface.into_iter().chain(self.book.interfaces(address));

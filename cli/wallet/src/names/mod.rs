@@ -251,8 +251,11 @@ impl Names {
         if let Some(stored) = stored {
             return Ok(Some(stored.name));
         }
+        if !self.testnet {
+            return Ok(None);
+        }
         let dev = synod_types::test_accounts::dev_accounts().into_iter().find(|(_, dev)| *dev == address);
-        Ok(dev.filter(|_| self.testnet).and_then(|(name, _)| name.parse().ok()))
+        Ok(dev.and_then(|(name, _)| name.parse().ok()))
     }
 
     fn all_titles(&self) -> Outcome<BTreeMap<Address, Name>> {

@@ -88,7 +88,10 @@ impl Journal {
 
     /// Records that a list works on `nonce`. The row's run counts as stopped until [`Self::finish_list`].
     pub(super) fn begin_row(&mut self, origin: Option<&Origin>, nonce: u64) {
-        let Some(Origin { run, .. }) = origin.filter(|_| !is_broken(Mutant::StoppedRunIsForgotten)) else {
+        if is_broken(Mutant::StoppedRunIsForgotten) {
+            return;
+        }
+        let Some(Origin { run, .. }) = origin else {
             return;
         };
         if self.account.stopped_runs.get(run).is_none_or(|first| nonce < *first) {

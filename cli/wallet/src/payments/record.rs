@@ -599,7 +599,10 @@ impl Call {
         if self.data.is_empty() {
             return Some(Transfer { token: None, to, amount: self.value });
         }
-        let (holder, amount) = Token::transfer_in(&self.data).filter(|_| self.value.is_zero())?;
+        if !self.value.is_zero() {
+            return None;
+        }
+        let (holder, amount) = Token::transfer_in(&self.data)?;
         Some(Transfer { token: Some(to), to: holder, amount })
     }
 

@@ -266,7 +266,10 @@ pub(super) fn describe(journal: &Journal, listed: PaymentRef) -> UnresolvedPayme
     UnresolvedPayment {
         id: journal.id_of(listed),
         nonce: key.map_or(u64::MAX, |key| key.nonce),
-        row: payment.origin.as_ref().and_then(|origin| origin.row).filter(|_| payment.is_row()),
+        row: match &payment.origin {
+            Some(origin) if payment.is_row() => origin.row,
+            _ => None,
+        },
         reference: payment.origin.as_ref().map(|origin| origin.run.clone()),
         to: payment.call.to.map(|_| sent.to),
         token: sent.token,

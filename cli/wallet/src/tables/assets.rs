@@ -108,7 +108,10 @@ impl Reader<'_> {
         let named = self.named_token(layout, row)?;
         let chosen = self.tokens.and_then(|tokens| tokens.chosen);
         let token = chosen.or(named.as_ref().map(|named| named.token.contract.address));
-        let units = named.as_ref().filter(|_| chosen.is_none()).map_or(self.units, |named| &named.units);
+        let units = match &named {
+            Some(named) if chosen.is_none() => &named.units,
+            _ => self.units,
+        };
         let mut stated: Vec<&str> = layout.units.iter().map(String::as_str).collect();
         let mut is_stated = token.is_some();
         let mut others = Vec::new();
@@ -287,7 +290,10 @@ impl Reader<'_> {
     }
 
     fn token_in(&self, cell: &str, most: usize) -> Option<Address> {
-        let named = self.tokens.filter(|_| !is_coin_unit(cell))?.named(cell, most).ok()?;
+        if is_coin_unit(cell) {
+            return None;
+        }
+        let named = self.tokens?.named(cell, most).ok()?;
         Some(named.token.contract.address)
     }
 }

@@ -242,8 +242,12 @@ pub(super) fn no_rows() -> Failure {
 /// The column must have an integer in every row. In addition, either those integers count up, or some amount
 /// has a decimal point.
 fn numbers_rows(header: &Record, rows: &[Record], amount: usize) -> bool {
-    let number =
-        |row: &Record| row.cell(amount + 1).parse::<u32>().ok().filter(|_| row.width() == header.width());
+    let number = |row: &Record| {
+        if row.width() != header.width() {
+            return None;
+        }
+        row.cell(amount + 1).parse::<u32>().ok()
+    };
     let Some(numbers) = rows.iter().map(number).collect::<Option<Vec<_>>>() else { return false };
     let counts_up = numbers.windows(2).all(|pair| pair[0].checked_add(1) == Some(pair[1]));
     let has_decimal_point = rows.iter().any(|row| row.cell(amount).contains('.'));

@@ -175,7 +175,9 @@ impl<'a> Reader<'a> {
         let has_column = layout.has(Role::Asset) || layout.has(Role::Contract);
         let are_stated =
             !layout.units.is_empty() || has_column && candidates.iter().all(|row| row.amount.is_stated);
-        if let Some((number, failure)) = other_unit.filter(|_| !are_stated) {
+        if let Some((number, failure)) = other_unit
+            && !are_stated
+        {
             table.faults.add(number, failure);
         }
         table.ignored = columns.into_iter().map(|column| layout.name(column)).collect();
@@ -267,7 +269,9 @@ impl<'a> Reader<'a> {
             && layout.others(record).any(is_fungible)
             && layout.title(layout.amount + 1).is_none_or(|title| title.eq_ignore_ascii_case("id"))
             && record.cell(layout.amount + 1) != "0";
-        if let Some(joined) = split.filter(|_| record.width() > layout.width || fills_id) {
+        if let Some(joined) = split
+            && (record.width() > layout.width || fills_id)
+        {
             let message = format!("the comma in {joined} splits it into two cells");
             return fault(codes::BAD_AMOUNT, &message, "put an amount with a comma in quotes");
         }

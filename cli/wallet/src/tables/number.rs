@@ -238,7 +238,10 @@ impl Number {
     /// separator. Returns `None` if the amount is invalid in that format. With an exponent, points and commas
     /// are not accepted as thousands separators.
     fn reading(&self, mark: Mark) -> Option<(String, &str)> {
-        digits(&self.text, mark).filter(|_| self.shift == 0 || !self.text.contains(mark.other().sign()))
+        if self.shift != 0 && self.text.contains(mark.other().sign()) {
+            return None;
+        }
+        digits(&self.text, mark)
     }
 }
 

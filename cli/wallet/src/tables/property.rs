@@ -82,7 +82,7 @@ proptest! {
                 text += &header;
                 last_header = header;
             }
-            let separator = first_separator.filter(|_| index == 0).unwrap_or(separator);
+            let separator = if index == 0 { first_separator.unwrap_or(separator) } else { separator };
             let number = if has_exponent { format!("{hundredths}.0e-02") } else { decimal(hundredths, 2) };
             let number = if has_commas && separator != "," { number.replace('.', ",") } else { number };
             let line = pattern.replace('|', separator).replace("{t}", &to.to_string());

@@ -93,7 +93,11 @@ impl Titles {
         let is_rival = |title: &str| {
             !title.is_empty() && (own.places(title).is_some() || has("quantity qty salary payout net", title))
         };
-        self.columns(is_rival).first().copied().filter(|_| !self.0[amount].starts_with("amount"))
+        let rival = self.columns(is_rival).first().copied()?;
+        if self.0[amount].starts_with("amount") {
+            return None;
+        }
+        Some(rival)
     }
 
     /// Classifies a column other than the recipient and the amount by its title.

@@ -50,7 +50,8 @@ impl Units {
         let is_plain = !whole.is_empty() && !fraction.is_empty() && !fraction.contains('.');
         let text = in_quotes(text);
         let main = self.main();
-        let Some(places) = self.places(unit.trim()).filter(|_| is_plain) else {
+        let places = if is_plain { self.places(unit.trim()) } else { None };
+        let Some(places) = places else {
             return Err(format!(
                 "{text} is not an amount of {main}: write 12.5, without commas or exponents"
             ));

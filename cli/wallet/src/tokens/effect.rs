@@ -57,7 +57,8 @@ pub fn judge(node: &Node, sender: Address, all: &[Included<'_>]) -> Result<Vec<E
         let (Transfer { token, to, amount }, height, receipt) = all[index];
         // The receipt's return value is proven and the balances are not, so the balances may not contradict
         // it.
-        let said = number(&receipt.output).filter(|_| node.checks_answers()).map(|word| !word.is_zero());
+        let said =
+            if node.checks_answers() { number(&receipt.output).map(|word| !word.is_zero()) } else { None };
         let balances = answers.each_ref().map(|output| number(output.as_ref()?));
         let [Some(had), Some(has), Some(held), Some(holds)] = balances else { continue };
         let others_paid = || {

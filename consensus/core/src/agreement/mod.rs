@@ -396,8 +396,8 @@ fn narrow<P: Member>(input: Input<Agreement>) -> Option<Input<P>> {
 }
 
 fn check<P: Member>(config: &P::Config, from: Peer, message: Message) -> Result<Verified<Message>, Fault> {
-    let is_apart = !mutant!("certificate-of-one-ordering");
-    let certificate = message.as_certified().filter(|_| is_apart).cloned();
+    let certificate =
+        if mutant!("certificate-of-one-ordering") { None } else { message.as_certified().cloned() };
     let message = match certificate {
         Some(certificate) => CommitteeMessage::certified(certificate),
         None => P::own(message).ok_or(Fault::OtherProtocol)?,

@@ -121,9 +121,12 @@ impl<V> Leadership<V> {
         let may_lead = common.fetching.is_none()
             && common.certified() <= common.executed
             && common.end_certificate().is_none();
-        let Some(me) = common.me().filter(|_| may_lead) else {
-            self.wait_for_leader(common, cx);
-            return None;
+        let me = match common.me() {
+            Some(me) if may_lead => me,
+            _ => {
+                self.wait_for_leader(common, cx);
+                return None;
+            }
         };
         let ballot = self.next_ballot(me);
         if self.ballot() != Some(ballot) {
@@ -374,7 +377,9 @@ impl<V> Leadership<V> {
 
     /// Returns the time at which the timer of the current role expires, if a timer is running.
     pub(crate) fn deadline(&self, common: &Common) -> Option<Time> {
-        common.me().filter(|_| common.end_certificate().is_none())?;
+        if !common.votes() || common.end_certificate().is_some() {
+            return None;
+        }
         let due_at = self.timers.due_at;
         match self.role {
             Role::Following => Some(due_at.min(self.suspicion_deadline(common).unwrap_or(due_at))),

@@ -55,7 +55,7 @@ impl<V: Accepted> Promise<V> {
         common: &Common,
     ) -> Vec<Self> {
         let trimmed = common.attestations.newest().filter(|certificate| certificate.slot() >= from);
-        let trimmed = trimmed.cloned().filter(|_| !mutant!("mpx-4-trimmed-is-empty"));
+        let trimmed = if mutant!("mpx-4-trimmed-is-empty") { None } else { trimmed.cloned() };
         let low = Slot(common.certified().0 + 1).max(from);
         let accepted: Vec<V> = accepted.filter(|vote| vote.slot() >= low).collect();
         let length = common.limits().promise_part.clamp(1, PART_LIMIT);

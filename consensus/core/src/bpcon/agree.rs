@@ -232,13 +232,17 @@ impl Bpcon {
             return;
         };
         let Some(choice) = state.proof_in(ballot).map(Proof::choice) else { return };
-        let is_missing = choice.digest.is_some_and(|digest| self.lacks_body(digest, slot, cx));
-        let Some(accepted) = self.sign(Phase::Accept, choice).filter(|_| !is_missing) else { return };
+        if choice.digest.is_some_and(|digest| self.lacks_body(digest, slot, cx)) {
+            return;
+        }
+        let Some(accepted) = self.sign(Phase::Accept, choice) else { return };
         self.keep_body(choice, cx);
         let Some(state) = self.slots.get_mut(&slot) else { return };
         state.accepted = state.proof.take();
         state.acceptances.insert(accepted.member, accepted);
-        if let Some(proof) = state.accepted.clone().filter(|_| !mutant!("bpx-3-forget-accepted")) {
+        if !mutant!("bpx-3-forget-accepted")
+            && let Some(proof) = state.accepted.clone()
+        {
             self.persist(Record::Accepted(proof), cx);
         }
         self.tell_primary(Message::Accepted(accepted), cx);

@@ -48,7 +48,10 @@ impl Bpcon {
         // The highest ballot has no successor. A member reaches it only if more members are Byzantine than
         // the committee tolerates. The member then sends no second promise for this ballot, because that
         // would be equivocation.
-        let Some(signer) = self.common.config.signer.clone().filter(|_| is_higher_view) else { return };
+        if !is_higher_view {
+            return;
+        }
+        let Some(signer) = self.common.config.signer.clone() else { return };
         let promise = Promise::new(&self.common.config.committee, &signer, self.carried_over());
         if !mutant!("bpx-6-forget-promise") {
             self.persist(Record::Promised(promise.clone()), cx);
@@ -69,7 +72,7 @@ impl Bpcon {
         CarriedOver {
             view: self.ballot,
             stable: self.common.attestations.newest().cloned(),
-            accepted: accepted.filter(|_| !mutant!("bpx-4-carry-nothing")).collect(),
+            accepted: if mutant!("bpx-4-carry-nothing") { Vec::new() } else { accepted.collect() },
             echoed: open().filter_map(|(_, state)| state.echoed_besides()).collect(),
         }
     }
@@ -130,7 +133,7 @@ impl Bpcon {
         let others = self.promises.values().filter(|promise| Some(promise.member) != me);
         let higher: Vec<Ballot> = others.map(Promise::view).filter(|ballot| *ballot > self.ballot).collect();
         let is_led = higher.len() > self.common.config.committee.faults() && !mutant!("bpx-7-join-off");
-        if let Some(lowest) = higher.into_iter().min().filter(|_| is_led) {
+        if is_led && let Some(lowest) = higher.into_iter().min() {
             self.start_ballot_change(lowest, cx);
         }
     }

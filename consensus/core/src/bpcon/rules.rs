@@ -150,9 +150,11 @@ impl Rules for Bpcon {
     fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let slot = self.common.proposing.next;
         let digest = payload.digest();
-        let may_propose = self.may_propose() && self.common.may_propose_at(slot);
+        if !self.may_propose() || !self.common.may_propose_at(slot) {
+            return self.common.abandon_payloads([digest], cx);
+        }
         let choice = Choice { view: self.ballot, slot, digest: Some(digest) };
-        let Some(vote) = self.sign(Phase::PrePrepare, choice).filter(|_| may_propose) else {
+        let Some(vote) = self.sign(Phase::PrePrepare, choice) else {
             return self.common.abandon_payloads([digest], cx);
         };
         self.common.proposing.next = Slot(slot.0 + 1);
@@ -232,14 +234,15 @@ impl Rules for Bpcon {
         let leads = me == self.primary();
         for (_, state) in old.take(limits.in_flight as usize) {
             messages.extend(if leads {
-                let proposal = state.echoed.filter(|_| state.has_echoed_in(ballot));
+                let proposal = state.echoed.filter(|vote| vote.choice.view == ballot);
                 let proposal = proposal.map(|vote| Message::PrePrepare { vote, body: None });
                 state.proof_in(ballot).cloned().map(Message::Prepare).or(proposal)
             } else if state.accepted_in(ballot).is_some() {
                 state.acceptances.get(&me).copied().map(Message::Accepted)
+            } else if state.has_echoed_in(ballot) {
+                state.echoes.get(&me).copied().map(Message::Echo)
             } else {
-                let echo = state.echoes.get(&me).filter(|_| state.has_echoed_in(ballot));
-                echo.copied().map(Message::Echo)
+                None
             });
         }
         messages
@@ -288,10 +291,13 @@ impl Bpcon {
     /// Returns the deadline for the commit certificate or block certificate that is expected from the
     /// primary, or `None` if nothing is expected.
     fn waits_for_primary_until(&self) -> Option<Time> {
+        if mutant!("bpx-7-trust-the-primary") {
+            return None;
+        }
         let half_ms = self.timers.timeout_ms(self.common.limits()) / 2;
         let is_uncertified = self.common.executed > self.common.certified();
         let uncertified = is_uncertified.then_some(self.settled_at);
         let since = [uncertified, self.common.block_expected_since()].into_iter().flatten().min()?;
-        Some(since.plus_ms(half_ms)).filter(|_| !mutant!("bpx-7-trust-the-primary"))
+        Some(since.plus_ms(half_ms))
     }
 }

@@ -27,7 +27,9 @@ impl EPaxos {
             return false;
         }
         let Some(State { phase, promised, value, .. }) = self.state(id) else { return false };
-        if let Some(value) = value.as_ref().filter(|_| *phase == Phase::Committed) {
+        if *phase == Phase::Committed
+            && let Some(value) = value
+        {
             cx.send(from.peer(), Message::Commit { id, value: value.clone() });
             return false;
         }

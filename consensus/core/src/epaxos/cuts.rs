@@ -78,7 +78,9 @@ impl EPaxos {
                 own.push(digest);
             }
         }
-        if let Some(ends) = self.common.group_ends.as_mut().filter(|_| !cut.payloads.is_empty()) {
+        if !cut.payloads.is_empty()
+            && let Some(ends) = &mut self.common.group_ends
+        {
             ends.insert(last);
         }
         // Seals that released no payload may be executed here, but not at the cut's sender.

@@ -23,7 +23,10 @@ pub(crate) fn largest_cut<'a>(from: &Vector, deps_of: impl Fn(Vertex) -> Option<
             (low + 1..).take_while(|number| deps_of(Vertex { number: *number, member }).is_some());
         cut.set(member, low + committed.count() as u64);
     }
-    while let Some(open) = first_open(from, &cut, &deps_of).filter(|_| !mutant!("epx-32-open-cut")) {
+    if mutant!("epx-32-open-cut") {
+        return cut;
+    }
+    while let Some(open) = first_open(from, &cut, &deps_of) {
         cut.set(open.member, open.number - 1);
     }
     cut

@@ -170,7 +170,10 @@ impl EPaxos {
         };
         let is_own = |member: MemberIndex| member == id.at.member && mutant!("epx-6-replies-agree");
         let last = replies.iter().rfind(|(member, _)| **member != id.at.member).map(|(_, deps)| deps);
-        let expected = last.filter(|_| is_own(id.at.member)).unwrap_or(&initial.deps);
+        let expected = match last {
+            Some(deps) if mutant!("epx-6-replies-agree") => deps,
+            _ => &initial.deps,
+        };
         let agreeing = replies.iter().filter(|(member, deps)| *deps == expected || is_own(**member)).count();
         if agreeing >= self.quorums.fast {
             let value = Value { command: initial.command.clone(), deps: expected.clone() };

@@ -48,7 +48,10 @@ pub(crate) fn conclude(id: Id, reports: &BTreeMap<MemberIndex, State>, quorums: 
     let has_coordinator =
         reports.contains_key(&id.at.member) && !mutant!("epx-20-coordinator-does-not-count");
     let is_possible = !has_coordinator && untouched.len() >= quorums.recovering();
-    let proposed = untouched.first().filter(|_| is_possible).and_then(|state| state.value.clone());
+    if !is_possible {
+        return Verdict::Accept(Value::nop(quorums.members));
+    }
+    let proposed = untouched.first().and_then(|state| state.value.clone());
     Verdict::Accept(proposed.unwrap_or_else(|| Value::nop(quorums.members)))
 }
 

@@ -181,8 +181,11 @@ impl Rules for EPaxos {
     }
 
     fn deadline(&self) -> Option<Time> {
+        if !self.takes_part() {
+            return None;
+        }
         let recoveries = self.open.values().filter_map(Instance::due);
-        recoveries.chain(self.seal_waits_until(self.now)).min().filter(|_| self.takes_part())
+        recoveries.chain(self.seal_waits_until(self.now)).min()
     }
 
     /// Starts recovery of overdue instances, and schedules a check of whether this member should propose the

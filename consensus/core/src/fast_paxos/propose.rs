@@ -27,14 +27,15 @@ impl FastPaxos {
     /// Returns the slot in which this member may propose now: a free fast-round slot, or the leader's next
     /// slot if no fast round is open.
     pub(super) fn place_to_propose(&self, now: Time) -> Option<Slot> {
-        let may_propose = self.common.votes() && self.common.ended_at.is_none();
-        let slot = match self.next_open() {
+        if !self.common.votes() || self.common.ended_at.is_some() {
+            return None;
+        }
+        match self.next_open() {
             Some(slot) => {
                 (!self.common.proposing.has_open_proposal() || self.may_overlap(now)).then_some(slot)
             }
             None => self.leadership.leads_by().map(|_| self.common.proposing.next),
-        };
-        slot.filter(|_| may_propose)
+        }
     }
 
     /// True if this member may have several fast-round proposals in flight (GEN-15). Pipelining is used only
@@ -68,13 +69,13 @@ impl FastPaxos {
             return self.common.abandon_payloads([digest], cx);
         };
         let unblocked = self.common.record_own_proposal(&payload, slot, cx);
-        match self.leadership.leads_by().filter(|_| !self.is_open(slot)) {
-            Some(ballot) => {
+        match self.leadership.leads_by() {
+            Some(ballot) if !self.is_open(slot) => {
                 self.common.proposing.next = Slot(slot.0 + 1);
                 let vote = Vote { round: Round::classic(ballot), slot, digest: Some(digest) };
                 self.coordinate(vote, Some(payload), cx);
             }
-            None => {
+            _ => {
                 cx.broadcast(Message::Propose { slot, body: Some(payload.clone()) });
                 self.on_propose(slot, Some(payload), cx);
             }

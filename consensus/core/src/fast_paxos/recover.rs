@@ -25,8 +25,11 @@ const CALM_ROUND_TRIPS: u64 = 200;
 impl FastPaxos {
     /// Begins the classic round, if the votes of the fast round can no longer decide or are late.
     pub(super) fn recover_slot(&mut self, slot: Slot, is_late: bool, cx: &mut Cx<'_>) {
-        let open = self.open.filter(|_| self.is_open(slot));
-        let (Some(Open { ballot, is_coordinated, .. }), Some(state)) = (open, self.slots.get(&slot)) else {
+        if !self.is_open(slot) {
+            return;
+        }
+        let (Some(Open { ballot, is_coordinated, .. }), Some(state)) = (self.open, self.slots.get(&slot))
+        else {
             return;
         };
         let leads = self.leadership.leads_by() == Some(ballot);

@@ -97,7 +97,7 @@ impl FastPaxos {
         let state = self.slots.get(&slot)?;
         let ballot = self.leadership.promised();
         let proposed = state.proposed.filter(|vote| vote.round.ballot == ballot);
-        let offered = state.offered.filter(|_| self.is_open(slot));
+        let offered = if self.is_open(slot) { state.offered } else { None };
         let offered = offered.map(|digest| Vote { round: Round::fast(ballot), slot, digest });
         let next = proposed.or(offered)?;
         let may_vote = state.voted.is_none_or(|voted| voted.round < next.round);

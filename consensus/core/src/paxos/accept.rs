@@ -15,7 +15,10 @@ use crate::committee::{MemberIndex, Payload};
 impl Paxos {
     /// Returns this member's ballot if it is the leader and the epoch has not ended.
     pub(super) fn may_propose(&self) -> Option<Ballot> {
-        self.leadership.leads_by().filter(|_| self.common.ended_at.is_none())
+        if self.common.ended_at.is_some() {
+            return None;
+        }
+        self.leadership.leads_by()
     }
 
     /// Broadcasts a proposal (phase 2a), and accepts it locally.

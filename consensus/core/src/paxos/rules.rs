@@ -152,8 +152,9 @@ impl Rules for Paxos {
     fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let slot = self.common.proposing.next;
         let digest = payload.digest();
-        let Some(ballot) = self.may_propose().filter(|_| self.common.may_propose_at(slot)) else {
-            return self.common.abandon_payloads([digest], cx);
+        let ballot = match self.may_propose() {
+            Some(ballot) if self.common.may_propose_at(slot) => ballot,
+            _ => return self.common.abandon_payloads([digest], cx),
         };
         self.common.proposing.next = Slot(slot.0 + 1);
         let unblocked = self.common.record_own_proposal(&payload, slot, cx);

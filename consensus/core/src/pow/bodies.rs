@@ -78,7 +78,7 @@ impl ProofOfWork {
             Some(node) => node.logged,
             None => self.tree.contains(hash),
         };
-        if let Some(body) = self.bodies.body(hash).filter(|_| is_served) {
+        if is_served && let Some(body) = self.bodies.body(hash) {
             return self.upload(from, Message::Body(body.clone()), body.bytes().len(), cx);
         }
         if !is_served || (self.bodies.loads.len() >= LOADS && !self.bodies.loads.contains_key(&hash)) {

@@ -44,7 +44,10 @@ impl ProofOfWork {
 
     /// Returns the confirmations of a block, or `None` if the block is not on the executed chain.
     pub fn confirmations(&self, block_hash: BlockHash) -> Option<Confirmations> {
-        let place = self.tree.place(block_hash).filter(|_| self.tree.is_on_chain(block_hash))?;
+        if !self.tree.is_on_chain(block_hash) {
+            return None;
+        }
+        let place = self.tree.place(block_hash)?;
         let tip = self.tree.tip();
         Some(Confirmations { depth: tip.height - place.height + 1, work_on_top: tip.work.minus(place.work) })
     }

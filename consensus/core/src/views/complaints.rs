@@ -93,7 +93,7 @@ impl Complaints {
         let is_late = deadline.is_some_and(|at| at <= now);
         if !common.votes() || !(is_late || joins) {
             self.said = None;
-            self.due = deadline.filter(|_| common.votes());
+            self.due = if common.votes() { deadline } else { None };
             return Verdict::Stay;
         }
         let is_old = |member: &MemberIndex| {

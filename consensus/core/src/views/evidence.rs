@@ -131,8 +131,11 @@ fn double_change<C: Carried + DeserializeOwned>(
 
 fn double_beginning<C: Carried>(evidence: &Evidence, committee: &Committee) -> Option<String> {
     let view = |statement: &SignedStatement| {
-        let view = statement.content.first_chunk::<8>().map(|bytes| View(u64::from_be_bytes(*bytes)));
-        view.filter(|_| statement.is_by(evidence.member, C::NEW_VIEW_TAG, committee))
+        let view_bytes = statement.content.first_chunk::<8>()?;
+        if !statement.is_by(evidence.member, C::NEW_VIEW_TAG, committee) {
+            return None;
+        }
+        Some(View(u64::from_be_bytes(*view_bytes)))
     };
     let one = view(&evidence.first)?;
     let other = view(&evidence.second)?;

@@ -89,11 +89,14 @@ impl Common {
     /// Returns when this member requests a view change, because the current view makes no progress or a
     /// requested view does not begin.
     pub(crate) fn view_deadline(&self, timers: &Timers, is_active: bool) -> Option<Time> {
+        if !is_active {
+            return timers.wanted_until;
+        }
         let timeout_ms = timers.timeout_ms(&self.config.limits);
-        let progress = self.progress_deadline(timeout_ms).filter(|_| is_active);
-        let time_limit = self.suspicion_deadline(timers).filter(|_| is_active);
-        let turn = self.end_of_turn(timers).filter(|_| is_active);
-        let certificate = self.certificate_deadline(timers).filter(|_| is_active);
+        let progress = self.progress_deadline(timeout_ms);
+        let time_limit = self.suspicion_deadline(timers);
+        let turn = self.end_of_turn(timers);
+        let certificate = self.certificate_deadline(timers);
         [timers.wanted_until, progress, time_limit, turn, certificate].into_iter().flatten().min()
     }
 
@@ -102,20 +105,24 @@ impl Common {
     /// are no excuse, because this member has forwarded the transaction, and a primary must put forwarded
     /// transactions first.
     fn suspicion_deadline(&self, timers: &Timers) -> Option<Time> {
+        if !self.may_blame_leader() || mutant!("pbft-18-patient") {
+            return None;
+        }
         let timeout_ms = timers.timeout_ms(&self.config.limits).saturating_mul(TIMEOUT_FACTOR);
-        let due = self.turn_deadline(timeout_ms, self.progress.leader_began());
-        due.filter(|_| self.may_blame_leader() && !mutant!("pbft-18-patient"))
+        self.turn_deadline(timeout_ms, self.progress.leader_began())
     }
 
     /// Returns when the oldest pending transaction reaches the maximum wait under one primary (PBFT-26).
     /// Nothing pauses this timer, so a primary that serves just enough transactions to evade the other timers
     /// stays in charge only for a bounded time.
     fn end_of_turn(&self, timers: &Timers) -> Option<Time> {
-        let oldest = self.proposing.demand.oldest_since.filter(|_| self.may_blame_leader())?;
+        if !self.may_blame_leader() || mutant!("pbft-26-endless-turn") {
+            return None;
+        }
+        let oldest = self.proposing.demand.oldest_since?;
         let turn_ms =
             self.limits().turn_ms.max(timers.timeout_ms(self.limits()).saturating_mul(2 * TIMEOUT_FACTOR));
         Some(oldest.max(self.progress.leader_began()).plus_ms(turn_ms))
-            .filter(|_| !mutant!("pbft-26-endless-turn"))
     }
 
     /// Returns when this member requests a view change because a block that it has executed has no finality

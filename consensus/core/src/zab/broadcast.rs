@@ -13,7 +13,10 @@ use crate::committee::{Event, MemberIndex, Payload};
 impl Leading {
     /// Builds the leader's heartbeat. Returns `None` until a quorum has accepted the leader's epoch.
     pub(super) fn ping(&self, committed: Slot) -> Option<Message> {
-        let epoch = self.epoch.filter(|_| self.is_syncing)?;
+        if !self.is_syncing {
+            return None;
+        }
+        let epoch = self.epoch?;
         Some(Message::Ping { epoch, through: self.is_established.then_some(committed) })
     }
 }
@@ -27,7 +30,10 @@ impl Zab {
     /// Returns the zxid for this leader's next proposal, or `None` if it may not propose or its counter is
     /// exhausted (ZAB-1).
     pub(super) fn next_zxid(&self) -> Option<Zxid> {
-        let epoch = self.leads().filter(|_| self.may_propose())?;
+        if !self.may_propose() {
+            return None;
+        }
+        let epoch = self.leads()?;
         self.log.last().zxid.next_in(epoch, self.common.limits().counter_limit)
     }
 
@@ -36,8 +42,9 @@ impl Zab {
     pub(super) fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let slot = Slot(self.log.last().slot.0 + 1);
         let digest = payload.digest();
-        let Some(zxid) = self.next_zxid().filter(|_| self.common.may_propose_at(slot)) else {
-            return self.common.abandon_payloads([digest], cx);
+        let zxid = match self.next_zxid() {
+            Some(zxid) if self.common.may_propose_at(slot) => zxid,
+            _ => return self.common.abandon_payloads([digest], cx),
         };
         // A leader has all payloads of its log, so no slot waits for one.
         drop(self.common.record_own_proposal(&payload, slot, cx));
@@ -161,7 +168,7 @@ impl Zab {
         let Some(through) = through else { return };
         leading.proposed_at = leading.proposed_at.split_off(&Slot(through.0 + 1));
         let is_new = !std::mem::replace(&mut leading.is_established, true);
-        if let (Some(epoch), Some(me)) = (leading.epoch.filter(|_| is_new), me) {
+        if is_new && let (Some(epoch), Some(me)) = (leading.epoch, me) {
             self.given_up = None;
             cx.tell(Event::LeaderChanged { view: epoch.0, leader: me.0.into() });
         }
@@ -182,7 +189,7 @@ impl Zab {
         let Role::Following(following) = &mut self.role else { return };
         following.told = following.told.max(through);
         let is_new = !std::mem::replace(&mut following.is_active, true);
-        if let Some(epoch) = following.epoch.filter(|_| is_new) {
+        if is_new && let Some(epoch) = following.epoch {
             self.common.progress.note_new_leader(cx.now());
             self.given_up = None;
             cx.tell(Event::LeaderChanged { view: epoch.0, leader: following.leader.0.into() });
@@ -196,7 +203,10 @@ impl Zab {
         let me = self.common.me();
         let through = self.committed;
         let Role::Leading(leading) = &mut self.role else { return };
-        let Some(epoch) = leading.epoch.filter(|_| leading.is_established) else { return };
+        if !leading.is_established {
+            return;
+        }
+        let Some(epoch) = leading.epoch else { return };
         let synced = leading.followers.iter_mut().filter(|(_, follower)| follower.acked.is_some());
         let first = if mutant!("zab-6-commit-of-the-history") { leading.history } else { through };
         for (member, follower) in synced.filter(|(member, _)| Some(**member) != me) {

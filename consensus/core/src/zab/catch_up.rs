@@ -47,7 +47,10 @@ impl Zab {
         let now = cx.now();
         let limits = self.common.limits();
         let Role::Leading(leading) = &self.role else { return };
-        let Some(epoch) = leading.epoch.filter(|_| Some(member) != self.common.me()) else { return };
+        if Some(member) == self.common.me() {
+            return;
+        }
+        let Some(epoch) = leading.epoch else { return };
         let Some(follower) = leading.followers.get(&member) else { return };
         let Some((state, _)) = follower.joined else {
             return cx.send(member.peer(), Message::NewEpoch { epoch });
@@ -96,7 +99,7 @@ impl Zab {
         let time_limit = self.common.limits().base_timeout_ms.saturating_mul(4);
         let is_left_behind = matches!(&self.role, Role::Looking(it) if now.ms_since(it.since) >= time_limit);
         let is_alone = !self.common.votes() || (is_left_behind && !mutant!("zab-left-behind"));
-        let newest = self.common.attestations.newest().filter(|_| is_alone);
+        let newest = if is_alone { self.common.attestations.newest() } else { None };
         snap.filter(is_missing).or(self.lost_blocks()).or(newest.filter(is_missing))
     }
 }

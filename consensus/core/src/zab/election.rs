@@ -56,9 +56,16 @@ impl Zab {
     fn keep_what_was_left(&mut self, left: Following, cx: &mut Cx<'_>) {
         let is_logged = mutant!("zab-4712-intake-goes-on");
         let is_kept = is_logged || mutant!("zab-2845-election-from-memory");
-        let staged = left.staged.filter(|_| mutant!("zab-5094-memory-kept"));
-        let staged = staged.into_iter().flat_map(|staged| staged.entries);
-        for entry in staged.chain(left.waiting.into_values().filter(|_| is_kept)) {
+        let mut unlogged = Vec::new();
+        if mutant!("zab-5094-memory-kept")
+            && let Some(staged) = left.staged
+        {
+            unlogged.extend(staged.entries);
+        }
+        if is_kept {
+            unlogged.extend(left.waiting.into_values());
+        }
+        for entry in unlogged {
             if self.log.is_next(&entry) && is_logged {
                 self.log_entry(entry, cx);
             } else if self.log.is_next(&entry) {
@@ -169,7 +176,10 @@ impl Zab {
     /// Picks the best candidate from the recent votes, broadcasts this member's vote if it has changed, and
     /// starts leading or following once a quorum agrees.
     pub(super) fn renew_vote(&mut self, cx: &mut Cx<'_>) {
-        let Some(me) = self.common.me().filter(|_| self.common.end_certificate().is_none()) else { return };
+        if self.common.end_certificate().is_some() {
+            return;
+        }
+        let Some(me) = self.common.me() else { return };
         let now = cx.now();
         let quorum = self.common.quorum();
         // A member that lacks blocks which are no longer in its log must catch up before it can lead.

@@ -188,8 +188,10 @@ impl Rules for Zab {
     }
 
     fn deadline(&self) -> Option<Time> {
-        let is_over = matches!(self.role, Role::Looking(_)) || self.common.end_certificate().is_some();
-        [self.timers.due_at].into_iter().chain(self.suspicion_deadline()).min().filter(|_| !is_over)
+        if matches!(self.role, Role::Looking(_)) || self.common.end_certificate().is_some() {
+            return None;
+        }
+        [self.timers.due_at].into_iter().chain(self.suspicion_deadline()).min()
     }
 
     fn on_wake(&mut self, cx: &mut Cx<'_>) {

@@ -44,7 +44,8 @@ impl Zab {
     pub fn leader(&self) -> Option<(ZabEpoch, MemberIndex)> {
         match self.role {
             Role::Following(Following { epoch, is_active: true, leader, .. }) => epoch.zip(Some(leader)),
-            _ => self.leads().filter(|_| self.is_leading()).zip(self.common.me()),
+            _ if self.is_leading() => self.leads().zip(self.common.me()),
+            _ => None,
         }
     }
 
@@ -56,7 +57,10 @@ impl Zab {
     /// Returns this leader's epoch once a quorum has accepted it, even if the leader is not established yet.
     /// From then on, no earlier leader has a quorum.
     pub fn was_promised(&self) -> Option<ZabEpoch> {
-        self.leads().filter(|_| matches!(&self.role, Role::Leading(leading) if leading.is_syncing))
+        match &self.role {
+            Role::Leading(leading) if leading.is_syncing => leading.epoch,
+            _ => None,
+        }
     }
 
     /// True if this member is the established leader.

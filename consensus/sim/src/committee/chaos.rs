@@ -87,7 +87,10 @@ impl<C: Chain> World<C> {
     /// Cuts the leader off for a while, so that the run contains a view change.
     pub(super) fn isolate_primary(&mut self) {
         let now = self.scheduler.now();
-        let Some(primary) = self.leader().filter(|_| self.isolated_until <= now) else { return };
+        if now < self.isolated_until {
+            return;
+        }
+        let Some(primary) = self.leader() else { return };
         self.isolated_until = now.plus_ms(ISOLATED_MS);
         let at = usize::from(primary.0);
         let others = (0..self.processes.len()).filter(|other| *other != at);
@@ -204,7 +207,9 @@ impl<C: Chain> World<C> {
         let now = self.scheduler.now();
         let wait = self.random.between(100, 2_500);
         self.scheduler.schedule(now.plus_ms(wait), Event::Strategies);
-        if let Some((_, sides)) = self.twins.as_mut().filter(|_| self.script.is_none()) {
+        if self.script.is_none()
+            && let Some((_, sides)) = &mut self.twins
+        {
             let cut = self.random.next_u64();
             let both = if self.random.chance(300_000) { self.random.next_u64() } else { 0 };
             *sides = [cut | both, !cut | both];

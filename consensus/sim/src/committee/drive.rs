@@ -128,7 +128,7 @@ impl<C: Chain> World<C> {
             Err(fault) => self.accused(at, from, &fault),
         }
         if let Some(liar) = &mut self.processes[at].liar {
-            let sender = self.committee.member(from).filter(|_| liar.conspires());
+            let sender = if liar.conspires() { self.committee.member(from) } else { None };
             for echo in liar.echo(message) {
                 for member in self.committee.indexes().filter(|member| sender.is_none_or(|it| it == *member))
                 {
@@ -475,7 +475,9 @@ impl<C: Chain> World<C> {
         }
         let complaint = self.processes[at].node.complaint();
         // A Byzantine member's ledger need not be correct.
-        if let Some(Complaint { oracle, message }) = complaint.filter(|_| self.processes[at].is_honest()) {
+        if let Some(Complaint { oracle, message }) = complaint
+            && self.processes[at].is_honest()
+        {
             self.violate(oracle, || format!("process {at}: {message}"));
         }
     }

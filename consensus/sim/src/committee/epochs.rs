@@ -166,7 +166,10 @@ impl<C: Chain> World<C> {
         let now = self.scheduler.now();
         let process = &mut self.processes[at];
         let is_soon = process.shown.get(&from).is_some_and(|at| at.plus_ms(SHOWING_MS) > now);
-        let Some(member) = self.committee.member(from).filter(|_| !is_soon && process.liar.is_none()) else {
+        if is_soon || process.liar.is_some() {
+            return;
+        }
+        let Some(member) = self.committee.member(from) else {
             return;
         };
         process.shown.insert(from, now);
@@ -182,7 +185,10 @@ impl<C: Chain> World<C> {
     /// Sends the newest certificate to a node that is not in this epoch's committee.
     pub(super) fn tell_follower(&mut self, at: usize, to: Peer) {
         let process = &self.processes[at];
-        let replica = process.replica.as_ref().filter(|_| process.committee.member(to).is_none());
+        if process.committee.member(to).is_some() {
+            return;
+        }
+        let replica = process.replica.as_ref();
         let newest = replica.and_then(|replica| replica.protocol().common().newest_certificate().cloned());
         if let Some(certificate) = newest {
             self.transmit(at, to, Packet::Protocol(MessageOf::<C>::certified(certificate)));

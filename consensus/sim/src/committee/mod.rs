@@ -395,7 +395,9 @@ impl<C: Chain> World<C> {
             let committee = self.committee.clone();
             self.processes.push(Process::new(signer.clone(), committee, liar, node, sync_us));
         }
-        if let Some(first) = lying.first().copied().filter(|_| self.swarm.has(Fault::Twins)) {
+        if let Some(first) = lying.first().copied()
+            && self.swarm.has(Fault::Twins)
+        {
             // Each copy follows the protocol, but together they contradict each other.
             for twin in [first, self.processes.len()] {
                 let signer = signers[first].clone();
@@ -556,7 +558,9 @@ impl<C: Chain> World<C> {
 
     fn report(mut self, options: &Options) -> Report {
         let named = self.named();
-        if let Some(violation) = self.violation.as_mut().filter(|_| !named.is_empty()) {
+        if let Some(violation) = &mut self.violation
+            && !named.is_empty()
+        {
             let named: Vec<String> = named.iter().map(ToString::to_string).collect();
             violation.message += &format!("; evidence proves that these members lied: {}", named.join(", "));
             self.coverage.insert("members proven to lie", named.len() as u64);

@@ -94,7 +94,10 @@ impl<C: Chain> World<C> {
     /// Records and checks a message that an honest member sends.
     pub(super) fn note_sent(&mut self, at: usize, to: Option<Peer>, message: &MessageOf<C>) {
         let process = &mut self.processes[at];
-        let Some(replica) = process.replica.as_ref().filter(|_| process.liar.is_none()) else { return };
+        if process.liar.is_some() {
+            return;
+        }
+        let Some(replica) = &process.replica else { return };
         if let Some(known) = message.as_attestation() {
             process.attested.insert(known.statement.height, known.statement.block_hash);
         }
@@ -133,8 +136,8 @@ impl<C: Chain> World<C> {
     /// that it attested (A5).
     pub(super) fn check_kept(&mut self, at: usize) {
         let process = &mut self.processes[at];
-        let Some(replica) = process.replica.as_ref().filter(|_| process.is_honest()) else { return };
-        if process.signer.is_none() {
+        let Some(replica) = &process.replica else { return };
+        if !process.is_honest() || process.signer.is_none() {
             return;
         }
         let lost = lost_promise(replica.protocol(), &process.node, &process.sent, &process.attested);

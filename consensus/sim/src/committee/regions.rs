@@ -157,7 +157,7 @@ fn run<P: Simulated>(load: Load) -> Result<Measured, String> {
         }
         clients.look(&mut world);
     }
-    let leader = world.leader().filter(|_| P::SUBJECT != Subject::EPaxos);
+    let leader = if P::SUBJECT == Subject::EPaxos { None } else { world.leader() };
     clients.times_us.iter_mut().for_each(|times| times.sort_unstable());
     Ok(Measured {
         leader: leader.and_then(|leader| REGIONS.get(usize::from(leader.0)).copied()),

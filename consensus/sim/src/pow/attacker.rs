@@ -173,7 +173,9 @@ impl<L: Ledger> World<'_, L> {
     fn lowest_time(&self, parent: BlockHash) -> u64 {
         let mut times = Vec::new();
         let mut at = parent;
-        while let Some(fact) = self.facts.get(at).filter(|_| times.len() < 11) {
+        while times.len() < 11
+            && let Some(fact) = self.facts.get(at)
+        {
             times.push(fact.header.time);
             if fact.height == 0 {
                 break;
@@ -325,7 +327,7 @@ impl<L: Ledger> World<'_, L> {
             Message::AskBody { block_hash } => {
                 let body = self.facts.get(*block_hash).and_then(|fact| fact.body.clone());
                 let gives = !(self.swarm.has(Fault::Withhold) && self.random.chance(500_000));
-                let answer = body.filter(|_| gives).map(Message::Body);
+                let answer = if gives { body.map(Message::Body) } else { None };
                 Some(answer.unwrap_or(Message::NoBody { block_hash: *block_hash }))
             }
             _ => None,

@@ -154,7 +154,10 @@ impl<L: Ledger> World<'_, L> {
         let index = usize::from(node);
         self.trace.event(self.scheduler.now(), 5, index, 0);
         let state = &mut self.nodes[index];
-        let Some(replica) = state.replica.as_mut().filter(|_| state.run == run) else { return };
+        if state.run != run {
+            return;
+        }
+        let Some(replica) = &mut state.replica else { return };
         if state.is_full {
             let later = self.scheduler.now().plus_us(state.sync_us.max(100_000));
             return self.scheduler.schedule(later, Event::JournalSynced { node, run });

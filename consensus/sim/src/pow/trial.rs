@@ -150,7 +150,10 @@ impl<L: Ledger> World<'_, L> {
     fn has_transaction(&self, hash: BlockHash) -> bool {
         let Some(fact) = self.facts.get(hash) else { return false };
         let is_later = u64::from(fact.header.time) > (EPOCH_MS + SUBMITTED_MS) / 1000;
-        let block = fact.body.as_ref().filter(|_| is_later).map(|body| Block::from_bytes(body.bytes()));
+        if !is_later {
+            return false;
+        }
+        let block = fact.body.as_ref().map(|body| Block::from_bytes(body.bytes()));
         let liars = recipient(self.nodes.len());
         block.is_some_and(|block| block.is_ok_and(|block| block.commitment.fee_recipient != liars))
     }

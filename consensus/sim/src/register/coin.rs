@@ -39,7 +39,10 @@ pub fn decide(
         let all = all.collect::<Answer<Vec<Runner>>>()?;
         let first = all.iter().map(|runner| runner.round).max().unwrap_or(0);
         let agree = |runner: &Runner| runner.prefers == mine.prefers || runner.round + lead <= mine.round;
-        if let Some(decided) = mine.prefers.filter(|_| mine.round == first && all.iter().all(agree)) {
+        if let Some(decided) = mine.prefers
+            && mine.round == first
+            && all.iter().all(agree)
+        {
             return Ok(decided);
         }
         let mut leaders = all.iter().filter(|runner| runner.round == first).map(|runner| runner.prefers);

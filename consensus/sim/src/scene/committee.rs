@@ -250,7 +250,9 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
             chain.get(height.wrapping_sub(1)).is_some_and(|block| block.hash == goal.block_hash)
                 && chain.starts_with(&self.host.nodes[at].chain)
         };
-        if let Some(peer) = self.peers(at).into_iter().find(leads_there).filter(|_| has < height) {
+        if let Some(peer) = self.peers(at).into_iter().find(leads_there)
+            && has < height
+        {
             let blocks = self.host.nodes[peer].chain[has..height].to_vec();
             let names = list(blocks.iter().map(|block| &block.name));
             log.note(Kind::Decide, at, format!("fetches {names} from {peer}, with a certificate"));

@@ -172,7 +172,8 @@ impl Rounds {
         self.round += 1;
         self.faults.clear();
         for (at, (now, before)) in self.states().iter().zip(before).enumerate() {
-            if let Some(value) = now.decided.iter().flatten().next().filter(|_| now.decided != before.decided)
+            if let Some(value) = now.decided.iter().flatten().next()
+                && now.decided != before.decided
             {
                 log.note(Kind::Decide, at, format!("decides {value}"));
                 log.because("it has two notices for this value, so one is honest");

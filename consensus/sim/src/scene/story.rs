@@ -196,7 +196,10 @@ impl Log {
 
     /// Attaches an explanation to the last event, unless the same explanation was given before.
     pub(super) fn because(&mut self, why: &'static str) {
-        if let Some(last) = self.events.last_mut().filter(|_| !why.is_empty() && self.reasons.insert(why)) {
+        if let Some(last) = self.events.last_mut()
+            && !why.is_empty()
+            && self.reasons.insert(why)
+        {
             last.why = Some(why.to_owned());
         }
     }

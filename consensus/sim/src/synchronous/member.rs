@@ -149,8 +149,10 @@ impl Member {
 
     /// Returns the leader's proposal, unless the leader has proposed two different values.
     fn only_proposal(&self) -> Option<Signed<Proposal>> {
-        let is_only = self.proposals.len() == 1;
-        self.proposals.values().next().copied().filter(|_| is_only)
+        if self.proposals.len() != 1 {
+            return None;
+        }
+        self.proposals.values().next().copied()
     }
 
     /// Handles one message at the end of a round.

@@ -348,9 +348,9 @@ impl Engine {
     /// Assigns owed rows without a live nonce to the equal rows of the list.
     fn match_debts(&mut self, journal: &Journal, likeness: Likeness) {
         let traits = |payment: &Payment| {
-            let run = payment.origin.as_ref().filter(|_| likeness != Likeness::AnyList);
+            let origin = if likeness == Likeness::AnyList { None } else { payment.origin.as_ref() };
             let note = (likeness == Likeness::SameRunAndNote).then(|| payment.note.clone());
-            (payment.call.clone(), run.map(|origin| origin.run.to_lowercase()), note)
+            (payment.call.clone(), origin.map(|origin| origin.run.to_lowercase()), note)
         };
         let taken: BTreeSet<_> = self.jobs.iter().filter_map(|job| job.debt).collect();
         let mut debts: BTreeMap<_, VecDeque<_>> = BTreeMap::new();
@@ -378,7 +378,9 @@ impl Engine {
         let mut failed: BTreeMap<_, Vec<PaymentKey>> = BTreeMap::new();
         for key in journal.slots().flat_map(Slot::keys).filter(|key| journal.status(*key).allows_retry()) {
             let payment = journal.payment(key);
-            if let Some(origin) = payment.origin.as_ref().filter(|_| !payment.is_wanted()) {
+            if let Some(origin) = &payment.origin
+                && !payment.is_wanted()
+            {
                 failed.entry((origin.run.clone(), origin.row, payment.call.clone())).or_default().push(key);
             }
         }

@@ -155,7 +155,8 @@ impl Engine {
         // A row that the user has bumped by hand keeps that fee.
         let has_bytes = slot.offer().is_some_and(|offer| offer.raw.is_some());
         let may_raise = offering_job.is_some_and(|job| !job.is_row() || !has_bytes);
-        if let Some((key, index)) = own.filter(|_| may_raise)
+        if may_raise
+            && let Some((key, index)) = own
             && let Some(raised) =
                 self.raised_fees(slot.latest_attempt(key.index), self.jobs[index].request.gas_limit)
         {

@@ -14,7 +14,8 @@ impl Engine {
         let slot = journal.slot_of(key);
         // If the payment's own transaction is in a mempool, the other payment has not taken its place.
         let is_held = slot.attempts_of(key.index).any(|attempt| self.is_held(key.nonce, attempt.id));
-        if let Some(offer) = slot.offer().filter(|_| !is_held)
+        if !is_held
+            && let Some(offer) = slot.offer()
             && offer.payment != key.index
             && !slot.payments[offer.payment].call.is_empty()
         {
@@ -44,7 +45,10 @@ impl Engine {
         let RequestKind::Signed { transaction, replaces } = &request.kind else { return Ok(()) };
         let known = journal.find(transaction.id);
         let cancels = replaces.as_ref().is_some_and(|original| original.call != transaction.call);
-        let bumped = replaces.as_ref().filter(|_| !cancels).and_then(|original| journal.find(original.id));
+        let bumped = match replaces {
+            Some(original) if !cancels => journal.find(original.id),
+            _ => None,
+        };
         // The payment continues with another nonce, so both transactions could execute.
         if bumped.or(known).is_some_and(|key| {
             let payment = journal.payment(key);
@@ -56,8 +60,9 @@ impl Engine {
         }
         let key = journal
             .edit(transaction.nonce, |slot| adopt(slot, transaction, replaces.as_deref(), &request.payment));
-        if let Some(cancelled) =
-            replaces.as_ref().filter(|_| cancels).and_then(|original| journal.find(original.id))
+        if cancels
+            && let Some(original) = replaces
+            && let Some(cancelled) = journal.find(original.id)
         {
             journal.give_up(PaymentRef::Signed(cancelled));
         }

@@ -68,7 +68,10 @@ impl World {
 
     /// Checks what a submission has done to the transactions that were in the mempool `before`.
     pub(super) fn check_submission(&self, before: &BTreeMap<TransactionId, bool>) -> Option<Violation> {
-        let command = self.command.as_ref().filter(|_| !self.is_disturbed)?;
+        if self.is_disturbed {
+            return None;
+        }
+        let command = self.command.as_ref()?;
         let after = self.network.mempool();
         for (id, was_blocked) in before {
             let Some(owner) = self.user.owners.get(id) else { continue };

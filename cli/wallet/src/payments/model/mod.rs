@@ -177,7 +177,12 @@ fn each_mutant_breaks_an_invariant() {
             ..everything(has_committee)
         });
         let is_killed = |scenario: &Scenario, seed| {
-            scenario.walk(seed).filter(|_| Scenario { mutant: None, ..scenario.clone() }.walk(seed).is_none())
+            let failure = scenario.walk(seed)?;
+            let unmutated = Scenario { mutant: None, ..scenario.clone() };
+            if unmutated.walk(seed).is_some() {
+                return None;
+            }
+            Some(failure)
         };
         let walk = |seed| Some((seed, scenarios.iter().find_map(|scenario| is_killed(scenario, seed))?));
         match (1..=5_000).find_map(walk) {

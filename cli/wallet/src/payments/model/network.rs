@@ -338,7 +338,7 @@ impl Network {
             seen.settled = Some(self.settled_account());
         }
         if query.needs_mempool {
-            let held = self.mempool.values().filter(|_| is_current);
+            let held = if is_current { self.mempool.values() } else { Default::default() };
             let describe = |held: &Transaction| Held {
                 nonce: held.nonce.into(),
                 id: held.id(),

@@ -256,7 +256,7 @@ impl User {
         let CommandLine { home, form: Form::ForcedList(run, amounts), .. } = command.line else { return };
         for amount in amounts {
             let Some(new) = self.named(home, run, *amount) else { continue };
-            let expected = self.retried.iter().copied().filter(|_| new >= known_count);
+            let expected = if new >= known_count { self.retried.iter().copied() } else { Default::default() };
             // The wallet chooses among several equal rows, and says which one it replaces.
             let announced = command.notices[first_notice..].iter().filter_map(|notice| match notice {
                 Notice::Replaced(origin) if origin.row == Some(usize::from(*amount)) => {

@@ -231,7 +231,9 @@ impl Payer<'_> {
             details.insert("refused".to_owned(), id.to_string().into());
             failure = failure.details(details.into());
         }
-        if let Some(row) = payment.origin.as_ref().and_then(|origin| origin.row).filter(|_| self.is_list()) {
+        if self.is_list()
+            && let Some(row) = payment.origin.as_ref().and_then(|origin| origin.row)
+        {
             return failure.at(&format!("row {row}")).into();
         }
         let is_earlier =
@@ -261,7 +263,7 @@ impl Payer<'_> {
         let journal = self.journal();
         let seconds = self.expired_timeout.as_secs();
         let origin = self.engine.request(request).and_then(|request| request.payment.origin.as_ref());
-        let row = origin.and_then(|origin| origin.row).filter(|_| self.is_list());
+        let row = if self.is_list() { origin.and_then(|origin| origin.row) } else { None };
         let still_pending =
             |message: String| Failure::new(Exit::Indeterminate, codes::STILL_PENDING, message);
         let Some(key) = self.engine.payment(request) else {
@@ -303,10 +305,10 @@ impl Payer<'_> {
     pub(super) fn diagnose(&self, key: PaymentKey, is_included: bool) -> Diagnosis {
         let journal = self.journal();
         let slot = journal.slot_of(key);
-        if let Some(other) = slot.inclusion.filter(|_| !is_included) {
+        if !is_included && let Some(other) = slot.inclusion {
             return self.diagnose_displacement(key, other);
         }
-        if let Some(rival) = self.engine.foreign_transaction(journal, key.nonce).filter(|_| !is_included) {
+        if !is_included && let Some(rival) = self.engine.foreign_transaction(journal, key.nonce) {
             let reason = format!(
                 "the transaction {}, which was signed elsewhere, is pending with its nonce",
                 rival.id

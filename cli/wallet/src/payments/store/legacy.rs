@@ -204,12 +204,12 @@ impl Records {
         slot.add_attempt(Attempt { payment: index, id: row.id, fees, raw: None, is_rejected: false });
         let payment = &mut slot.payments[index];
         // A row stays in its run when release 0.3.0, which knows no runs, signs it again.
-        let earlier = payment.origin.take().filter(|_| !payment.is_repeated);
+        let earlier = if payment.is_repeated { None } else { payment.origin.take() };
         let origin = row.origin.filter(|origin| !origin.run.is_empty()).or(earlier);
         let origin = origin.unwrap_or_else(|| Origin { run: BEFORE_RUNS.to_owned(), ..Origin::default() });
         let is_filler = payment.call.is_empty() && origin.row.is_none();
         payment.created_at = origin.time.unwrap_or_default();
-        payment.origin = Some(origin).filter(|_| !is_filler);
+        payment.origin = if is_filler { None } else { Some(origin) };
         payment.note = row.note;
         payment.is_repeated = row.is_repeated;
     }
@@ -232,7 +232,7 @@ impl Records {
             effect: used.effect,
             checked: used.checked,
         };
-        slot.inclusion = Some(inclusion).filter(|_| !is_doubtful);
+        slot.inclusion = if is_doubtful { None } else { Some(inclusion) };
     }
 
     fn slot(&mut self, nonce: u64) -> &mut Slot {

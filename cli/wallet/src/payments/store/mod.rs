@@ -349,7 +349,10 @@ impl Store {
     /// Applies `change` to the in-memory journal. If the store is writable, appends the modified records and
     /// then the optional `record` to the journal file, and syncs it.
     fn write<T>(&mut self, change: impl FnOnce(&mut Journal) -> T, record: Option<Record<'_>>) -> Outcome<T> {
-        let lock = self.log.as_ref().filter(|_| self.is_writable).map(Log::lock).transpose()?;
+        let lock = match &self.log {
+            Some(log) if self.is_writable => Some(log.lock()?),
+            _ => None,
+        };
         if lock.is_some() {
             self.read_new_lines()?;
         }
@@ -362,7 +365,10 @@ impl Store {
         }
         let mut records = self.journal.take_changes();
         records.extend(record);
-        let Some(log) = self.log.as_mut().filter(|_| lock.is_some()) else { return Ok(result) };
+        let log = match &mut self.log {
+            Some(log) if lock.is_some() => log,
+            _ => return Ok(result),
+        };
         // After a failed write, memory is ahead of the disk. Without a path, no index is written from it.
         let index_path = std::mem::take(&mut self.index_path);
         let synced_length = match &mut self.synced_length {

@@ -26,7 +26,10 @@ pub struct RunSummary {
 
 /// Adds a payment to the totals of the run (named execution of a payment list) that it belongs to, if any.
 pub(super) fn add(runs: &mut RunSummaries, payment: &Payment, status: Status) {
-    let Some(origin) = payment.origin.as_ref().filter(|_| !payment.is_superseded) else { return };
+    if payment.is_superseded {
+        return;
+    }
+    let Some(origin) = &payment.origin else { return };
     let run = runs.entry(origin.run.clone()).or_default();
     run.is_reference = origin.is_reference() && (run.is_reference || run.results.is_empty());
     run.began = run.began.into_iter().chain(origin.time).min();
@@ -43,7 +46,10 @@ pub(super) fn add(runs: &mut RunSummaries, payment: &Payment, status: Status) {
 /// Removes a payment from its batch's totals, reversing [`add`]. Used to take out the payment's old status
 /// before its new status is counted.
 pub(super) fn subtract(runs: &mut RunSummaries, payment: &Payment, status: Status) {
-    let Some(origin) = payment.origin.as_ref().filter(|_| !payment.is_superseded) else { return };
+    if payment.is_superseded {
+        return;
+    }
+    let Some(origin) = &payment.origin else { return };
     let Some(run) = runs.get_mut(&origin.run) else { return };
     if let Some(rows) = run.results.get_mut(status.word()) {
         *rows = rows.saturating_sub(1);

@@ -8,7 +8,7 @@ pub(super) fn track_open_payments(journal: &mut Journal) {
     let keys: Vec<_> = journal.open_slots().flat_map(Slot::keys).collect();
     for key in keys {
         let payment = journal.payment(key);
-        let row = payment.origin.clone().filter(|_| payment.is_row());
+        let row = if payment.is_row() { payment.origin.clone() } else { None };
         match journal.status(key) {
             _ if payment.obligation != Obligation::Untracked || payment.is_superseded => {}
             Status::Pending if is_cancelled(journal.slot_of(key), key) => {

@@ -55,7 +55,7 @@ impl<C: Chain> World<C> {
         }
         self.follow_leaders();
         let is_kept = self.could_decide(at, to, envelope);
-        if let Some(delayed) = self.delayed.as_mut().filter(|_| is_kept) {
+        if is_kept && let Some(delayed) = &mut self.delayed {
             delayed.kept.push((at, to, Rc::clone(envelope)));
         }
         is_kept

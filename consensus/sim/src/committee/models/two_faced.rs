@@ -73,7 +73,7 @@ impl<P: OtherStory> Lies<P> for TwoFaced {
     fn alter(&mut self, to: MemberIndex, message: &P::Message, _: &mut Random) -> Vec<P::Message> {
         self.learn::<P>(message);
         let is_victim = self.victims >> to.0 & 1 == 1;
-        let retold = P::retold(message, &self.doubles).filter(|_| is_victim);
+        let retold = if is_victim { P::retold(message, &self.doubles) } else { None };
         vec![retold.unwrap_or_else(|| message.clone())]
     }
 

@@ -56,7 +56,9 @@ impl<H: Host> Network<H> {
 
     /// Adds a line to the scenario's output that says what idle validator `at` is waiting for.
     fn tell_wait(&self, at: usize, log: &mut Log) {
-        if let Some(cause) = self.waits_for(at).filter(|_| !self.host.lies(at)) {
+        if let Some(cause) = self.waits_for(at)
+            && !self.host.lies(at)
+        {
             log.note(Kind::Know, at, format!("waits for {cause}"));
         }
     }
@@ -94,7 +96,10 @@ impl<H: Host> Network<H> {
                 end = self.now;
             }
         }
-        for at in members.iter().copied().filter(|_| !self.has_news) {
+        if self.has_news {
+            return Ok(());
+        }
+        for at in members.iter().copied() {
             log.note(Kind::Know, at, format!("has nothing new to send, even after {WAIT_LIMIT} seconds"));
             self.tell_wait(at, log);
         }
