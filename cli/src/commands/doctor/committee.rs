@@ -67,12 +67,14 @@ pub(super) fn examine(
     let mut concerns = concerns(&view, status);
     let cause =
         found.iter().find(|one| [codes::OTHER_GENESIS, codes::TWO_MACHINES].contains(&one.code.as_str()));
-    let mending = cause.map(|cause| cause.hint.as_str()).or_else(|| {
-        missing_ones_run(&view, witnesses).then_some(
+    let mending = match cause {
+        Some(cause) => Some(cause.hint.as_str()),
+        None if missing_ones_run(&view, witnesses) => Some(
             "all members are running, so repair the connections between them; `synod chain peers` \
              shows which are missing",
-        )
-    });
+        ),
+        None => None,
+    };
     let idle_liar = liars
         .iter()
         .map(|(name, _)| name)

@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn each_illness_has_its_sentence() {
+    fn each_problem_has_its_code_and_sentence() {
         let code =
             |status: &StatusView| examine(status, 1000, 2, None).map_err(|failure| failure.code().to_owned());
         assert!(code(&status(20)).unwrap().healthy);

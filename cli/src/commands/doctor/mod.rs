@@ -93,11 +93,10 @@ impl Doctor {
         let mut found = of_network(&witnesses, &names, now);
         let is_down =
             |name: &str| witnesses.iter().any(|one| one.name == name && matches!(one.answer, Answer::Nobody));
-        let fork = found
-            .iter()
-            .find(|one| one.code == codes::FORK)
-            .cloned()
-            .or_else(|| folders::fork(context, is_down));
+        let fork = match found.iter().find(|one| one.code == codes::FORK) {
+            Some(reported) => Some(reported.clone()),
+            None => folders::fork(context, is_down),
+        };
         if fork.is_some() {
             // Do not advise restarting a member that stopped because of the fork.
             found.retain(|one| one.code != codes::NODE_DOWN);
@@ -106,10 +105,20 @@ impl Doctor {
         let is_connected = status.links.iter().any(|link| link.connected);
         let own_refusal = not_listed(status);
         let shut_out = found.iter().find(|one| !is_connected && Some(*one) == own_refusal.as_ref());
+        let latest = latest_status(&witnesses, status);
         let hash_split = found.iter().chain(&status.concerns).find(|one| one.code == HASH_SPLIT);
-        let illness =
-            fork.or_else(|| hash_split.or(shut_out).cloned()).or_else(|| illness(&witnesses, status, now));
-        let others = found.iter().filter(|one| Some(*one) != illness.as_ref());
+        // The most serious problem comes first. The first one that was found becomes the diagnosis.
+        let ranked_problems = [
+            fork,
+            hash_split.cloned(),
+            shut_out.cloned(),
+            stopping_concern(latest, codes::STALLED),
+            stopping_concern(latest, codes::DISK_FULL),
+            stopping_concern(latest, codes::CLOCK),
+            of_wall_clock(latest, now),
+        ];
+        let diagnosis = ranked_problems.into_iter().flatten().next();
+        let others = found.iter().filter(|one| Some(*one) != diagnosis.as_ref());
         warnings.extend(others.map(|one| format!("{}; {}", one.sentence, one.hint)));
         let history_from = history_from(&witnesses, status);
         if history_from > 1 {
@@ -123,8 +132,8 @@ impl Doctor {
             let own: Vec<_> = mined::warnings(status).filter(|warning| !warnings.contains(warning)).collect();
             warnings.extend(own);
         }
-        let examined = match &illness {
-            Some(illness) => Err(ill_of(illness)),
+        let examined = match &diagnosis {
+            Some(concern) => Err(ill_of(concern)),
             None if has_committee(status) => {
                 warnings.extend(status.isolation().map(|isolation| isolation.sentence));
                 committee::examine(context, &answering, &witnesses, &found, &mut warnings)
@@ -143,12 +152,12 @@ impl Doctor {
                 context.output.result(&Healthy { warnings, history_from, reach, ..healthy });
                 Ok(())
             }
-            Err(illness) => {
-                let diagnosis = illness.to_string();
-                warnings.retain(|warning| !warning.starts_with(&diagnosis));
+            Err(failure) => {
+                let failure_text = failure.to_string();
+                warnings.retain(|warning| !warning.starts_with(&failure_text));
                 warnings.iter().for_each(|warning| context.output.warning(shown(warning)));
                 reach.iter().for_each(|reach| context.output.note(reach));
-                Err(illness)
+                Err(failure)
             }
         }
     }
@@ -209,21 +218,19 @@ fn exposures(context: &Context) -> Outcome<Vec<String>> {
     Ok(keystore.names()?.iter().filter_map(|name| keystore.exposure(name)).collect())
 }
 
-/// Returns a problem with the queried node's machine, if any: a hung or full disk, or a wrong clock. A
-/// node with a wrong clock accepts blocks late, or produces blocks that its peers reject.
-fn illness(witnesses: &[Witness], status: &StatusView, now: u64) -> Option<Concern> {
+/// Returns the queried node's status from the survey, which is newer than its first `status`.
+fn latest_status<'a>(witnesses: &'a [Witness], status: &'a StatusView) -> &'a StatusView {
     let mut answers = witnesses.iter().filter_map(|witness| match &witness.answer {
         Answer::Status(answer) => Some(&**answer),
         _ => None,
     });
-    let latest = answers.find(|answer| answer.peer_id == status.peer_id).unwrap_or(status);
+    answers.find(|answer| answer.peer_id == status.peer_id).unwrap_or(status)
+}
+
+/// Returns the problem with this code, if the node reports that the problem stops it.
+fn stopping_concern(status: &StatusView, code: &str) -> Option<Concern> {
     // Since release 0.6.0, the clocks of a node's peers cause only a warning.
-    let reported =
-        |code| latest.concerns.iter().find(|concern| concern.code == code && concern.stops).cloned();
-    [codes::STALLED, codes::DISK_FULL, codes::CLOCK]
-        .into_iter()
-        .find_map(reported)
-        .or_else(|| of_wall_clock(latest, now))
+    status.concerns.iter().find(|concern| concern.code == code && concern.stops).cloned()
 }
 
 fn behind_or_not_ready(status: &StatusView) -> Outcome<()> {
