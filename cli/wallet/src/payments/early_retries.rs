@@ -34,6 +34,8 @@ impl Journal {
             Status::Pending => {
                 let mut calls = payment.earlier_calls.iter().chain([&payment.call]);
                 let owner = slot.attempt_with_id(inclusion.id).map(|attempt| &slot.payments[attempt.payment]);
+                // If an equal transaction has used the nonce, it may have made this payment, and a retry
+                // would pay twice.
                 !calls.any(|call| call.digest() == inclusion.call)
                     && !owner.is_some_and(|owner| owner.is_equal_to(payment))
             }

@@ -321,6 +321,8 @@ impl Slot {
         if may_be_fee_bump && is_broken(Mutant::EqualTransactionIsOwn) {
             return inclusion.status();
         }
+        // Calling this payment unpaid could pay it twice, and calling it paid could leave a debt open. Only
+        // the user knows whether the equal transaction was the same payment.
         if may_be_fee_bump && !is_broken(Mutant::EqualTransactionFreesNonce) {
             return Status::Ambiguous(inclusion);
         }
@@ -687,6 +689,8 @@ impl Status {
     pub fn allows_retry(self) -> bool {
         match self {
             Self::Unpaid => true,
+            // A reorganisation can execute the failed transaction again, with success. A retry would then pay
+            // twice.
             Self::Failed(inclusion) => inclusion.settled || is_broken(Mutant::UnsettledFailureFreesNonce),
             _ => false,
         }

@@ -153,6 +153,7 @@ impl<V> Leadership<V> {
             return self.refuse(from, ballot, common, cx);
         }
         let has_lost_leader = self.has_lost_leader(common, cx.now()) || self.has_timed_out(common, cx.now());
+        // Without this check, one member with a broken link could depose a leader that works.
         if self.leads_by().is_none() && has_lost_leader {
             cx.send(from.peer(), P::election(Election::Willing(ballot)));
         }
@@ -170,6 +171,7 @@ impl<V> Leadership<V> {
         let now = cx.now();
         let recent_ms = common.limits().base_timeout_ms.saturating_mul(2);
         let Role::Probing { ballot: ours, willing } = &mut self.role else { return false };
+        // A pre-vote for an earlier attempt says nothing about the leader's state now.
         if *ours != ballot {
             return false;
         }
@@ -186,6 +188,8 @@ impl<V> Leadership<V> {
         common: &mut Common,
         cx: &mut Context<'_, P>,
     ) -> bool {
+        // This member may have promised a higher ballot during the pre-vote. Continuing would lower its
+        // promise, and it could then accept a value that the other candidate's phase 1 has not seen.
         if ballot <= self.promised {
             self.step_down(common, cx);
             return false;
@@ -193,6 +197,8 @@ impl<V> Leadership<V> {
         self.promised = ballot;
         self.leader = None;
         common.progress.note_new_leader(cx.now());
+        // Without this record, a restarted member could lead the same ballot again, and propose a second
+        // value for a slot in it.
         if !mutant!("mpx-1-ballot-reuse") {
             common.persist(P::promised(ballot), cx);
         }
@@ -211,9 +217,13 @@ impl<V> Leadership<V> {
         common: &mut Common,
         cx: &mut Context<'_, P>,
     ) -> bool {
+        // A learner's promise must not count towards a quorum. This member promises its own ballots in
+        // `prepare`.
         if !common.votes() || Some(ballot.member) == common.me() {
             return false;
         }
+        // This member will accept nothing in a lower ballot, so the candidate is told to try a higher one. An
+        // equal ballot is a retransmission, and gets the promise again.
         if ballot < self.promised {
             self.refuse(from, ballot, common, cx);
             return false;
@@ -222,6 +232,8 @@ impl<V> Leadership<V> {
             self.promised = ballot;
             self.role = Role::Following;
             common.progress.note_new_leader(cx.now());
+            // Without this record, a restarted member could accept a value in a lower ballot, after the
+            // candidate has concluded from its promise that the slot is free.
             if !mutant!("mpx-2-forget-promised") {
                 common.persist(P::promised(ballot), cx);
             }
@@ -256,6 +268,8 @@ impl<V> Leadership<V> {
         common: &mut Common,
         cx: &mut Context<'_, P>,
     ) -> bool {
+        // Following a deposed leader could give its value a quorum, while the leader of the promised ballot
+        // proposes another value for the same slot.
         if ballot < self.promised {
             self.refuse(from, ballot, common, cx);
             return false;
@@ -263,6 +277,8 @@ impl<V> Leadership<V> {
         if Some(ballot.member) == common.me() {
             return false;
         }
+        // This member may have missed the leader's PREPARE. If its promise stayed low, a delayed proposal of
+        // a lower ballot could overwrite a vote that has helped to choose a value.
         if !mutant!("mpx-2-accept-raises-nothing") {
             if ballot > self.promised && common.votes() {
                 common.persist(P::promised(ballot), cx);
@@ -302,6 +318,7 @@ impl<V> Leadership<V> {
         common: &Common,
         cx: &mut Context<'_, P>,
     ) {
+        // A delayed rejection of an earlier ballot must not end the current one.
         if self.ballot() != Some(ballot) || promised <= ballot {
             return;
         }
@@ -418,6 +435,8 @@ impl<V> Leadership<V> {
         let timeout_ms = common.limits().base_timeout_ms.saturating_mul(2);
         let following = followers.values().filter(|at| now.ms_since(**at) < timeout_ms).count();
         let is_alone = following + 1 < common.quorum() && !mutant!("mpx-12-no-step-down");
+        // Such a leader cannot make progress, but its heartbeats would keep the members that hear them from
+        // electing another one.
         if is_alone || common.progress.is_stuck() {
             self.step_down(common, cx);
             return None;

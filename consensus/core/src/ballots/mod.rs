@@ -162,6 +162,8 @@ pub(crate) trait ByBallots: Rules {
     fn on_promise(&mut self, member: MemberIndex, promise: Promise<Self::Vote>, cx: &mut Context<'_, Self>) {
         let (leadership, common) = self.leadership();
         let Role::Preparing { ballot, phase1 } = &mut leadership.role else { return };
+        // A promise for another ballot may omit later votes. Fewer promises than a quorum may all come from
+        // members that missed a chosen value. In both cases, the leader could overwrite that value.
         if *ballot != promise.ballot || phase1.take(member, promise) < common.quorum() {
             return;
         }
@@ -202,6 +204,7 @@ pub(crate) trait ByBallots: Rules {
     /// Records the value that was chosen (decided) for a log slot. This member either counted a quorum of
     /// votes itself, or learned the decision from another member.
     fn choose(&mut self, slot: Slot, digest: Option<B256>, cx: &mut Context<'_, Self>) {
+        // Decisions for pruned or distant slots are dropped, so that memory stays bounded.
         if !self.common().is_within_reach(slot) {
             return;
         }

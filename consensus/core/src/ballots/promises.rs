@@ -55,6 +55,8 @@ impl<V: Accepted> Promise<V> {
         common: &Common,
     ) -> Vec<Self> {
         let trimmed = common.attestations.newest().filter(|certificate| certificate.slot() >= from);
+        // Votes for certified slots are not reported. Without the certificate, the candidate would take those
+        // slots for free, and propose other values in them.
         let trimmed = if mutant!("mpx-4-trimmed-is-empty") { None } else { trimmed.cloned() };
         let low = Slot(common.certified().0 + 1).max(from);
         let accepted: Vec<V> = accepted.filter(|vote| vote.slot() >= low).collect();
@@ -103,6 +105,7 @@ struct Parts<V> {
 impl<V> Parts<V> {
     fn take(&mut self, promise: Promise<V>) {
         let [known, new] = [&self.trimmed, &promise.trimmed].map(|it| it.as_ref().map(Certificate::slot));
+        // This part is left over from a promise that the sender has since replaced.
         if new < known {
             return;
         }
@@ -135,10 +138,12 @@ impl<V> Phase1<V> {
     /// Stores one part of a member's promise, and returns the number of members whose promises are now
     /// complete.
     pub(crate) fn take(&mut self, member: MemberIndex, promise: Promise<V>) -> usize {
+        // A promise that starts at another slot does not describe the requested slots.
         if promise.from == self.from {
             let none = || Parts { of: 0, trimmed: None, came: BTreeMap::new() };
             self.by.entry(member).or_insert_with(none).take(promise);
         }
+        // An incomplete promise does not count, because its missing part may report a chosen value.
         self.by.values().filter(|parts| parts.is_whole()).count()
     }
 

@@ -56,6 +56,8 @@ impl Bpcon {
         let state = self.slots.entry(vote.choice.slot).or_default();
         match state.in_ballot(vote.choice.view) {
             Some(known) if known.choice == vote.choice => true,
+            // The primary has signed two proposals for one slot. The first one stays, and the pair is
+            // evidence.
             Some(known) if !mutant!("bpx-1-echo-all") => {
                 self.common.report_equivocation(evidence::of_votes(&known, &vote), cx);
                 false
@@ -79,6 +81,8 @@ impl Bpcon {
     /// Casts the slot's ECHO and ACCEPTED votes in the current ballot if their preconditions are met.
     pub(super) fn try_vote(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let is_under_way = self.is_under_way(self.ballot);
+        // A vote for a ballot that this member has left, or for a slot outside the window, would be missing
+        // from its PROMISE. The next primary could then replace a decided value (BPX-6).
         if is_under_way && self.common.is_in_window(slot) && !self.common.is_past_end(slot) {
             self.try_echo(slot, cx);
             self.try_accept(slot, cx);
@@ -92,6 +96,8 @@ impl Bpcon {
         let Some(vote) = state.in_ballot(self.ballot) else { return };
         let is_proven = state.proof_in(self.ballot).is_some();
         let has_echoed = state.has_echoed_in(self.ballot) && !mutant!("bpx-1-echo-all");
+        // If honest members echoed twice in a ballot, a Byzantine primary could get proofs for two values
+        // (BPX-1).
         if is_proven || has_echoed || state.echoed == Some(vote) {
             return;
         }
@@ -99,7 +105,10 @@ impl Bpcon {
         match vote.choice.digest {
             // Empty payloads only fill gaps at the beginning of a ballot. A primary never proposes new ones.
             None if is_new_proposal => {}
+            // Without the payload, this member could help to decide a value that no honest member can
+            // execute.
             Some(digest) if self.lacks_body(digest, slot, cx) => {}
+            // A carried-over value may already be decided, so only a new proposal is held back for its time.
             Some(digest) if is_new_proposal && self.is_ahead(digest, cx) => {}
             _ => self.echo(vote, cx),
         }
@@ -128,6 +137,7 @@ impl Bpcon {
         let slot = vote.choice.slot;
         let Some(echo) = self.sign(Phase::Echo, vote.choice) else { return };
         self.keep_body(vote.choice, cx);
+        // Without this record, a restarted member could echo a second proposal for the same ballot and slot.
         if !mutant!("bpx-1-forget-echo") {
             self.persist(Record::Echoed(vote), cx);
         }
@@ -231,6 +241,7 @@ impl Bpcon {
         let Some(state) = self.slots.get(&slot).filter(|state| state.accepted_in(ballot).is_none()) else {
             return;
         };
+        // Only the proof shows that no other value can be accepted in this ballot (BPX-2).
         let Some(choice) = state.proof_in(ballot).map(Proof::choice) else { return };
         if choice.digest.is_some_and(|digest| self.lacks_body(digest, slot, cx)) {
             return;
@@ -240,6 +251,8 @@ impl Bpcon {
         let Some(state) = self.slots.get_mut(&slot) else { return };
         state.accepted = state.proof.take();
         state.acceptances.insert(accepted.member, accepted);
+        // Without this record, a restarted member would omit the proof from its PROMISE, and the next primary
+        // could replace a decided value.
         if !mutant!("bpx-3-forget-accepted")
             && let Some(proof) = state.accepted.clone()
         {
@@ -266,6 +279,7 @@ impl Bpcon {
     fn check_decided(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let committee = &self.common.config.committee;
         let quorum = self.common.quorum();
+        // Only a full quorum of acceptances shares an honest member with every quorum of promises (BPX-3).
         let needed = if mutant!("bpx-3-few") { committee.faults() + 1 } else { quorum };
         let state = self.slots.get(&slot);
         let Some(decision) = state.and_then(|state| state.gather_decision(needed)) else { return };

@@ -53,6 +53,8 @@ impl Bpcon {
         }
         let Some(signer) = self.common.config.signer.clone() else { return };
         let promise = Promise::new(&self.common.config.committee, &signer, self.carried_over());
+        // Without this record, a restarted member would vote in the old ballot again, although its PROMISE
+        // has told the next primary that its list of votes is complete.
         if !mutant!("bpx-6-forget-promise") {
             self.persist(Record::Promised(promise.clone()), cx);
         }
@@ -132,6 +134,7 @@ impl Bpcon {
         let me = self.common.me();
         let others = self.promises.values().filter(|promise| Some(promise.member) != me);
         let higher: Vec<Ballot> = others.map(Promise::view).filter(|ballot| *ballot > self.ballot).collect();
+        // Up to f members may be Byzantine, and must not be able to force a ballot change on their own.
         let is_led = higher.len() > self.common.config.committee.faults() && !mutant!("bpx-7-join-off");
         if is_led && let Some(lowest) = higher.into_iter().min() {
             self.start_ballot_change(lowest, cx);
@@ -163,6 +166,7 @@ impl Bpcon {
         }
         let wanting = self.promises.values().filter(|promise| promise.view() == ballot);
         let promises: Vec<Promise> = wanting.cloned().collect();
+        // Fewer promises may include no honest member that has accepted a decided value.
         if promises.len() < committee.quorum() {
             return;
         }
@@ -180,6 +184,8 @@ impl Bpcon {
     pub(super) fn on_new_ballot(&mut self, new_ballot: NewBallot, cx: &mut Cx<'_>) {
         let ballot = new_ballot.view;
         let is_awaited = ballot == self.ballot && !self.is_active && !self.has_entered(ballot);
+        // Entering a lower ballot would break this member's promise. Entering the same ballot twice would let
+        // a Byzantine primary replace the proposals of its first NEW-BALLOT.
         if ballot > self.ballot || is_awaited {
             return self.enter_ballot(new_ballot, cx);
         }

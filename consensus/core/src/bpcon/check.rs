@@ -135,6 +135,7 @@ fn check_promise(config: &Config, promise: &Promise) -> Result<(), Fault> {
         if mutant!("bpx-5-unchecked") {
             return Ok(());
         }
+        // With a forged proof of a high ballot, one Byzantine member could displace a decided value (BPX-5).
         content.accepted.iter().try_for_each(|proof| check_proof(config, proof))?;
         content.echoed.iter().try_for_each(|vote| check_pre_prepare(config, vote))
     })
@@ -164,6 +165,8 @@ fn check_new_ballot(config: &Config, new_ballot: &NewBallot) -> Result<(), Fault
     if promises.len() < committee.quorum() || promises.len() > committee.len() {
         return Err(Fault::wrong("NEW-BALLOT", "it has no quorum of promises"));
     }
+    // Otherwise a Byzantine primary could fill the quorum with copies of one promise, or with old promises
+    // that predate a decision.
     if promises.windows(2).any(|pair| pair[0].member >= pair[1].member)
         || promises.iter().any(|promise| promise.view() != *ballot)
     {
@@ -177,6 +180,7 @@ fn check_new_ballot(config: &Config, new_ballot: &NewBallot) -> Result<(), Fault
     }
     // Only valid promises bound the size of the plan.
     promises.iter().try_for_each(|promise| check_promise(config, promise))?;
+    // The receiver repeats the primary's computation, so a Byzantine primary cannot drop a decided value.
     let is_planned = plan(promises).choices(*ballot).eq(pre_prepares.iter().map(|vote| vote.choice));
     if !is_planned && !mutant!("bpx-4-not-forced") {
         return Err(Fault::wrong("NEW-BALLOT", "its proposals do not follow from its promises"));

@@ -19,6 +19,8 @@ impl EPaxos {
         if !self.common.votes() {
             return false;
         }
+        // The state of an executed instance has been dropped. If this member responded as if it had never
+        // seen the instance, a recovery could replace the committed value with a no-op (EPX-11).
         if self.covered(id.kind).covers(id.at) && !mutant!("epx-11-sealed-is-unknown") {
             cx.send(from.peer(), Message::Cut(self.newest().clone()));
             return false;
@@ -27,12 +29,15 @@ impl EPaxos {
             return false;
         }
         let Some(State { phase, promised, value, .. }) = self.state(id) else { return false };
+        // A committed value is final, so no later ballot may overwrite it here.
         if *phase == Phase::Committed
             && let Some(value) = value
         {
             cx.send(from.peer(), Message::Commit { id, value: value.clone() });
             return false;
         }
+        // The member that recovers the instance relies on this member's report. A vote in a lower ballot
+        // could commit a value that the recovery does not know of.
         if *promised > ballot {
             cx.send(from.peer(), Message::Refused { id, promised: *promised });
             return false;
@@ -77,6 +82,8 @@ impl EPaxos {
             None | Some(Command::Nop) => {}
             Some(command) => self.note_footprint(id, command),
         }
+        // Without this record, a restarted member could break its promise, omit its vote from a report, or
+        // omit this instance from the dependencies of an interfering one.
         if !mutant!("epx-5-forget-instance") {
             self.persist(Record::Instance { id, state }, cx);
         }
@@ -162,6 +169,7 @@ impl EPaxos {
     }
 
     pub(super) fn on_accepted(&mut self, from: MemberIndex, id: Id, ballot: Ballot, cx: &mut Cx<'_>) {
+        // A vote from an earlier ballot may be for another value, so it must not count towards this quorum.
         if let Some(Lead::Accepting { ballot: ours, accepted }) = self.lead_of(id)
             && *ours == ballot
         {
@@ -195,6 +203,8 @@ impl EPaxos {
     pub(super) fn commit(&mut self, id: Id, value: Value, cx: &mut Cx<'_>) {
         let Some(state) = self.state(id) else { return };
         if state.phase == Phase::Committed {
+            // Two committed values for one instance mean that agreement has failed. Continuing with either
+            // could make a fork final.
             if state.value.as_ref() != Some(&value) {
                 let ours = format!("{:?} as {id}", state.value);
                 let slot = Slot(self.common.delivered.0 + 1);

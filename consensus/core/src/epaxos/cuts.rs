@@ -138,6 +138,8 @@ impl EPaxos {
         if cut.last() < here || (cut.last() == last && !adds) {
             return;
         }
+        // Applying a cut drops the instances of all earlier cuts. After a gap, this member could no longer
+        // derive the blocks in that gap from them.
         if cut.first.0 <= here.0 + 1 {
             self.apply(cut, cx);
         } else if self.ahead.as_ref().is_none_or(|ahead| ahead.last() < cut.last()) {

@@ -26,6 +26,7 @@ pub(crate) fn largest_cut<'a>(from: &Vector, deps_of: impl Fn(Vertex) -> Option<
     if mutant!("epx-32-open-cut") {
         return cut;
     }
+    // An instance that depends on one outside the cut would be executed before its dependency (EPX-32).
     while let Some(open) = first_open(from, &cut, &deps_of) {
         cut.set(open.member, open.number - 1);
     }

@@ -68,6 +68,7 @@ impl EPaxos {
     pub(super) fn submit(&mut self, kind: Kind, command: Command, cx: &mut Cx<'_>) {
         let Some(me) = self.common.me() else { return };
         let own = self.open.keys().filter(|id| id.kind == kind && id.at.member == me);
+        // Executed instances are no longer in `open`, but their numbers must not be used again.
         let last = own.map(|id| id.at.number).max().unwrap_or(0).max(self.covered(kind).of(me));
         let id = Id { kind, at: Vertex { number: last + 1, member: me } };
         let mut known = self.covered(kind).clone();
@@ -136,6 +137,8 @@ impl EPaxos {
         if !self.may_vote(from, id, Ballot::default(), cx) {
             return;
         }
+        // The dependencies are computed only once. A retransmission must get the same response, because the
+        // coordinator and a recovery may each rely on it.
         if self.phase(id) == Phase::Unknown {
             if self.lacks_body(&initial.command, from, cx) {
                 return;
@@ -174,6 +177,8 @@ impl EPaxos {
             Some(deps) if mutant!("epx-6-replies-agree") => deps,
             _ => &initial.deps,
         };
+        // Responses must equal the proposal, and not merely each other. A recovery recognises a possible fast
+        // commit only by the coordinator's own dependencies (EPX-6).
         let agreeing = replies.iter().filter(|(member, deps)| *deps == expected || is_own(**member)).count();
         if agreeing >= self.quorums.fast {
             let value = Value { command: initial.command.clone(), deps: expected.clone() };
@@ -183,6 +188,8 @@ impl EPaxos {
         let may_answer = |member: &MemberIndex| !replies.contains_key(member) && !self.is_gone(*member, now);
         let awaited = self.common.config.committee.indexes().filter(may_answer).count();
         let is_settled = is_late || agreeing + awaited < self.quorums.fast;
+        // Any two classic quorums share a member. With the union of a quorum's dependencies, at least one of
+        // two interfering instances therefore depends on the other (EPX-3).
         if replies.len() >= self.quorums.classic && is_settled {
             let mut value = initial.clone();
             replies.values().for_each(|deps| value.deps.join(deps));

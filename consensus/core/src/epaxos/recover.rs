@@ -37,6 +37,7 @@ pub(crate) fn conclude(id: Id, reports: &BTreeMap<MemberIndex, State>, quorums: 
     if let Some(value) = of(Phase::Committed).find_map(|state| state.value.clone()) {
         return Verdict::Commit(value);
     }
+    // If the slow path has committed a value, the highest accepted ballot in any quorum has that value.
     if let Some(value) =
         of(Phase::Accepted).max_by_key(|state| state.accepted).and_then(|it| it.value.clone())
     {
@@ -48,6 +49,8 @@ pub(crate) fn conclude(id: Id, reports: &BTreeMap<MemberIndex, State>, quorums: 
     let has_coordinator =
         reports.contains_key(&id.at.member) && !mutant!("epx-20-coordinator-does-not-count");
     let is_possible = !has_coordinator && untouched.len() >= quorums.recovering();
+    // No fast commit has happened. The reported dependencies may lack an interfering instance, so only the
+    // no-op is safe.
     if !is_possible {
         return Verdict::Accept(Value::nop(quorums.members));
     }
@@ -193,6 +196,7 @@ impl EPaxos {
             return;
         }
         let Some(mut state) = self.state(id).cloned() else { return };
+        // The promise is durable before the report leaves, so the report stays true for all lower ballots.
         if state.promised < ballot {
             self.yield_to(id, cx);
             self.change(id, cx, |state| state.promised = ballot);
@@ -235,6 +239,7 @@ impl EPaxos {
         cx: &mut Cx<'_>,
     ) {
         let classic = self.quorums.classic;
+        // A report for an earlier ballot may omit a vote that its sender has cast since.
         if let Some(Lead::Recovering { ballot: ours, reports }) = self.lead_of(id)
             && *ours == ballot
             && reports.len() < classic
@@ -260,6 +265,7 @@ impl EPaxos {
         let Some(Lead::Recovering { ballot, reports }) = self.lead_of(id) else { return };
         let ballot = *ballot;
         let reports = reports.clone();
+        // Fewer reports may all come from members that missed a committed value.
         if reports.len() < self.quorums.classic {
             return;
         }

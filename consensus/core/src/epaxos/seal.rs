@@ -82,6 +82,8 @@ impl EPaxos {
         let is_here = |(member, low)| {
             (low + 1..=to.of(member)).all(|number| deps_of(Vertex { number, member }).is_some())
         };
+        // The order depends on every instance's dependencies. With one missing, this member could sort the
+        // payloads differently from the others (EPX-34).
         if !from.iter().all(is_here) {
             return None;
         }

@@ -42,6 +42,7 @@ impl EPaxos {
     }
 
     fn own_lead(&self, id: Id, state: State) -> Option<Lead> {
+        // Once it has promised a recovery's ballot, the coordinator must not commit in its own, lower ballot.
         let me = self.common.me().filter(|me| *me == id.at.member && state.promised == Ballot::default())?;
         match state.phase {
             Phase::PreAccepted => {

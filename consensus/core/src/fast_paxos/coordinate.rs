@@ -33,6 +33,8 @@ impl ByBallots for FastPaxos {
             let digest = pick(&votes).flatten();
             self.coordinate(Vote { round: Round::classic(ballot), slot, digest }, None, cx);
         }
+        // A reported slot may already have a chosen value. If the fast round covered it, members could vote
+        // for any other value there (FPX-3).
         let first = if mutant!("fpx-3-any-everywhere") { Slot(low.0 + 1) } else { Slot(last.0 + 1) };
         self.common.proposing.next = first;
     }
@@ -44,6 +46,8 @@ impl ByBallots for FastPaxos {
             self.leadership.note_failure(&self.common, cx.now());
             return self.prepare(self.leadership.next_ballot(ballot.member), cx);
         }
+        // A fast round is announced again unchanged. Members that got different first slots or recovery modes
+        // for one ballot could vote for different values in its classic round.
         let opened = self.open.filter(|open| open.ballot == ballot);
         let has_fast_quorum = self.has_fast_quorum(cx);
         if opened.is_some() && !has_fast_quorum {

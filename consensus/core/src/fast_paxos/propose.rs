@@ -70,6 +70,8 @@ impl FastPaxos {
         };
         let unblocked = self.common.record_own_proposal(&payload, slot, cx);
         match self.leadership.leads_by() {
+            // In an open slot, the fast round may already have chosen a value, so even the leader must not
+            // start the classic round with a payload of its own.
             Some(ballot) if !self.is_open(slot) => {
                 self.common.proposing.next = Slot(slot.0 + 1);
                 let vote = Vote { round: Round::classic(ballot), slot, digest: Some(digest) };

@@ -33,6 +33,8 @@ impl FastPaxos {
             return;
         };
         let leads = self.leadership.leads_by() == Some(ballot);
+        // The classic round must have only one value. It is therefore picked once, and under coordinated
+        // recovery only by the leader.
         if state.proposed.is_some_and(|vote| vote.round.ballot == ballot) || (is_coordinated && !leads) {
             return;
         }
@@ -43,9 +45,12 @@ impl FastPaxos {
         let silent = self.quorums.members - votes.len();
         let most = tally(votes.iter()).into_values().max().unwrap_or(0);
         let is_collision = is_picked || most + silent < self.quorums.fast;
+        // With fewer votes than a classic quorum, `pick` could miss a value that the fast round has chosen.
         if !is_picked && (votes.len() < self.quorums.classic || !(is_collision || is_late)) {
             return;
         }
+        // Members that picked from different subsets of the votes could pick different values for the same
+        // classic round. Without the leader, each member therefore needs all votes (FPX-8).
         if !is_coordinated && !is_picked && silent > 0 && !mutant!("fpx-8-any-quorum") {
             let timeout_ms =
                 self.common.limits().base_timeout_ms * 3 / 4 + self.common.timeout.longest_round_trip_ms();

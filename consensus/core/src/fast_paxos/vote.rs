@@ -57,6 +57,7 @@ impl FastPaxos {
         body: Option<Payload>,
         cx: &mut Cx<'_>,
     ) {
+        // `follow` rejects a ballot below this member's promise, and otherwise raises the promise to it.
         if !self.leadership.follow(from, vote.round.ballot, &mut self.common, cx) {
             return;
         }
@@ -96,10 +97,12 @@ impl FastPaxos {
     fn next_vote(&self, slot: Slot) -> Option<Vote> {
         let state = self.slots.get(&slot)?;
         let ballot = self.leadership.promised();
+        // A vote in a lower ballot would break this member's promise, which did not report that vote.
         let proposed = state.proposed.filter(|vote| vote.round.ballot == ballot);
         let offered = if self.is_open(slot) { state.offered } else { None };
         let offered = offered.map(|digest| Vote { round: Round::fast(ballot), slot, digest });
         let next = proposed.or(offered)?;
+        // With two votes in one round, this member could be part of the quorums of two values (FPX-4).
         let may_vote = state.voted.is_none_or(|voted| voted.round < next.round);
         let again = mutant!("fpx-4-votes-twice") && state.voted != Some(next);
         (may_vote || again).then_some(next)
@@ -112,6 +115,8 @@ impl FastPaxos {
             return;
         }
         let Some(vote) = self.next_vote(slot) else { return };
+        // If members voted for a digest alone, a value could be chosen whose payload no surviving member
+        // holds.
         if let Some(digest) = vote.digest.filter(|digest| self.common.bodies.get(*digest).is_none()) {
             return self.want_body(digest, slot, cx);
         }
@@ -122,6 +127,7 @@ impl FastPaxos {
                 self.persist(Record::Body { slot, payload }, cx);
             }
         }
+        // Without this record, a restarted member could vote for another value in the same round.
         if !mutant!("fpx-4-forget-vote") {
             self.persist(Record::Voted(vote), cx);
         }
@@ -138,6 +144,7 @@ impl FastPaxos {
             return;
         }
         let state = self.slot(vote.slot, cx);
+        // Each member counts once, and a delayed vote must not replace the member's vote in a later round.
         if state.votes.get(&member).is_some_and(|known| known.round >= vote.round) {
             return;
         }
@@ -156,6 +163,8 @@ impl FastPaxos {
     /// collision recovery must start.
     fn count(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let Some(state) = self.slots.get(&slot) else { return };
+        // Votes are counted for each round separately. A classic quorum is smaller than a fast one, so adding
+        // fast votes to it could decide a value that a recovery does not pick (FPX-6).
         let mut equal: BTreeMap<Vote, usize> = BTreeMap::new();
         for vote in state.votes.values() {
             let round =

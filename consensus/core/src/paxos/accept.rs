@@ -15,6 +15,7 @@ use crate::committee::{MemberIndex, Payload};
 impl Paxos {
     /// Returns this member's ballot if it is the leader and the epoch has not ended.
     pub(super) fn may_propose(&self) -> Option<Ballot> {
+        // Slots after the epoch's last block are never executed (MPX-10).
         if self.common.ended_at.is_some() {
             return None;
         }
@@ -41,6 +42,7 @@ impl Paxos {
         if mutant!("mpx-2-greater") && vote.ballot == self.leadership.promised() {
             return self.leadership.refuse(from, vote.ballot, &self.common, cx);
         }
+        // `follow` rejects a ballot below this member's promise, and otherwise raises the promise to it.
         if !self.leadership.follow(from, vote.ballot, &mut self.common, cx) {
             return;
         }
@@ -48,6 +50,7 @@ impl Paxos {
             // The proposer lacks the certificate that settles the slot.
             return self.common.send_newer_certificate(from.peer(), Slot(0), cx);
         }
+        // A member that lags far behind keeps no state for the slot, so that its memory stays bounded.
         if !self.common.is_within_reach(vote.slot) {
             return;
         }
@@ -55,6 +58,8 @@ impl Paxos {
         let mut unblocked = body.map(|body| self.common.bodies.hold(body, vote.slot)).unwrap_or_default();
         unblocked.insert(vote.slot);
         self.resume_slots(unblocked, cx);
+        // The COMMIT may have overtaken this proposal. It covers only proposals of its own ballot, because
+        // another ballot may have proposed a different value for the slot (MPX-7).
         let (ballot, through) = self.commit;
         if ballot == vote.ballot && vote.slot <= through {
             self.choose(vote.slot, vote.digest, cx);
@@ -64,17 +69,24 @@ impl Paxos {
     /// Accepts the received proposal for a slot, if its ballot is still current and its payload is available.
     pub(super) fn try_accept(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let Some(heard) = self.slots.get(&slot).and_then(|state| state.heard) else { return };
+        // A learner casts no vote, but needs the payload to execute the block.
         let Some(me) = self.common.me() else {
             return self.want_heard_body(heard, cx);
         };
+        // This member may have promised a higher ballot while it waited for the payload. That promise did not
+        // report this vote, so casting it now could get two values chosen. Certified slots and slots after
+        // the epoch's end need no vote.
         if heard.ballot < self.leadership.promised()
             || slot <= self.common.certified()
             || self.common.is_past_end(slot)
         {
             return;
         }
+        // A retransmitted proposal gets its response again, without a second journal record.
         let is_again = self.slots.get(&slot).and_then(|state| state.accepted) == Some(heard);
         if !is_again {
+            // If members voted for a digest alone, a value could be chosen whose payload no surviving member
+            // holds. The slot could then be neither executed nor replaced.
             if !self.has_digest(heard.digest) && !mutant!("mpx-2-vote-without-body") {
                 return self.want_heard_body(heard, cx);
             }
@@ -95,6 +107,8 @@ impl Paxos {
                 self.persist(Record::Body { slot, payload }, cx);
             }
         }
+        // ACCEPTED leaves only once this record is durable. Otherwise a restarted member could omit the vote
+        // from its next promise, and a new leader could overwrite a chosen value.
         if !mutant!("mpx-2-forget-accepted") {
             self.persist(Record::Accepted(vote), cx);
         }

@@ -14,6 +14,9 @@ impl Paxos {
     /// Counts a phase 2b vote. The leader counts only votes for its own proposal in its own ballot (MPX-6).
     pub(super) fn on_accepted(&mut self, member: MemberIndex, vote: Vote, cx: &mut Cx<'_>) {
         self.leadership.on_following(member, vote.ballot, cx.now());
+        // Votes count only for the proposal of the current ballot. A quorum that is spread over several
+        // ballots chooses nothing: a later phase 1 may still prefer another value, from a ballot between
+        // them.
         let Some(ballot) = self.leadership.leads_by() else { return };
         let Some(state) = self.slots.get_mut(&vote.slot) else { return };
         let Some(proposed) = state.proposed.filter(|proposed| proposed.ballot == ballot) else { return };
@@ -21,6 +24,7 @@ impl Paxos {
         if vote != proposed && !is_mixed {
             return;
         }
+        // The votes form a set, so a retransmitted vote does not count twice.
         state.votes.insert(member);
         if state.votes.len() >= self.common.quorum() {
             self.choose(proposed.slot, proposed.digest, cx);
@@ -37,11 +41,14 @@ impl Paxos {
             return;
         }
         self.commit = self.commit.max((ballot, through));
+        // Nothing is new if all announced slots are delivered, and `range` would panic on reversed bounds.
         let low = Slot(self.common.delivered.0 + 1);
         if through < low {
             return;
         }
         let covered = self.slots.range(low..=through).filter_map(|(_, state)| state.heard);
+        // A proposal of an earlier ballot may have lost its slot to another value. Taking it as the decision
+        // would make this member execute a different block.
         let covered =
             covered.filter(|heard| heard.ballot == ballot || mutant!("mpx-7-commit-across-ballots"));
         for heard in covered.collect::<Vec<Vote>>() {

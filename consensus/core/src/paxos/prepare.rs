@@ -21,14 +21,17 @@ impl ByBallots for Paxos {
     /// Proposes the values recovered in phase 1 again, and fills gaps with no-ops.
     fn lead(&mut self, ballot: Ballot, low: Slot, reported: Vec<Vote>, cx: &mut Cx<'_>) {
         let plan = plan(low, &reported);
+        // Votes from an earlier ballot of this member must not count towards a quorum in the new one (MPX-6).
         for state in self.slots.values_mut() {
             state.proposed = None;
             if !mutant!("mpx-6-mixed-ballots") {
                 state.votes.clear();
             }
         }
+        // New payloads go above every reported slot, because a reported value may already be chosen.
         let last = plan.last_key_value().map_or(low, |(slot, _)| *slot);
         self.common.proposing.next = Slot(last.0 + 1);
+        // A reported value may have only a single vote, so it needs a quorum in this ballot like any other.
         for (slot, digest) in plan {
             if mutant!("mpx-6-recovered-is-chosen") {
                 self.choose(slot, digest, cx);
@@ -71,6 +74,8 @@ pub(super) fn plan(low: Slot, votes: &[Vote]) -> BTreeMap<Slot, Option<B256>> {
     let mut best: BTreeMap<Slot, Vote> = BTreeMap::new();
     for vote in votes.iter().filter(|vote| vote.slot > low) {
         let known = best.entry(vote.slot).or_insert(*vote);
+        // Once a value is chosen, every higher ballot proposes it again. The vote with the highest ballot
+        // therefore has the chosen value, if there is one. A lower ballot's value may have lost.
         let is_better = if mutant!("mpx-5-lowest-ballot") {
             vote.ballot < known.ballot
         } else {
@@ -81,6 +86,8 @@ pub(super) fn plan(low: Slot, votes: &[Vote]) -> BTreeMap<Slot, Option<B256>> {
         }
     }
     let last = best.last_key_value().map_or(low, |(slot, _)| *slot);
+    // Slots are executed in order, so a gap would block all later slots. Nothing is chosen in a slot for
+    // which a quorum reports no vote, so the empty payload is safe there.
     (low.0 + 1..=last.0)
         .map(Slot)
         .filter(|slot| !mutant!("mpx-5-no-noop") || best.contains_key(slot))

@@ -31,6 +31,7 @@ impl Rules for Paxos {
             | Message::Prepare { ballot, .. }
             | Message::Heartbeat { ballot }
             | Message::Commit { ballot, .. } => ballot.check_own(from, committee),
+            // Only a ballot's owner may propose in it, or the ballot could have two values for one slot.
             Message::Accept { vote, body } => {
                 vote.ballot.check_own(from, committee)?;
                 check_digest(vote.digest, body.as_ref())
@@ -97,6 +98,8 @@ impl Rules for Paxos {
     /// slots that it covers.
     fn compacted_records(&mut self) -> Vec<Record> {
         let stable = self.common.attestations.newest().cloned().map(Record::Stable);
+        // The promise and the votes above the certificate must survive compaction, because later leaders rely
+        // on them.
         let promised = Record::Promised(self.leadership.promised());
         let bodies = self.common.bodies.compact_above(self.common.executed_and_certified());
         let bodies = bodies.map(|(slot, payload)| Record::Body { slot, payload });
@@ -152,10 +155,13 @@ impl Rules for Paxos {
     fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let slot = self.common.proposing.next;
         let digest = payload.digest();
+        // This member may have lost the lead, or run out of window, while the payload was being built.
+        // Abandoning the payload returns its transactions to the mempool.
         let ballot = match self.may_propose() {
             Some(ballot) if self.common.may_propose_at(slot) => ballot,
             _ => return self.common.abandon_payloads([digest], cx),
         };
+        // The slot is used up at once, so that this ballot never proposes a second value for it.
         self.common.proposing.next = Slot(slot.0 + 1);
         let unblocked = self.common.record_own_proposal(&payload, slot, cx);
         self.propose_vote(Vote { ballot, slot, digest: Some(digest) }, Some(payload), cx);
@@ -245,6 +251,7 @@ impl Paxos {
             Record::Promised(ballot) => self.leadership.remember(ballot),
             Record::Body { slot, payload } => self.common.bodies.restore(payload, slot),
             Record::Accepted(vote) => {
+                // A vote implies a promise for its ballot.
                 self.leadership.remember(vote.ballot);
                 if let Some(digest) = vote.digest {
                     self.common.bodies.retain_through(digest, vote.slot);

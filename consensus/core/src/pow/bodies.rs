@@ -60,6 +60,8 @@ impl ProofOfWork {
         if !is_new {
             return;
         }
+        // Any peer can attach wrong content to a valid header. If the ledger rejected that content, the real
+        // block would be marked invalid, and this node would leave the network's chain (POW-6).
         if body.mismatch().is_some() && !mutant!("pow-6-mismatch-condemns") {
             if let Some(peer) = newcomer.from {
                 self.accuse(peer, Fault::WrongBody, cx);

@@ -97,6 +97,7 @@ impl ProofOfWork {
     fn set_route(&mut self, target: Rank, cx: &mut Cx<'_>) -> bool {
         let planned = self.chain.in_flight.back().copied().unwrap_or(self.tree.tip().header.hash());
         let Some(current) = self.tree.rank_of(planned) else { return false };
+        // Equal work is no reason to switch, or a miner could undo a block with a later one of the same work.
         if target.0 <= current.0 && !self.chain.committed {
             self.chain.route.clear();
             return false;
@@ -106,6 +107,7 @@ impl ProofOfWork {
         let is_extension = fork == self.tree.tip().header.hash()
             && path.len() >= in_flight.len()
             && path.iter().zip(in_flight).all(|(left, right)| left == right);
+        // The fork point is computed from the executed tip, which the blocks in flight are about to move.
         if !is_extension && !in_flight.is_empty() {
             return false;
         }

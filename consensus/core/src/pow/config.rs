@@ -137,6 +137,8 @@ impl Rules {
     pub fn check_header(&self, header: &Header, parent: &Parent) -> Result<(), HeaderError> {
         let Parent { time, median_time: median, .. } = *parent;
         let expected = self.next_target(parent).to_compact();
+        // The proof of work is checked only against the header's own target. Without this comparison, a miner
+        // could choose an easier one.
         if header.bits != expected {
             return Err(HeaderError::WrongBits { found: header.bits, expected });
         }

@@ -65,6 +65,7 @@ impl ProofOfWork {
             self.take_body(newcomer, cx);
             return Verdict::Known;
         }
+        // No amount of work makes a branch valid that contains an invalid block (POW-7).
         if self.condemned.contains(hash) || self.condemned.contains(parent) {
             let invalid = if self.condemned.contains(hash) { hash } else { parent };
             return self.blame(&newcomer, Fault::OnInvalid(invalid), cx);
@@ -74,6 +75,8 @@ impl ProofOfWork {
             return self.blame(&newcomer, error.into(), cx);
         }
         let time = newcomer.header.header().time;
+        // A future timestamp would lower the next block's difficulty. The header is only postponed, because
+        // the local clock may be the wrong one (POW-3).
         if is_too_early(time, cx.wall().seconds(), self.config.rules.future_limit_seconds) {
             return self.postpone(newcomer, cx);
         }

@@ -118,6 +118,7 @@ impl ProofOfWork {
     pub(super) fn on_solved(&mut self, body: Body, cx: &mut Cx<'_>) {
         let header = *body.header();
         let is_solved = check_work(&header, self.config.rules.limit()).is_ok();
+        // Solutions bypass the checks of peers' messages, so their proof of work must be checked here.
         if is_solved && body.mismatch().is_none() && self.tree.contains(header.parent()) {
             self.introduce(Newcomer { header, body: Some(body), from: None, asked: false }, cx);
         }

@@ -51,6 +51,7 @@ pub(crate) fn plan<C: Carried>(changes: &[ViewChange<C>]) -> Plan {
     let min = stable.map_or(Slot(0), Certificate::slot);
     let mut best: BTreeMap<Slot, Choice> = BTreeMap::new();
     for choice in changes.iter().flat_map(|change| change.content.proven()) {
+        // A proof from a lower view may be for a value that a later view has replaced and decided.
         let is_better = best.get(&choice.slot).is_none_or(|known| {
             if mutant!("pbft-8-lower-view") { choice.view < known.view } else { choice.view > known.view }
         });

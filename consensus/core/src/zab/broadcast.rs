@@ -71,6 +71,8 @@ impl Zab {
             self.persist(Record::Body { slot: entry.slot, payload }, cx);
         }
         self.log.push(entry);
+        // The ACK leaves only once this record is durable. Otherwise a committed transaction could vanish
+        // from its quorum in a restart.
         if !mutant!("zab-10-forget-logged") {
             self.persist(Record::Logged(entry), cx);
         }
@@ -116,6 +118,7 @@ impl Zab {
             self.acknowledge(cx);
         }
         let Role::Following(following) = &self.role else { return };
+        // Before synchronisation, the log may hold an earlier leader's entries in the committed slots.
         if following.is_synced || mutant!("zab-4-commit-before-synced") {
             self.commit(following.told, cx);
         }
@@ -126,6 +129,9 @@ impl Zab {
         let Role::Following(following) = &mut self.role else { return None };
         following.waiting = following.waiting.split_off(&Slot(last.0 + 1));
         let entry = following.waiting.first_key_value().map(|(_, entry)| *entry)?;
+        // An ACK covers all earlier slots, so the log must have no gap, no missing payload, and no entry that
+        // differs from the leader's. Otherwise the leader would count this member for a transaction that it
+        // does not hold.
         let may_follow = self.log.is_next(&entry) || mutant!("zab-7-gap-accepted");
         let has_body = self.common.bodies.get(entry.digest).is_some() || mutant!("zab-10-ack-without-body");
         (following.is_synced && may_follow && has_body).then_some(entry)
@@ -160,10 +166,12 @@ impl Zab {
         let me = self.common.me();
         let quorum = self.common.quorum();
         let Role::Leading(leading) = &mut self.role else { return };
+        // Observers do not count, because they store nothing and take no part in the next election.
         let voters = leading.followers.values().filter(|follower| follower.votes);
         let mut acked: Vec<Slot> = voters.filter_map(|follower| follower.acked).collect();
         acked.sort_unstable_by_key(|slot| Reverse(*slot));
         let needed = if mutant!("zab-10-one-fewer") { quorum - 1 } else { quorum };
+        // The leader commits nothing until a quorum holds its whole initial history (ZAB-5).
         let through = acked.get(needed - 1).copied().filter(|through| *through >= leading.history);
         let Some(through) = through else { return };
         leading.proposed_at = leading.proposed_at.split_off(&Slot(through.0 + 1));

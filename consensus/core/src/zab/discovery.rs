@@ -54,6 +54,8 @@ impl Zab {
         if leading.epoch.is_some() {
             self.feed(from, 0, cx);
         } else if voters >= self.common.quorum() {
+            // Every quorum includes a member that accepted the last established epoch, so the new one is
+            // higher.
             self.begin_epoch(cx);
         }
     }
@@ -71,6 +73,8 @@ impl Zab {
 
     fn promise(&mut self, epoch: ZabEpoch, leader: MemberIndex, cx: &mut Cx<'_>) {
         self.accepted = (epoch, leader);
+        // Without this record, a restarted member could promise the same epoch to a second leader, and two
+        // leaders could use the same zxid for different transactions (ZAB-3).
         if !mutant!("zab-3-forget-accepted") {
             self.persist(Record::Accepted { epoch, leader }, cx);
         }
@@ -78,9 +82,11 @@ impl Zab {
 
     pub(super) fn on_new_epoch(&mut self, from: MemberIndex, epoch: ZabEpoch, cx: &mut Cx<'_>) {
         let Role::Following(following) = &mut self.role else { return };
+        // Only the chosen leader may set the epoch, and a delayed NEWEPOCH must not lower it.
         if following.leader != from || following.epoch > Some(epoch) {
             return;
         }
+        // Following an earlier epoch would let its leader commit transactions that the later leader lacks.
         if epoch < self.accepted.0 {
             // The leader learns the later epoch from this member's next vote.
             return self.attempt_failed(cx);
@@ -128,6 +134,7 @@ impl Zab {
         }
         let joined = leading.followers.values().filter_map(|follower| follower.joined);
         let counted: Vec<State> = joined.filter(|(_, counts)| *counts).map(|(state, _)| state).collect();
+        // Fewer histories than a quorum's may all lack a committed transaction.
         if counted.len() < self.common.quorum() {
             return;
         }

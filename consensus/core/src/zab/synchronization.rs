@@ -24,6 +24,8 @@ impl Zab {
         leading.followers.entry(me).and_modify(|own| own.acked = Some(last));
         self.current = epoch;
         self.is_beyond_log = false;
+        // Elections compare `currentEpoch` first. Without this record, the restarted leader could lose to a
+        // history that lacks the transactions which its own acknowledgement has helped to commit.
         if !mutant!("zab-5-leader-forgets-epoch") {
             self.persist(Record::Current(epoch), cx);
         }
@@ -107,6 +109,7 @@ impl Zab {
                 Basis::Snap { point, .. } => common.executed >= point.slot && common.fetching.is_none(),
                 Basis::Diff(_) | Basis::Trunc(_) => true,
             };
+            // ACK-LD tells the leader that this member holds the whole history, so nothing may be missing.
             has_blocks && staged.entries.iter().all(|entry| common.bodies.get(entry.digest).is_some())
         });
         let (Some(Staged { basis, entries, .. }), Some(epoch)) = (staged, following.epoch) else { return };
@@ -123,6 +126,7 @@ impl Zab {
                     self.committed
                 );
                 self.log.truncate(point.slot);
+                // Without this record, a restart would bring the removed transactions back into the log.
                 if !mutant!("zab-8-forget-truncation") {
                     self.persist(Record::Truncated(point.slot), cx);
                 }
@@ -152,6 +156,8 @@ impl Zab {
         if !mutant!("zab-8-cut-off-and-not-free") {
             self.common.abandon_payloads(lost, cx);
         }
+        // With the new epoch but only part of its history, this member could win an election, and then
+        // truncate committed transactions from the other logs (ZAB-4).
         let is_whole = self.log.has(end) || end.slot <= self.log.base().slot;
         assert!(is_whole, "the epoch is written after the history: {end} is missing");
         let was_beyond_log = std::mem::take(&mut self.is_beyond_log);

@@ -29,6 +29,7 @@ impl Engine {
     pub fn released_by_cancelling(&self, journal: &Journal, payments: &[PaymentRef]) -> Vec<PaymentKey> {
         let replaced: BTreeSet<_> =
             payments.iter().filter_map(|payment| self.nonce_to_replace(journal, *payment)).collect();
+        // Cancellations below the first gap fill no gap, so they release nothing.
         if replaced.last().is_none_or(|highest| *highest < self.first_gap(journal))
             || is_broken(Mutant::CancelIgnoresRows)
         {

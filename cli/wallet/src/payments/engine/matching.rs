@@ -285,6 +285,8 @@ impl Engine {
     ) -> Result<Option<PaymentKey>, Stop> {
         let mut running = None;
         for key in payments {
+            // If two commands resumed one payment, both would report success although only one payment is
+            // made.
             if !self.settings.in_progress.contains(&key) {
                 return Ok(Some(key));
             }
@@ -428,6 +430,8 @@ fn with_reference(journal: &Journal, wanted: &Payment) -> Result<Option<PaymentR
             }
             debt = Some(payment);
         } else if !journal.status_of(payment).allows_retry() && !record.may_be_revived() {
+            // Resuming would show the receipt of a different payment, and paying would use the reference
+            // twice.
             if !record.is_equal_to(wanted) || live.is_some() {
                 return Err(Stop::ReferenceTaken);
             }

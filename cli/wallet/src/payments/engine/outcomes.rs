@@ -125,6 +125,7 @@ impl Engine {
             self.record_expiry(journal, account);
         }
         self.forget_executed_import(journal);
+        // A node that has not responded yet may still show the transaction that the others lack (rule 8).
         if !is_complete {
             return;
         }
@@ -144,6 +145,7 @@ impl Engine {
         let included: Vec<_> = unused.filter_map(|slot| Some((slot.nonce, slot.inclusion?))).collect();
         for (nonce, inclusion) in included {
             let node_is_behind = self.view.height < inclusion.height;
+            // A node that has not reached the block is no evidence against a settled receipt.
             if node_is_behind && inclusion.settled {
                 continue;
             }
@@ -166,6 +168,8 @@ impl Engine {
 
     fn record_inclusion(&mut self, journal: &mut Journal, nonce: u64, inclusion: Inclusion) {
         let Some(slot) = journal.slot(nonce) else { return };
+        // A settled receipt may already have freed the nonce's other payments for a retry, so an ordinary
+        // response never replaces it.
         if slot.inclusion.is_some_and(|known| known.settled || known == inclusion) {
             return;
         }
@@ -206,6 +210,7 @@ impl Engine {
             attempts.all(|attempt| attempt.fees.has_expired_at(account.height))
                 || change.is_some_and(|signed| signed.change.epoch.0 < account.epoch)
         };
+        // If the nonce is used, the payment may have executed before it expired, and a retry would pay twice.
         let is_unused =
             |key: &PaymentKey| key.nonce >= account.nonce || is_broken(Mutant::ExpiryIgnoresNonce);
         // A payment that has joined another's nonce has a placeholder, which never expires. It therefore stays

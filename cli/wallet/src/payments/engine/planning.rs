@@ -58,6 +58,8 @@ impl Engine {
                 }
                 // The nodes may reject an earlier payment. Then nothing should be signed behind it.
                 (Plan::Sign(_), _) if has_earlier_payment => break,
+                // Every node claims nonces that it cannot prove, so the wallet cannot tell which nonce is
+                // free.
                 (Plan::Sign(Signing::Bind | Signing::Fill), _)
                     if !self.view.can_choose_nonce && !self.unbound.is_empty() =>
                 {

@@ -58,6 +58,7 @@ impl Engine {
             }
             let mut accounts = observations.iter().filter_map(|observation| observation.settled);
             let is_unused = accounts.any(|account| account.height >= height && account.nonce <= nonce);
+            // Continuing would report a payment as made that the chain no longer contains.
             if is_unused || other_inclusion(observations, nonce, &receipt).is_some() {
                 return Err(Stop::RolledBack { id, height });
             }

@@ -75,6 +75,8 @@ impl Engine {
             let is_explained = payment.nonce >= self.view.held_below
                 || journal.slot_of(payment).inclusion.is_some()
                 || self.view.held.contains_key(&payment.nonce);
+            // Ending the payment allows a retry with another nonce. That would pay twice if a node that was
+            // not heard, or that counts an unlisted transaction for this nonce, still held the transaction.
             if is_trusted && is_complete && is_explained {
                 journal.end(payment, Ending::Withdrawn);
             }
@@ -95,6 +97,7 @@ impl Engine {
     /// Under proof of work, the user's own nodes are trusted not to keep a new transaction that they reject.
     fn trusts_rejection(&self, journal: &Journal, index: usize, key: PaymentKey) -> bool {
         let trusts_nodes = !self.settings.has_committee || is_broken(Mutant::RejectionEndsPayment);
+        // The rejection says nothing about an earlier submission or a fee bump, which may still execute.
         let is_only_transaction = journal.slot_of(key).attempts_of(key.index).count() == 1;
         trusts_nodes && self.jobs[index].is_first_submission && is_only_transaction
     }

@@ -29,6 +29,7 @@ impl Engine {
     pub(super) fn share_nonces(&mut self, journal: &mut Journal, has_key: bool) -> Result<(), Stop> {
         let job = &self.jobs[0];
         let is_plain = job.debt.is_none() && job.request.payment.origin.is_none();
+        // The lost part of the journal may hold a payment with this name, which would then be made twice.
         if journal.account.is_incomplete && !is_plain {
             return Err(Stop::JournalIncomplete);
         }

@@ -441,6 +441,8 @@ impl<'a> Payer<'a> {
     /// Passes one input to the payment engine, writes the journal's changes to disk, and returns the engine's
     /// next action.
     fn step(&mut self, input: Input, signer: Option<&dyn Sign>) -> Outcome<Action> {
+        // A transaction is submitted only after its record is synced. Otherwise the wallet could forget it in
+        // a crash, and the repeated command would pay again with another nonce.
         let action = self.store.update(|journal| self.engine.step(journal, input, signer))?;
         if self.lock.is_some()
             && !self.is_list()

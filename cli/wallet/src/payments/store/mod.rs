@@ -302,6 +302,7 @@ impl Store {
         let expected_length = length::read(path);
         let log = store.log.insert(Log::open(path, is_writable)?);
         if let Some(Index { checkpoint, .. }) = &store.index {
+            // A journal that was truncated or replaced may lack payments, which would then be made again.
             if log.fingerprint(checkpoint.position) != checkpoint.fingerprint {
                 return Err(log::damaged(
                     path,
@@ -353,6 +354,8 @@ impl Store {
             Some(log) if self.is_writable => Some(log.lock()?),
             _ => None,
         };
+        // Another command may have recorded payments meanwhile. Without them, this change could overwrite
+        // their slots, and the append would cut off their lines.
         if lock.is_some() {
             self.read_new_lines()?;
         }
