@@ -19,7 +19,7 @@ use super::chain::SharedChain;
 use super::clock::Clock;
 use super::error::NodeError;
 use super::pow::peer_clocks;
-use super::pow::reorganisations::Reorganisations;
+use super::pow::reorganisations::ReorganisationLog;
 use super::stop::StopHandle;
 use super::storage::open::open_own_log;
 use super::storage::stores::{Stores, open_stores};
@@ -143,7 +143,7 @@ impl FutureBlocks {
         })?;
 
         // The status omits a reorganisation whose blocks are still on the chain, so it can be recorded first.
-        let reorganisations = Reorganisations::open(self.home.folder());
+        let reorganisations = ReorganisationLog::open(self.home.folder());
         let dropped =
             reorganisations.note_dropped(&rewound.blocks, &self.home.genesis().pow, settled, self.now);
         reorganisations.save();

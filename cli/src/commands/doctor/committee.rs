@@ -9,7 +9,7 @@ use synod_api::types::{CommitteeView, Concern, EvidenceView, MemberView, NoVote,
 use synod_types::committee::{Quorums, fault_model};
 use synod_types::genesis::Ordering;
 
-use super::{Healthy, behind_or_not_ready, folders, ill_of, now};
+use super::{HealthyReport, check_synced_and_ready, concern_failure, folders, now};
 use crate::client::Settle;
 use crate::commands::chain::peers::members_that_stay_apart;
 use crate::context::{Answering, Context};
@@ -22,7 +22,7 @@ const CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(3);
 
 /// Checks whether the committee can process transactions, and how many more faults it tolerates.
 ///
-/// `witnesses` are the nodes that were queried directly, and `found` lists the problems that their responses
+/// `witnesses` are the nodes that were queried directly, and `network_concerns` lists the problems that their responses
 /// revealed.
 ///
 /// # Errors
@@ -31,17 +31,17 @@ pub(super) fn examine(
     context: &Context,
     answering: &Answering,
     witnesses: &[Witness],
-    found: &[Concern],
+    network_concerns: &[Concern],
     warnings: &mut Vec<String>,
-) -> Outcome<Healthy> {
+) -> Outcome<HealthyReport> {
     let status = &answering.status;
-    behind_or_not_ready(status)?;
+    check_synced_and_ready(status)?;
     let mut view = answering.node.validators().settle()?;
-    note_votes(&mut view, status, true);
+    mark_if_not_voting(&mut view, status, true);
     // A member that lost its vote journal appears offline to other members, so use its own status.
     for witness in witnesses {
         if let Answer::Status(other) = &witness.answer {
-            note_votes(&mut view, other, false);
+            mark_if_not_voting(&mut view, other, false);
         }
     }
     // The connections of directly queried nodes were already compared. For the other members, rely on their
@@ -52,85 +52,87 @@ pub(super) fn examine(
         warnings.extend(members_that_stay_apart(ask, CONNECT_GRACE_PERIOD, Duration::ZERO)?);
     }
     // Do not warn twice about a clock that was already compared with this machine's.
-    if found.iter().any(|concern| concern.code == codes::CLOCK) {
+    if network_concerns.iter().any(|concern| concern.code == codes::CLOCK) {
         for member in view.members.iter_mut().filter(|member| is_witness(&member.name)) {
             member.clock_ahead_seconds = None;
         }
     }
-    let liars = liars(context, &view, status, &answering.node.evidence().unwrap_or_default());
+    let byzantine_members =
+        byzantine_members(context, &view, status, &answering.node.evidence().unwrap_or_default());
     warnings.splice(
         0..0,
-        liars
-            .iter()
-            .map(|(name, lie)| format!("{} has misbehaved{lie}; {}", shown(name), against(&view, name))),
+        byzantine_members.iter().map(|(name, misbehaviour)| {
+            format!("{} has misbehaved{misbehaviour}; {}", shown(name), removal_advice(&view, name))
+        }),
     );
     let mut concerns = concerns(&view, status);
-    let cause =
-        found.iter().find(|one| [codes::OTHER_GENESIS, codes::TWO_MACHINES].contains(&one.code.as_str()));
-    let mending = match cause {
+    let cause = network_concerns
+        .iter()
+        .find(|one| [codes::OTHER_GENESIS, codes::TWO_MACHINES].contains(&one.code.as_str()));
+    let specific_hint = match cause {
         Some(cause) => Some(cause.hint.as_str()),
-        None if missing_ones_run(&view, witnesses) => Some(
+        None if are_missing_members_running(&view, witnesses) => Some(
             "all members are running, so repair the connections between them; `synod chain peers` \
              shows which are missing",
         ),
         None => None,
     };
-    let idle_liar = liars
+    let non_voting_byzantine = byzantine_members
         .iter()
         .map(|(name, _)| name)
         .find(|name| view.members.iter().any(|member| member.name == **name && member.votes == Some(false)));
     // Replace generic hints where the cause is known. A Byzantine member must never be advised to rejoin.
     for concern in &mut concerns {
-        if let Some(liar) = idle_liar
+        if let Some(member_name) = non_voting_byzantine
             && concern.advises_rejoin
         {
-            concern.hint = against(&view, liar);
-        } else if let Some(mending) = mending
+            concern.hint = removal_advice(&view, member_name);
+        } else if let Some(specific_hint) = specific_hint
             && [codes::MEMBER_MISSING, codes::NO_QUORUM].contains(&concern.code.as_str())
         {
-            mending.clone_into(&mut concern.hint);
+            specific_hint.clone_into(&mut concern.hint);
         }
     }
     // The first serious problem becomes the error, and all others become warnings.
-    let illness = concerns.iter().position(|concern| concern.stops || concern.code == codes::NO_VOTE);
-    let others = concerns.iter().enumerate().filter(|(index, _)| Some(*index) != illness);
+    let fatal_index = concerns.iter().position(|concern| concern.stops || concern.code == codes::NO_VOTE);
+    let others = concerns.iter().enumerate().filter(|(index, _)| Some(*index) != fatal_index);
     warnings.extend(others.map(|(_, concern)| format!("{}; {}", concern.sentence, concern.hint)));
-    match illness {
-        Some(index) => Err(ill_of(&concerns[index])),
-        None => Ok(Healthy::new(calm(status))),
+    match fatal_index {
+        Some(index) => Err(concern_failure(&concerns[index])),
+        None => Ok(HealthyReport::new(healthy_summary(status))),
     }
 }
 
 /// Returns the members known to have been Byzantine in the current epoch. Each name comes with a description
 /// of the misbehaviour, to append to a warning.
-fn liars(
+fn byzantine_members(
     context: &Context,
     view: &CommitteeView,
     status: &StatusView,
     evidence: &[EvidenceView],
 ) -> Vec<(String, String)> {
-    let caught = |member: &MemberView| {
+    let misbehaviour_of = |member: &MemberView| {
         let proven = evidence.iter().find_map(|one| match one {
             EvidenceView::Contradiction(one) if (one.epoch, one.member) == (view.epoch, member.index) => {
                 Some(format!(": it {}; `synod chain evidence` shows the proof", shown(&one.proves)))
             }
             _ => None,
         });
-        let made_to = || {
+        let staged_attack = || {
             folders::has_lied(context, status, &member.name).then(|| " in `synod testnet attack`".to_owned())
         };
-        Some((member.name.clone(), proven.or_else(made_to)?))
+        Some((member.name.clone(), proven.or_else(staged_attack)?))
     };
-    view.members.iter().filter_map(caught).collect()
+    view.members.iter().filter_map(misbehaviour_of).collect()
 }
 
 /// Returns advice on removing or replacing a Byzantine member, whose key must not be trusted again.
-fn against(view: &CommitteeView, liar: &str) -> String {
+fn removal_advice(view: &CommitteeView, member_name: &str) -> String {
     let model = Ordering::from_name(&view.ordering).and_then(fault_model);
-    let liar = shell_word(liar);
-    let replace = format!("`synod validator replace {liar}` replaces it with a new key");
+    let member_name = shell_word(member_name);
+    let replace = format!("`synod validator replace {member_name}` replaces it with a new key");
     match model.is_some_and(|model| Quorums::new(view.members.len() - 1, model).is_ok()) {
-        true => format!("`synod validator remove {liar}` removes it, and {replace}"),
+        true => format!("`synod validator remove {member_name}` removes it, and {replace}"),
         false => replace,
     }
 }
@@ -138,11 +140,11 @@ fn against(view: &CommitteeView, liar: &str) -> String {
 /// Returns true if some validators appear disconnected from the queried node, although each of them responded
 /// to a direct status request. They are then running, so `synod doctor` should advise repairing the
 /// connections instead of starting them.
-fn missing_ones_run(view: &CommitteeView, witnesses: &[Witness]) -> bool {
+fn are_missing_members_running(view: &CommitteeView, witnesses: &[Witness]) -> bool {
     let runs = |member: &&MemberView| {
-        let is_it =
+        let is_member_status =
             |witness: &Witness| witness.name == member.name && matches!(witness.answer, Answer::Status(_));
-        witnesses.iter().any(is_it)
+        witnesses.iter().any(is_member_status)
     };
     let is_missing = |member: &&MemberView| !member.connected && member.votes != Some(false);
     let missing: Vec<&MemberView> = view.members.iter().filter(is_missing).collect();
@@ -150,7 +152,7 @@ fn missing_ones_run(view: &CommitteeView, witnesses: &[Witness]) -> bool {
 }
 
 /// Marks a member as non-voting in `view` if that member's own status says that it does not vote.
-fn note_votes(view: &mut CommitteeView, status: &StatusView, is_asked: bool) {
+fn mark_if_not_voting(view: &mut CommitteeView, status: &StatusView, is_queried_node: bool) {
     let votes = status.facts.get("votes").and_then(|text| text.parse::<bool>().ok());
     // A node that has not reached the current epoch does not yet know whether it votes in it.
     let is_present = status.facts.get("epoch").is_some_and(|epoch| *epoch == view.epoch.to_string());
@@ -160,7 +162,7 @@ fn note_votes(view: &mut CommitteeView, status: &StatusView, is_asked: bool) {
     if let Some(member) = view.members.iter_mut().find(|member| member.name == status.name) {
         member.votes = Some(false);
         member.no_vote = status.facts.get("no_vote").map(|name| NoVote::from_name(name));
-        member.this_node |= is_asked;
+        member.this_node |= is_queried_node;
     }
 }
 
@@ -174,15 +176,16 @@ fn concerns(view: &CommitteeView, status: &StatusView) -> Vec<Concern> {
     });
     // Only the node knows how long its transactions have been pending, so adopt its own diagnosis, unless a
     // more serious problem was found above.
-    let is_moot = concerns.iter().any(|concern| concern.stops && concern.code != codes::VIEW_CHANGE);
-    if let Some(undecided) = status.concerns.iter().find(|own| own.code == codes::UNDECIDED && !is_moot) {
+    let is_superseded = concerns.iter().any(|concern| concern.stops && concern.code != codes::VIEW_CHANGE);
+    if let Some(undecided) = status.concerns.iter().find(|own| own.code == codes::UNDECIDED && !is_superseded)
+    {
         concerns.retain(|concern| concern.code != codes::VIEW_CHANGE);
         concerns.insert(0, undecided.clone());
     }
     concerns
 }
 
-fn calm(status: &StatusView) -> String {
+fn healthy_summary(status: &StatusView) -> String {
     let height = status.head.height;
     let waiting = status.mempool.transactions;
     match waiting {

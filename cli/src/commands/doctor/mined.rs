@@ -6,7 +6,7 @@ use synod_api::diagnosis::{CLOCK, CLOCK_DISPUTED, duration, terminal_warnings};
 use synod_api::types::{BlockReference, Concern, MiningView, StatusView};
 use synod_types::{Height, U256};
 
-use super::{Healthy, behind_or_not_ready, ill};
+use super::{HealthyReport, check_synced_and_ready, diagnosis_failure};
 use crate::context::Answering;
 use crate::dropped_payments;
 use crate::failure::{Failure, Outcome};
@@ -17,9 +17,9 @@ use crate::reach::{ASK_FOR_BLOCKS, left_behind};
 /// alone, only one gap in 22,000 is this long.
 const STALL_SPACINGS: u64 = 10;
 /// The multiple of the target block interval above which the doctor reports too little hash power.
-const SLOW: u64 = 3;
+const SLOW_SPACINGS: u64 = 3;
 /// The number of recent blocks used to estimate the network's hash power.
-const RECENT: u64 = 8;
+const RECENT_BLOCKS: u64 = 8;
 
 /// Returns the node's warnings, with their hints.
 pub(super) fn warnings(status: &StatusView) -> impl Iterator<Item = String> {
@@ -49,21 +49,21 @@ pub(super) fn undone_payments(answering: &Answering) -> Vec<String> {
 /// since the genesis, or since a test network's clock was moved.
 pub(super) fn recent_gap(answering: &Answering) -> Option<u64> {
     let Answering { node, status, .. } = answering;
-    let height = status.head.height.0.checked_sub(RECENT).filter(|height| *height > 0)?;
+    let height = status.head.height.0.checked_sub(RECENT_BLOCKS).filter(|height| *height > 0)?;
     let since = node.block(BlockReference::Height(Height(height)), false).ok()?.time;
     (since >= status.test_time.unwrap_or_default().moved_to)
-        .then(|| status.head.time.seconds().saturating_sub(since.seconds()) / RECENT)
+        .then(|| status.head.time.seconds().saturating_sub(since.seconds()) / RECENT_BLOCKS)
 }
 
 /// Returns the average time, in seconds, that the node's own miner needs to find a block.
-fn own_seconds(mining: &MiningView) -> Option<u64> {
+fn own_miner_seconds(mining: &MiningView) -> Option<u64> {
     Some(mining.difficulty.checked_div(U256::from(mining.hash_rate))?.saturating_to())
 }
 
 /// Estimates the seconds until the next block from the recent block intervals. The estimate is capped at the
 /// time that this node's miner would need alone, because other miners only add hash power.
-fn next_block(status: &StatusView, recent_gap: Option<u64>) -> Option<u64> {
-    match status.mining.as_ref().and_then(own_seconds) {
+fn seconds_to_next_block(status: &StatusView, recent_gap: Option<u64>) -> Option<u64> {
+    match status.mining.as_ref().and_then(own_miner_seconds) {
         Some(own) if status.peers == 0 => Some(own),
         own => recent_gap.map(|gap| gap.min(own.unwrap_or(gap))),
     }
@@ -71,14 +71,16 @@ fn next_block(status: &StatusView, recent_gap: Option<u64>) -> Option<u64> {
 
 /// Fails if a node that reports itself ready is far behind its peers. Any block that such a node mines will
 /// be orphaned.
-pub(super) fn gets_blocks(status: &StatusView, lowest_peer: Option<Height>) -> Outcome<()> {
+pub(super) fn check_not_left_behind(status: &StatusView, lowest_peer: Option<Height>) -> Outcome<()> {
     // Without headers that prove the peers' heights, one false claim would fail the check.
     let lowest_peer = lowest_peer.map(|claimed| claimed.min(status.proven_height().unwrap_or(claimed)));
     if !status.ready {
         return Ok(());
     }
     match left_behind(status, lowest_peer) {
-        Some(behind) => Err(ill(codes::LEFT_BEHIND, format!("this node is {behind}")).hint(ASK_FOR_BLOCKS)),
+        Some(behind) => {
+            Err(diagnosis_failure(codes::LEFT_BEHIND, format!("this node is {behind}")).hint(ASK_FOR_BLOCKS))
+        }
         None => Ok(()),
     }
 }
@@ -92,15 +94,15 @@ pub(super) fn examine(
     now: u64,
     spacing: u64,
     recent_gap: Option<u64>,
-) -> Outcome<Healthy> {
+) -> Outcome<HealthyReport> {
     // Check isolation first. The later hints suggest mining, which on an isolated node would only create an
     // orphaned branch.
     if let Some(isolation) = status.isolation() {
-        return Err(super::ill_of(&isolation));
+        return Err(super::concern_failure(&isolation));
     }
-    behind_or_not_ready(status)?;
+    check_synced_and_ready(status)?;
     if let Some(ahead) = status.concerns.iter().find(|concern| concern.code == codes::CHAIN_TIME) {
-        return Err(super::ill_of(ahead));
+        return Err(super::concern_failure(ahead));
     }
     let time = status.test_time.unwrap_or_default();
     let now = now + time.ahead_ms / 1_000;
@@ -117,39 +119,40 @@ pub(super) fn examine(
                 format!("blocks arrive: block {height} is {age} s old, and one is expected every {spacing} s")
             }
         };
-        let slow = next_block(status, recent_gap).filter(|seconds| *seconds > spacing.saturating_mul(SLOW));
+        let slow = seconds_to_next_block(status, recent_gap)
+            .filter(|seconds| *seconds > spacing.saturating_mul(SLOW_SPACINGS));
         let slow = slow.map(|seconds| {
             format!("; the hash power is too low for that, so the next takes about {}", duration(seconds))
         });
-        return Ok(Healthy::new(sentence + &slow.unwrap_or_default()));
+        return Ok(HealthyReport::new(sentence + &slow.unwrap_or_default()));
     }
     // On a slow link, the first headers take a while. Mining now would only build on an outdated block.
     if status.is_fetching_headers() {
-        return Ok(Healthy::new(
+        return Ok(HealthyReport::new(
             "the node is fetching the headers of a longer chain that a peer reports".to_owned(),
         ));
     }
     // The check fails in any case, and a wrong clock is a likelier cause than a lack of miners.
     let is_about_clocks = |concern: &&Concern| [CLOCK, CLOCK_DISPUTED].contains(&concern.code.as_str());
     if let Some(clock) = status.concerns.iter().find(is_about_clocks) {
-        return Err(super::ill_of(clock));
+        return Err(super::concern_failure(clock));
     }
     if let Some(starved) = status.concerns.iter().find(|concern| concern.code == codes::MINER_STARVED) {
-        return Err(super::ill_of(starved));
+        return Err(super::concern_failure(starved));
     }
     let stuck =
         format!("no new block: block {height} is {age} s old, although one is expected every {spacing} s");
     Err(match &status.mining {
         _ if status.has_external_miner() => {
-            ill(codes::TOO_DIFFICULT, format!("{stuck}: a miner is working for this node, but has found no block yet"))
+            diagnosis_failure(codes::TOO_DIFFICULT, format!("{stuck}: a miner is working for this node, but has found no block yet"))
                 .hint("only a new block lowers the difficulty, so keep mining; the miner shows the expected time")
         }
-        Some(mining) if mining.enabled => slow_miner(mining, &stuck),
+        Some(mining) if mining.enabled => slow_miner_failure(mining, &stuck),
         _ if status.peers == 0 => {
-            ill(codes::NOBODY_MINES, format!("{stuck}: this node does not mine and has no peers"))
+            diagnosis_failure(codes::NOBODY_MINES, format!("{stuck}: this node does not mine and has no peers"))
                 .hint("mine with `synod mine --to NAME`, set mining.enabled in node.toml, or add peers")
         }
-        _ => ill(
+        _ => diagnosis_failure(
             codes::NOBODY_MINES,
             format!(
                 "{stuck}: this node does not mine, and no block came from its {}; if anybody still mines, the next may take another {} or more",
@@ -160,12 +163,12 @@ count(status.peers, "peer"), duration(age)
     })
 }
 
-fn slow_miner(mining: &MiningView, stuck: &str) -> Failure {
-    let Some(expected) = own_seconds(mining).map(duration) else {
-        return ill(codes::MINER_IDLE, format!("{stuck}: the node's miner is on but idle"))
+fn slow_miner_failure(mining: &MiningView, stuck: &str) -> Failure {
+    let Some(expected) = own_miner_seconds(mining).map(duration) else {
+        return diagnosis_failure(codes::MINER_IDLE, format!("{stuck}: the node's miner is on but idle"))
             .hint("if other programs keep the CPU busy, set mining.priority to \"normal\"; otherwise the node's log says why");
     };
-    ill(
+    diagnosis_failure(
         codes::TOO_DIFFICULT,
         format!(
             "{stuck}: at {} hashes per second, the node expects a block in {expected}",
@@ -303,10 +306,14 @@ mod tests {
             current_height: Height(1),
             waiting_for: "headers".to_owned(),
         };
-        assert_eq!(gets_blocks(&status(21), Some(Height(110))).unwrap_err().code(), "left_behind");
-        assert!(gets_blocks(&status(21), Some(Height(109))).is_ok());
+        assert_eq!(check_not_left_behind(&status(21), Some(Height(110))).unwrap_err().code(), "left_behind");
+        assert!(check_not_left_behind(&status(21), Some(Height(109))).is_ok());
         assert!(
-            gets_blocks(&StatusView { syncing: Some(sync.clone()), ..status(21) }, Some(Height(110))).is_ok()
+            check_not_left_behind(
+                &StatusView { syncing: Some(sync.clone()), ..status(21) },
+                Some(Height(110))
+            )
+            .is_ok()
         );
         assert_eq!(code(&StatusView { syncing: Some(sync), ..status(1) }).unwrap_err(), "syncing");
         assert_eq!(code(&StatusView { isolated: true, ..status(21) }).unwrap_err(), "isolated");

@@ -49,7 +49,7 @@ pub(crate) struct Doctor {}
 
 /// The output of `synod doctor` for a healthy network.
 #[derive(Debug, PartialEq, Serialize)]
-struct Healthy {
+struct HealthyReport {
     healthy: bool,
     sentence: String,
     /// Problems that do not prevent the network from processing payments.
@@ -61,7 +61,7 @@ struct Healthy {
     reach: Option<String>,
 }
 
-impl Healthy {
+impl HealthyReport {
     fn new(sentence: String) -> Self {
         Self { healthy: true, sentence, warnings: Vec::new(), history_from: 1, reach: None }
     }
@@ -77,12 +77,12 @@ impl Doctor {
         // record.
         let mut answering = context.answering().map_err(|failure| {
             let is_local = context.named_nodes().is_ok_and(|named| named.is_empty());
-            folders::fork(context, |_| is_local).map_or(failure, |fork| ill_of(&fork))
+            folders::fork(context, |_| is_local).map_or(failure, |fork| concern_failure(&fork))
         })?;
         name_local_directory(&mut answering.status, &answering.node);
         let status = &answering.status;
-        let mut warnings: Vec<String> = other_network(context, &answering).into_iter().collect();
-        warnings.extend(exposures(context)?);
+        let mut warnings: Vec<String> = other_network_warning(context, &answering).into_iter().collect();
+        warnings.extend(key_file_warnings(context)?);
         warnings.extend(reach::warning(status).map(str::to_owned));
         warnings.extend(status.reach.as_ref().and_then(reach::lost_port_warning));
         let reach = reach::sentence(status);
@@ -90,35 +90,36 @@ impl Doctor {
         let witnesses = survey::query_all(context, &answering, &names, &mut warnings)?;
         warnings.extend(catalogue::warnings(context, &answering, &witnesses));
         let now = now();
-        let mut found = of_network(&witnesses, &names, now);
+        let mut network_concerns = of_network(&witnesses, &names, now);
         let is_down =
             |name: &str| witnesses.iter().any(|one| one.name == name && matches!(one.answer, Answer::Nobody));
-        let fork = match found.iter().find(|one| one.code == codes::FORK) {
+        let fork = match network_concerns.iter().find(|one| one.code == codes::FORK) {
             Some(reported) => Some(reported.clone()),
             None => folders::fork(context, is_down),
         };
         if fork.is_some() {
             // Do not advise restarting a member that stopped because of the fork.
-            found.retain(|one| one.code != codes::NODE_DOWN);
+            network_concerns.retain(|one| one.code != codes::NODE_DOWN);
         }
         // Being absent from a closed network's allowlist is fatal only if the node has no connection at all.
         let is_connected = status.links.iter().any(|link| link.connected);
         let own_refusal = not_listed(status);
-        let shut_out = found.iter().find(|one| !is_connected && Some(*one) == own_refusal.as_ref());
+        let allowlist_rejection =
+            network_concerns.iter().find(|one| !is_connected && Some(*one) == own_refusal.as_ref());
         let latest = latest_status(&witnesses, status);
-        let hash_split = found.iter().chain(&status.concerns).find(|one| one.code == HASH_SPLIT);
+        let hash_split = network_concerns.iter().chain(&status.concerns).find(|one| one.code == HASH_SPLIT);
         // The most serious problem comes first. The first one that was found becomes the diagnosis.
         let ranked_problems = [
             fork,
             hash_split.cloned(),
-            shut_out.cloned(),
+            allowlist_rejection.cloned(),
             stopping_concern(latest, codes::STALLED),
             stopping_concern(latest, codes::DISK_FULL),
             stopping_concern(latest, codes::CLOCK),
             of_wall_clock(latest, now),
         ];
         let diagnosis = ranked_problems.into_iter().flatten().next();
-        let others = found.iter().filter(|one| Some(*one) != diagnosis.as_ref());
+        let others = network_concerns.iter().filter(|one| Some(*one) != diagnosis.as_ref());
         warnings.extend(others.map(|one| format!("{}; {}", one.sentence, one.hint)));
         let history_from = history_from(&witnesses, status);
         if history_from > 1 {
@@ -133,23 +134,23 @@ impl Doctor {
             warnings.extend(own);
         }
         let examined = match &diagnosis {
-            Some(concern) => Err(ill_of(concern)),
+            Some(concern) => Err(concern_failure(concern)),
             None if has_committee(status) => {
                 warnings.extend(status.isolation().map(|isolation| isolation.sentence));
-                committee::examine(context, &answering, &witnesses, &found, &mut warnings)
+                committee::examine(context, &answering, &witnesses, &network_concerns, &mut warnings)
             }
             None => {
                 warnings.extend(mined::reorganisation(status));
                 warnings.extend(mined::undone_payments(&answering));
                 let spacing = u64::from(answering.genesis()?.pow.spacing_seconds);
-                mined::gets_blocks(status, crate::reach::lowest_peer(&answering.node))
+                mined::check_not_left_behind(status, crate::reach::lowest_peer(&answering.node))
                     .and_then(|()| mined::examine(status, now, spacing, mined::recent_gap(&answering)))
             }
         };
         match examined {
             Ok(healthy) => {
                 let warnings = warnings.iter().map(|warning| with_node_flags(warning)).collect();
-                context.output.result(&Healthy { warnings, history_from, reach, ..healthy });
+                context.output.result(&HealthyReport { warnings, history_from, reach, ..healthy });
                 Ok(())
             }
             Err(failure) => {
@@ -187,7 +188,7 @@ fn members(answering: &Answering) -> BTreeMap<String, String> {
 
 /// Returns a warning if the node is on a different network from the wallet. The diagnosis continues
 /// regardless.
-fn other_network(context: &Context, answering: &Answering) -> Option<String> {
+fn other_network_warning(context: &Context, answering: &Answering) -> Option<String> {
     let pinned = Pin::new(&context.wallet().ok()?).read().ok().flatten();
     let network = Network::from(&answering.status);
     if pinned.as_ref() == Some(&network) {
@@ -213,7 +214,7 @@ fn other_network(context: &Context, answering: &Answering) -> Option<String> {
 }
 
 /// Returns a warning for each wallet key file that other users can read.
-fn exposures(context: &Context) -> Outcome<Vec<String>> {
+fn key_file_warnings(context: &Context) -> Outcome<Vec<String>> {
     let keystore = context.keystore()?;
     Ok(keystore.names()?.iter().filter_map(|name| keystore.exposure(name)).collect())
 }
@@ -233,12 +234,12 @@ fn stopping_concern(status: &StatusView, code: &str) -> Option<Concern> {
     status.concerns.iter().find(|concern| concern.code == code && concern.stops).cloned()
 }
 
-fn behind_or_not_ready(status: &StatusView) -> Outcome<()> {
+fn check_synced_and_ready(status: &StatusView) -> Outcome<()> {
     if let Some(sync) = &status.syncing {
         let current = sync.current_height;
         let target = sync.target_height;
         let wait = "wait; `synod chain status` shows its progress";
-        return Err(ill(
+        return Err(diagnosis_failure(
             codes::SYNCING,
             format!(
                 "the node is catching up, at block {current} of {target}, and is waiting for {}",
@@ -253,21 +254,21 @@ fn behind_or_not_ready(status: &StatusView) -> Outcome<()> {
     // Problems that stop the committee are diagnosed separately.
     if !status.ready && !status.concerns.iter().any(|concern| concern.stops) {
         let reason = status.reason.as_deref().unwrap_or("it has just started");
-        return Err(ill(codes::NOT_READY, format!("the node is not ready: {reason}"))
+        return Err(diagnosis_failure(codes::NOT_READY, format!("the node is not ready: {reason}"))
             .hint("see the node's log for details"));
     }
     Ok(())
 }
 
-fn ill_of(concern: &Concern) -> Failure {
+fn concern_failure(concern: &Concern) -> Failure {
     Failure::new(Exit::Failed, concern.code.clone(), shown(&concern.sentence)).hint(shown(&concern.hint))
 }
 
-fn ill(code: &'static str, sentence: String) -> Failure {
+fn diagnosis_failure(code: &'static str, sentence: String) -> Failure {
     Failure::failed(code, shown(&sentence))
 }
 
-impl fmt::Display for Healthy {
+impl fmt::Display for HealthyReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "✓ {}", shown(&self.sentence))?;
         self.reach.iter().try_for_each(|reach| write!(formatter, "\n  {reach}"))?;

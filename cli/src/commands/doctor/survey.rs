@@ -21,7 +21,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// The grace period in which newly started nodes may connect before they are reported as disconnected.
 const CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(3);
 /// The polling interval while waiting for nodes to connect to each other.
-const PAUSE: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Collects the status of every known node, retrying briefly while some nodes are disconnected from each
 /// other.
@@ -47,7 +47,7 @@ pub(super) fn query_all(
             warnings.extend(denials);
             return Ok(witnesses);
         }
-        std::thread::sleep(PAUSE);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 
@@ -69,7 +69,7 @@ fn nodes(context: &Context, answering: &Answering) -> Outcome<Vec<(Option<String
 }
 
 fn ask(nodes: &[(Option<String>, Located)], first: &StatusView) -> Outcome<(Vec<Witness>, Vec<String>)> {
-    let told = std::thread::scope(|scope| {
+    let response = std::thread::scope(|scope| {
         let ask = |node: &Located| {
             let node = Node::new(node.clone());
             scope.spawn(move || node.status_within(TIMEOUT))
@@ -79,8 +79,8 @@ fn ask(nodes: &[(Option<String>, Located)], first: &StatusView) -> Outcome<(Vec<
     });
     let mut witnesses = Vec::with_capacity(nodes.len());
     let mut denials = Vec::new();
-    for ((name, node), told) in nodes.iter().zip(told) {
-        let answer = match told {
+    for ((name, node), response) in nodes.iter().zip(response) {
+        let answer = match response {
             Ok(Ok(status)) if status.genesis_hash == first.genesis_hash => Answer::Status(Box::new(status)),
             Ok(Err(CallError::Silent(_))) => Answer::Silence,
             Ok(Err(CallError::Unreachable(_))) => Answer::Nobody,

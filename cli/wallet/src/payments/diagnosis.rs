@@ -18,7 +18,7 @@ pub(super) const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The reason why a payment is stuck, with a suggested remedy.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Diagnosis {
+pub(super) struct DelayDiagnosis {
     /// A stable, machine-readable code for the cause of the delay, such as `fee_too_low`.
     pub(super) code: String,
     /// A sentence that tells the user why the payment is stuck.
@@ -28,7 +28,7 @@ pub(super) struct Diagnosis {
 }
 
 /// A sender's account state and pending transactions, as reported by the node.
-struct Queue {
+struct SenderQueue {
     account: AccountView,
     /// The sender's other transactions in the mempool, in nonce order.
     waiting: Vec<PoolEntry>,
@@ -36,7 +36,7 @@ struct Queue {
     base_fee: u128,
 }
 
-impl Diagnosis {
+impl DelayDiagnosis {
     /// Queries the node to find out why `transaction` is stuck.
     ///
     /// `ids` lists all transactions that the wallet has recorded for the same nonce. `has_grown` is true if
@@ -58,7 +58,7 @@ impl Diagnosis {
             let mut waiting = node.pool(Some(sender)).ok()?.entries;
             // A Byzantine node could list the payment as an earlier payment. Bumping that one and sending this one again would pay twice.
             waiting.retain(|entry| !ids.contains(&entry.id));
-            Some(Queue { account, waiting, base_fee: node.fees().ok()?.next_base_fee })
+            Some(SenderQueue { account, waiting, base_fee: node.fees().ok()?.next_base_fee })
         };
         // The nonces and balances of a node that lags are out of date.
         let asks_queue = !is_included && status.syncing.is_none();
@@ -68,12 +68,12 @@ impl Diagnosis {
                 Self { reason: format!("{}; also, {}", own.reason, stop.reason), ..own }
             }
             (Some(only), None) | (None, Some(only)) => only,
-            (None, None) => Self::of_last_resort(&status, has_grown && !is_included),
+            (None, None) => Self::fallback(&status, has_grown && !is_included),
         }
     }
 
     /// Queries the node for a problem that delays all payments.
-    pub(super) fn ask_about_network(node: &Node) -> Option<Self> {
+    pub(super) fn query_network_problem(node: &Node) -> Option<Self> {
         match Self::connected_status(node) {
             Ok(status) => Self::of_network(&status),
             Err(diagnosis) => Some(*diagnosis),
@@ -120,7 +120,7 @@ impl Diagnosis {
     }
 
     /// Returns a generic diagnosis, for use when no specific problem was found with the payment or the node.
-    fn of_last_resort(status: &StatusView, is_passed_over: bool) -> Self {
+    fn fallback(status: &StatusView, is_passed_over: bool) -> Self {
         if has_committee(status) {
             let reason = format!(
                 "the committee has not decided on it; the node reports that it waits for {}",
@@ -137,17 +137,17 @@ impl Diagnosis {
     }
 }
 
-impl Queue {
+impl SenderQueue {
     /// Finds the reason why the transaction `own` cannot be included in a block. Checks for a nonce gap, a
     /// fee cap below the base fee (also in the sender's earlier transactions), and an insufficient balance.
-    fn diagnose(&self, own: &Unsigned) -> Option<Diagnosis> {
+    fn diagnose(&self, own: &Unsigned) -> Option<DelayDiagnosis> {
         let sender = own.sender;
         let gwei = |wei: u128| format_gwei(U256::from(wei));
         let missing = self.account.pending_nonce;
         if missing < own.nonce {
             let step = Remedy::FillGap { sender, nonce: missing, max_fee: self.base_fee.saturating_mul(2) };
             let reason = format!("nonce {missing} of the same account is missing, and must come first");
-            return Some(Diagnosis::new(codes::NONCE_MISSING, reason, step));
+            return Some(DelayDiagnosis::new(codes::NONCE_MISSING, reason, step));
         }
         let too_low = |fee: u128| {
             format!(
@@ -161,11 +161,15 @@ impl Queue {
             let reason =
                 format!("the payment with nonce {} comes first, and {}", first.nonce, too_low(first.max_fee));
             let step = Remedy::BumpEarlier(first.id);
-            return Some(Diagnosis::new(codes::EARLIER_FEE_TOO_LOW, reason, step));
+            return Some(DelayDiagnosis::new(codes::EARLIER_FEE_TOO_LOW, reason, step));
         }
         if own.max_fee < self.base_fee {
             let reason = format!("it {}", too_low(own.max_fee));
-            return Some(Diagnosis { code: codes::FEE_TOO_LOW.to_owned(), reason, remedy: Remedy::Bump });
+            return Some(DelayDiagnosis {
+                code: codes::FEE_TOO_LOW.to_owned(),
+                reason,
+                remedy: Remedy::Bump,
+            });
         }
         let cost = |entry: &PoolEntry| {
             entry.value.saturating_add(U256::from(entry.max_fee).saturating_mul(U256::from(entry.gas_limit)))
@@ -178,7 +182,7 @@ impl Queue {
         (self.account.nonce <= own.nonce && needed > self.account.balance).then(|| {
             let has = format_syn(self.account.balance);
             let reason = format!("the account has {has} SYN, too little for it and its earlier payments");
-            Diagnosis::new(
+            DelayDiagnosis::new(
                 codes::INSUFFICIENT_FUNDS,
                 reason,
                 Remedy::Fund { sender, amount: needed - self.account.balance },
@@ -199,7 +203,7 @@ mod tests {
 
     /// Diagnoses a payment of 1 SYN with nonce 1, at a base fee of 2 gwei. If `earlier_fee` is given, the
     /// mempool also holds a payment of 1 SYN with nonce 0.
-    fn diagnose(earlier_fee: Option<u128>, own_fee: u128, balance: u128) -> Option<Diagnosis> {
+    fn diagnose(earlier_fee: Option<u128>, own_fee: u128, balance: u128) -> Option<DelayDiagnosis> {
         let sender = Address::repeat_byte(1);
         let value = U256::from(SYN);
         let earlier = earlier_fee.map(|fee| PoolEntry {
@@ -230,7 +234,7 @@ mod tests {
         };
         let fees = Fees { max_fee: own_fee * GWEI, max_tip: 0, gas_limit: Gas(21_000), valid_until: None };
         let own = Unsigned::new(sender, 1, Call { to: None, value, data: Bytes::new() }, &fees);
-        Queue { account, waiting: earlier.into_iter().collect(), base_fee: 2 * GWEI }.diagnose(&own)
+        SenderQueue { account, waiting: earlier.into_iter().collect(), base_fee: 2 * GWEI }.diagnose(&own)
     }
 
     #[test]

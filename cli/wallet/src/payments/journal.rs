@@ -32,7 +32,7 @@ pub struct Journal {
     pub(super) account: AccountState,
     /// The account's state on disk, or `None` in a journal of release 0.5.0.
     stored_account: Option<AccountState>,
-    /// True if [`Record::EarlyRetries`] is on disk.
+    /// True if [`JournalRecord::EarlyRetries`] is on disk.
     has_early_retry_marker: bool,
 }
 
@@ -60,7 +60,7 @@ pub(super) struct AccountState {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[allow(clippy::large_enum_variant, reason = "nearly all records are slots or payments")]
-pub(super) enum Record<'a> {
+pub(super) enum JournalRecord<'a> {
     /// The complete new state of one nonce's payments, which replaces earlier lines for that nonce.
     Slot(Cow<'a, Slot>),
     /// An owed payment without a nonce, and its serial number.
@@ -194,32 +194,32 @@ impl Journal {
     }
 
     /// Adds a record that was read from disk, without marking it as changed.
-    pub(super) fn load(&mut self, record: Record<'_>) {
+    pub(super) fn load(&mut self, record: JournalRecord<'_>) {
         match record {
-            Record::Slot(slot) => {
+            JournalRecord::Slot(slot) => {
                 let nonce = slot.nonce;
                 self.slots.insert(nonce, slot.into_owned());
                 self.update_open(nonce);
             }
-            Record::Unsigned(serial, payment) => {
+            JournalRecord::Unsigned(serial, payment) => {
                 self.unsigned.insert(serial, payment.into_owned());
             }
-            Record::UnsignedClosed(serials) => {
+            JournalRecord::UnsignedClosed(serials) => {
                 for serial in serials {
                     self.unsigned.remove(&serial);
                 }
             }
-            Record::Account(account) => {
+            JournalRecord::Account(account) => {
                 self.account = account.into_owned();
                 self.stored_account = Some(self.account.clone());
             }
-            Record::EarlyRetries => self.has_early_retry_marker = true,
-            Record::RepeatBegun(_) | Record::RepeatFinished(_) | Record::Group(_) => {}
+            JournalRecord::EarlyRetries => self.has_early_retry_marker = true,
+            JournalRecord::RepeatBegun(_) | JournalRecord::RepeatFinished(_) | JournalRecord::Group(_) => {}
         }
     }
 
     /// Returns the records that restore everything that is loaded.
-    pub(super) fn all_records(&mut self) -> Vec<Record<'_>> {
+    pub(super) fn all_records(&mut self) -> Vec<JournalRecord<'_>> {
         self.stored_account = None;
         self.has_early_retry_marker = false;
         self.changed.extend(self.slots.keys());
@@ -276,29 +276,29 @@ impl Journal {
 
     /// Returns the records that have changed since the last call. The caller must write them to
     /// disk before it acts on them, for example by submitting a transaction.
-    pub(super) fn take_changes(&mut self) -> Vec<Record<'_>> {
+    pub(super) fn take_changes(&mut self) -> Vec<JournalRecord<'_>> {
         let mut records = Vec::new();
         if self.stored_account.as_ref() != Some(&self.account) {
             self.stored_account = Some(self.account.clone());
-            records.push(Record::Account(Cow::Borrowed(&self.account)));
+            records.push(JournalRecord::Account(Cow::Borrowed(&self.account)));
         }
         let mut changed_payments = self.changed.iter().flat_map(|nonce| &self.slots[nonce].payments);
         if !self.has_early_retry_marker && changed_payments.any(|payment| payment.early_retry.is_some()) {
             self.has_early_retry_marker = true;
-            records.push(Record::EarlyRetries);
+            records.push(JournalRecord::EarlyRetries);
         }
         for nonce in std::mem::take(&mut self.changed) {
-            records.push(Record::Slot(Cow::Borrowed(&self.slots[&nonce])));
+            records.push(JournalRecord::Slot(Cow::Borrowed(&self.slots[&nonce])));
         }
         let mut closed = Vec::new();
         for serial in std::mem::take(&mut self.changed_unsigned) {
             match self.unsigned.get(&serial) {
-                Some(payment) => records.push(Record::Unsigned(serial, Cow::Borrowed(payment))),
+                Some(payment) => records.push(JournalRecord::Unsigned(serial, Cow::Borrowed(payment))),
                 None => closed.push(serial),
             }
         }
         if !closed.is_empty() {
-            records.push(Record::UnsignedClosed(closed));
+            records.push(JournalRecord::UnsignedClosed(closed));
         }
         records
     }

@@ -15,7 +15,7 @@ use synod_types::B256;
 const GRACE: Duration = Duration::from_millis(300);
 
 /// One node's response to a request that was sent to all nodes.
-pub(super) struct Reply<T> {
+pub(super) struct NodeReply<T> {
     /// The index of the responding node in the wallet's list of nodes.
     pub(super) node: usize,
     /// True if this reply belongs to the current request, and false if it is a late reply to an earlier one.
@@ -24,32 +24,32 @@ pub(super) struct Reply<T> {
 }
 
 /// Sends a request to all of the wallet's nodes in parallel. A node is skipped while its previous request
-/// from this `Broadcast` is outstanding.
-pub(super) struct Broadcast<T> {
-    peers: Vec<Arc<Peer>>,
+/// from this `ParallelRequests` is outstanding.
+pub(super) struct ParallelRequests<T> {
+    peers: Vec<Arc<NodeConnection>>,
     is_busy: Vec<bool>,
     sender: SyncSender<(usize, Result<T, CallError>)>,
     receiver: Receiver<(usize, Result<T, CallError>)>,
 }
 
 /// A connection to a node, whose genesis hash is checked against the wallet's network before first use.
-pub(super) struct Peer {
+pub(super) struct NodeConnection {
     pub(super) node: Node,
     genesis_hash: B256,
     is_verified: AtomicBool,
 }
 
-/// Returns a `Peer` for each node that the wallet is configured to use. The currently connected node comes
+/// Returns a `NodeConnection` for each node that the wallet is configured to use. The currently connected node comes
 /// first, and needs no further check of its genesis hash.
-pub(super) fn peers(current: &Node, genesis_hash: B256) -> Vec<Arc<Peer>> {
+pub(super) fn peers(current: &Node, genesis_hash: B256) -> Vec<Arc<NodeConnection>> {
     let peer = |node: Node| {
         let is_verified = AtomicBool::new(node.url() == current.url());
-        Arc::new(Peer { node, genesis_hash, is_verified })
+        Arc::new(NodeConnection { node, genesis_hash, is_verified })
     };
     current.each().into_iter().map(peer).collect()
 }
 
-impl Peer {
+impl NodeConnection {
     /// Returns the node's client, after checking once that the node has the wallet's genesis hash. An
     /// Ethereum transaction is valid on any network with the same chain id, so it must never be sent to
     /// another network's node.
@@ -73,8 +73,8 @@ impl Peer {
     }
 }
 
-impl<T: Send + 'static> Broadcast<T> {
-    pub(super) fn new(peers: Vec<Arc<Peer>>) -> Self {
+impl<T: Send + 'static> ParallelRequests<T> {
+    pub(super) fn new(peers: Vec<Arc<NodeConnection>>) -> Self {
         let (sender, receiver) = sync_channel(peers.len());
         Self { is_busy: vec![false; peers.len()], peers, sender, receiver }
     }
@@ -84,14 +84,14 @@ impl<T: Send + 'static> Broadcast<T> {
         &mut self,
         request: impl Fn(&Node) -> Result<T, CallError> + Send + Sync + 'static,
         is_sufficient: impl Fn(&T) -> bool,
-    ) -> Vec<Reply<T>> {
+    ) -> Vec<NodeReply<T>> {
         if let [only] = &self.peers[..] {
-            return vec![Reply { node: 0, is_current: true, result: request(&only.node) }];
+            return vec![NodeReply { node: 0, is_current: true, result: request(&only.node) }];
         }
         let mut replies = Vec::new();
         for (node, result) in self.receiver.try_iter() {
             self.is_busy[node] = false;
-            replies.push(Reply { node, is_current: false, result });
+            replies.push(NodeReply { node, is_current: false, result });
         }
         let request = Arc::new(request);
         let mut awaited: Vec<usize> = (0..self.peers.len()).filter(|node| !self.is_busy[*node]).collect();
@@ -120,14 +120,14 @@ impl<T: Send + 'static> Broadcast<T> {
             if is_current && result.as_ref().is_ok_and(&is_sufficient) {
                 deadline.get_or_insert(Instant::now() + GRACE);
             }
-            replies.push(Reply { node, is_current, result });
+            replies.push(NodeReply { node, is_current, result });
         }
         replies.sort_by_key(|reply| reply.node);
         replies
     }
 
     /// Returns true if `replies` contains a reply from every node.
-    pub(super) fn is_complete(&self, replies: &[Reply<T>]) -> bool {
+    pub(super) fn is_complete(&self, replies: &[NodeReply<T>]) -> bool {
         (0..self.peers.len()).all(|node| replies.iter().any(|reply| reply.node == node))
     }
 }

@@ -28,10 +28,10 @@ use crate::tokens::effect;
 const SEARCH_PAGE: u32 = 200;
 const SEARCHED_PAGES: usize = 500;
 /// The maximum number of transactions that are fetched and verified in one batch.
-const GROUP: usize = 5_000;
+const LOOKUP_BATCH_SIZE: usize = 5_000;
 /// The maximum number of transactions in a small lookup. A small lookup fetches the transactions by id
 /// instead of scanning the account's history, and keeps their receipts for display.
-const FEW: usize = 8;
+const SMALL_LOOKUP_LIMIT: usize = 8;
 /// An upper bound on one account's pending transactions in any mempool. A node's claim to hold more is capped
 /// at this number.
 const MOST_PENDING: u64 = 100_000;
@@ -39,10 +39,10 @@ const MOST_PENDING: u64 = 100_000;
 /// The result of querying one node about the paying account: the `Observation` for the payment engine, and
 /// further details for messages to the user.
 #[derive(Debug, Default)]
-pub(super) struct Report {
+pub(super) struct AccountReport {
     pub(super) observation: Observation,
     /// The executed transactions that the query found, with their receipts. They are kept only for lookups of
-    /// at most `FEW` transactions.
+    /// at most `SMALL_LOOKUP_LIMIT` transactions.
     pub(super) receipts: Vec<Checked<TransactionStatusView>>,
     /// The reason why part of the node's response could not be verified, if any.
     pub(super) unproven: Option<String>,
@@ -53,7 +53,7 @@ pub(super) struct Report {
     pub(super) branch_warning: Option<String>,
 }
 
-struct Observer<'a> {
+struct AccountReader<'a> {
     node: &'a Node,
     sender: Address,
     query: &'a Query,
@@ -61,39 +61,39 @@ struct Observer<'a> {
     status: Option<StatusView>,
     /// The queried nonces that are used on the chain, but whose transactions have not been found yet.
     missing: BTreeSet<u64>,
-    report: Report,
+    report: AccountReport,
 }
 
 /// Queries one node for the nonces of `sender`, and for the transactions that used the nonces in `query`.
-pub(super) fn observe(node: &Node, sender: Address, query: &Query) -> Result<Report, CallError> {
+pub(super) fn observe(node: &Node, sender: Address, query: &Query) -> Result<AccountReport, CallError> {
     loop {
         let url = node.url();
         // The mempool is read first, so that a transaction that leaves it meanwhile is found in its block.
         let mempool = if query.needs_mempool { held_transactions(node, sender, query)? } else { None };
         let account = node.account(sender)?;
-        let mut observer = Observer {
+        let mut reader = AccountReader {
             node,
             sender,
             query,
             account,
             status: None,
             missing: BTreeSet::new(),
-            report: Report::default(),
+            report: AccountReport::default(),
         };
-        observer.report.observation.mempool = mempool;
+        reader.report.observation.mempool = mempool;
         let awaits_outcome = query.nonces.values().any(|wanted| wanted.receipt.is_none());
         if awaits_outcome {
-            observer.read_branch_status()?;
+            reader.read_branch_status()?;
         }
-        observer.find_inclusions()?;
-        observer.read_settled_account()?;
-        observer.read_nonces()?;
-        if !observer.report.observation.hidden.is_empty() {
+        reader.find_inclusions()?;
+        reader.read_settled_account()?;
+        reader.read_nonces()?;
+        if !reader.report.observation.hidden.is_empty() {
             node.ask_next("does not show which transaction has used a nonce");
         }
         // The client may have turned to another node. The claims of two nodes must not be mixed.
         if node.url() == url {
-            return Ok(observer.report);
+            return Ok(reader.report);
         }
     }
 }
@@ -126,7 +126,7 @@ fn held_transactions(node: &Node, sender: Address, query: &Query) -> Result<Opti
     Ok(Some(held))
 }
 
-impl Observer<'_> {
+impl AccountReader<'_> {
     /// Notes how far the blocks of a proof-of-work node can be relied on.
     fn read_branch_status(&mut self) -> Result<(), CallError> {
         if self.node.checks_answers() {
@@ -159,7 +159,7 @@ impl Observer<'_> {
         self.confirm_receipts()?;
         self.skim_history()?;
         let ids: Vec<_> = self.missing.iter().flat_map(|nonce| &query.nonces[nonce].ids).copied().collect();
-        for group in ids.chunks(GROUP) {
+        for group in ids.chunks(LOOKUP_BATCH_SIZE) {
             self.record(self.node.checked_transactions(group)?)?;
         }
         self.search_history()?;
@@ -184,7 +184,7 @@ impl Observer<'_> {
     fn confirm_receipts(&mut self) -> Result<(), CallError> {
         let stored = |nonce: &u64| Some((*nonce, self.query.nonces[nonce].receipt?));
         let receipts: Vec<_> = self.missing.iter().filter_map(stored).collect();
-        for group in receipts.chunks(GROUP) {
+        for group in receipts.chunks(LOOKUP_BATCH_SIZE) {
             let ids: Vec<_> = group.iter().map(|(_, receipt)| receipt.id).collect();
             for ((nonce, receipt), view) in group.iter().zip(self.node.transactions(&ids)?) {
                 let needs_no_search = match view.height {
@@ -209,7 +209,7 @@ impl Observer<'_> {
             .filter(|(_, wanted)| wanted.is_plain);
         let mut nonces: HashMap<TransactionId, u64> =
             plain.flat_map(|(nonce, wanted)| wanted.ids.iter().map(move |id| (*id, nonce))).collect();
-        if nonces.len() <= FEW {
+        if nonces.len() <= SMALL_LOOKUP_LIMIT {
             return Ok(());
         }
         // The height is read first, so that it holds for the blocks of the pages.
@@ -239,7 +239,7 @@ impl Observer<'_> {
                 }
             }
         }
-        places.chunks(GROUP).try_for_each(|group| self.record(self.node.proven_at(group)?))
+        places.chunks(LOOKUP_BATCH_SIZE).try_for_each(|group| self.record(self.node.proven_at(group)?))
     }
 
     /// Searches the account's history, newest first, for the transactions that used the nonces in
@@ -317,7 +317,7 @@ impl Observer<'_> {
                 .and_modify(|inclusion| inclusion.effect = Some(effect));
         }
         self.node.keep_nonce(self.sender, proven_nonce);
-        if views.len() <= FEW {
+        if views.len() <= SMALL_LOOKUP_LIMIT {
             self.report.receipts.extend(views);
         }
         Ok(())

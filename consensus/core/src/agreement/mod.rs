@@ -289,7 +289,7 @@ impl Agreement {
 
 /// Converts one consensus protocol's state machine, messages and journal records to and from the enums that
 /// cover all protocols.
-trait Member: CommitteeProtocol {
+trait WrappedProtocol: CommitteeProtocol {
     fn machine(self) -> Agreement;
     fn wrap(message: Self::Message) -> Message;
     fn record(record: Self::Record) -> Record;
@@ -301,7 +301,7 @@ trait Member: CommitteeProtocol {
 
 macro_rules! member {
     ($module:ident::$protocol:ident) => {
-        impl Member for $protocol {
+        impl WrappedProtocol for $protocol {
             fn machine(self) -> Agreement {
                 Agreement::$protocol(Box::new(self))
             }
@@ -337,7 +337,7 @@ member!(bpcon::Bpcon);
 member!(epaxos::EPaxos);
 
 /// Runs a step of protocol `P`, and forwards the step's records and effects to the outer context.
-fn within<P: Member, T>(
+fn within<P: WrappedProtocol, T>(
     outer: &mut Context<'_, Agreement>,
     step: impl FnOnce(&mut Context<'_, P>) -> T,
 ) -> T {
@@ -360,7 +360,7 @@ fn within<P: Member, T>(
     result
 }
 
-fn widen<P: Member>(effect: Effect<P>) -> Effect<Agreement> {
+fn widen<P: WrappedProtocol>(effect: Effect<P>) -> Effect<Agreement> {
     match effect {
         Effect::Send { to, message } => Effect::Send { to, message: P::wrap(message) },
         Effect::Broadcast(message) => Effect::Broadcast(P::wrap(message)),
@@ -377,7 +377,7 @@ fn widen<P: Member>(effect: Effect<P>) -> Effect<Agreement> {
 }
 
 /// Converts an input to the input type of protocol `P`. Returns `None` for another protocol's message.
-fn narrow<P: Member>(input: Input<Agreement>) -> Option<Input<P>> {
+fn narrow<P: WrappedProtocol>(input: Input<Agreement>) -> Option<Input<P>> {
     Some(match input {
         Input::Message { from, message } => {
             Input::Message { from, message: Verified::new(P::own(message.into_inner())?) }
@@ -395,7 +395,11 @@ fn narrow<P: Member>(input: Input<Agreement>) -> Option<Input<P>> {
     })
 }
 
-fn check<P: Member>(config: &P::Config, from: Peer, message: Message) -> Result<Verified<Message>, Fault> {
+fn check<P: WrappedProtocol>(
+    config: &P::Config,
+    from: Peer,
+    message: Message,
+) -> Result<Verified<Message>, Fault> {
     let certificate =
         if mutant!("certificate-of-one-ordering") { None } else { message.as_certified().cloned() };
     let message = match certificate {
@@ -406,7 +410,7 @@ fn check<P: Member>(config: &P::Config, from: Peer, message: Message) -> Result<
     Ok(Verified::new(P::wrap(verified.into_inner())))
 }
 
-fn recover<P: Member>(
+fn recover<P: WrappedProtocol>(
     config: P::Config,
     records: Vec<Record>,
     history: History,
@@ -416,7 +420,7 @@ fn recover<P: Member>(
     within(context, |inner| P::recover(config, records, history, inner))
 }
 
-fn step<P: Member>(machine: &mut P, input: Input<Agreement>, context: &mut Context<'_, Agreement>) {
+fn step<P: WrappedProtocol>(machine: &mut P, input: Input<Agreement>, context: &mut Context<'_, Agreement>) {
     if let Some(input) = narrow(input) {
         within(context, |inner| machine.step(input, inner));
     }

@@ -13,9 +13,9 @@ use std::collections::BTreeMap;
 
 use synod_types::mutant;
 
-use super::promises::Phase1;
-use super::timers::Timers;
-use super::{Ballot, ByBallots, Election};
+use super::promises::CollectedPromises;
+use super::timers::ElectionTimers;
+use super::{Ballot, BallotProtocol, ElectionMessage};
 use crate::committee::{Common, Event, MemberIndex};
 use crate::effects::Context;
 use crate::time::Time;
@@ -23,14 +23,14 @@ use crate::time::Time;
 /// A member's role in leader election. `V` is the type of the accepted values that members report in Paxos
 /// phase 1.
 #[derive(Debug, Clone)]
-pub(crate) enum Role<V> {
+pub(crate) enum ElectionRole<V> {
     /// The member follows a leader, or waits for a leader to appear.
     Following,
     /// The member runs a pre-vote. `willing` records when each member confirmed that it has also lost the
     /// leader.
     Probing { ballot: Ballot, willing: BTreeMap<MemberIndex, Time> },
     /// The member runs Paxos phase 1 and collects promises.
-    Preparing { ballot: Ballot, phase1: Phase1<V> },
+    Preparing { ballot: Ballot, phase1: CollectedPromises<V> },
     /// The member is the leader (Paxos phase 2). `followers` records when each follower last acknowledged the
     /// ballot.
     Leading { ballot: Ballot, followers: BTreeMap<MemberIndex, Time> },
@@ -38,29 +38,29 @@ pub(crate) enum Role<V> {
 
 /// One member's leader election state.
 #[derive(Debug, Clone)]
-pub(crate) struct Leadership<V> {
+pub(crate) struct LeaderElection<V> {
     /// The highest ballot that this member has promised. It is stored in the vote journal.
     promised: Ballot,
     /// The highest round reported by a member that rejected one of this member's ballots.
     seen_round: u64,
-    pub(crate) role: Role<V>,
+    pub(crate) role: ElectionRole<V>,
     /// The ballot of the last known leader.
     leader: Option<Ballot>,
     /// When this member last received a message from the leader, or last sent a promise to a candidate.
     heard_at: Option<Time>,
-    timers: Timers,
+    timers: ElectionTimers,
 }
 
 /// The action that the protocol must take when an election timer expires.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Turn {
+pub(crate) enum ElectionAction {
     /// Start Paxos phase 1 with this ballot, because a quorum has lost contact with the leader.
     Prepare(Ballot),
     /// The leader still has a quorum of followers, and must send a heartbeat.
-    Lead(Ballot),
+    SendHeartbeat(Ballot),
 }
 
-impl<V> Leadership<V> {
+impl<V> LeaderElection<V> {
     /// Creates the initial state. Members with lower indexes probe earlier, so that the first member becomes
     /// the first leader.
     pub(crate) fn new(common: &Common, now: Time) -> Self {
@@ -69,15 +69,15 @@ impl<V> Leadership<V> {
         Self {
             promised: Ballot::default(),
             seen_round: 0,
-            role: Role::Following,
+            role: ElectionRole::Following,
             leader: None,
             heard_at: None,
-            timers: Timers::new(now.plus_ms(wait)),
+            timers: ElectionTimers::new(now.plus_ms(wait)),
         }
     }
 
     /// Restores a promise from the journal.
-    pub(crate) fn remember(&mut self, ballot: Ballot) {
+    pub(crate) fn restore_promise(&mut self, ballot: Ballot) {
         self.promised = self.promised.max(ballot);
     }
 
@@ -91,21 +91,21 @@ impl<V> Leadership<V> {
     }
 
     /// Returns this member's ballot if it is the leader.
-    pub(crate) fn leads_by(&self) -> Option<Ballot> {
-        if let Role::Leading { ballot, .. } = &self.role { Some(*ballot) } else { None }
+    pub(crate) fn leading_ballot(&self) -> Option<Ballot> {
+        if let ElectionRole::Leading { ballot, .. } = &self.role { Some(*ballot) } else { None }
     }
 
     /// True if this member is a candidate, either in the pre-vote or in phase 1.
-    pub(crate) fn is_asking(&self) -> bool {
-        matches!(self.role, Role::Probing { .. } | Role::Preparing { .. })
+    pub(crate) fn is_candidate(&self) -> bool {
+        matches!(self.role, ElectionRole::Probing { .. } | ElectionRole::Preparing { .. })
     }
 
     fn ballot(&self) -> Option<Ballot> {
         match &self.role {
-            Role::Following => None,
-            Role::Probing { ballot, .. } | Role::Preparing { ballot, .. } | Role::Leading { ballot, .. } => {
-                Some(*ballot)
-            }
+            ElectionRole::Following => None,
+            ElectionRole::Probing { ballot, .. }
+            | ElectionRole::Preparing { ballot, .. }
+            | ElectionRole::Leading { ballot, .. } => Some(*ballot),
         }
     }
 
@@ -117,7 +117,11 @@ impl<V> Leadership<V> {
     /// Starts a pre-vote to find out whether a quorum has lost contact with the leader. Returns the ballot if
     /// Paxos phase 1 may begin immediately. A member that is missing final blocks starts no pre-vote until it
     /// has caught up.
-    pub(crate) fn probe<P: ByBallots>(&mut self, common: &Common, cx: &mut Context<'_, P>) -> Option<Ballot> {
+    pub(crate) fn probe<P: BallotProtocol>(
+        &mut self,
+        common: &Common,
+        cx: &mut Context<'_, P>,
+    ) -> Option<Ballot> {
         let may_lead = common.fetching.is_none()
             && common.certified() <= common.executed
             && common.end_certificate().is_none();
@@ -130,16 +134,16 @@ impl<V> Leadership<V> {
         };
         let ballot = self.next_ballot(me);
         if self.ballot() != Some(ballot) {
-            self.role = Role::Probing { ballot, willing: BTreeMap::new() };
+            self.role = ElectionRole::Probing { ballot, willing: BTreeMap::new() };
         }
         if mutant!("mpx-12-no-probe") {
             return Some(ballot);
         }
-        cx.broadcast(P::election(Election::Probe(ballot)));
+        cx.broadcast(P::election(ElectionMessage::Probe(ballot)));
         self.on_willing(me, ballot, common, cx).then_some(ballot)
     }
 
-    pub(super) fn on_probe<P: ByBallots>(
+    pub(super) fn on_probe<P: BallotProtocol>(
         &mut self,
         from: MemberIndex,
         ballot: Ballot,
@@ -150,18 +154,18 @@ impl<V> Leadership<V> {
             return;
         }
         if ballot <= self.promised {
-            return self.refuse(from, ballot, common, cx);
+            return self.reject_ballot(from, ballot, common, cx);
         }
         let has_lost_leader = self.has_lost_leader(common, cx.now()) || self.has_timed_out(common, cx.now());
         // Without this check, one member with a broken link could depose a leader that works.
-        if self.leads_by().is_none() && has_lost_leader {
-            cx.send(from.peer(), P::election(Election::Willing(ballot)));
+        if self.leading_ballot().is_none() && has_lost_leader {
+            cx.send(from.peer(), P::election(ElectionMessage::Willing(ballot)));
         }
     }
 
     /// Counts a pre-vote, and returns whether phase 1 may begin with the ballot. Old responses do not count,
     /// because a leader may have appeared since.
-    pub(super) fn on_willing<P: ByBallots>(
+    pub(super) fn on_willing<P: BallotProtocol>(
         &mut self,
         member: MemberIndex,
         ballot: Ballot,
@@ -170,9 +174,9 @@ impl<V> Leadership<V> {
     ) -> bool {
         let now = cx.now();
         let recent_ms = common.limits().base_timeout_ms.saturating_mul(2);
-        let Role::Probing { ballot: ours, willing } = &mut self.role else { return false };
+        let ElectionRole::Probing { ballot: own_ballot, willing } = &mut self.role else { return false };
         // A pre-vote for an earlier attempt says nothing about the leader's state now.
-        if *ours != ballot {
+        if *own_ballot != ballot {
             return false;
         }
         willing.insert(member, now);
@@ -181,10 +185,10 @@ impl<V> Leadership<V> {
 
     /// Begins phase 1a, persisting the ballot before it is used (MPX-1). Returns false if the ballot is no
     /// longer above the promised ballot.
-    pub(crate) fn prepare<P: ByBallots>(
+    pub(crate) fn prepare<P: BallotProtocol>(
         &mut self,
         ballot: Ballot,
-        phase1: Phase1<V>,
+        phase1: CollectedPromises<V>,
         common: &mut Common,
         cx: &mut Context<'_, P>,
     ) -> bool {
@@ -202,7 +206,7 @@ impl<V> Leadership<V> {
         if !mutant!("mpx-1-ballot-reuse") {
             common.persist(P::promised(ballot), cx);
         }
-        self.role = Role::Preparing { ballot, phase1 };
+        self.role = ElectionRole::Preparing { ballot, phase1 };
         common.retransmission.reset_back_off();
         self.timers.attempt_began(common.limits(), cx);
         true
@@ -210,7 +214,7 @@ impl<V> Leadership<V> {
 
     /// Handles a PREPARE (phase 1b), and returns whether this member promises the ballot. A promise restarts
     /// the leader timeout.
-    pub(crate) fn promise<P: ByBallots>(
+    pub(crate) fn promise<P: BallotProtocol>(
         &mut self,
         from: MemberIndex,
         ballot: Ballot,
@@ -225,12 +229,12 @@ impl<V> Leadership<V> {
         // This member will accept nothing in a lower ballot, so the candidate is told to try a higher one. An
         // equal ballot is a retransmission, and gets the promise again.
         if ballot < self.promised {
-            self.refuse(from, ballot, common, cx);
+            self.reject_ballot(from, ballot, common, cx);
             return false;
         }
         if ballot > self.promised {
             self.promised = ballot;
-            self.role = Role::Following;
+            self.role = ElectionRole::Following;
             common.progress.note_new_leader(cx.now());
             // Without this record, a restarted member could accept a value in a lower ballot, after the
             // candidate has concluded from its promise that the slot is free.
@@ -238,30 +242,31 @@ impl<V> Leadership<V> {
                 common.persist(P::promised(ballot), cx);
             }
         }
-        self.heard_leader(common, cx);
+        self.note_leader_message(common, cx);
         true
     }
 
     /// Begins phase 2 after a quorum's promises.
-    pub(crate) fn lead<P: ByBallots>(
+    pub(crate) fn lead<P: BallotProtocol>(
         &mut self,
         ballot: Ballot,
         followers: impl Iterator<Item = MemberIndex>,
         cx: &mut Context<'_, P>,
     ) {
         let now = cx.now();
-        self.role = Role::Leading { ballot, followers: followers.map(|member| (member, now)).collect() };
+        self.role =
+            ElectionRole::Leading { ballot, followers: followers.map(|member| (member, now)).collect() };
         self.note_leader(ballot, cx);
     }
 
-    fn note_leader<P: ByBallots>(&mut self, ballot: Ballot, cx: &mut Context<'_, P>) {
+    fn note_leader<P: BallotProtocol>(&mut self, ballot: Ballot, cx: &mut Context<'_, P>) {
         self.leader = Some(ballot);
         cx.tell(Event::LeaderChanged { view: ballot.round, leader: ballot.member.0.into() });
     }
 
     /// Handles the ballot in a leader's message, and returns whether this member follows that leader. Raises
     /// the promised ballot to the leader's ballot (MPX-2).
-    pub(crate) fn follow<P: ByBallots>(
+    pub(crate) fn follow<P: BallotProtocol>(
         &mut self,
         from: MemberIndex,
         ballot: Ballot,
@@ -271,7 +276,7 @@ impl<V> Leadership<V> {
         // Following a deposed leader could give its value a quorum, while the leader of the promised ballot
         // proposes another value for the same slot.
         if ballot < self.promised {
-            self.refuse(from, ballot, common, cx);
+            self.reject_ballot(from, ballot, common, cx);
             return false;
         }
         if Some(ballot.member) == common.me() {
@@ -291,14 +296,14 @@ impl<V> Leadership<V> {
         }
         // Keep probing against a stalled leader: the responses may take longer than the leader's next
         // heartbeat.
-        if !matches!(self.role, Role::Probing { .. }) || !self.has_timed_out(common, cx.now()) {
-            self.role = Role::Following;
+        if !matches!(self.role, ElectionRole::Probing { .. }) || !self.has_timed_out(common, cx.now()) {
+            self.role = ElectionRole::Following;
         }
-        self.heard_leader(common, cx);
+        self.note_leader_message(common, cx);
         true
     }
 
-    pub(crate) fn refuse<P: ByBallots>(
+    pub(crate) fn reject_ballot<P: BallotProtocol>(
         &self,
         to: MemberIndex,
         ballot: Ballot,
@@ -307,11 +312,11 @@ impl<V> Leadership<V> {
     ) {
         if common.votes() {
             let promised = self.promised;
-            cx.send(to.peer(), P::election(Election::Refused { ballot, promised }));
+            cx.send(to.peer(), P::election(ElectionMessage::Refused { ballot, promised }));
         }
     }
 
-    pub(super) fn on_refused<P: ByBallots>(
+    pub(super) fn on_refused<P: BallotProtocol>(
         &mut self,
         ballot: Ballot,
         promised: Ballot,
@@ -325,23 +330,23 @@ impl<V> Leadership<V> {
         self.seen_round = self.seen_round.max(promised.round);
         match self.role {
             // No ballot has been used yet. The next retransmission probes with a higher ballot.
-            Role::Probing { .. } | Role::Following => {}
-            Role::Preparing { .. } => self.attempt_failed(common, cx),
-            Role::Leading { .. } => self.step_down(common, cx),
+            ElectionRole::Probing { .. } | ElectionRole::Following => {}
+            ElectionRole::Preparing { .. } => self.attempt_failed(common, cx),
+            ElectionRole::Leading { .. } => self.step_down(common, cx),
         }
     }
 
     /// Notes that a member follows this leader.
     pub(crate) fn on_following(&mut self, member: MemberIndex, ballot: Ballot, now: Time) {
-        if let Role::Leading { ballot: ours, followers } = &mut self.role
-            && *ours == ballot
+        if let ElectionRole::Leading { ballot: own_ballot, followers } = &mut self.role
+            && *own_ballot == ballot
         {
             followers.insert(member, now);
         }
     }
 
     /// Abandons an unfinished election attempt, and waits for a random time before the next attempt.
-    fn attempt_failed<P: ByBallots>(&mut self, common: &Common, cx: &mut Context<'_, P>) {
+    fn attempt_failed<P: BallotProtocol>(&mut self, common: &Common, cx: &mut Context<'_, P>) {
         self.note_failure(common, cx.now());
         self.step_down(common, cx);
     }
@@ -352,19 +357,19 @@ impl<V> Leadership<V> {
     }
 
     /// Becomes a follower, and does not try to lead for a while.
-    fn step_down<P: ByBallots>(&mut self, common: &Common, cx: &mut Context<'_, P>) {
-        self.role = Role::Following;
+    fn step_down<P: BallotProtocol>(&mut self, common: &Common, cx: &mut Context<'_, P>) {
+        self.role = ElectionRole::Following;
         self.wait_for_leader(common, cx);
     }
 
     /// Records a message from the leader, and restarts the election timer with a random duration of one to
     /// two timeouts.
-    fn heard_leader<P: ByBallots>(&mut self, common: &Common, cx: &mut Context<'_, P>) {
+    fn note_leader_message<P: BallotProtocol>(&mut self, common: &Common, cx: &mut Context<'_, P>) {
         self.heard_at = Some(cx.now());
         self.wait_for_leader(common, cx);
     }
 
-    pub(crate) fn wait_for_leader<P: ByBallots>(&mut self, common: &Common, cx: &mut Context<'_, P>) {
+    pub(crate) fn wait_for_leader<P: BallotProtocol>(&mut self, common: &Common, cx: &mut Context<'_, P>) {
         self.timers.wait_for_leader(self.timeout_ms(common), cx);
     }
 
@@ -399,42 +404,48 @@ impl<V> Leadership<V> {
         }
         let due_at = self.timers.due_at;
         match self.role {
-            Role::Following => Some(due_at.min(self.suspicion_deadline(common).unwrap_or(due_at))),
-            Role::Probing { .. } => None,
-            Role::Preparing { .. } | Role::Leading { .. } => Some(due_at),
+            ElectionRole::Following => Some(due_at.min(self.suspicion_deadline(common).unwrap_or(due_at))),
+            ElectionRole::Probing { .. } => None,
+            ElectionRole::Preparing { .. } | ElectionRole::Leading { .. } => Some(due_at),
         }
     }
 
     /// Handles the expiry of the current role's timer. Does nothing before the deadline.
-    pub(crate) fn on_wake<P: ByBallots>(&mut self, common: &Common, cx: &mut Context<'_, P>) -> Option<Turn> {
+    pub(crate) fn on_wake<P: BallotProtocol>(
+        &mut self,
+        common: &Common,
+        cx: &mut Context<'_, P>,
+    ) -> Option<ElectionAction> {
         let now = cx.now();
         if self.deadline(common).is_none_or(|at| at > now) {
             return None;
         }
         match self.role {
-            Role::Following => self.probe(common, cx).map(Turn::Prepare),
-            Role::Probing { .. } => None,
-            Role::Preparing { .. } => {
+            ElectionRole::Following => self.probe(common, cx).map(ElectionAction::Prepare),
+            ElectionRole::Probing { .. } => None,
+            ElectionRole::Preparing { .. } => {
                 self.attempt_failed(common, cx);
                 None
             }
-            Role::Leading { .. } => self.still_leads(common, cx).map(Turn::Lead),
+            ElectionRole::Leading { .. } => {
+                self.confirm_leadership(common, cx).map(ElectionAction::SendHeartbeat)
+            }
         }
     }
 
     /// Returns this member's ballot if it remains the leader. A leader steps down if no quorum follows it, or
     /// if its own block execution or storage has stalled.
-    pub(crate) fn still_leads<P: ByBallots>(
+    pub(crate) fn confirm_leadership<P: BallotProtocol>(
         &mut self,
         common: &Common,
         cx: &mut Context<'_, P>,
     ) -> Option<Ballot> {
-        let Role::Leading { ballot, followers } = &self.role else { return None };
+        let ElectionRole::Leading { ballot, followers } = &self.role else { return None };
         let ballot = *ballot;
         let now = cx.now();
         let timeout_ms = common.limits().base_timeout_ms.saturating_mul(2);
-        let following = followers.values().filter(|at| now.ms_since(**at) < timeout_ms).count();
-        let is_alone = following + 1 < common.quorum() && !mutant!("mpx-12-no-step-down");
+        let active_followers = followers.values().filter(|at| now.ms_since(**at) < timeout_ms).count();
+        let is_alone = active_followers + 1 < common.quorum() && !mutant!("mpx-12-no-step-down");
         // Such a leader cannot make progress, but its heartbeats would keep the members that hear them from
         // electing another one.
         if is_alone || common.progress.is_stuck() {
@@ -445,23 +456,28 @@ impl<V> Leadership<V> {
     }
 
     /// Sends a heartbeat.
-    pub(crate) fn beat<P: ByBallots>(&mut self, ballot: Ballot, common: &Common, cx: &mut Context<'_, P>) {
-        self.timers.beat(common.limits(), cx.now());
-        cx.broadcast(P::election(Election::Heartbeat(ballot)));
+    pub(crate) fn send_heartbeat<P: BallotProtocol>(
+        &mut self,
+        ballot: Ballot,
+        common: &Common,
+        cx: &mut Context<'_, P>,
+    ) {
+        self.timers.schedule_heartbeat(common.limits(), cx.now());
+        cx.broadcast(P::election(ElectionMessage::Heartbeat(ballot)));
     }
 
     /// Describes what an unfinished election attempt is waiting for, for the status report.
     pub(crate) fn describe_leader_change(&self, common: &Common) -> Option<String> {
         let quorum = common.quorum();
         match &self.role {
-            Role::Probing { ballot, willing } => {
+            ElectionRole::Probing { ballot, willing } => {
                 Some(format!("a leader ({} of {quorum} members would follow ballot {ballot})", willing.len()))
             }
-            Role::Preparing { ballot, phase1 } => {
-                let count = phase1.began().min(quorum);
+            ElectionRole::Preparing { ballot, phase1 } => {
+                let count = phase1.responding_members().min(quorum);
                 Some(format!("promises for ballot {ballot} ({count} of {quorum} members have responded)"))
             }
-            Role::Following | Role::Leading { .. } => None,
+            ElectionRole::Following | ElectionRole::Leading { .. } => None,
         }
     }
 
@@ -469,15 +485,15 @@ impl<V> Leadership<V> {
     pub(crate) fn facts(&self) -> [(&'static str, String); 5] {
         let or_none = |what: Option<String>| what.unwrap_or_else(|| "none".to_owned());
         let phase = match self.role {
-            Role::Following => "following",
-            Role::Probing { .. } => "probing",
-            Role::Preparing { .. } => "preparing",
-            Role::Leading { .. } => "leading",
+            ElectionRole::Following => "following",
+            ElectionRole::Probing { .. } => "probing",
+            ElectionRole::Preparing { .. } => "preparing",
+            ElectionRole::Leading { .. } => "leading",
         };
         [
             ("ballot", or_none(self.leader.map(|ballot| ballot.to_string()))),
             ("leader", or_none(self.leader.map(|ballot| ballot.member.to_string()))),
-            ("is_leader", self.leads_by().is_some().to_string()),
+            ("is_leader", self.leading_ballot().is_some().to_string()),
             ("phase", phase.to_owned()),
             ("promised", self.promised.to_string()),
         ]

@@ -17,8 +17,8 @@ use alloy_primitives::B256;
 use serde::{Deserialize, Serialize};
 use synod_types::Slot;
 
-use self::leadership::{Leadership, Role, Turn};
-use self::promises::{Accepted, Phase1, Promise};
+use self::leadership::{ElectionAction, ElectionRole, LeaderElection};
+use self::promises::{Accepted, CollectedPromises, Promise};
 use crate::committee::fault::check_sender_is_author;
 use crate::committee::rules::Rules;
 use crate::committee::{Committee, Common, Fault, MemberIndex, SyncStatus};
@@ -62,7 +62,7 @@ impl Ballot {
 
 /// A leader election or phase 1 message. Each protocol maps these variants to its own message type.
 #[derive(Debug)]
-pub(crate) enum Election<V> {
+pub(crate) enum ElectionMessage<V> {
     /// A pre-vote request: asks whether the receiver has also lost the leader. The response is not a promise.
     Probe(Ballot),
     /// A positive pre-vote response: the sender has also lost contact with the leader, and would promise this
@@ -81,63 +81,76 @@ pub(crate) enum Election<V> {
 }
 
 /// The maximum number of chosen values in one response to a lagging member.
-const CHOSEN: u64 = 8;
+const DECISIONS_PER_RESPONSE: u64 = 8;
 
 /// A protocol with ballot-based leaders. The trait provides leader election, phase 1, and catch-up for
 /// lagging members.
-pub(crate) trait ByBallots: Rules {
+pub(crate) trait BallotProtocol: Rules {
     /// The type with which a phase 1 promise reports the value that its sender accepted for one log slot.
     type Vote: Accepted;
 
-    fn election(said: Election<Self::Vote>) -> Self::Message;
+    fn election(message: ElectionMessage<Self::Vote>) -> Self::Message;
     /// Builds the message that reports a chosen value to a member that missed it.
     fn chosen(slot: Slot, digest: Option<B256>) -> Self::Message;
     /// Builds the journal record for a promised ballot.
     fn promised(ballot: Ballot) -> Self::Record;
 
     /// Returns the election state together with the protocol-independent state of the member.
-    fn leadership(&mut self) -> (&mut Leadership<Self::Vote>, &mut Common);
+    fn leadership(&mut self) -> (&mut LeaderElection<Self::Vote>, &mut Common);
     /// Returns the last value that this member accepted for each slot, sorted by slot.
     fn accepted(&self) -> Vec<Self::Vote>;
-    /// Begins phase 2 with the accepted values that a quorum's promises reported. Slots up to `low` are
+    /// Begins phase 2 with the accepted values that a quorum's promises reported. Slots up to `final_through` are
     /// already final.
-    fn lead(&mut self, ballot: Ballot, low: Slot, reported: Vec<Self::Vote>, cx: &mut Context<'_, Self>);
+    fn lead(
+        &mut self,
+        ballot: Ballot,
+        final_through: Slot,
+        reported: Vec<Self::Vote>,
+        cx: &mut Context<'_, Self>,
+    );
     /// Sends a heartbeat, and continues the leader's pending proposals.
-    fn go_on_leading(&mut self, ballot: Ballot, cx: &mut Context<'_, Self>);
+    fn continue_leading(&mut self, ballot: Ballot, cx: &mut Context<'_, Self>);
 
-    fn on_election(&mut self, from: MemberIndex, said: Election<Self::Vote>, cx: &mut Context<'_, Self>) {
+    fn on_election(
+        &mut self,
+        from: MemberIndex,
+        message: ElectionMessage<Self::Vote>,
+        cx: &mut Context<'_, Self>,
+    ) {
         let (leadership, common) = self.leadership();
-        match said {
-            Election::Probe(ballot) => leadership.on_probe(from, ballot, common, cx),
-            Election::Willing(ballot) => {
+        match message {
+            ElectionMessage::Probe(ballot) => leadership.on_probe(from, ballot, common, cx),
+            ElectionMessage::Willing(ballot) => {
                 if leadership.on_willing(from, ballot, common, cx) {
                     self.prepare(ballot, cx);
                 }
             }
-            Election::Prepare { ballot, from: first } => {
+            ElectionMessage::Prepare { ballot, from: first } => {
                 if leadership.promise(from, ballot, common, cx) {
                     for promise in self.promises(ballot, first) {
-                        cx.send(from.peer(), Self::election(Election::Promise(promise)));
+                        cx.send(from.peer(), Self::election(ElectionMessage::Promise(promise)));
                     }
                 }
             }
-            Election::Promise(promise) => self.on_promise(from, promise, cx),
-            Election::Refused { ballot, promised } => leadership.on_refused(ballot, promised, common, cx),
-            Election::Heartbeat(ballot) => {
+            ElectionMessage::Promise(promise) => self.on_promise(from, promise, cx),
+            ElectionMessage::Refused { ballot, promised } => {
+                leadership.on_refused(ballot, promised, common, cx)
+            }
+            ElectionMessage::Heartbeat(ballot) => {
                 if leadership.follow(from, ballot, common, cx) && common.votes() {
-                    cx.send(from.peer(), Self::election(Election::Following(ballot)));
+                    cx.send(from.peer(), Self::election(ElectionMessage::Following(ballot)));
                 }
             }
-            Election::Following(ballot) => leadership.on_following(from, ballot, cx.now()),
+            ElectionMessage::Following(ballot) => leadership.on_following(from, ballot, cx.now()),
         }
     }
 
     /// Handles an expired election timer by starting phase 1 or sending a heartbeat.
-    fn take_turn(&mut self, cx: &mut Context<'_, Self>) {
+    fn on_election_timer(&mut self, cx: &mut Context<'_, Self>) {
         let (leadership, common) = self.leadership();
         match leadership.on_wake(common, cx) {
-            Some(Turn::Prepare(ballot)) => self.prepare(ballot, cx),
-            Some(Turn::Lead(ballot)) => self.go_on_leading(ballot, cx),
+            Some(ElectionAction::Prepare(ballot)) => self.prepare(ballot, cx),
+            Some(ElectionAction::SendHeartbeat(ballot)) => self.continue_leading(ballot, cx),
             None => {}
         }
     }
@@ -146,10 +159,10 @@ pub(crate) trait ByBallots: Rules {
     fn prepare(&mut self, ballot: Ballot, cx: &mut Context<'_, Self>) {
         let (leadership, common) = self.leadership();
         let from = Slot(common.certified().0 + 1);
-        if !leadership.prepare(ballot, Phase1::from(from), common, cx) {
+        if !leadership.prepare(ballot, CollectedPromises::from(from), common, cx) {
             return;
         }
-        cx.broadcast(Self::election(Election::Prepare { ballot, from }));
+        cx.broadcast(Self::election(ElectionMessage::Prepare { ballot, from }));
         for promise in self.promises(ballot, from) {
             self.on_promise(ballot.member, promise, cx);
         }
@@ -161,16 +174,16 @@ pub(crate) trait ByBallots: Rules {
 
     fn on_promise(&mut self, member: MemberIndex, promise: Promise<Self::Vote>, cx: &mut Context<'_, Self>) {
         let (leadership, common) = self.leadership();
-        let Role::Preparing { ballot, phase1 } = &mut leadership.role else { return };
+        let ElectionRole::Preparing { ballot, phase1 } = &mut leadership.role else { return };
         // A promise for another ballot may omit later votes. Fewer promises than a quorum may all come from
         // members that missed a chosen value. In both cases, the leader could overwrite that value.
         if *ballot != promise.ballot || phase1.take(member, promise) < common.quorum() {
             return;
         }
-        let role = std::mem::replace(&mut leadership.role, Role::Following);
-        let Role::Preparing { ballot, phase1 } = role else { return };
+        let role = std::mem::replace(&mut leadership.role, ElectionRole::Following);
+        let ElectionRole::Preparing { ballot, phase1 } = role else { return };
         let from = phase1.from;
-        let (accepted, trimmed) = phase1.whole();
+        let (accepted, trimmed) = phase1.into_complete();
         let followers = accepted.keys().copied().filter(|member| *member != ballot.member);
         leadership.lead(ballot, followers, cx);
         // Slots that other members have trimmed are settled. They are fetched as blocks, and nothing is
@@ -178,34 +191,34 @@ pub(crate) trait ByBallots: Rules {
         for certificate in trimmed {
             self.adopt_certificate(certificate, cx);
         }
-        let low = Slot(self.common().certified().0.max(from.0 - 1));
-        self.lead(ballot, low, accepted.into_values().flatten().collect(), cx);
+        let final_through = Slot(self.common().certified().0.max(from.0 - 1));
+        self.lead(ballot, final_through, accepted.into_values().flatten().collect(), cx);
         let (leadership, common) = self.leadership();
-        if let Some(ballot) = leadership.still_leads(common, cx) {
-            self.go_on_leading(ballot, cx);
+        if let Some(ballot) = leadership.confirm_leadership(common, cx) {
+            self.continue_leading(ballot, cx);
         }
     }
 
     /// Retries an unfinished election attempt. A probe is sent directly, while a phase 1a message is returned
     /// for the caller to send.
-    fn ask_again(&mut self, to: Option<Peer>, cx: &mut Context<'_, Self>) -> Option<Self::Message> {
+    fn retry_election(&mut self, to: Option<Peer>, cx: &mut Context<'_, Self>) -> Option<Self::Message> {
         let (leadership, common) = self.leadership();
         if to.is_none()
-            && matches!(leadership.role, Role::Probing { .. })
+            && matches!(leadership.role, ElectionRole::Probing { .. })
             && let Some(ballot) = leadership.probe(common, cx)
         {
             // The ballot may be higher than in the previous probe, because of messages received since.
             self.prepare(ballot, cx);
         }
-        let Role::Preparing { ballot, phase1 } = &self.leadership().0.role else { return None };
-        Some(Self::election(Election::Prepare { ballot: *ballot, from: phase1.from }))
+        let ElectionRole::Preparing { ballot, phase1 } = &self.leadership().0.role else { return None };
+        Some(Self::election(ElectionMessage::Prepare { ballot: *ballot, from: phase1.from }))
     }
 
     /// Records the value that was chosen (decided) for a log slot. This member either counted a quorum of
     /// votes itself, or learned the decision from another member.
     fn choose(&mut self, slot: Slot, digest: Option<B256>, cx: &mut Context<'_, Self>) {
         // Decisions for pruned or distant slots are dropped, so that memory stays bounded.
-        if !self.common().is_within_reach(slot) {
+        if !self.common().is_slot_tracked(slot) {
             return;
         }
         if let Some(missing) = self.common_mut().decide(slot, digest, cx) {
@@ -228,7 +241,7 @@ pub(crate) trait ByBallots: Rules {
         if !common.may_respond_to_status(from.peer(), cx.now()) {
             return;
         }
-        for ahead in 1..=CHOSEN {
+        for ahead in 1..=DECISIONS_PER_RESPONSE {
             let slot = Slot(sync_status.executed.0.saturating_add(ahead));
             let Some(digest) = common.decided(slot) else { break };
             cx.send(from.peer(), Self::chosen(slot, digest));
@@ -237,21 +250,21 @@ pub(crate) trait ByBallots: Rules {
     }
 }
 
-/// Implements the boilerplate items of [`ByBallots`] for a protocol whose messages, records and fields use
+/// Implements the boilerplate items of [`BallotProtocol`] for a protocol whose messages, records and fields use
 /// the conventional names.
-macro_rules! usual_ballots {
+macro_rules! impl_ballot_boilerplate {
     () => {
         type Vote = Vote;
 
-        fn election(said: Election<Vote>) -> Message {
-            match said {
-                Election::Probe(ballot) => Message::Probe { ballot },
-                Election::Willing(ballot) => Message::Willing { ballot },
-                Election::Prepare { ballot, from } => Message::Prepare { ballot, from },
-                Election::Promise(promise) => Message::Promise(promise),
-                Election::Refused { ballot, promised } => Message::Refused { ballot, promised },
-                Election::Heartbeat(ballot) => Message::Heartbeat { ballot },
-                Election::Following(ballot) => Message::Following { ballot },
+        fn election(message: ElectionMessage<Vote>) -> Message {
+            match message {
+                ElectionMessage::Probe(ballot) => Message::Probe { ballot },
+                ElectionMessage::Willing(ballot) => Message::Willing { ballot },
+                ElectionMessage::Prepare { ballot, from } => Message::Prepare { ballot, from },
+                ElectionMessage::Promise(promise) => Message::Promise(promise),
+                ElectionMessage::Refused { ballot, promised } => Message::Refused { ballot, promised },
+                ElectionMessage::Heartbeat(ballot) => Message::Heartbeat { ballot },
+                ElectionMessage::Following(ballot) => Message::Following { ballot },
             }
         }
 
@@ -263,17 +276,17 @@ macro_rules! usual_ballots {
             Record::Promised(ballot)
         }
 
-        fn leadership(&mut self) -> (&mut Leadership<Vote>, &mut Common) {
+        fn leadership(&mut self) -> (&mut LeaderElection<Vote>, &mut Common) {
             (&mut self.leadership, &mut self.common)
         }
     };
 }
 
-pub(crate) use usual_ballots;
+pub(crate) use impl_ballot_boilerplate;
 
 impl Common {
     /// True if this member keeps messages about the log slot: the slot is neither pruned nor too far ahead.
-    pub(crate) fn is_within_reach(&self, slot: Slot) -> bool {
+    pub(crate) fn is_slot_tracked(&self, slot: Slot) -> bool {
         let above = self.limits().window.saturating_mul(2);
         let high = self.certified().max(self.executed).0.saturating_add(above);
         slot > self.floor() && slot.0 <= high

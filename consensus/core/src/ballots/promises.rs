@@ -96,43 +96,44 @@ impl<V: Accepted> Promise<V> {
 
 /// The parts of one member's promise that have arrived.
 #[derive(Debug, Clone)]
-struct Parts<V> {
-    of: u32,
+struct PromiseParts<V> {
+    expected_parts: u32,
     trimmed: Option<Certificate>,
-    came: BTreeMap<u32, Vec<V>>,
+    received: BTreeMap<u32, Vec<V>>,
 }
 
-impl<V> Parts<V> {
+impl<V> PromiseParts<V> {
     fn take(&mut self, promise: Promise<V>) {
         let [known, new] = [&self.trimmed, &promise.trimmed].map(|it| it.as_ref().map(Certificate::slot));
         // This part is left over from a promise that the sender has since replaced.
         if new < known {
             return;
         }
-        if new > known || self.of != promise.parts {
+        if new > known || self.expected_parts != promise.parts {
             // After more slots were trimmed, a repeated promise is divided differently. So its parts do not
             // mix with the earlier ones.
-            *self = Self { of: promise.parts, trimmed: promise.trimmed, came: BTreeMap::new() };
+            *self =
+                Self { expected_parts: promise.parts, trimmed: promise.trimmed, received: BTreeMap::new() };
         }
-        self.came.insert(promise.part, promise.accepted);
+        self.received.insert(promise.part, promise.accepted);
     }
 
-    fn is_whole(&self) -> bool {
-        self.of > 0 && self.came.len() == self.of as usize
+    fn is_complete(&self) -> bool {
+        self.expected_parts > 0 && self.received.len() == self.expected_parts as usize
     }
 }
 
 /// The promises that a candidate has received.
 #[derive(Debug, Clone)]
-pub(crate) struct Phase1<V> {
+pub(crate) struct CollectedPromises<V> {
     /// The first slot that the promises cover.
     pub(crate) from: Slot,
-    by: BTreeMap<MemberIndex, Parts<V>>,
+    by_member: BTreeMap<MemberIndex, PromiseParts<V>>,
 }
 
-impl<V> Phase1<V> {
+impl<V> CollectedPromises<V> {
     pub(crate) fn from(from: Slot) -> Self {
-        Self { from, by: BTreeMap::new() }
+        Self { from, by_member: BTreeMap::new() }
     }
 
     /// Stores one part of a member's promise, and returns the number of members whose promises are now
@@ -140,26 +141,26 @@ impl<V> Phase1<V> {
     pub(crate) fn take(&mut self, member: MemberIndex, promise: Promise<V>) -> usize {
         // A promise that starts at another slot does not describe the requested slots.
         if promise.from == self.from {
-            let none = || Parts { of: 0, trimmed: None, came: BTreeMap::new() };
-            self.by.entry(member).or_insert_with(none).take(promise);
+            let none = || PromiseParts { expected_parts: 0, trimmed: None, received: BTreeMap::new() };
+            self.by_member.entry(member).or_insert_with(none).take(promise);
         }
         // An incomplete promise does not count, because its missing part may report a chosen value.
-        self.by.values().filter(|parts| parts.is_whole()).count()
+        self.by_member.values().filter(|parts| parts.is_complete()).count()
     }
 
     /// Returns the number of members that have sent at least one part of their promise.
-    pub(crate) fn began(&self) -> usize {
-        self.by.len()
+    pub(crate) fn responding_members(&self) -> usize {
+        self.by_member.len()
     }
 
     /// Returns the contents of all fully received promises: each member's accepted values, and the finality
     /// certificates that stand in for log slots that the members have pruned.
-    pub(crate) fn whole(self) -> (BTreeMap<MemberIndex, Vec<V>>, Vec<Certificate>) {
+    pub(crate) fn into_complete(self) -> (BTreeMap<MemberIndex, Vec<V>>, Vec<Certificate>) {
         let mut trimmed = Vec::new();
-        let whole = self.by.into_iter().filter(|(_, parts)| parts.is_whole());
-        let accepted = whole.map(|(member, parts)| {
+        let into_complete = self.by_member.into_iter().filter(|(_, parts)| parts.is_complete());
+        let accepted = into_complete.map(|(member, parts)| {
             trimmed.extend(parts.trimmed);
-            (member, parts.came.into_values().flatten().collect())
+            (member, parts.received.into_values().flatten().collect())
         });
         (accepted.collect(), trimmed)
     }

@@ -12,7 +12,7 @@ use crate::time::Time;
 
 /// A member's leader election timer: the next deadline, and the state of the exponential back-off.
 #[derive(Debug, Clone)]
-pub(crate) struct Timers {
+pub(crate) struct ElectionTimers {
     /// The next deadline: a follower's leader timeout, a candidate's election timeout, or a leader's next
     /// heartbeat.
     pub(crate) due_at: Time,
@@ -22,7 +22,7 @@ pub(crate) struct Timers {
     failed_at: Option<Time>,
 }
 
-impl Timers {
+impl ElectionTimers {
     pub(crate) fn new(due_at: Time) -> Self {
         Self { due_at, failed: 0, failed_at: None }
     }
@@ -66,7 +66,7 @@ impl Timers {
         }
     }
 
-    pub(crate) fn beat(&mut self, limits: &Limits, now: Time) {
+    pub(crate) fn schedule_heartbeat(&mut self, limits: &Limits, now: Time) {
         self.due_at = now.plus_ms((limits.pulse_ms() / 4).max(1));
     }
 

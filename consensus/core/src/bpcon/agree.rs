@@ -15,7 +15,7 @@ use super::slots::SlotState;
 use super::{Bpcon, Cx};
 use crate::committee::rules::Rules as _;
 use crate::committee::{MemberIndex, Payload};
-use crate::views::votes::{Cast, Votes, cast};
+use crate::views::votes::{VoteOutcome, VotesByMember, cast};
 
 impl Bpcon {
     pub(super) fn on_pre_prepare(&mut self, vote: Vote, body: Option<Payload>, cx: &mut Cx<'_>) {
@@ -26,7 +26,7 @@ impl Bpcon {
         if !self.common.is_buffered(slot) {
             return;
         }
-        let is_news = if self.is_under_way(ballot) {
+        let is_new = if self.is_under_way(ballot) {
             self.note_proposal(vote, cx)
         } else {
             // The lowest ballot above the current one is the next that can begin.
@@ -39,7 +39,7 @@ impl Bpcon {
             }
             is_next
         };
-        if is_news {
+        if is_new {
             let mut unblocked = body.map(|body| self.common.bodies.hold(body, slot)).unwrap_or_default();
             unblocked.insert(slot);
             self.resume_slots(unblocked, cx);
@@ -136,7 +136,7 @@ impl Bpcon {
     pub(super) fn echo(&mut self, vote: Vote, cx: &mut Cx<'_>) {
         let slot = vote.choice.slot;
         let Some(echo) = self.sign(Phase::Echo, vote.choice) else { return };
-        self.keep_body(vote.choice, cx);
+        self.persist_payload(vote.choice, cx);
         // Without this record, a restarted member could echo a second proposal for the same ballot and slot.
         if !mutant!("bpx-1-forget-echo") {
             self.persist(Record::Echoed(vote), cx);
@@ -145,13 +145,13 @@ impl Bpcon {
         state.echoed = Some(vote);
         state.since.get_or_insert(cx.now());
         state.echoes.insert(echo.member, echo);
-        self.tell_primary(Message::Echo(echo), cx);
+        self.send_to_primary(Message::Echo(echo), cx);
         self.check_proven(slot, cx);
     }
 
     /// Writes the transaction batch that this member votes for to the vote journal. Also writes the newest
     /// finality certificate if a PROMISE after a restart would need it to report the vote.
-    fn keep_body(&mut self, choice: Choice, cx: &mut Cx<'_>) {
+    fn persist_payload(&mut self, choice: Choice, cx: &mut Cx<'_>) {
         let Choice { slot, digest, .. } = choice;
         self.persist_checkpoint_for(slot, cx);
         if let Some(payload) = digest.and_then(|digest| self.common.bodies.begin_journalling(digest)) {
@@ -159,7 +159,7 @@ impl Bpcon {
         }
     }
 
-    fn tell_primary(&self, message: Message, cx: &mut Cx<'_>) {
+    fn send_to_primary(&self, message: Message, cx: &mut Cx<'_>) {
         let primary = self.primary();
         if self.common.me() != Some(primary) {
             cx.send(primary.peer(), message);
@@ -179,7 +179,7 @@ impl Bpcon {
     fn record_vote(
         &mut self,
         vote: Vote,
-        votes: fn(&mut SlotState) -> &mut Votes<Phase>,
+        votes: fn(&mut SlotState) -> &mut VotesByMember<Phase>,
         cx: &mut Cx<'_>,
     ) -> bool {
         if !self.common.is_buffered(vote.choice.slot) {
@@ -187,9 +187,9 @@ impl Bpcon {
         }
         let state = self.slots.entry(vote.choice.slot).or_default();
         match cast(votes(state), vote) {
-            Cast::Counted => true,
-            Cast::Old => false,
-            Cast::Contradicts(known) => {
+            VoteOutcome::Counted => true,
+            VoteOutcome::Old => false,
+            VoteOutcome::Contradicts(known) => {
                 self.common.report_equivocation(evidence::of_votes(&known, &vote), cx);
                 false
             }
@@ -247,7 +247,7 @@ impl Bpcon {
             return;
         }
         let Some(accepted) = self.sign(Phase::Accept, choice) else { return };
-        self.keep_body(choice, cx);
+        self.persist_payload(choice, cx);
         let Some(state) = self.slots.get_mut(&slot) else { return };
         state.accepted = state.proof.take();
         state.acceptances.insert(accepted.member, accepted);
@@ -258,7 +258,7 @@ impl Bpcon {
         {
             self.persist(Record::Accepted(proof), cx);
         }
-        self.tell_primary(Message::Accepted(accepted), cx);
+        self.send_to_primary(Message::Accepted(accepted), cx);
         self.check_decided(slot, cx);
     }
 

@@ -16,8 +16,8 @@ use super::slots::SlotState;
 use super::{Bpcon, Cx};
 use crate::committee::Event;
 use crate::committee::rules::Rules as _;
-use crate::views::complaints::Verdict;
-use crate::views::plan::{Plan, plan};
+use crate::views::complaints::ComplaintAction;
+use crate::views::plan::{NewViewPlan, plan};
 
 impl Bpcon {
     /// Decides whether the primary should be replaced. Broadcasts a complaint (a request for a new primary)
@@ -30,10 +30,10 @@ impl Bpcon {
             let promises = &self.promises;
             let deadline = self.common.view_deadline(&self.timers, self.is_active);
             let has_left = |member| promises.get(&member).is_some_and(|promise| promise.view() > ballot);
-            match self.complaints.weigh(ballot, deadline, has_left, &self.common, cx.now()) {
-                Verdict::Stay => return,
-                Verdict::Complain => return cx.broadcast(Message::Complaint(ballot)),
-                Verdict::Leave => self.start_ballot_change(ballot.next(), cx),
+            match self.complaints.next_action(ballot, deadline, has_left, &self.common, cx.now()) {
+                ComplaintAction::Stay => return,
+                ComplaintAction::Complain => return cx.broadcast(Message::Complaint(ballot)),
+                ComplaintAction::Leave => self.start_ballot_change(ballot.next(), cx),
             }
         }
     }
@@ -75,7 +75,7 @@ impl Bpcon {
             view: self.ballot,
             stable: self.common.attestations.newest().cloned(),
             accepted: if mutant!("bpx-4-carry-nothing") { Vec::new() } else { accepted.collect() },
-            echoed: open().filter_map(|(_, state)| state.echoed_besides()).collect(),
+            echoed: open().filter_map(|(_, state)| state.echoed_but_not_accepted()).collect(),
         }
     }
 
@@ -111,7 +111,7 @@ impl Bpcon {
             self.common.report_equivocation(evidence::of_forgotten(promise, &vote), cx);
         }
         let double = promise.content.pre_prepares().find_map(|vote| {
-            let known = self.known_otherwise(vote, promise)?;
+            let known = self.find_conflicting_proposal(vote, promise)?;
             Some(evidence::of_votes(&known, vote))
         });
         if let Some(evidence) = double {
@@ -121,7 +121,7 @@ impl Bpcon {
 
     /// Finds a proposal that conflicts with `vote`: a different proposal by the same primary for the same
     /// ballot and slot.
-    fn known_otherwise(&self, vote: &Vote, promise: &Promise) -> Option<Vote> {
+    fn find_conflicting_proposal(&self, vote: &Vote, promise: &Promise) -> Option<Vote> {
         let slot = vote.choice.slot;
         let here = self.slots.get(&slot).into_iter().flat_map(SlotState::pre_prepares);
         let promises = self.promises.values().chain([promise]);
@@ -135,8 +135,9 @@ impl Bpcon {
         let others = self.promises.values().filter(|promise| Some(promise.member) != me);
         let higher: Vec<Ballot> = others.map(Promise::view).filter(|ballot| *ballot > self.ballot).collect();
         // Up to f members may be Byzantine, and must not be able to force a ballot change on their own.
-        let is_led = higher.len() > self.common.config.committee.faults() && !mutant!("bpx-7-join-off");
-        if is_led && let Some(lowest) = higher.into_iter().min() {
+        let has_honest_request =
+            higher.len() > self.common.config.committee.faults() && !mutant!("bpx-7-join-off");
+        if has_honest_request && let Some(lowest) = higher.into_iter().min() {
             self.start_ballot_change(lowest, cx);
         }
     }
@@ -147,8 +148,8 @@ impl Bpcon {
         if self.is_active {
             return;
         }
-        let wanting = self.promises.values().filter(|promise| promise.view() >= self.ballot).count();
-        if wanting >= self.common.quorum() || mutant!("bpx-7-eager-timer") {
+        let requesting = self.promises.values().filter(|promise| promise.view() >= self.ballot).count();
+        if requesting >= self.common.quorum() || mutant!("bpx-7-eager-timer") {
             self.timers.view_is_wanted(self.common.limits(), cx.now());
         }
         self.begin_ballot(cx);
@@ -164,8 +165,8 @@ impl Bpcon {
         if self.has_entered(ballot) || self.primary() != signer.index() {
             return;
         }
-        let wanting = self.promises.values().filter(|promise| promise.view() == ballot);
-        let promises: Vec<Promise> = wanting.cloned().collect();
+        let requesting = self.promises.values().filter(|promise| promise.view() == ballot);
+        let promises: Vec<Promise> = requesting.cloned().collect();
         // Fewer promises may include no honest member that has accepted a decided value.
         if promises.len() < committee.quorum() {
             return;
@@ -222,7 +223,7 @@ impl Bpcon {
     }
 
     /// Applies a NEW-BALLOT to the state. Also used when the journal is replayed after a restart.
-    pub(super) fn adopt_ballot(&mut self, new_ballot: NewBallot, plan: &Plan) {
+    pub(super) fn adopt_ballot(&mut self, new_ballot: NewBallot, plan: &NewViewPlan) {
         self.ballot = new_ballot.view;
         self.is_active = true;
         self.common.collector = Some(self.primary());

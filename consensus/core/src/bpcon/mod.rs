@@ -76,8 +76,8 @@ use crate::committee::{Common, MemberIndex};
 use crate::effects::Context;
 use crate::protocol::Peer;
 use crate::time::Time;
-use crate::views::complaints::Complaints;
-use crate::views::timers::Timers;
+use crate::views::complaints::ComplaintTracker;
+use crate::views::timers::ViewTimers;
 
 type Cx<'a> = Context<'a, Bpcon>;
 
@@ -97,8 +97,8 @@ pub struct Bpcon {
     slots: BTreeMap<Slot, SlotState>,
     /// Each member's promise for its highest ballot (GEN-9).
     promises: BTreeMap<MemberIndex, Promise>,
-    timers: Timers,
-    complaints: Complaints,
+    timers: ViewTimers,
+    complaints: ComplaintTracker,
     /// The start of the wait for the next block certificate: when the newest certificate arrived, or when the
     /// first block after it was executed.
     settled_at: Time,

@@ -17,8 +17,8 @@ use crate::committee::rules::Rules;
 use crate::committee::{Fault, FaultModel, History, MemberIndex, Payload};
 use crate::protocol::{Peer, Status};
 use crate::time::Time;
-use crate::views::complaints::Complaints;
-use crate::views::timers::Timers;
+use crate::views::complaints::ComplaintTracker;
+use crate::views::timers::ViewTimers;
 
 impl Rules for Bpcon {
     const NAME: &'static str = "bpcon";
@@ -61,8 +61,8 @@ impl Rules for Bpcon {
             last_carried_slot: Slot(0),
             slots: BTreeMap::new(),
             promises: BTreeMap::new(),
-            timers: Timers::new(cx.now()),
-            complaints: Complaints::default(),
+            timers: ViewTimers::new(cx.now()),
+            complaints: ComplaintTracker::default(),
             settled_at: cx.now(),
             proof_sent_at: BTreeMap::new(),
             durable_checkpoint: Slot(0),

@@ -6,7 +6,7 @@ use synod_types::mutant;
 use super::messages::{Ballot, Choice, Decision, Phase, Proof, Vote};
 use crate::committee::MemberIndex;
 use crate::time::Time;
-use crate::views::votes::{Votes, gather};
+use crate::views::votes::{VotesByMember, gather};
 
 /// The voting state of one slot. For each member, only the vote in the highest ballot is kept (GEN-9).
 #[derive(Debug, Clone, Default)]
@@ -25,10 +25,10 @@ pub(super) struct SlotState {
     /// and its transaction batch are in the vote journal.
     pub(super) accepted: Option<Proof>,
     /// The ECHO votes. The primary collects all of them, while any other member holds only its own.
-    pub(super) echoes: Votes<Phase>,
+    pub(super) echoes: VotesByMember<Phase>,
     /// The ACCEPTED votes. The primary collects all of them. Any other member holds its own vote, and those
     /// that were broadcast because the primary did not respond.
-    pub(super) acceptances: Votes<Phase>,
+    pub(super) acceptances: VotesByMember<Phase>,
     /// The commit certificate, once the slot is decided.
     pub(super) decision: Option<Decision>,
     /// When the current proposal was first seen.
@@ -72,7 +72,7 @@ impl SlotState {
     /// Returns the proposal that this member last voted for with ECHO, to be reported in a PROMISE. Returns
     /// `None` if the member also accepted that proposal, because the PROMISE lists accepted proposals
     /// separately.
-    pub(super) fn echoed_besides(&self) -> Option<Vote> {
+    pub(super) fn echoed_but_not_accepted(&self) -> Option<Vote> {
         let accepted = self.accepted.as_ref().map(|proof| proof.pre_prepare);
         self.echoed.filter(|vote| Some(*vote) != accepted)
     }

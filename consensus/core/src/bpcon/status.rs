@@ -8,7 +8,7 @@ use super::Bpcon;
 use super::messages::{Ballot, Choice, Phase};
 use crate::committee::MemberIndex;
 use crate::protocol::Status;
-use crate::views::votes::Votes;
+use crate::views::votes::VotesByMember;
 
 /// A copy of a member's voting state, which the simulator compares with the votes that the member has sent
 /// (A10).
@@ -87,9 +87,9 @@ impl Bpcon {
         if self.is_active {
             return None;
         }
-        let wanting = self.promises.values().filter(|promise| promise.view() >= ballot).count();
-        Some(if wanting < quorum {
-            format!("ballot {ballot}: {wanting} of {quorum} members want it")
+        let requesting = self.promises.values().filter(|promise| promise.view() >= ballot).count();
+        Some(if requesting < quorum {
+            format!("ballot {ballot}: {requesting} of {quorum} members want it")
         } else {
             format!("member {} to begin ballot {ballot}", self.primary())
         })
@@ -108,7 +108,7 @@ impl Bpcon {
             };
         };
         let proposed = state.in_ballot(ballot).map(|vote| vote.choice);
-        let count = |votes: &Votes<Phase>| {
+        let count = |votes: &VotesByMember<Phase>| {
             votes.values().filter(|vote| Some(vote.choice) == proposed).count().min(quorum)
         };
         let is_proven = state.proof_in(ballot).is_some();

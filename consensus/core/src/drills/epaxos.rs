@@ -7,7 +7,7 @@ use crate::committee::MemberIndex;
 use crate::committee::stage::body;
 use crate::epaxos::graph::largest_cut;
 use crate::epaxos::messages::{Message, Phase, State, Value};
-use crate::epaxos::recover::{Verdict, conclude};
+use crate::epaxos::recover::{RecoveryDecision, decide_recovery};
 use crate::epaxos::stage::{Members, Stage, ballot, payload, reach, value};
 use crate::epaxos::{Quorums, Vertex};
 
@@ -76,14 +76,15 @@ fn reported(deps: Vec<u64>) -> State {
 pub fn what_one_member_added_is_not_adopted() -> bool {
     let reports =
         BTreeMap::from([(MemberIndex(1), reported(vec![0, 0, 4])), (MemberIndex(2), State::default())]);
-    conclude(payload(1, 0), &reports, Quorums::new(3, 1)) == Verdict::Accept(Value::nop(3))
+    decide_recovery(payload(1, 0), &reports, Quorums::new(3, 1)) == RecoveryDecision::Accept(Value::nop(3))
 }
 
 /// Checks that recovery rules out a fast-path commit if the coordinator itself reports the instance as only
 /// pre-accepted (EPX-20).
 pub fn a_coordinator_that_reports_did_not_commit() -> bool {
     let reports = [0, 1].map(|member| (MemberIndex(member), reported(vec![0; 3])));
-    conclude(payload(1, 0), &reports.into(), Quorums::new(3, 1)) == Verdict::Accept(Value::nop(3))
+    decide_recovery(payload(1, 0), &reports.into(), Quorums::new(3, 1))
+        == RecoveryDecision::Accept(Value::nop(3))
 }
 
 /// Checks that a cut (a batch of instances to execute) never includes an instance without its dependencies

@@ -4,7 +4,7 @@
 use synod_types::Slot;
 
 use crate::committee::stage::body;
-use crate::fast_paxos::coordinate::pick;
+use crate::fast_paxos::coordinate::pick_safe_value;
 use crate::fast_paxos::messages::Message;
 use crate::fast_paxos::stage::{Stage, ballot, classic, fast};
 
@@ -46,7 +46,8 @@ pub fn what_may_be_chosen_is_proposed_again() -> bool {
     let first = ballot(1, 0);
     let one = body("one");
     let other = body("other");
-    pick(&[fast(first, 1, &other), fast(first, 1, &one), fast(first, 1, &one)]) == Some(Some(one.digest()))
+    pick_safe_value(&[fast(first, 1, &other), fast(first, 1, &one), fast(first, 1, &one)])
+        == Some(Some(one.digest()))
 }
 
 /// Checks that votes from a fast round and a classic round do not add up to a quorum (FPX-6).

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use synod_types::{Slot, mutant};
 
 use super::messages::{Ballot, Command, Id, Message, Phase, Record, State, Value};
-use super::{Cx, EPaxos, Instance, Lead, Touched};
+use super::{CoordinatorPhase, Cx, EPaxos, InstanceState, TouchedAccounts};
 use crate::committee::{Footprint, MemberIndex, Payload};
 
 /// The placeholder log slot for transaction batches whose position in the chain is not decided yet.
@@ -25,7 +25,7 @@ impl EPaxos {
             cx.send(from.peer(), Message::Cut(self.newest().clone()));
             return false;
         }
-        if !self.hear_of(id, cx) {
+        if !self.track_instance(id, cx) {
             return false;
         }
         let Some(State { phase, promised, value, .. }) = self.state(id) else { return false };
@@ -47,15 +47,15 @@ impl EPaxos {
 
     /// Starts tracking an EPaxos instance, unless it is more than `Limits::window` ahead of its proposer's
     /// last executed instance. Returns whether the instance is now tracked.
-    pub(super) fn hear_of(&mut self, id: Id, cx: &mut Cx<'_>) -> bool {
+    pub(super) fn track_instance(&mut self, id: Id, cx: &mut Cx<'_>) -> bool {
         let reach = self.covered(id.kind).of(id.at.member).saturating_add(self.common.limits().window);
         if id.at.number > reach {
             return false;
         }
         if !self.open.contains_key(&id) {
-            let recover_at = self.time_limit(id.at.member, cx);
-            self.open.insert(id, Instance::new(State::default(), recover_at, cx.now()));
-            if self.is_gone(id.at.member, cx.now()) {
+            let recover_at = self.recovery_deadline(id.at.member, cx);
+            self.open.insert(id, InstanceState::new(State::default(), recover_at, cx.now()));
+            if self.is_disconnected(id.at.member, cx.now()) {
                 // The coordinator is gone and will send no commit, but another member may have the commit.
                 self.common.retransmission.schedule_now(cx.now());
             }
@@ -65,7 +65,7 @@ impl EPaxos {
 
     /// Changes the state of an EPaxos instance, and writes the new state to the vote journal. If the
     /// instance's transaction batch is not in the journal yet, the batch is written first.
-    pub(super) fn change(&mut self, id: Id, cx: &mut Cx<'_>, change: impl FnOnce(&mut State)) {
+    pub(super) fn update_instance(&mut self, id: Id, cx: &mut Cx<'_>, change: impl FnOnce(&mut State)) {
         let Some(instance) = self.open.get_mut(&id) else { return };
         change(&mut instance.state);
         let state = instance.state.clone();
@@ -77,7 +77,7 @@ impl EPaxos {
             }
         }
         match command {
-            Some(Command::Nop) if state.phase == Phase::Committed => self.touch(id, Touched::Nothing),
+            Some(Command::Nop) if state.phase == Phase::Committed => self.touch(id, TouchedAccounts::Nothing),
             // Until the no-op is committed, the instance may still get the proposed command.
             None | Some(Command::Nop) => {}
             Some(command) => self.note_footprint(id, command),
@@ -92,22 +92,22 @@ impl EPaxos {
     /// Notes the accounts that an instance's command touches, unless they are known. They are computed only
     /// once, because a payload may hold thousands of transactions.
     pub(super) fn note_footprint(&mut self, id: Id, command: &Command) {
-        let is_known = |instance: &Instance| matches!(instance.touched, Touched::These(_));
+        let is_known = |instance: &InstanceState| matches!(instance.touched, TouchedAccounts::These(_));
         if self.open.get(&id).is_none_or(is_known) {
             return;
         }
         let touched = match command {
-            Command::Nop => Touched::Nothing,
-            Command::Seal(_) => Touched::These(Footprint::everywhere()),
+            Command::Nop => TouchedAccounts::Nothing,
+            Command::Seal(_) => TouchedAccounts::These(Footprint::everywhere()),
             Command::Payload(_) => match self.body_of(command) {
-                Some(body) => Touched::These(self.common.config.validity.footprint(body)),
-                None => Touched::Anything,
+                Some(body) => TouchedAccounts::These(self.common.config.validity.footprint(body)),
+                None => TouchedAccounts::Anything,
             },
         };
         self.touch(id, touched);
     }
 
-    fn touch(&mut self, id: Id, touched: Touched) {
+    fn touch(&mut self, id: Id, touched: TouchedAccounts) {
         self.open.entry(id).and_modify(|instance| instance.touched = touched);
     }
 
@@ -131,13 +131,16 @@ impl EPaxos {
     pub(super) fn begin_accept(&mut self, id: Id, ballot: Ballot, value: Value, cx: &mut Cx<'_>) {
         let Some(me) = self.common.me() else { return };
         self.accept(id, ballot, value.clone(), cx);
-        self.lead(id, Lead::Accepting { ballot, accepted: BTreeSet::from([me]) });
+        self.set_coordinator_phase(
+            id,
+            CoordinatorPhase::Accepting { ballot, accepted: BTreeSet::from([me]) },
+        );
         cx.broadcast(Message::Accept { id, ballot, value });
         self.count_accepted(id, cx);
     }
 
     fn accept(&mut self, id: Id, ballot: Ballot, value: Value, cx: &mut Cx<'_>) {
-        self.change(id, cx, |state| {
+        self.update_instance(id, cx, |state| {
             state.promised = ballot;
             state.accepted = ballot;
             state.phase = Phase::Accepted;
@@ -160,9 +163,10 @@ impl EPaxos {
             return;
         }
         let state = self.state(id);
-        let is_again = state.is_some_and(|state| state.phase == Phase::Accepted && state.accepted == ballot);
-        if !is_again {
-            self.yield_to(id, cx);
+        let is_retransmission =
+            state.is_some_and(|state| state.phase == Phase::Accepted && state.accepted == ballot);
+        if !is_retransmission {
+            self.stop_coordinating(id, cx);
             self.accept(id, ballot, value, cx);
         }
         cx.send(from.peer(), Message::Accepted { id, ballot });
@@ -170,7 +174,7 @@ impl EPaxos {
 
     pub(super) fn on_accepted(&mut self, from: MemberIndex, id: Id, ballot: Ballot, cx: &mut Cx<'_>) {
         // A vote from an earlier ballot may be for another value, so it must not count towards this quorum.
-        if let Some(Lead::Accepting { ballot: ours, accepted }) = self.lead_of(id)
+        if let Some(CoordinatorPhase::Accepting { ballot: ours, accepted }) = self.coordinator_phase(id)
             && *ours == ballot
         {
             accepted.insert(from);
@@ -180,7 +184,7 @@ impl EPaxos {
 
     fn count_accepted(&mut self, id: Id, cx: &mut Cx<'_>) {
         let Some(instance) = self.open.get(&id) else { return };
-        let Some(Lead::Accepting { accepted, .. }) = &instance.lead else { return };
+        let Some(CoordinatorPhase::Accepting { accepted, .. }) = &instance.lead else { return };
         if accepted.len() >= self.quorums.classic
             && let Some(value) = instance.state.value.clone()
         {
@@ -195,7 +199,7 @@ impl EPaxos {
     }
 
     pub(super) fn on_commit(&mut self, id: Id, value: Value, cx: &mut Cx<'_>) {
-        if !self.covered(id.kind).covers(id.at) && self.hear_of(id, cx) {
+        if !self.covered(id.kind).covers(id.at) && self.track_instance(id, cx) {
             self.commit(id, value, cx);
         }
     }
@@ -217,16 +221,16 @@ impl EPaxos {
         if let Command::Payload(digest) = value.command {
             self.common.payload_arrived(digest, cx.now());
         }
-        self.change(id, cx, |state| (state.phase, state.value) = (Phase::Committed, Some(value)));
+        self.update_instance(id, cx, |state| (state.phase, state.value) = (Phase::Committed, Some(value)));
         self.open.entry(id).and_modify(|instance| instance.lead = None);
-        self.has_news = true;
+        self.needs_execution_check = true;
         if let Some(Command::Payload(lost)) = initial
             && is_given_up
             && Some(id.at.member) == self.common.me()
         {
             self.common.abandon_payloads([lost], cx);
         }
-        self.expect_dependencies(cx);
+        self.track_dependencies(cx);
     }
 
     pub(super) fn state(&self, id: Id) -> Option<&State> {
@@ -237,11 +241,11 @@ impl EPaxos {
         self.state(id).map_or(Phase::Unknown, |state| state.phase)
     }
 
-    pub(super) fn lead(&mut self, id: Id, lead: Lead) {
+    pub(super) fn set_coordinator_phase(&mut self, id: Id, lead: CoordinatorPhase) {
         self.open.entry(id).and_modify(|instance| instance.lead = Some(lead));
     }
 
-    pub(super) fn lead_of(&mut self, id: Id) -> Option<&mut Lead> {
+    pub(super) fn coordinator_phase(&mut self, id: Id) -> Option<&mut CoordinatorPhase> {
         self.open.get_mut(&id)?.lead.as_mut()
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::messages::{Ballot, Id, Message, Phase};
-use super::{Cx, EPaxos, Instance, Lead};
+use super::{CoordinatorPhase, Cx, EPaxos, InstanceState};
 use crate::committee::{MemberIndex, SyncStatus};
 
 impl EPaxos {
@@ -24,27 +24,27 @@ impl EPaxos {
             return;
         }
         if sync_status.executed < self.newest().last() {
-            self.show_cuts(from.peer(), sync_status.executed, cx);
+            self.send_cuts(from.peer(), sync_status.executed, cx);
         }
         self.common.send_newer_certificate(from.peer(), sync_status.certified, cx);
     }
 }
 
-impl Instance {
+impl InstanceState {
     /// Returns the outstanding request for an instance that this member leads, and the members that have
     /// already responded.
     pub(super) fn query(&self, id: Id) -> Option<(Message, BTreeSet<MemberIndex>)> {
         Some(match self.lead.as_ref()? {
-            Lead::PreAccepting { replies } => {
+            CoordinatorPhase::PreAccepting { replies } => {
                 let initial = self.state.initial.clone()?;
                 (Message::PreAccept { id, initial, body: None }, replies.keys().copied().collect())
             }
-            Lead::Accepting { ballot, accepted } => {
+            CoordinatorPhase::Accepting { ballot, accepted } => {
                 let ballot: Ballot = *ballot;
                 let value = self.state.value.clone()?;
                 (Message::Accept { id, ballot, value }, accepted.clone())
             }
-            Lead::Recovering { ballot, reports } => {
+            CoordinatorPhase::Recovering { ballot, reports } => {
                 (Message::Recover { id, ballot: *ballot }, reports.keys().copied().collect())
             }
         })

@@ -11,7 +11,7 @@ use crate::committee::{Committee, Fault, MemberIndex, Payload};
 const NUMBER_LIMIT: u64 = 1 << 62;
 /// The maximum number of transaction batches in a cut (a group of batches that are ordered together). It
 /// allows every member of the largest committee to contribute as many batches as it may have outstanding.
-const PAYLOADS: usize = 1 << 14;
+const CUT_PAYLOADS_LIMIT: usize = 1 << 14;
 
 /// Validates a message received from member `from`.
 pub(super) fn check(committee: &Committee, from: MemberIndex, message: &Message) -> Result<(), Fault> {
@@ -34,7 +34,7 @@ pub(super) fn check(committee: &Committee, from: MemberIndex, message: &Message)
         }
         Message::Accept { id, ballot, value } => {
             check_value(*id, value, committee)?;
-            check_own(*id, *ballot, from, committee)
+            check_ballot_owner(*id, *ballot, from, committee)
         }
         Message::Accepted { id, ballot } | Message::Refused { id, promised: ballot } => {
             check_id(*id, committee)?;
@@ -43,7 +43,7 @@ pub(super) fn check(committee: &Committee, from: MemberIndex, message: &Message)
         Message::Commit { id, value } => check_value(*id, value, committee),
         Message::Recover { id, ballot } => {
             check_id(*id, committee)?;
-            ballot.check_own(from, committee)
+            ballot.check_ballot_owner(from, committee)
         }
         Message::Report { id, ballot, state } => {
             check_id(*id, committee)?;
@@ -62,13 +62,13 @@ pub(super) fn check(committee: &Committee, from: MemberIndex, message: &Message)
 }
 
 fn check_id(id: Id, committee: &Committee) -> Result<(), Fault> {
-    let is_one = committee.has(id.at.member) && (1..=NUMBER_LIMIT).contains(&id.at.number);
-    if is_one { Ok(()) } else { Err(Fault::wrong("message", "its instance ID is invalid")) }
+    let is_valid = committee.has(id.at.member) && (1..=NUMBER_LIMIT).contains(&id.at.number);
+    if is_valid { Ok(()) } else { Err(Fault::wrong("message", "its instance ID is invalid")) }
 }
 
 fn check_vector(vector: &Vector, committee: &Committee) -> Result<(), Fault> {
-    let is_one = vector.rows() == committee.len() && vector.iter().all(|(_, reach)| reach <= NUMBER_LIMIT);
-    if is_one {
+    let is_valid = vector.rows() == committee.len() && vector.iter().all(|(_, reach)| reach <= NUMBER_LIMIT);
+    if is_valid {
         Ok(())
     } else {
         Err(Fault::wrong("message", "its vector does not have one valid entry per member"))
@@ -96,17 +96,17 @@ fn check_ballot(ballot: Ballot, committee: &Committee) -> Result<(), Fault> {
     if ballot == Ballot::default() { Ok(()) } else { ballot.check(committee) }
 }
 
-fn check_own(id: Id, ballot: Ballot, from: MemberIndex, committee: &Committee) -> Result<(), Fault> {
+fn check_ballot_owner(id: Id, ballot: Ballot, from: MemberIndex, committee: &Committee) -> Result<(), Fault> {
     if ballot == Ballot::default() {
         check_sender_is_author(from, id.at.member)
     } else {
-        ballot.check_own(from, committee)
+        ballot.check_ballot_owner(from, committee)
     }
 }
 
 fn check_cut(cut: &Cut, committee: &Committee) -> Result<(), Fault> {
     check_vector(&cut.covered, committee)?;
     check_vector(&cut.seals, committee)?;
-    let is_one = (1..=NUMBER_LIMIT).contains(&cut.first.0) && cut.payloads.len() <= PAYLOADS;
-    if is_one { Ok(()) } else { Err(Fault::wrong("cut", "its slots are out of bounds")) }
+    let is_valid = (1..=NUMBER_LIMIT).contains(&cut.first.0) && cut.payloads.len() <= CUT_PAYLOADS_LIMIT;
+    if is_valid { Ok(()) } else { Err(Fault::wrong("cut", "its slots are out of bounds")) }
 }

@@ -8,12 +8,12 @@ use synod_types::Slot;
 
 use super::messages::{Command, Cut, Id, Kind, Message, Phase, Record};
 use super::vector::Vector;
-use super::{Cx, EPaxos, Instance};
+use super::{Cx, EPaxos, InstanceState};
 use crate::committee::rules::Rules as _;
 use crate::protocol::Peer;
 
 /// The maximum number of cuts (batches of executed instances) in one response to a lagging member.
-const CUTS: usize = 8;
+const CUTS_PER_RESPONSE: usize = 8;
 
 impl EPaxos {
     pub(super) fn newest(&self) -> &Cut {
@@ -31,23 +31,23 @@ impl EPaxos {
     /// True if this member does not know which EPaxos instances have been executed. This happens when it has
     /// downloaded blocks, but has not yet received the cut (list of ordered instances) that produced them.
     /// Always false on a non-voting node, which tracks no instances.
-    pub(super) fn is_lost(&self) -> bool {
+    pub(super) fn lacks_current_cut(&self) -> bool {
         self.common.votes() && self.newest().last() < self.common.delivered
     }
 
     /// Applies the next cut (batch of instances to execute). The cut is made durable before its first block.
     pub(super) fn apply(&mut self, cut: Cut, cx: &mut Cx<'_>) {
         self.persist(Record::Cut(cut.clone()), cx);
-        let own = self.take_in(cut.clone());
-        self.give_slots(&cut, cx);
-        self.claim(own, &cut, cx);
+        let own = self.store_cut(cut.clone());
+        self.assign_slots(&cut, cx);
+        self.track_own_payloads(own, &cut, cx);
         if !cut.payloads.is_empty() && self.common.end_group(cut.last(), cx) {
             self.on_new_certificate(cx);
         }
         self.failed = self.failed.saturating_sub(1);
         self.unsealed_since = None;
-        self.has_news = true;
-        self.expect_dependencies(cx);
+        self.needs_execution_check = true;
+        self.track_dependencies(cx);
         self.common.retransmission.reset_back_off();
         if let Some(ahead) = self.ahead.take() {
             self.on_cut(ahead, cx);
@@ -57,7 +57,7 @@ impl EPaxos {
     /// Stores a cut (an agreed group of instances to execute next), and drops those instances' voting state.
     /// Returns the digests of the transaction batches that this member proposed in them, except batches that
     /// were replaced by no-ops.
-    pub(super) fn take_in(&mut self, mut cut: Cut) -> Vec<B256> {
+    pub(super) fn store_cut(&mut self, mut cut: Cut) -> Vec<B256> {
         let last = cut.last();
         for (slot, digest) in cut.slots() {
             self.common.bodies.assign_slot(digest, slot);
@@ -66,7 +66,7 @@ impl EPaxos {
             Kind::Payload => cut.covered.covers(id.at),
             Kind::Seal => cut.seals.covers(id.at),
         };
-        let covered: Vec<(Id, Instance)> = self.open.extract_if(.., |id, _| is_covered(id)).collect();
+        let covered: Vec<(Id, InstanceState)> = self.open.extract_if(.., |id, _| is_covered(id)).collect();
         let mut own = Vec::new();
         for (id, instance) in covered {
             let Some(digest) = instance.payload() else { continue };
@@ -97,7 +97,7 @@ impl EPaxos {
     /// Tracks this member's own transaction batches from the moment that a cut orders them until they are
     /// executed. If a batch's block has already been downloaded from peers, its transactions are released to
     /// the mempool instead, which drops the executed ones.
-    fn claim(&mut self, own: Vec<B256>, cut: &Cut, cx: &mut Cx<'_>) {
+    fn track_own_payloads(&mut self, own: Vec<B256>, cut: &Cut, cx: &mut Cx<'_>) {
         for digest in own {
             let slot =
                 cut.slots().find(|(slot, payload)| *payload == digest && *slot > self.common.delivered);
@@ -110,16 +110,16 @@ impl EPaxos {
 
     /// Assigns log slots to all transaction batches that are ordered but not yet passed to the ledger, and
     /// requests the missing batches from peers.
-    pub(super) fn give_all_slots(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn assign_pending_slots(&mut self, cx: &mut Cx<'_>) {
         let waiting = self.cuts.range(Slot(self.common.delivered.0 + 1)..).map(|(_, cut)| cut.clone());
         for cut in waiting.collect::<Vec<Cut>>() {
-            self.give_slots(&cut, cx);
+            self.assign_slots(&cut, cx);
         }
     }
 
     /// Assigns log slots to the transaction batches in a cut (an agreed group of batches), and requests the
     /// missing batches from peers. Skips batches that the ledger already has.
-    fn give_slots(&mut self, cut: &Cut, cx: &mut Cx<'_>) {
+    fn assign_slots(&mut self, cut: &Cut, cx: &mut Cx<'_>) {
         let delivered = self.common.delivered;
         for (slot, digest) in cut.slots().filter(|(slot, _)| *slot > delivered) {
             if let Some(missing) = self.common.decide(slot, Some(digest), cx) {
@@ -152,10 +152,10 @@ impl EPaxos {
     /// Sends a lagging member the cuts (agreed groups of transaction batches) from its last slot, `here`,
     /// onwards. If those cuts have been pruned, sends the newest finality certificate and the cut that ends
     /// at its block, so that the member can download the blocks instead.
-    pub(super) fn show_cuts(&self, to: Peer, here: Slot, cx: &mut Cx<'_>) {
+    pub(super) fn send_cuts(&self, to: Peer, here: Slot, cx: &mut Cx<'_>) {
         let mut later = self.cuts.range(here..).map(|(_, cut)| cut).peekable();
         if later.peek().is_some_and(|next| next.first.0 <= here.0.saturating_add(1)) {
-            later.take(CUTS).for_each(|cut| cx.send(to, Message::Cut(cut.clone())));
+            later.take(CUTS_PER_RESPONSE).for_each(|cut| cx.send(to, Message::Cut(cut.clone())));
             return;
         }
         if let Some(cut) = self.cuts.get(&self.common.certified()) {
@@ -165,7 +165,7 @@ impl EPaxos {
     }
 }
 
-impl Instance {
+impl InstanceState {
     /// Returns the digest of the payload initially proposed in this instance, or of its current value if the
     /// initial proposal is unknown.
     fn payload(&self) -> Option<B256> {

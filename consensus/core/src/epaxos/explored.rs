@@ -103,7 +103,7 @@ impl Explored {
     /// Returns a deduplication key with all of the member's state that affects how it handles payloads.
     fn identity(&self, me: u8) -> String {
         let open = self.machine.open.iter().filter(|(id, _)| id.kind == Kind::Payload);
-        let open = open.map(|(id, Instance { state, lead, seen, .. })| (id, state, lead, seen));
+        let open = open.map(|(id, InstanceState { state, lead, seen, .. })| (id, state, lead, seen));
         format!("{me} {:?} {}", open.collect::<Vec<_>>(), self.machine.common.bodies.sizes().0)
     }
 
@@ -194,7 +194,7 @@ impl System {
                 machine
             }),
             Action::Recover(_, of) => self.act(tables, me, journal, |_, cx| {
-                machine.hear_of(payload(1, of), cx);
+                machine.track_instance(payload(1, of), cx);
                 if machine.phase(payload(1, of)) != Phase::Committed {
                     machine.recover_instance(payload(1, of), cx);
                 }
@@ -268,16 +268,17 @@ impl Tables {
             }),
             Message::Commit { id, .. } => known(id).is_some_and(|(state, _)| state.phase == Phase::Committed),
             Message::Recover { id, ballot } => known(id).is_some_and(|(state, _)| state.promised >= *ballot),
-            Message::PreAccepted { id, .. } => {
-                !known(id).is_some_and(|(_, lead)| matches!(lead, Some(Lead::PreAccepting { .. })))
-            }
+            Message::PreAccepted { id, .. } => !known(id)
+                .is_some_and(|(_, lead)| matches!(lead, Some(CoordinatorPhase::PreAccepting { .. }))),
             Message::Accepted { id, ballot: of } => !known(id).is_some_and(|(_, lead)| match lead {
-                Some(Lead::Accepting { ballot, .. } | Lead::Recovering { ballot, .. }) => ballot == of,
-                Some(Lead::PreAccepting { .. }) => *of == Ballot::default(),
+                Some(
+                    CoordinatorPhase::Accepting { ballot, .. } | CoordinatorPhase::Recovering { ballot, .. },
+                ) => ballot == of,
+                Some(CoordinatorPhase::PreAccepting { .. }) => *of == Ballot::default(),
                 None => false,
             }),
             Message::Report { id, ballot: of, .. } => !known(id).is_some_and(
-                |(_, lead)| matches!(lead, Some(Lead::Recovering { ballot, .. }) if ballot == of),
+                |(_, lead)| matches!(lead, Some(CoordinatorPhase::Recovering { ballot, .. }) if ballot == of),
             ),
             _ => false,
         }
@@ -310,11 +311,11 @@ impl Model for System {
         let tables = self.tables();
         for proposer in [0, 1] {
             let machine = &tables.members[whole.members[usize::from(proposer)] as usize].machine;
-            if machine.own_open(Kind::Payload) == 0 {
+            if machine.own_unexecuted_count(Kind::Payload) == 0 {
                 actions.push(Action::Propose(proposer));
             }
             let lead = machine.open.get(&payload(1, proposer)).and_then(|instance| instance.lead.as_ref());
-            if matches!(lead, Some(Lead::PreAccepting { replies }) if replies.len() > 1) {
+            if matches!(lead, Some(CoordinatorPhase::PreAccepting { replies }) if replies.len() > 1) {
                 actions.push(Action::Hurry(proposer));
             }
         }

@@ -27,14 +27,14 @@ pub(crate) fn largest_cut<'a>(from: &Vector, deps_of: impl Fn(Vertex) -> Option<
         return cut;
     }
     // An instance that depends on one outside the cut would be executed before its dependency (EPX-32).
-    while let Some(open) = first_open(from, &cut, &deps_of) {
+    while let Some(open) = first_with_outside_dependency(from, &cut, &deps_of) {
         cut.set(open.member, open.number - 1);
     }
     cut
 }
 
 /// Finds an instance in `cut` that has a dependency outside `cut`.
-fn first_open<'a>(
+fn first_with_outside_dependency<'a>(
     from: &Vector,
     cut: &Vector,
     deps_of: &impl Fn(Vertex) -> Option<&'a Vector>,
@@ -53,19 +53,19 @@ pub(crate) fn components<'a>(
     to: &Vector,
     deps_of: impl Fn(Vertex) -> Option<&'a Vector>,
 ) -> Vec<Vec<Vertex>> {
-    let graph = Graph::between(from, to, deps_of);
-    let (component_of, count) = graph.connect();
+    let graph = DependencyGraph::between(from, to, deps_of);
+    let (component_of, count) = graph.find_components();
     graph.sort(&component_of, count)
 }
 
-struct Graph {
+struct DependencyGraph {
     vertices: Vec<Vertex>,
     /// The direct dependencies of each vertex. Only the highest dependency per member is listed, because it
     /// depends on that member's earlier instances.
     edges: Vec<Vec<usize>>,
 }
 
-impl Graph {
+impl DependencyGraph {
     fn between<'a>(from: &Vector, to: &Vector, deps_of: impl Fn(Vertex) -> Option<&'a Vector>) -> Self {
         let row = |(member, low)| (low + 1..=to.of(member)).map(move |number| Vertex { number, member });
         let vertices: Vec<Vertex> = from.iter().flat_map(row).collect();
@@ -95,7 +95,7 @@ impl Graph {
 
     /// Tarjan's algorithm, with an explicit stack instead of recursion. Returns each vertex's component, and
     /// the number of components.
-    fn connect(&self) -> (Vec<usize>, usize) {
+    fn find_components(&self) -> (Vec<usize>, usize) {
         const NONE: usize = usize::MAX;
         let all = self.vertices.len();
         let mut seen_at = vec![NONE; all];

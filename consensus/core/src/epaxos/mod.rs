@@ -97,7 +97,7 @@ pub use quorums::{Quorums, SIZES};
 pub use vector::{Vector, Vertex};
 
 use self::messages::{Cut, Id, Phase, State};
-use self::status::Figures;
+use self::status::InstanceStatistics;
 use crate::committee::{Common, Footprint, MemberIndex, Pickup};
 use crate::effects::Context;
 use crate::time::Time;
@@ -106,14 +106,14 @@ type Cx<'a> = Context<'a, EPaxos>;
 
 /// This member's state for one EPaxos instance (one proposed command) that has not been executed yet.
 #[derive(Debug, Clone)]
-struct Instance {
+struct InstanceState {
     /// The part of the instance's state that is stored in the vote journal.
     state: State,
     /// The accounts that the instance's command may touch.
-    touched: Touched,
+    touched: TouchedAccounts,
     /// The responses collected so far, if this member is driving the instance to a commit as its proposer or
     /// through recovery.
-    lead: Option<Lead>,
+    lead: Option<CoordinatorPhase>,
     /// The highest ballot reported by a member that rejected one of this member's requests.
     seen: Ballot,
     /// When this member starts recovery of the instance, if it is still uncommitted.
@@ -122,22 +122,32 @@ struct Instance {
     since: Time,
 }
 
-impl Instance {
+impl InstanceState {
     fn new(state: State, recover_at: Time, since: Time) -> Self {
-        Self { state, touched: Touched::Nothing, lead: None, seen: Ballot::default(), recover_at, since }
+        Self {
+            state,
+            touched: TouchedAccounts::Nothing,
+            lead: None,
+            seen: Ballot::default(),
+            recover_at,
+            since,
+        }
     }
 
     /// Returns when this member starts recovery of the instance. Returns `None` if the instance is committed,
     /// or if this member is collecting votes for it.
     fn due(&self) -> Option<Time> {
-        let is_led = matches!(self.lead, Some(Lead::PreAccepting { .. } | Lead::Accepting { .. }));
+        let is_led = matches!(
+            self.lead,
+            Some(CoordinatorPhase::PreAccepting { .. } | CoordinatorPhase::Accepting { .. })
+        );
         (self.state.phase != Phase::Committed && !is_led).then_some(self.recover_at)
     }
 }
 
 /// The accounts that an instance may touch.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Touched {
+enum TouchedAccounts {
     /// The command is unknown or is a no-op, so it interferes with nothing.
     Nothing,
     /// The payload is missing here, so it may touch any account.
@@ -146,7 +156,7 @@ enum Touched {
     These(Footprint),
 }
 
-impl Touched {
+impl TouchedAccounts {
     /// Whether the commands interfere, so that one must depend on the other.
     fn meets(&self, other: &Self) -> bool {
         match (self, other) {
@@ -160,7 +170,7 @@ impl Touched {
 /// The phase and collected responses of a member that drives an EPaxos instance to a commit, as its proposer
 /// or through recovery.
 #[derive(Debug, Clone)]
-enum Lead {
+enum CoordinatorPhase {
     /// This member coordinates the PreAccept phase, and collects the dependencies in the responses.
     PreAccepting { replies: BTreeMap<MemberIndex, Vector> },
     /// This member runs the Accept phase, and tracks the members that have accepted the value.
@@ -175,7 +185,7 @@ pub struct EPaxos {
     common: Common,
     quorums: Quorums,
     /// The known EPaxos instances that have not been executed yet.
-    open: BTreeMap<Id, Instance>,
+    open: BTreeMap<Id, InstanceState>,
     /// The decided cuts (batches of instances to execute), keyed by their last slot. The map always contains
     /// the newest cut, and retains older cuts for lagging members.
     cuts: BTreeMap<Slot, Cut>,
@@ -198,13 +208,13 @@ pub struct EPaxos {
     /// The time since which committed transaction batches have been waiting to get a position in the chain.
     unsealed_since: Option<Time>,
     /// True if the state has changed, so that this member must check again for executable instances.
-    has_news: bool,
+    needs_execution_check: bool,
     /// The number of times that the timeout for recovering stalled instances is doubled. It rises with each
     /// round of recoveries, and falls by one whenever a group of blocks is decided.
     failed: u32,
     /// The earliest time at which a recovery doubles the timeout again.
-    doubles_from: Time,
-    figures: Figures,
+    next_back_off_at: Time,
+    statistics: InstanceStatistics,
 }
 
 #[cfg(test)]

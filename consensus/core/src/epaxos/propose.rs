@@ -7,12 +7,12 @@ use synod_types::mutant;
 
 use super::messages::{Ballot, Command, Id, Kind, Message, Phase, Value};
 use super::vector::{Vector, Vertex};
-use super::{Cx, EPaxos, Lead};
+use super::{CoordinatorPhase, Cx, EPaxos};
 use crate::committee::{Event, MemberIndex, Payload, Pickup};
 
 impl EPaxos {
     /// Returns the number of unexecuted instances of the given kind that this member has proposed.
-    pub(super) fn own_open(&self, kind: Kind) -> usize {
+    pub(super) fn own_unexecuted_count(&self, kind: Kind) -> usize {
         let me = self.common.me();
         self.open.keys().filter(|id| id.kind == kind && Some(id.at.member) == me).count()
     }
@@ -22,27 +22,30 @@ impl EPaxos {
     pub(super) fn may_propose(&self) -> bool {
         let limits = self.common.limits();
         let share = (limits.window / self.quorums.members as u64).clamp(1, limits.in_flight.max(1));
-        self.takes_part() && (self.own_open(Kind::Payload) as u64) < share
+        self.may_coordinate() && (self.own_unexecuted_count(Kind::Payload) as u64) < share
     }
 
     /// True if this member may propose or recover EPaxos instances, which requires connections to a quorum.
     /// Without a quorum it could not finish the instances, and other members would have to wait for them
     /// (EPX-36).
-    pub(super) fn takes_part(&self) -> bool {
-        self.common.votes() && self.common.ended_at.is_none() && !self.is_lost() && self.has_quorum()
+    pub(super) fn may_coordinate(&self) -> bool {
+        self.common.votes()
+            && self.common.ended_at.is_none()
+            && !self.lacks_current_cut()
+            && self.has_quorum()
     }
 
     pub(super) fn has_quorum(&self) -> bool {
         let connected =
-            self.common.config.committee.indexes().filter(|member| !self.is_gone(*member, self.now));
+            self.common.config.committee.indexes().filter(|member| !self.is_disconnected(*member, self.now));
         connected.count() >= self.quorums.classic || mutant!("epx-36-without-quorum")
     }
 
     /// Notifies the driver if this member's delay for proposing other nodes' transactions has changed.
-    pub(super) fn tell_pickup(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn report_pickup_delay(&mut self, cx: &mut Cx<'_>) {
         let moment_ms = self.common.limits().base_timeout_ms / 8;
         let has_just_broken = self.broken_at.is_some_and(|at| cx.now().ms_since(at) < moment_ms);
-        let pickup = match self.lowest(cx.now()) == self.common.me() {
+        let pickup = match self.first_connected_member(cx.now()) == self.common.me() {
             _ if self.quorums.members == 1 => Pickup::AtOnce,
             true if has_just_broken => Pickup::AtOnce,
             true => Pickup::Soon,
@@ -73,14 +76,17 @@ impl EPaxos {
         let id = Id { kind, at: Vertex { number: last + 1, member: me } };
         let mut known = self.covered(kind).clone();
         known.set(me, last);
-        self.hear_of(id, cx);
+        self.track_instance(id, cx);
         self.note_footprint(id, &command);
         let deps = self.dependencies(id, known);
         let initial = Value { command, deps: deps.clone() };
         self.pre_accept(id, initial.clone(), deps.clone(), cx);
         let body = self.body_of(&initial.command).cloned();
         cx.broadcast(Message::PreAccept { id, initial, body });
-        self.lead(id, Lead::PreAccepting { replies: BTreeMap::from([(me, deps)]) });
+        self.set_coordinator_phase(
+            id,
+            CoordinatorPhase::PreAccepting { replies: BTreeMap::from([(me, deps)]) },
+        );
         self.count_pre_accepted(id, false, cx);
     }
 
@@ -108,7 +114,7 @@ impl EPaxos {
     }
 
     /// True if a payload depends on another member's instance that has not been executed yet.
-    fn meets_others(&self, id: Id, deps: &Vector) -> bool {
+    fn depends_on_others(&self, id: Id, deps: &Vector) -> bool {
         let covered = self.covered(id.kind);
         deps.iter().any(|(member, number)| member != id.at.member && number > covered.of(member))
     }
@@ -116,7 +122,7 @@ impl EPaxos {
     /// Stores the coordinator's command and payload durably.
     fn pre_accept(&mut self, id: Id, initial: Value, deps: Vector, cx: &mut Cx<'_>) {
         let value = Value { command: initial.command.clone(), deps };
-        self.change(id, cx, |state| {
+        self.update_instance(id, cx, |state| {
             state.phase = Phase::PreAccepted;
             state.value = Some(value);
             state.initial = Some(initial);
@@ -155,7 +161,7 @@ impl EPaxos {
     }
 
     pub(super) fn on_pre_accepted(&mut self, from: MemberIndex, id: Id, deps: Vector, cx: &mut Cx<'_>) {
-        if let Some(Lead::PreAccepting { replies }) = self.lead_of(id) {
+        if let Some(CoordinatorPhase::PreAccepting { replies }) = self.coordinator_phase(id) {
             replies.entry(from).or_insert(deps);
             self.count_pre_accepted(id, false, cx);
         }
@@ -167,7 +173,8 @@ impl EPaxos {
     pub(super) fn count_pre_accepted(&mut self, id: Id, is_late: bool, cx: &mut Cx<'_>) {
         let now = cx.now();
         let Some(instance) = self.open.get(&id) else { return };
-        let (Some(Lead::PreAccepting { replies }), Some(initial)) = (&instance.lead, &instance.state.initial)
+        let (Some(CoordinatorPhase::PreAccepting { replies }), Some(initial)) =
+            (&instance.lead, &instance.state.initial)
         else {
             return;
         };
@@ -182,18 +189,19 @@ impl EPaxos {
         let agreeing = replies.iter().filter(|(member, deps)| *deps == expected || is_own(**member)).count();
         if agreeing >= self.quorums.fast {
             let value = Value { command: initial.command.clone(), deps: expected.clone() };
-            self.figures.count(id.kind, true, self.meets_others(id, &value.deps));
+            self.statistics.count(id.kind, true, self.depends_on_others(id, &value.deps));
             return self.decide(id, value, cx);
         }
-        let may_answer = |member: &MemberIndex| !replies.contains_key(member) && !self.is_gone(*member, now);
-        let awaited = self.common.config.committee.indexes().filter(may_answer).count();
-        let is_settled = is_late || agreeing + awaited < self.quorums.fast;
+        let may_respond =
+            |member: &MemberIndex| !replies.contains_key(member) && !self.is_disconnected(*member, now);
+        let awaited = self.common.config.committee.indexes().filter(may_respond).count();
+        let needs_slow_path = is_late || agreeing + awaited < self.quorums.fast;
         // Any two classic quorums share a member. With the union of a quorum's dependencies, at least one of
         // two interfering instances therefore depends on the other (EPX-3).
-        if replies.len() >= self.quorums.classic && is_settled {
+        if replies.len() >= self.quorums.classic && needs_slow_path {
             let mut value = initial.clone();
             replies.values().for_each(|deps| value.deps.join(deps));
-            self.figures.count(id.kind, false, self.meets_others(id, &value.deps));
+            self.statistics.count(id.kind, false, self.depends_on_others(id, &value.deps));
             self.begin_accept(id, Ballot::default(), value, cx);
         }
     }

@@ -7,7 +7,7 @@ use synod_types::mutant;
 use super::messages::{Ballot, Command, Id, Kind, Message, Phase, State, Value};
 use super::quorums::Quorums;
 use super::vector::{Vector, Vertex};
-use super::{Cx, EPaxos, Instance, Lead};
+use super::{CoordinatorPhase, Cx, EPaxos, InstanceState};
 use crate::committee::rules::Rules as _;
 use crate::committee::{Event, MemberIndex};
 use crate::protocol::Peer;
@@ -15,7 +15,7 @@ use crate::time::Time;
 
 /// The outcome of recovering an instance from a quorum's reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum RecoveryDecision {
     /// The value is committed.
     Commit(Value),
     /// No other value can have been committed, so the recovery proposes this value in the Accept phase.
@@ -32,48 +32,52 @@ pub(crate) enum Verdict {
 /// The proposed value is then safe even if it was never committed. The matching members and the proposer form
 /// a quorum, so any interfering instance that the value does not depend on must itself depend on this
 /// instance.
-pub(crate) fn conclude(id: Id, reports: &BTreeMap<MemberIndex, State>, quorums: Quorums) -> Verdict {
+pub(crate) fn decide_recovery(
+    id: Id,
+    reports: &BTreeMap<MemberIndex, State>,
+    quorums: Quorums,
+) -> RecoveryDecision {
     let of = |phase| reports.values().filter(move |state| state.phase == phase);
     if let Some(value) = of(Phase::Committed).find_map(|state| state.value.clone()) {
-        return Verdict::Commit(value);
+        return RecoveryDecision::Commit(value);
     }
     // If the slow path has committed a value, the highest accepted ballot in any quorum has that value.
     if let Some(value) =
         of(Phase::Accepted).max_by_key(|state| state.accepted).and_then(|it| it.value.clone())
     {
-        return Verdict::Accept(value);
+        return RecoveryDecision::Accept(value);
     }
-    let is_untouched =
+    let has_initial_value =
         |state: &&State| state.value == state.initial || mutant!("epx-20-adopt-what-is-known-here");
-    let untouched: Vec<&State> = of(Phase::PreAccepted).filter(is_untouched).collect();
+    let unchanged: Vec<&State> = of(Phase::PreAccepted).filter(has_initial_value).collect();
     let has_coordinator =
         reports.contains_key(&id.at.member) && !mutant!("epx-20-coordinator-does-not-count");
-    let is_possible = !has_coordinator && untouched.len() >= quorums.recovering();
+    let may_have_committed_fast = !has_coordinator && unchanged.len() >= quorums.recovering();
     // No fast commit has happened. The reported dependencies may lack an interfering instance, so only the
     // no-op is safe.
-    if !is_possible {
-        return Verdict::Accept(Value::nop(quorums.members));
+    if !may_have_committed_fast {
+        return RecoveryDecision::Accept(Value::nop(quorums.members));
     }
-    let proposed = untouched.first().and_then(|state| state.value.clone());
-    Verdict::Accept(proposed.unwrap_or_else(|| Value::nop(quorums.members)))
+    let proposed = unchanged.first().and_then(|state| state.value.clone());
+    RecoveryDecision::Accept(proposed.unwrap_or_else(|| Value::nop(quorums.members)))
 }
 
 impl EPaxos {
     /// Returns when to start recovery of an instance of `coordinator`. If the coordinator is disconnected,
     /// the lowest-numbered connected member starts immediately.
-    pub(super) fn time_limit(&self, coordinator: MemberIndex, cx: &mut Cx<'_>) -> Time {
+    pub(super) fn recovery_deadline(&self, coordinator: MemberIndex, cx: &mut Cx<'_>) -> Time {
         let limits = self.common.limits();
-        if self.is_gone(coordinator, cx.now()) {
+        if self.is_disconnected(coordinator, cx.now()) {
             let wait_ms = limits.base_timeout_ms / 4;
-            let is_first = self.lowest(cx.now()) == self.common.me();
+            let is_first = self.first_connected_member(cx.now()) == self.common.me();
             return if is_first { cx.now() } else { cx.now().plus_ms(wait_ms + cx.random().below(wait_ms)) };
         }
-        self.after_timeout(cx)
+        self.retry_deadline(cx)
     }
 
     /// Returns when to retry the recovery of an instance: one timeout from now, plus random jitter. Without
     /// this wait, two members that recover the same instance could pre-empt each other for ever.
-    fn after_timeout(&self, cx: &mut Cx<'_>) -> Time {
+    fn retry_deadline(&self, cx: &mut Cx<'_>) -> Time {
         // An instance may wait for the most distant member, and then need the slow path.
         let timeout_ms = self
             .common
@@ -85,30 +89,35 @@ impl EPaxos {
 
     /// True if `member` is disconnected. During the first timeout after this node starts, members that have
     /// not connected yet are assumed to be present.
-    pub(super) fn is_gone(&self, member: MemberIndex, now: Time) -> bool {
+    pub(super) fn is_disconnected(&self, member: MemberIndex, now: Time) -> bool {
         let is_late = now >= self.started.plus_ms(self.common.limits().base_timeout_ms);
-        let is_there = self.links.get(&member).copied().unwrap_or(!is_late);
-        !is_there && Some(member) != self.common.me()
+        let is_connected = self.links.get(&member).copied().unwrap_or(!is_late);
+        !is_connected && Some(member) != self.common.me()
     }
 
     /// Returns the lowest-numbered connected member, skipping members that report that they cannot reach a
     /// quorum.
-    pub(super) fn lowest(&self, now: Time) -> Option<MemberIndex> {
+    pub(super) fn first_connected_member(&self, now: Time) -> Option<MemberIndex> {
         let has_quorum =
             |member: &MemberIndex| self.common.timeout.reach(*member).is_none_or(|it| it.has_quorum);
-        self.common.config.committee.indexes().filter(has_quorum).find(|member| !self.is_gone(*member, now))
+        self.common
+            .config
+            .committee
+            .indexes()
+            .filter(has_quorum)
+            .find(|member| !self.is_disconnected(*member, now))
     }
 
     /// Handles a connection that broke or was restored.
-    pub(super) fn on_link(&mut self, peer: Peer, is_there: bool, cx: &mut Cx<'_>) {
+    pub(super) fn on_link(&mut self, peer: Peer, is_connected: bool, cx: &mut Cx<'_>) {
         let Some(member) = self.common.config.committee.member(peer) else { return };
-        self.links.insert(member, is_there);
+        self.links.insert(member, is_connected);
         self.now = cx.now();
-        self.has_news = true;
-        if is_there {
+        self.needs_execution_check = true;
+        if is_connected {
             return;
         }
-        let due = self.time_limit(member, cx);
+        let due = self.recovery_deadline(member, cx);
         for (id, instance) in &mut self.open {
             if id.at.member == member {
                 instance.recover_at = instance.recover_at.min(due);
@@ -117,7 +126,7 @@ impl EPaxos {
         self.broken_at = Some(cx.now());
         // The disconnected member's last commits may have reached only some members, so request them now.
         self.retransmit(None, cx);
-        self.recover_late(cx);
+        self.recover_overdue_instances(cx);
         // Stop waiting for the disconnected member's responses.
         for id in self.open.keys().copied().collect::<Vec<Id>>() {
             self.count_pre_accepted(id, false, cx);
@@ -130,7 +139,7 @@ impl EPaxos {
     /// This function must also run after a restart, because instances known only as dependencies are not
     /// journalled. It runs again as execution advances, because only instances within `Limits::window` of the
     /// executed ones are tracked.
-    pub(super) fn expect_dependencies(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn track_dependencies(&mut self, cx: &mut Cx<'_>) {
         let mut payloads = self.covered(Kind::Payload).clone();
         let mut seals = self.covered(Kind::Seal).clone();
         let committed = self.open.iter().filter(|(_, instance)| instance.state.phase == Phase::Committed);
@@ -142,32 +151,32 @@ impl EPaxos {
                 payloads.join(cut);
             }
         }
-        self.expect(Kind::Payload, &payloads, cx);
-        self.expect(Kind::Seal, &seals, cx);
+        self.track_instances_up_to(Kind::Payload, &payloads, cx);
+        self.track_instances_up_to(Kind::Seal, &seals, cx);
     }
 
-    fn expect(&mut self, kind: Kind, needed: &Vector, cx: &mut Cx<'_>) {
+    fn track_instances_up_to(&mut self, kind: Kind, needed: &Vector, cx: &mut Cx<'_>) {
         let covered = self.covered(kind).clone();
         for (member, low) in covered.iter() {
             let high = needed.of(member).min(low.saturating_add(self.common.limits().window));
             for number in low + 1..=high {
-                self.hear_of(Id { kind, at: Vertex { number, member } }, cx);
+                self.track_instance(Id { kind, at: Vertex { number, member } }, cx);
             }
         }
     }
 
     /// Starts recovery of all instances whose timers have expired.
-    pub(super) fn recover_late(&mut self, cx: &mut Cx<'_>) {
-        if !self.takes_part() {
+    pub(super) fn recover_overdue_instances(&mut self, cx: &mut Cx<'_>) {
+        if !self.may_coordinate() {
             return;
         }
         let now = cx.now();
         let late = self.open.iter().filter(|(_, instance)| instance.due().is_some_and(|due| due <= now));
         let late: Vec<Id> = late.map(|(id, _)| *id).collect();
         // Instances become due one by one, so the timeout doubles at most once within its own length.
-        if !late.is_empty() && now >= self.doubles_from {
+        if !late.is_empty() && now >= self.next_back_off_at {
             self.failed = self.failed.saturating_add(1);
-            self.doubles_from = now.plus_ms(self.common.limits().timeout_ms(self.failed));
+            self.next_back_off_at = now.plus_ms(self.common.limits().timeout_ms(self.failed));
         }
         for id in late {
             self.recover_instance(id, cx);
@@ -175,20 +184,23 @@ impl EPaxos {
     }
 
     pub(super) fn recover_instance(&mut self, id: Id, cx: &mut Cx<'_>) {
-        let recover_at = self.after_timeout(cx);
+        let recover_at = self.retry_deadline(cx);
         let (Some(me), Some(instance)) = (self.common.me(), self.open.get_mut(&id)) else { return };
         instance.recover_at = recover_at;
         let round = instance.state.promised.max(instance.seen).round.saturating_add(1);
         let ballot = Ballot { round, member: me };
         let report = instance.state.clone();
-        self.figures.recovered += 1;
-        self.change(id, cx, |state| state.promised = ballot);
-        self.lead(id, Lead::Recovering { ballot, reports: BTreeMap::from([(me, report)]) });
+        self.statistics.recovered += 1;
+        self.update_instance(id, cx, |state| state.promised = ballot);
+        self.set_coordinator_phase(
+            id,
+            CoordinatorPhase::Recovering { ballot, reports: BTreeMap::from([(me, report)]) },
+        );
         cx.broadcast(Message::Recover { id, ballot });
         if id.at.member != me {
             cx.tell(Event::LeaderChanged { view: ballot.round, leader: me.0.into() });
         }
-        self.judge(id, cx);
+        self.try_finish_recovery(id, cx);
     }
 
     pub(super) fn on_recover(&mut self, from: MemberIndex, id: Id, ballot: Ballot, cx: &mut Cx<'_>) {
@@ -198,8 +210,8 @@ impl EPaxos {
         let Some(mut state) = self.state(id).cloned() else { return };
         // The promise is durable before the report leaves, so the report stays true for all lower ballots.
         if state.promised < ballot {
-            self.yield_to(id, cx);
-            self.change(id, cx, |state| state.promised = ballot);
+            self.stop_coordinating(id, cx);
+            self.update_instance(id, cx, |state| state.promised = ballot);
         }
         if mutant!("epx-5-one-ballot") {
             state.accepted = state.promised;
@@ -209,8 +221,8 @@ impl EPaxos {
 
     /// Stops driving an instance because another member has taken it over. Restarts the recovery timer in
     /// case that member does not finish.
-    pub(super) fn yield_to(&mut self, id: Id, cx: &mut Cx<'_>) {
-        let recover_at = self.after_timeout(cx);
+    pub(super) fn stop_coordinating(&mut self, id: Id, cx: &mut Cx<'_>) {
+        let recover_at = self.retry_deadline(cx);
         if let Some(instance) = self.open.get_mut(&id) {
             instance.lead = None;
             instance.recover_at = recover_at;
@@ -220,13 +232,15 @@ impl EPaxos {
     pub(super) fn on_refused(&mut self, id: Id, promised: Ballot, cx: &mut Cx<'_>) {
         let Some(instance) = self.open.get_mut(&id) else { return };
         instance.seen = instance.seen.max(promised);
-        let ours = match &instance.lead {
-            Some(Lead::PreAccepting { .. }) => Ballot::default(),
-            Some(Lead::Accepting { ballot, .. } | Lead::Recovering { ballot, .. }) => *ballot,
+        let own_ballot = match &instance.lead {
+            Some(CoordinatorPhase::PreAccepting { .. }) => Ballot::default(),
+            Some(
+                CoordinatorPhase::Accepting { ballot, .. } | CoordinatorPhase::Recovering { ballot, .. },
+            ) => *ballot,
             None => return,
         };
-        if ours < promised {
-            self.yield_to(id, cx);
+        if own_ballot < promised {
+            self.stop_coordinating(id, cx);
         }
     }
 
@@ -240,38 +254,41 @@ impl EPaxos {
     ) {
         let classic = self.quorums.classic;
         // A report for an earlier ballot may omit a vote that its sender has cast since.
-        if let Some(Lead::Recovering { ballot: ours, reports }) = self.lead_of(id)
-            && *ours == ballot
+        if let Some(CoordinatorPhase::Recovering { ballot: own_ballot, reports }) = self.coordinator_phase(id)
+            && *own_ballot == ballot
             && reports.len() < classic
         {
             reports.insert(from, state);
-            self.judge(id, cx);
+            self.try_finish_recovery(id, cx);
         }
     }
 
     /// Resumes the instance recoveries in progress after a transaction batch has arrived, in case they were
     /// waiting for it.
-    pub(super) fn go_on_recovering(&mut self, cx: &mut Cx<'_>) {
-        let is_recovering = |instance: &Instance| matches!(instance.lead, Some(Lead::Recovering { .. }));
+    pub(super) fn resume_recoveries(&mut self, cx: &mut Cx<'_>) {
+        let is_recovering =
+            |instance: &InstanceState| matches!(instance.lead, Some(CoordinatorPhase::Recovering { .. }));
         let waiting = self.open.iter().filter(|(_, instance)| is_recovering(instance));
         let waiting: Vec<Id> = waiting.map(|(id, _)| *id).collect();
         for id in waiting {
-            self.judge(id, cx);
+            self.try_finish_recovery(id, cx);
         }
     }
 
     /// Completes the recovery of an instance once a quorum has reported and the payload is available.
-    fn judge(&mut self, id: Id, cx: &mut Cx<'_>) {
-        let Some(Lead::Recovering { ballot, reports }) = self.lead_of(id) else { return };
+    fn try_finish_recovery(&mut self, id: Id, cx: &mut Cx<'_>) {
+        let Some(CoordinatorPhase::Recovering { ballot, reports }) = self.coordinator_phase(id) else {
+            return;
+        };
         let ballot = *ballot;
         let reports = reports.clone();
         // Fewer reports may all come from members that missed a committed value.
         if reports.len() < self.quorums.classic {
             return;
         }
-        match conclude(id, &reports, self.quorums) {
-            Verdict::Commit(value) => self.decide(id, value, cx),
-            Verdict::Accept(value) => {
+        match decide_recovery(id, &reports, self.quorums) {
+            RecoveryDecision::Commit(value) => self.decide(id, value, cx),
+            RecoveryDecision::Accept(value) => {
                 let holds =
                     |state: &State| state.value.as_ref().is_some_and(|it| it.command == value.command);
                 let holder =

@@ -8,15 +8,15 @@ use synod_types::Slot;
 
 use super::messages::{Cut, Id, Kind, Message, Phase, Record};
 use super::quorums::Quorums;
-use super::status::Figures;
-use super::{Common, Config, Cx, EPaxos, Instance, check};
+use super::status::InstanceStatistics;
+use super::{Common, Config, Cx, EPaxos, InstanceState, check};
 use crate::committee::rules::Rules;
 use crate::committee::{Fault, FaultModel, History, MemberIndex, Payload, Pickup};
 use crate::protocol::{Peer, Status};
 use crate::time::Time;
 
 /// The maximum number of instances in one `Ask` request.
-const ASKED: usize = 64;
+const INSTANCES_PER_REQUEST: usize = 64;
 
 impl Rules for EPaxos {
     const NAME: &'static str = "epaxos";
@@ -61,15 +61,15 @@ impl Rules for EPaxos {
             broken_at: None,
             last_sealer: None,
             unsealed_since: None,
-            has_news: true,
+            needs_execution_check: true,
             failed: 0,
-            doubles_from: cx.now(),
-            figures: Figures::default(),
+            next_back_off_at: cx.now(),
+            statistics: InstanceStatistics::default(),
         };
         for record in records {
             machine.replay_record(record, cx);
         }
-        machine.go_on_after_start(cx);
+        machine.resume_after_restart(cx);
         machine.common.attest_uncertified_blocks(history, cx);
         machine.on_new_certificate(cx);
         machine
@@ -126,13 +126,13 @@ impl Rules for EPaxos {
             Message::Recover { id, ballot } => self.on_recover(from, id, ballot, cx),
             Message::Report { id, ballot, state } => self.on_report(from, id, ballot, state, cx),
             Message::Refused { id, promised } => self.on_refused(id, promised, cx),
-            Message::Ask(ids) => self.on_ask(from, &ids[..ids.len().min(ASKED)], cx),
-            Message::AskCut { last } => self.show_cuts(from.peer(), last, cx),
+            Message::Ask(ids) => self.on_ask(from, &ids[..ids.len().min(INSTANCES_PER_REQUEST)], cx),
+            Message::AskCut { last } => self.send_cuts(from.peer(), last, cx),
             Message::Cut(cut) => self.on_cut(cut, cx),
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => {
                 self.hold(body, cx);
-                self.go_on_recovering(cx);
+                self.resume_recoveries(cx);
             }
             Message::Standing(sync_status) => self.on_status(from, sync_status, cx),
         }
@@ -147,10 +147,10 @@ impl Rules for EPaxos {
         if let Some(ahead) = self.ahead.take() {
             self.on_cut(ahead, cx);
         }
-        if self.is_lost() {
+        if self.lacks_current_cut() {
             cx.broadcast(Message::AskCut { last: self.common.delivered });
         }
-        self.has_news = true;
+        self.needs_execution_check = true;
     }
 
     /// Prunes old transaction batches and the records of their order, once their blocks are final and no
@@ -169,11 +169,11 @@ impl Rules for EPaxos {
     fn after_input(&mut self, cx: &mut Cx<'_>) {
         self.now = cx.now();
         self.execute(cx);
-        self.tell_pickup(cx);
+        self.report_pickup_delay(cx);
         if self.may_propose() {
-            let next = Slot(self.common.delivered.0 + 1 + self.own_open(Kind::Payload) as u64);
+            let next = Slot(self.common.delivered.0 + 1 + self.own_unexecuted_count(Kind::Payload) as u64);
             self.common.request_payload(next, cx);
-            match self.lowest(cx.now()).filter(|lowest| Some(*lowest) != self.common.me()) {
+            match self.first_connected_member(cx.now()).filter(|lowest| Some(*lowest) != self.common.me()) {
                 None => self.common.request_heartbeat(next, cx),
                 Some(lowest) => self.common.request_heartbeat_for(lowest, next, cx),
             }
@@ -181,28 +181,33 @@ impl Rules for EPaxos {
     }
 
     fn deadline(&self) -> Option<Time> {
-        if !self.takes_part() {
+        if !self.may_coordinate() {
             return None;
         }
-        let recoveries = self.open.values().filter_map(Instance::due);
+        let recoveries = self.open.values().filter_map(InstanceState::due);
         recoveries.chain(self.seal_waits_until(self.now)).min()
     }
 
     /// Starts recovery of overdue instances, and schedules a check of whether this member should propose the
     /// next group of blocks.
     fn on_wake(&mut self, cx: &mut Cx<'_>) {
-        self.has_news = true;
-        self.recover_late(cx);
+        self.needs_execution_check = true;
+        self.recover_overdue_instances(cx);
     }
 
     /// Returns the connected members. Requesting a payload from a disconnected member would waste a
     /// retransmission interval.
     fn holders(&self, _: B256) -> Vec<MemberIndex> {
-        self.common.config.committee.indexes().filter(|member| !self.is_gone(*member, self.now)).collect()
+        self.common
+            .config
+            .committee
+            .indexes()
+            .filter(|member| !self.is_disconnected(*member, self.now))
+            .collect()
     }
 
     fn is_pending(&self) -> bool {
-        let is_open = self.is_lost() || self.ahead.is_some() || !self.open.is_empty();
+        let is_open = self.lacks_current_cut() || self.ahead.is_some() || !self.open.is_empty();
         self.common.is_lagging()
             || self.common.has_undelivered_decision()
             || (is_open && self.common.ended_at.is_none())
@@ -213,22 +218,22 @@ impl Rules for EPaxos {
     fn pending_messages(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         let me = self.common.me();
         for (id, instance) in &self.open {
-            let Some((message, answered)) = instance.query(*id) else { continue };
+            let Some((message, responded)) = instance.query(*id) else { continue };
             let others = self.common.config.committee.indexes().filter(|member| Some(*member) != me);
             let others = others.filter(|member| to.is_none_or(|to| to == member.peer()));
-            for member in others.filter(|member| !answered.contains(member)) {
+            for member in others.filter(|member| !responded.contains(member)) {
                 cx.send(member.peer(), message.clone());
             }
         }
         let mut messages = vec![Message::Standing(self.common.sync_status())];
         let is_unknown =
-            |instance: &Instance| instance.lead.is_none() && instance.state.phase != Phase::Committed;
+            |instance: &InstanceState| instance.lead.is_none() && instance.state.phase != Phase::Committed;
         let unknown = self.open.iter().filter(|(_, instance)| is_unknown(instance)).map(|(id, _)| *id);
-        let unknown: Vec<Id> = unknown.take(ASKED).collect();
+        let unknown: Vec<Id> = unknown.take(INSTANCES_PER_REQUEST).collect();
         if !unknown.is_empty() {
             messages.push(Message::Ask(unknown));
         }
-        if self.is_lost() || self.ahead.is_some() {
+        if self.lacks_current_cut() || self.ahead.is_some() {
             messages.push(Message::AskCut { last: self.newest().last().max(self.common.delivered) });
         }
         messages

@@ -27,7 +27,10 @@ impl EPaxos {
     /// Executes the committed seals (instances that select the payloads of the next blocks) whose
     /// dependencies are committed. Then proposes the next seal if it is due.
     pub(super) fn execute(&mut self, cx: &mut Cx<'_>) {
-        while std::mem::take(&mut self.has_news) && self.common.halted().is_none() && !self.is_lost() {
+        while std::mem::take(&mut self.needs_execution_check)
+            && self.common.halted().is_none()
+            && !self.lacks_current_cut()
+        {
             while let Some(cut) = self.next_cut() {
                 self.apply(cut, cx);
             }
@@ -106,7 +109,10 @@ impl EPaxos {
             return;
         }
         let since = *self.unsealed_since.get_or_insert(cx.now());
-        if !self.takes_part() || self.own_open(Kind::Seal) > 0 || self.seal_waits_until(cx.now()).is_some() {
+        if !self.may_coordinate()
+            || self.own_unexecuted_count(Kind::Seal) > 0
+            || self.seal_waits_until(cx.now()).is_some()
+        {
             return;
         }
         let turn = self.turns().position(|member| Some(member) == self.common.me()).unwrap_or(0) as u64;
@@ -144,11 +150,13 @@ impl EPaxos {
     fn is_next(&self, now: Time) -> bool {
         let has_open = |member: &MemberIndex| {
             let mut payloads = self.open.keys().filter(|id| id.kind == Kind::Payload);
-            payloads.any(|id| id.at.member == *member) && !self.is_gone(*member, now)
+            payloads.any(|id| id.at.member == *member) && !self.is_disconnected(*member, now)
         };
         // Ignore the seals of disconnected members, which may be known only here. The next seal depends on
         // such a seal, so the lowest member then recovers it.
-        let is_sealed = self.open.keys().any(|id| id.kind == Kind::Seal && !self.is_gone(id.at.member, now));
-        !is_sealed && self.turns().find(has_open).or_else(|| self.lowest(now)) == self.common.me()
+        let is_sealed =
+            self.open.keys().any(|id| id.kind == Kind::Seal && !self.is_disconnected(id.at.member, now));
+        !is_sealed
+            && self.turns().find(has_open).or_else(|| self.first_connected_member(now)) == self.common.me()
     }
 }

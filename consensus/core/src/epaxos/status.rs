@@ -7,12 +7,12 @@ use crate::protocol::Status;
 
 /// Statistics on the instances that this member has coordinated or recovered.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Figures {
+pub(super) struct InstanceStatistics {
     /// The fast-path and slow-path counts for this member's payloads.
-    payloads: Exchanges,
+    payloads: PathCounts,
     /// How many of this member's proposals for the next group of blocks (cuts) took the fast path, and how
     /// many the slow path.
-    cuts: Exchanges,
+    cuts: PathCounts,
     /// The number of this member's transaction batches that conflicted with, and so depended on, another
     /// member's unexecuted batch.
     interfering: u64,
@@ -22,18 +22,18 @@ pub(super) struct Figures {
 
 /// The numbers of instances that took the fast path (one round trip) and the slow path (two round trips).
 #[derive(Debug, Clone, Copy, Default)]
-struct Exchanges {
-    one: u64,
-    two: u64,
+struct PathCounts {
+    fast: u64,
+    slow: u64,
 }
 
-impl Figures {
+impl InstanceStatistics {
     /// Adds one of this member's proposals to the statistics, once it is known whether the proposal takes the
     /// fast or the slow path.
-    pub(super) fn count(&mut self, kind: Kind, is_fast: bool, meets_others: bool) {
+    pub(super) fn count(&mut self, kind: Kind, is_fast: bool, depends_on_others: bool) {
         let exchanges = if kind == Kind::Payload { &mut self.payloads } else { &mut self.cuts };
-        *(if is_fast { &mut exchanges.one } else { &mut exchanges.two }) += 1;
-        self.interfering += u64::from(kind == Kind::Payload && meets_others);
+        *(if is_fast { &mut exchanges.fast } else { &mut exchanges.slow }) += 1;
+        self.interfering += u64::from(kind == Kind::Payload && depends_on_others);
     }
 }
 
@@ -61,25 +61,26 @@ impl EPaxos {
 
     /// Returns how many of this member's payloads took the fast path, and how many took the slow path.
     pub fn exchanges(&self) -> (u64, u64) {
-        (self.figures.payloads.one, self.figures.payloads.two)
+        (self.statistics.payloads.fast, self.statistics.payloads.slow)
     }
 
     pub(super) fn describe(&self) -> Status {
-        let Figures { payloads, cuts, interfering, recovered } = self.figures;
+        let InstanceStatistics { payloads, cuts, interfering, recovered } = self.statistics;
         let open = self.open.iter().filter(|(id, _)| id.kind == Kind::Payload);
         let oldest_ms = open.clone().map(|(_, instance)| self.now.ms_since(instance.since)).max();
         let own = [
-            ("fast_commits", payloads.one),
-            ("slow_commits", payloads.two),
+            ("fast_commits", payloads.fast),
+            ("slow_commits", payloads.slow),
             ("interfering", interfering),
-            ("fast_cuts", cuts.one),
-            ("slow_cuts", cuts.two),
+            ("fast_cuts", cuts.fast),
+            ("slow_cuts", cuts.slow),
             ("recovered", recovered),
             ("uncut", open.count() as u64),
             ("oldest_uncut_ms", oldest_ms.unwrap_or(0)),
         ];
         let own = own.map(|(name, number)| (name, number.to_string()));
-        let attempt = self.is_lost().then(|| format!("the cut that ends at slot {}", self.common.delivered));
+        let attempt =
+            self.lacks_current_cut().then(|| format!("the cut that ends at slot {}", self.common.delivered));
         let waits_for = self.common.waits_for(attempt).unwrap_or_else(|| self.waits_for());
         let timeout_ms = self.common.limits().timeout_ms(self.failed);
         let back_off =

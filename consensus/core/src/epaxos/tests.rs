@@ -6,7 +6,7 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use super::messages::{Command, Kind, Phase, State, Value};
-use super::recover::{Verdict, conclude};
+use super::recover::{RecoveryDecision, decide_recovery};
 use super::stage::{Members, Stage, ballot, payload, reach, value};
 use super::*;
 use crate::committee::rules::Rules as _;
@@ -82,8 +82,8 @@ fn epx_5_a_promise_does_not_raise_the_ballot_of_what_was_accepted() {
     let reports =
         BTreeMap::from([(MemberIndex(1), accepted(1, &one)), (MemberIndex(2), accepted(2, &body("new")))]);
     assert_eq!(
-        conclude(id, &reports, Quorums::new(3, 1)),
-        Verdict::Accept(value(&body("new"), vec![0, 0, 0]))
+        decide_recovery(id, &reports, Quorums::new(3, 1)),
+        RecoveryDecision::Accept(value(&body("new"), vec![0, 0, 0]))
     );
 }
 
@@ -105,14 +105,17 @@ fn epx_20_what_one_member_added_is_never_taken_over() {
     let quorums = Quorums::new(3, 1);
     let added = pre_accepted(&one, vec![0, 0, 0], vec![0, 0, 4]);
     let reports = |second: State| BTreeMap::from([(MemberIndex(1), added.clone()), (MemberIndex(2), second)]);
-    assert_eq!(conclude(id, &reports(State::default()), quorums), Verdict::Accept(Value::nop(3)));
+    assert_eq!(
+        decide_recovery(id, &reports(State::default()), quorums),
+        RecoveryDecision::Accept(Value::nop(3))
+    );
     let untouched = pre_accepted(&one, vec![0, 0, 0], vec![0, 0, 0]);
-    let proposed = Verdict::Accept(value(&one, vec![0, 0, 0]));
-    assert_eq!(conclude(id, &reports(untouched.clone()), quorums), proposed, "it may be committed");
+    let proposed = RecoveryDecision::Accept(value(&one, vec![0, 0, 0]));
+    assert_eq!(decide_recovery(id, &reports(untouched.clone()), quorums), proposed, "it may be committed");
     let with_coordinator = BTreeMap::from([(MemberIndex(0), untouched.clone()), (MemberIndex(1), untouched)]);
     assert_eq!(
-        conclude(id, &with_coordinator, quorums),
-        Verdict::Accept(Value::nop(3)),
+        decide_recovery(id, &with_coordinator, quorums),
+        RecoveryDecision::Accept(Value::nop(3)),
         "it is not, and never will"
     );
 }
@@ -129,10 +132,14 @@ fn epx_20_a_recovery_counts_those_who_agree_and_not_those_who_answer() {
         State::default(),
     ];
     let reports: BTreeMap<_, _> = (1..).map(MemberIndex).zip(states.clone()).collect();
-    assert_eq!(conclude(id, &reports, quorums), Verdict::Accept(Value::nop(5)), "one of three agrees");
+    assert_eq!(
+        decide_recovery(id, &reports, quorums),
+        RecoveryDecision::Accept(Value::nop(5)),
+        "one of three agrees"
+    );
     let [first, _, last] = states;
     let reports: BTreeMap<_, _> = (1..).map(MemberIndex).zip([first.clone(), first, last]).collect();
-    assert_eq!(conclude(id, &reports, quorums), Verdict::Accept(value(&one, vec![0; 5])));
+    assert_eq!(decide_recovery(id, &reports, quorums), RecoveryDecision::Accept(value(&one, vec![0; 5])));
 }
 
 /// A published bug: the answer to a proposal was not durable, and a power cut erased it.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use synod_types::Slot;
 
 use super::messages::{Ballot, Command, Id, Phase, Record, State};
-use super::{Cx, EPaxos, Instance, Lead, Touched};
+use super::{CoordinatorPhase, Cx, EPaxos, InstanceState, TouchedAccounts};
 use crate::committee::Payload;
 
 impl EPaxos {
@@ -14,11 +14,11 @@ impl EPaxos {
             Record::Body { slot, payload } => self.common.bodies.restore(payload, slot),
             Record::Instance { id, state } => {
                 if !self.covered(id.kind).covers(id.at) {
-                    let recover_at = self.time_limit(id.at.member, cx);
-                    self.open.insert(id, Instance::new(state, recover_at, cx.now()));
+                    let recover_at = self.recovery_deadline(id.at.member, cx);
+                    self.open.insert(id, InstanceState::new(state, recover_at, cx.now()));
                 }
             }
-            Record::Cut(cut) => drop(self.take_in(cut)),
+            Record::Cut(cut) => drop(self.store_cut(cut)),
             Record::Stable(certificate) => drop(self.common.attestations.adopt(&certificate)),
         }
     }
@@ -26,7 +26,7 @@ impl EPaxos {
     /// Resumes the unfinished EPaxos instances after a restart. For its own instances, this member collects
     /// responses again, because they are not journalled. Transaction batches that were ordered but not yet
     /// stored as blocks are queued for execution again.
-    pub(super) fn go_on_after_start(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn resume_after_restart(&mut self, cx: &mut Cx<'_>) {
         for id in self.open.keys().copied().collect::<Vec<Id>>() {
             let Some(state) = self.state(id).cloned() else { continue };
             let initial = state.initial.as_ref().or(state.value.as_ref());
@@ -34,22 +34,22 @@ impl EPaxos {
             if let Some(known) = if is_over { state.value.as_ref() } else { initial } {
                 self.note_footprint(id, &known.command);
             }
-            let lead = self.own_lead(id, state);
+            let lead = self.restored_coordinator_phase(id, state);
             self.open.entry(id).and_modify(|instance| instance.lead = lead);
         }
-        self.expect_dependencies(cx);
-        self.give_all_slots(cx);
+        self.track_dependencies(cx);
+        self.assign_pending_slots(cx);
     }
 
-    fn own_lead(&self, id: Id, state: State) -> Option<Lead> {
+    fn restored_coordinator_phase(&self, id: Id, state: State) -> Option<CoordinatorPhase> {
         // Once it has promised a recovery's ballot, the coordinator must not commit in its own, lower ballot.
         let me = self.common.me().filter(|me| *me == id.at.member && state.promised == Ballot::default())?;
         match state.phase {
             Phase::PreAccepted => {
-                Some(Lead::PreAccepting { replies: BTreeMap::from([(me, state.value?.deps)]) })
+                Some(CoordinatorPhase::PreAccepting { replies: BTreeMap::from([(me, state.value?.deps)]) })
             }
             Phase::Accepted => {
-                Some(Lead::Accepting { ballot: state.accepted, accepted: BTreeSet::from([me]) })
+                Some(CoordinatorPhase::Accepting { ballot: state.accepted, accepted: BTreeSet::from([me]) })
             }
             Phase::Unknown | Phase::Committed => None,
         }
@@ -66,7 +66,7 @@ impl EPaxos {
             self.common.deliver(cx);
         }
         // A commit may arrive before the payload.
-        let waited = self.open.iter().filter(|(_, instance)| instance.touched == Touched::Anything);
+        let waited = self.open.iter().filter(|(_, instance)| instance.touched == TouchedAccounts::Anything);
         for id in waited.map(|(id, _)| *id).collect::<Vec<Id>>() {
             let value = self.state(id).and_then(|state| state.value.as_ref());
             if value.is_some_and(|value| value.command == command) {

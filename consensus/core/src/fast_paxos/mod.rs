@@ -66,8 +66,8 @@ pub use quorums::Quorums;
 pub use status::Promises;
 
 use self::messages::Vote;
-use self::status::Figures;
-use crate::ballots::leadership::Leadership;
+use self::status::RoundStatistics;
+use crate::ballots::leadership::LeaderElection;
 use crate::committee::{Common, MemberIndex, Pickup};
 use crate::effects::Context;
 use crate::time::Time;
@@ -91,7 +91,7 @@ struct SlotState {
 
 /// A fast round that the leader has opened, in which any member may propose directly to the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Open {
+struct FastRound {
     ballot: Ballot,
     /// The first slot in which any member may propose.
     from: Slot,
@@ -104,25 +104,25 @@ struct Open {
 pub struct FastPaxos {
     common: Common,
     quorums: Quorums,
-    leadership: Leadership<Vote>,
-    open: Option<Open>,
+    leadership: LeaderElection<Vote>,
+    open: Option<FastRound>,
     /// True if some member appears to be down. In the next fast round that this member opens as leader, it
     /// then resolves collisions itself, because resolving them without the leader needs every member's vote.
-    misses_a_member: bool,
+    is_member_missing: bool,
     /// When the last message from each other member arrived, or `None` while that member is disconnected.
     heard: BTreeMap<MemberIndex, Option<Time>>,
     /// When fast rounds may resume after repeated collisions. As leader, this member opens no fast round
     /// until the chain has reached this slot and this time has passed.
-    calm_until: (Slot, Time),
+    fast_rounds_resume_at: (Slot, Time),
     /// A score of recent collisions. Each collision raises the score, and each fast-round decision lowers it.
-    heat: u32,
+    collision_score: u32,
     slots: BTreeMap<Slot, SlotState>,
     /// When another member last proposed in a fast round.
-    rival_at: Option<Time>,
+    competing_proposal_at: Option<Time>,
     /// How long this member waits before it proposes transactions that were submitted to other nodes. Stored
     /// so that the node is notified only of changes.
     pickup: Pickup,
-    figures: Figures,
+    statistics: RoundStatistics,
 }
 
 #[cfg(test)]

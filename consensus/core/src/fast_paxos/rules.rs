@@ -8,10 +8,10 @@ use synod_types::Slot;
 
 use super::messages::{Message, Record, Vote};
 use super::quorums::Quorums;
-use super::status::Figures;
-use super::{Common, Config, Cx, FastPaxos, Open};
-use crate::ballots::leadership::Leadership;
-use crate::ballots::{ByBallots as _, Election};
+use super::status::RoundStatistics;
+use super::{Common, Config, Cx, FastPaxos, FastRound};
+use crate::ballots::leadership::LeaderElection;
+use crate::ballots::{BallotProtocol as _, ElectionMessage};
 use crate::committee::fault::check_digest;
 use crate::committee::rules::Rules;
 use crate::committee::{Fault, FaultModel, History, MemberIndex, Payload, Pickup};
@@ -83,15 +83,15 @@ impl Rules for FastPaxos {
         let mut machine = Self {
             heard: others.map(|member| (member, Some(cx.now()))).collect(),
             quorums: Quorums::of(&common.config.committee),
-            leadership: Leadership::new(&common, cx.now()),
+            leadership: LeaderElection::new(&common, cx.now()),
             open: None,
-            misses_a_member: false,
-            calm_until: (Slot(0), Time(0)),
-            heat: 0,
-            rival_at: None,
+            is_member_missing: false,
+            fast_rounds_resume_at: (Slot(0), Time(0)),
+            collision_score: 0,
+            competing_proposal_at: None,
             slots: BTreeMap::new(),
             pickup: Pickup::default(),
-            figures: Figures::default(),
+            statistics: RoundStatistics::default(),
             common,
         };
         let is_restart = !records.is_empty();
@@ -138,29 +138,29 @@ impl Rules for FastPaxos {
     fn handle_message(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
         self.heard.entry(from).and_modify(|heard| *heard = Some(cx.now()));
         match message {
-            Message::Probe { ballot } => self.on_election(from, Election::Probe(ballot), cx),
-            Message::Willing { ballot } => self.on_election(from, Election::Willing(ballot), cx),
+            Message::Probe { ballot } => self.on_election(from, ElectionMessage::Probe(ballot), cx),
+            Message::Willing { ballot } => self.on_election(from, ElectionMessage::Willing(ballot), cx),
             Message::Prepare { ballot, from: first } => {
-                self.on_election(from, Election::Prepare { ballot, from: first }, cx);
+                self.on_election(from, ElectionMessage::Prepare { ballot, from: first }, cx);
             }
             Message::Promise(promise) => self.on_promise(from, promise, cx),
             Message::Refused { ballot, promised } => {
-                self.on_election(from, Election::Refused { ballot, promised }, cx);
+                self.on_election(from, ElectionMessage::Refused { ballot, promised }, cx);
             }
             Message::Any { ballot, from: first } => {
-                self.on_any(from, Open { ballot, from: first, is_coordinated: true }, cx);
+                self.on_any(from, FastRound { ballot, from: first, is_coordinated: true }, cx);
             }
             Message::AnyUncoordinated { ballot, from: first } => {
-                self.on_any(from, Open { ballot, from: first, is_coordinated: false }, cx);
+                self.on_any(from, FastRound { ballot, from: first, is_coordinated: false }, cx);
             }
             Message::Propose { slot, body } => {
-                self.rival_at = Some(cx.now());
+                self.competing_proposal_at = Some(cx.now());
                 self.on_propose(slot, body, cx);
             }
             Message::Accept { vote, body } => self.on_accept(from, vote, body, cx),
             Message::Voted(vote) => self.on_voted(from, vote, cx),
-            Message::Heartbeat { ballot } => self.on_election(from, Election::Heartbeat(ballot), cx),
-            Message::Following { ballot } => self.on_election(from, Election::Following(ballot), cx),
+            Message::Heartbeat { ballot } => self.on_election(from, ElectionMessage::Heartbeat(ballot), cx),
+            Message::Following { ballot } => self.on_election(from, ElectionMessage::Following(ballot), cx),
             Message::Chosen { slot, digest } => self.choose(slot, digest, cx),
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => {
@@ -194,7 +194,7 @@ impl Rules for FastPaxos {
         if let Some(member) = self.common.config.committee.member(peer) {
             self.heard.entry(member).and_modify(|heard| *heard = is_there.then(|| cx.now()));
         }
-        self.misses_a_member = !is_there;
+        self.is_member_missing = !is_there;
     }
 
     fn after_input(&mut self, cx: &mut Cx<'_>) {
@@ -202,14 +202,14 @@ impl Rules for FastPaxos {
         let mut votes = open.filter_map(|(_, state)| state.voted);
         let is_open = votes.any(|vote| Some(vote.round.ballot) == self.leadership.leader());
         self.common.progress.note_open(is_open, cx.now());
-        self.tell_pickup(cx);
-        let Some(slot) = self.place_to_propose(cx.now()) else { return };
+        self.report_pickup_delay(cx);
+        let Some(slot) = self.slot_to_propose(cx.now()) else { return };
         self.common.in_flight.is_one_at_a_time = self.is_open(slot);
         if !self.is_open(slot) {
             return self.common.request_payload_as_leader(slot, cx);
         }
         self.common.request_payload(slot, cx);
-        if self.leadership.leads_by().is_some() {
+        if self.leadership.leading_ballot().is_some() {
             self.common.request_heartbeat(slot, cx);
         }
     }
@@ -225,13 +225,13 @@ impl Rules for FastPaxos {
     }
 
     fn on_wake(&mut self, cx: &mut Cx<'_>) {
-        self.take_turn(cx);
+        self.on_election_timer(cx);
     }
 
     fn is_pending(&self) -> bool {
         let common = &self.common;
         let mut open = self.slots.range(Slot(common.delivered.0 + 1)..);
-        self.leadership.is_asking()
+        self.leadership.is_candidate()
             || common.is_lagging()
             || common.has_undelivered_decision()
             || open.any(|(slot, _)| !common.is_past_end(*slot))
@@ -241,10 +241,10 @@ impl Rules for FastPaxos {
     /// up to `Limits::in_flight` slots that are not final yet. Slots that this member has decided are
     /// included, because other members may still lack votes for them.
     fn pending_messages(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
-        let query = self.ask_again(to, cx);
+        let query = self.retry_election(to, cx);
         let mut messages = vec![Message::Standing(self.common.sync_status())];
         messages.extend(query);
-        let ballot = self.leadership.leads_by();
+        let ballot = self.leadership.leading_ballot();
         let is_ours = |vote: &Vote| Some(vote.round.ballot) == ballot;
         let open = self.slots.range(Slot(self.common.certified().0 + 1)..);
         for (_, state) in open.take(self.common.limits().in_flight as usize) {
@@ -266,10 +266,10 @@ impl Rules for FastPaxos {
 impl FastPaxos {
     fn replay_record(&mut self, record: Record, cx: &Cx<'_>) {
         match record {
-            Record::Promised(ballot) => self.leadership.remember(ballot),
+            Record::Promised(ballot) => self.leadership.restore_promise(ballot),
             Record::Body { slot, payload } => self.common.bodies.restore(payload, slot),
             Record::Voted(vote) => {
-                self.leadership.remember(vote.round.ballot);
+                self.leadership.restore_promise(vote.round.ballot);
                 if let Some(digest) = vote.digest {
                     self.common.bodies.retain_through(digest, vote.slot);
                 }

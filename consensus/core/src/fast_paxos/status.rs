@@ -10,7 +10,7 @@ use crate::protocol::Status;
 
 /// Statistics on the decisions and collisions that this member has observed.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Figures {
+pub(super) struct RoundStatistics {
     /// The number of slots decided in a fast round.
     pub(super) fast: u64,
     /// The number of collisions that this member has resolved.
@@ -53,7 +53,7 @@ impl FastPaxos {
     }
 
     pub(super) fn describe(&self) -> Status {
-        let Figures { fast, collisions, recoveries } = self.figures;
+        let RoundStatistics { fast, collisions, recoveries } = self.statistics;
         let own = [
             ("fast_decisions", fast.to_string()),
             ("collisions", collisions.to_string()),

@@ -3,7 +3,7 @@
 
 use synod_types::{Epoch, Position, Slot};
 
-use super::coordinate::pick;
+use super::coordinate::pick_safe_value;
 use super::messages::{Message, Vote};
 use super::stage::{Stage, ballot, classic, fast};
 use super::*;
@@ -93,12 +93,16 @@ fn fpx_5_what_may_be_chosen_is_proposed_again() {
     let new = ballot(2, 1);
     let one = body("one");
     let other = body("other");
-    assert_eq!(pick(&[]), None, "nobody voted");
+    assert_eq!(pick_safe_value(&[]), None, "nobody voted");
     let votes = [fast(old, 1, &other), fast(old, 1, &one), fast(old, 1, &one)];
-    assert_eq!(pick(&votes), Some(Some(one.digest())), "the fourth may have voted for it, too");
-    assert_eq!(pick(&votes[..1]), Some(Some(other.digest())), "chosen it cannot be, but it is there");
+    assert_eq!(pick_safe_value(&votes), Some(Some(one.digest())), "the fourth may have voted for it, too");
+    assert_eq!(
+        pick_safe_value(&votes[..1]),
+        Some(Some(other.digest())),
+        "chosen it cannot be, but it is there"
+    );
     let later = [fast(old, 1, &one), fast(old, 1, &one), classic(new, 1, &other)];
-    assert_eq!(pick(&later), Some(Some(other.digest())), "the later round counts");
+    assert_eq!(pick_safe_value(&later), Some(Some(other.digest())), "the later round counts");
 }
 
 /// FPX-3: the leader proposes the reported values and fills gaps. Only the slots above are open.

@@ -8,20 +8,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use synod_types::{Slot, mutant};
 
 use super::messages::{Message, Record, Round, Vote};
-use super::{Cx, FastPaxos, Open, SlotState};
-use crate::ballots::ByBallots as _;
+use super::{Cx, FastPaxos, FastRound, SlotState};
+use crate::ballots::BallotProtocol as _;
 use crate::committee::rules::Rules as _;
 use crate::committee::{MemberIndex, Payload};
 
 impl FastPaxos {
     /// Handles an ANY message, with which the leader opens the fast round of its ballot.
-    pub(super) fn on_any(&mut self, from: MemberIndex, open: Open, cx: &mut Cx<'_>) {
+    pub(super) fn on_any(&mut self, from: MemberIndex, open: FastRound, cx: &mut Cx<'_>) {
         if self.leadership.follow(from, open.ballot, &mut self.common, cx) {
-            self.open_to_all(open, cx);
+            self.open_fast_round(open, cx);
         }
     }
 
-    pub(super) fn open_to_all(&mut self, open: Open, cx: &mut Cx<'_>) {
+    pub(super) fn open_fast_round(&mut self, open: FastRound, cx: &mut Cx<'_>) {
         if self.open != Some(open) {
             self.open = Some(open);
             let known: BTreeSet<Slot> = self.slots.range(open.from..).map(|(slot, _)| *slot).collect();
@@ -38,14 +38,14 @@ impl FastPaxos {
     /// Handles a fast-round proposal of a payload or the no-op. The first proposal for a slot wins, except
     /// that the no-op replaces a payload that this member is missing (FPX-12).
     pub(super) fn on_propose(&mut self, slot: Slot, body: Option<Payload>, cx: &mut Cx<'_>) {
-        if self.common.is_within_reach(slot) {
+        if self.common.is_slot_tracked(slot) {
             let digest = body.as_ref().map(Payload::digest);
             let first = *self.slot(slot, cx).offered.get_or_insert(digest);
             let is_missing = first.is_some_and(|first| self.common.bodies.get(first).is_none());
             if body.is_none() && is_missing && !mutant!("fpx-12-waits-for-ever") {
                 self.slot(slot, cx).offered = Some(None);
             }
-            self.go_on_with(slot, body, cx);
+            self.store_payload_and_resume(slot, body, cx);
         }
     }
 
@@ -65,9 +65,9 @@ impl FastPaxos {
             // The proposer lacks the certificate that makes the slot final.
             return self.common.send_newer_certificate(from.peer(), Slot(0), cx);
         }
-        if self.common.is_within_reach(vote.slot) {
+        if self.common.is_slot_tracked(vote.slot) {
             self.slot(vote.slot, cx).proposed = Some(vote);
-            self.go_on_with(vote.slot, body, cx);
+            self.store_payload_and_resume(vote.slot, body, cx);
         }
     }
 
@@ -78,7 +78,7 @@ impl FastPaxos {
         state
     }
 
-    fn go_on_with(&mut self, slot: Slot, body: Option<Payload>, cx: &mut Cx<'_>) {
+    fn store_payload_and_resume(&mut self, slot: Slot, body: Option<Payload>, cx: &mut Cx<'_>) {
         let mut unblocked = body.map(|body| self.common.bodies.hold(body, slot)).unwrap_or_default();
         unblocked.insert(slot);
         self.resume_slots(unblocked, cx);
@@ -140,7 +140,7 @@ impl FastPaxos {
     /// proposal.
     pub(super) fn on_voted(&mut self, member: MemberIndex, vote: Vote, cx: &mut Cx<'_>) {
         self.leadership.on_following(member, vote.round.ballot, cx.now());
-        if !self.common.is_within_reach(vote.slot) {
+        if !self.common.is_slot_tracked(vote.slot) {
             return;
         }
         let state = self.slot(vote.slot, cx);
@@ -149,29 +149,29 @@ impl FastPaxos {
             return;
         }
         state.votes.insert(member, vote);
-        let is_news = state.offered.is_none() && !vote.round.is_classic;
-        if is_news {
+        let is_first_proposal = state.offered.is_none() && !vote.round.is_classic;
+        if is_first_proposal {
             state.offered = Some(vote.digest);
         }
-        self.count(vote.slot, cx);
-        if is_news {
+        self.count_votes(vote.slot, cx);
+        if is_first_proposal {
             self.try_vote(vote.slot, cx);
         }
     }
 
     /// Decides a slot once a quorum has voted for the same value in one round. Otherwise checks whether
     /// collision recovery must start.
-    fn count(&mut self, slot: Slot, cx: &mut Cx<'_>) {
+    fn count_votes(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let Some(state) = self.slots.get(&slot) else { return };
-        // Votes are counted for each round separately. A classic quorum is smaller than a fast one, so adding
+        // Votes are counted for each round separately. A classic quorum can be smaller than a fast one, so adding
         // fast votes to it could decide a value that a recovery does not pick (FPX-6).
-        let mut equal: BTreeMap<Vote, usize> = BTreeMap::new();
+        let mut counts: BTreeMap<Vote, usize> = BTreeMap::new();
         for vote in state.votes.values() {
             let round =
                 if mutant!("fpx-6-mixed-rounds") { Round::classic(vote.round.ballot) } else { vote.round };
-            *equal.entry(Vote { round, ..*vote }).or_default() += 1;
+            *counts.entry(Vote { round, ..*vote }).or_default() += 1;
         }
-        let chosen = equal.into_iter().find(|(vote, count)| *count >= self.quorums.of_round(vote.round));
+        let chosen = counts.into_iter().find(|(vote, count)| *count >= self.quorums.of_round(vote.round));
         match chosen {
             Some((vote, _)) => {
                 if self.common.decided(slot).is_none() {

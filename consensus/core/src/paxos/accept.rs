@@ -8,26 +8,26 @@ use synod_types::{Slot, mutant};
 
 use super::messages::{Ballot, Message, Record, Vote};
 use super::{Cx, Paxos};
-use crate::ballots::ByBallots as _;
+use crate::ballots::BallotProtocol as _;
 use crate::committee::rules::Rules as _;
 use crate::committee::{MemberIndex, Payload};
 
 impl Paxos {
     /// Returns this member's ballot if it is the leader and the epoch has not ended.
-    pub(super) fn may_propose(&self) -> Option<Ballot> {
+    pub(super) fn proposing_ballot(&self) -> Option<Ballot> {
         // Slots after the epoch's last block are never executed (MPX-10).
         if self.common.ended_at.is_some() {
             return None;
         }
-        self.leadership.leads_by()
+        self.leadership.leading_ballot()
     }
 
     /// Broadcasts a proposal (phase 2a), and accepts it locally.
     pub(super) fn propose_vote(&mut self, vote: Vote, body: Option<Payload>, cx: &mut Cx<'_>) {
         let state = self.slots.entry(vote.slot).or_default();
         state.proposed = Some(vote);
-        state.heard = Some(vote);
-        state.since = Some(cx.now());
+        state.received = Some(vote);
+        state.proposed_at = Some(cx.now());
         cx.broadcast(Message::Accept { vote, body });
         self.try_accept(vote.slot, cx);
     }
@@ -40,7 +40,7 @@ impl Paxos {
         cx: &mut Cx<'_>,
     ) {
         if mutant!("mpx-2-greater") && vote.ballot == self.leadership.promised() {
-            return self.leadership.refuse(from, vote.ballot, &self.common, cx);
+            return self.leadership.reject_ballot(from, vote.ballot, &self.common, cx);
         }
         // `follow` rejects a ballot below this member's promise, and otherwise raises the promise to it.
         if !self.leadership.follow(from, vote.ballot, &mut self.common, cx) {
@@ -51,10 +51,10 @@ impl Paxos {
             return self.common.send_newer_certificate(from.peer(), Slot(0), cx);
         }
         // A member that lags far behind keeps no state for the slot, so that its memory stays bounded.
-        if !self.common.is_within_reach(vote.slot) {
+        if !self.common.is_slot_tracked(vote.slot) {
             return;
         }
-        self.slots.entry(vote.slot).or_default().heard = Some(vote);
+        self.slots.entry(vote.slot).or_default().received = Some(vote);
         let mut unblocked = body.map(|body| self.common.bodies.hold(body, vote.slot)).unwrap_or_default();
         unblocked.insert(vote.slot);
         self.resume_slots(unblocked, cx);
@@ -68,34 +68,34 @@ impl Paxos {
 
     /// Accepts the received proposal for a slot, if its ballot is still current and its payload is available.
     pub(super) fn try_accept(&mut self, slot: Slot, cx: &mut Cx<'_>) {
-        let Some(heard) = self.slots.get(&slot).and_then(|state| state.heard) else { return };
+        let Some(received) = self.slots.get(&slot).and_then(|state| state.received) else { return };
         // A learner casts no vote, but needs the payload to execute the block.
         let Some(me) = self.common.me() else {
-            return self.want_heard_body(heard, cx);
+            return self.request_missing_payload(received, cx);
         };
         // This member may have promised a higher ballot while it waited for the payload. That promise did not
         // report this vote, so casting it now could get two values chosen. Certified slots and slots after
         // the epoch's end need no vote.
-        if heard.ballot < self.leadership.promised()
+        if received.ballot < self.leadership.promised()
             || slot <= self.common.certified()
             || self.common.is_past_end(slot)
         {
             return;
         }
         // A retransmitted proposal gets its response again, without a second journal record.
-        let is_again = self.slots.get(&slot).and_then(|state| state.accepted) == Some(heard);
-        if !is_again {
+        let is_retransmission = self.slots.get(&slot).and_then(|state| state.accepted) == Some(received);
+        if !is_retransmission {
             // If members voted for a digest alone, a value could be chosen whose payload no surviving member
             // holds. The slot could then be neither executed nor replaced.
-            if !self.has_digest(heard.digest) && !mutant!("mpx-2-vote-without-body") {
-                return self.want_heard_body(heard, cx);
+            if !self.has_payload(received.digest) && !mutant!("mpx-2-vote-without-body") {
+                return self.request_missing_payload(received, cx);
             }
-            self.accept(heard, cx);
+            self.accept(received, cx);
         }
-        if heard.ballot.member == me {
-            self.on_accepted(me, heard, cx);
+        if received.ballot.member == me {
+            self.on_accepted(me, received, cx);
         } else {
-            cx.send(heard.ballot.member.peer(), Message::Accepted(heard));
+            cx.send(received.ballot.member.peer(), Message::Accepted(received));
         }
     }
 
@@ -115,14 +115,14 @@ impl Paxos {
         self.slots.entry(slot).or_default().accepted = Some(vote);
     }
 
-    fn want_heard_body(&mut self, heard: Vote, cx: &mut Cx<'_>) {
-        if let Some(digest) = heard.digest.filter(|digest| self.common.bodies.get(*digest).is_none()) {
-            self.want_body(digest, heard.slot, cx);
+    fn request_missing_payload(&mut self, received: Vote, cx: &mut Cx<'_>) {
+        if let Some(digest) = received.digest.filter(|digest| self.common.bodies.get(*digest).is_none()) {
+            self.want_body(digest, received.slot, cx);
         }
     }
 
     /// True if the payload with this digest is stored, or the value is the no-op.
-    pub(super) fn has_digest(&self, digest: Option<B256>) -> bool {
+    pub(super) fn has_payload(&self, digest: Option<B256>) -> bool {
         digest.is_none_or(|digest| self.common.bodies.get(digest).is_some())
     }
 }

@@ -7,7 +7,7 @@ use synod_types::{Slot, mutant};
 
 use super::messages::{Ballot, Message, Vote};
 use super::{Cx, Paxos, SlotState};
-use crate::ballots::ByBallots as _;
+use crate::ballots::BallotProtocol as _;
 use crate::committee::MemberIndex;
 
 impl Paxos {
@@ -17,7 +17,7 @@ impl Paxos {
         // Votes count only for the proposal of the current ballot. A quorum that is spread over several
         // ballots chooses nothing: a later phase 1 may still prefer another value, from a ballot between
         // them.
-        let Some(ballot) = self.leadership.leads_by() else { return };
+        let Some(ballot) = self.leadership.leading_ballot() else { return };
         let Some(state) = self.slots.get_mut(&vote.slot) else { return };
         let Some(proposed) = state.proposed.filter(|proposed| proposed.ballot == ballot) else { return };
         let is_mixed = mutant!("mpx-6-mixed-ballots") && vote.digest == proposed.digest;
@@ -42,25 +42,25 @@ impl Paxos {
         }
         self.commit = self.commit.max((ballot, through));
         // Nothing is new if all announced slots are delivered, and `range` would panic on reversed bounds.
-        let low = Slot(self.common.delivered.0 + 1);
-        if through < low {
+        let first_undelivered = Slot(self.common.delivered.0 + 1);
+        if through < first_undelivered {
             return;
         }
-        let covered = self.slots.range(low..=through).filter_map(|(_, state)| state.heard);
+        let covered = self.slots.range(first_undelivered..=through).filter_map(|(_, state)| state.received);
         // A proposal of an earlier ballot may have lost its slot to another value. Taking it as the decision
         // would make this member execute a different block.
         let covered =
-            covered.filter(|heard| heard.ballot == ballot || mutant!("mpx-7-commit-across-ballots"));
-        for heard in covered.collect::<Vec<Vote>>() {
-            self.choose(heard.slot, heard.digest, cx);
+            covered.filter(|received| received.ballot == ballot || mutant!("mpx-7-commit-across-ballots"));
+        for received in covered.collect::<Vec<Vote>>() {
+            self.choose(received.slot, received.digest, cx);
         }
     }
 
     /// Broadcasts the commit index (the last decided slot) if this member is the leader and the index has
     /// advanced. The message leaves only once the leader's own votes are durable, at the same time as the
     /// blocks go to its ledger.
-    pub(super) fn announce(&mut self, cx: &mut Cx<'_>) {
-        let Some(ballot) = self.leadership.leads_by() else { return };
+    pub(super) fn announce_commit(&mut self, cx: &mut Cx<'_>) {
+        let Some(ballot) = self.leadership.leading_ballot() else { return };
         if self.common.delivered > self.announced {
             self.announced = self.common.delivered;
             cx.broadcast(Message::Commit { ballot, through: self.common.delivered });
@@ -69,7 +69,7 @@ impl Paxos {
 
     /// Returns this leader's proposals that have not been chosen yet.
     pub(super) fn open_proposals(&self) -> impl Iterator<Item = (&SlotState, Vote)> {
-        let ballot = self.leadership.leads_by();
+        let ballot = self.leadership.leading_ballot();
         let open = self.slots.range(Slot(self.common.certified().0 + 1)..);
         let open = open.filter(move |(slot, _)| self.common.decided(**slot).is_none());
         open.filter_map(move |(_, state)| state.proposed.map(|vote| (state, vote)))

@@ -63,7 +63,7 @@ pub use messages::{Ballot, MESSAGE_LIMIT, Message, Record};
 pub use status::Promises;
 
 use self::messages::Vote;
-use crate::ballots::leadership::Leadership;
+use crate::ballots::leadership::LeaderElection;
 use crate::committee::{Common, MemberIndex};
 use crate::effects::Context;
 use crate::time::Time;
@@ -74,7 +74,7 @@ type Cx<'a> = Context<'a, Paxos>;
 #[derive(Debug, Clone, Default)]
 struct SlotState {
     /// The proposal with the highest ballot that this member has received.
-    heard: Option<Vote>,
+    received: Option<Vote>,
     /// The proposal that this member accepted last. The proposal and its payload are durable.
     accepted: Option<Vote>,
     /// This member's own proposal, if it is the leader.
@@ -82,14 +82,14 @@ struct SlotState {
     /// The members that have accepted this leader's proposal.
     votes: BTreeSet<MemberIndex>,
     /// When this member sent its proposal for the slot.
-    since: Option<Time>,
+    proposed_at: Option<Time>,
 }
 
 /// One member's state under Multi-Paxos, for one epoch.
 #[derive(Debug, Clone)]
 pub struct Paxos {
     common: Common,
-    leadership: Leadership<Vote>,
+    leadership: LeaderElection<Vote>,
     /// The newest commit index, and its ballot.
     commit: (Ballot, Slot),
     /// The commit index that this member announced last as a leader.

@@ -10,8 +10,8 @@ use synod_types::Slot;
 
 use super::messages::{Ballot, Message, Record, Vote};
 use super::{Common, Config, Cx, Paxos, SlotState};
-use crate::ballots::leadership::Leadership;
-use crate::ballots::{ByBallots as _, Election};
+use crate::ballots::leadership::LeaderElection;
+use crate::ballots::{BallotProtocol as _, ElectionMessage};
 use crate::committee::fault::check_digest;
 use crate::committee::rules::Rules;
 use crate::committee::{Fault, FaultModel, History, MemberIndex, Payload};
@@ -75,7 +75,7 @@ impl Rules for Paxos {
     fn start(config: Config, records: Vec<Record>, history: &History, cx: &mut Cx<'_>) -> Self {
         let common = Common::new(config, history, cx.now());
         let mut machine = Self {
-            leadership: Leadership::new(&common, cx.now()),
+            leadership: LeaderElection::new(&common, cx.now()),
             commit: (Ballot::default(), Slot(0)),
             announced: history.executed,
             slots: BTreeMap::new(),
@@ -126,19 +126,19 @@ impl Rules for Paxos {
 
     fn handle_message(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
         match message {
-            Message::Probe { ballot } => self.on_election(from, Election::Probe(ballot), cx),
-            Message::Willing { ballot } => self.on_election(from, Election::Willing(ballot), cx),
+            Message::Probe { ballot } => self.on_election(from, ElectionMessage::Probe(ballot), cx),
+            Message::Willing { ballot } => self.on_election(from, ElectionMessage::Willing(ballot), cx),
             Message::Prepare { ballot, from: first } => {
-                self.on_election(from, Election::Prepare { ballot, from: first }, cx);
+                self.on_election(from, ElectionMessage::Prepare { ballot, from: first }, cx);
             }
             Message::Promise(promise) => self.on_promise(from, promise, cx),
             Message::Refused { ballot, promised } => {
-                self.on_election(from, Election::Refused { ballot, promised }, cx);
+                self.on_election(from, ElectionMessage::Refused { ballot, promised }, cx);
             }
             Message::Accept { vote, body } => self.on_accept(from, vote, body, cx),
             Message::Accepted(vote) => self.on_accepted(from, vote, cx),
-            Message::Heartbeat { ballot } => self.on_election(from, Election::Heartbeat(ballot), cx),
-            Message::Following { ballot } => self.on_election(from, Election::Following(ballot), cx),
+            Message::Heartbeat { ballot } => self.on_election(from, ElectionMessage::Heartbeat(ballot), cx),
+            Message::Following { ballot } => self.on_election(from, ElectionMessage::Following(ballot), cx),
             Message::Commit { ballot, through } => self.on_commit(from, ballot, through, cx),
             Message::Chosen { slot, digest } => self.choose(slot, digest, cx),
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
@@ -157,7 +157,7 @@ impl Rules for Paxos {
         let digest = payload.digest();
         // This member may have lost the lead, or run out of window, while the payload was being built.
         // Abandoning the payload returns its transactions to the mempool.
-        let ballot = match self.may_propose() {
+        let ballot = match self.proposing_ballot() {
             Some(ballot) if self.common.may_propose_at(slot) => ballot,
             _ => return self.common.abandon_payloads([digest], cx),
         };
@@ -186,13 +186,13 @@ impl Rules for Paxos {
 
     fn after_input(&mut self, cx: &mut Cx<'_>) {
         let open = self.slots.range(Slot(self.common.delivered.0 + 1)..);
-        let mut votes = open.filter_map(|(_, state)| state.heard);
+        let mut votes = open.filter_map(|(_, state)| state.received);
         let is_open = votes.any(|vote| Some(vote.ballot) == self.leadership.leader());
         self.common.progress.note_open(is_open, cx.now());
-        if self.may_propose().is_some() {
+        if self.proposing_ballot().is_some() {
             self.common.request_payload_as_leader(self.common.proposing.next, cx);
         }
-        self.announce(cx);
+        self.announce_commit(cx);
     }
 
     fn proposer(&self) -> Option<MemberIndex> {
@@ -204,33 +204,34 @@ impl Rules for Paxos {
     }
 
     fn on_wake(&mut self, cx: &mut Cx<'_>) {
-        self.take_turn(cx);
+        self.on_election_timer(cx);
     }
 
     fn is_pending(&self) -> bool {
         let common = &self.common;
         let mut open = self.slots.range(Slot(common.delivered.0 + 1)..);
-        self.leadership.is_asking()
+        self.leadership.is_candidate()
             || common.is_lagging()
             || common.has_undelivered_decision()
             || (self.commit.1 > common.delivered && common.ended_at.is_none())
-            || open.any(|(slot, state)| state.heard.is_some() && !common.is_past_end(*slot))
+            || open.any(|(slot, state)| state.received.is_some() && !common.is_past_end(*slot))
     }
 
     /// Returns the messages to retransmit. The leader's undecided proposals are included unless they were
     /// sent only recently.
     fn pending_messages(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
-        let query = self.ask_again(to, cx);
+        let query = self.retry_election(to, cx);
         let mut messages = vec![Message::Standing(self.common.sync_status())];
         messages.extend(query);
-        if let Some(ballot) = self.leadership.leads_by() {
+        if let Some(ballot) = self.leadership.leading_ballot() {
             messages.push(Message::Heartbeat { ballot });
             let limits = self.common.limits();
             let age_ms = if to.is_some() { 0 } else { limits.base_timeout_ms / 8 };
-            let is_old = |state: &SlotState| state.since.is_some_and(|at| cx.now().ms_since(at) >= age_ms);
+            let is_old =
+                |state: &SlotState| state.proposed_at.is_some_and(|at| cx.now().ms_since(at) >= age_ms);
             let old = self.open_proposals().filter(|(state, _)| is_old(state));
-            let again = old.take(limits.in_flight.max(limits.window) as usize);
-            messages.extend(again.map(|(_, vote)| Message::Accept { vote, body: None }));
+            let to_resend = old.take(limits.in_flight.max(limits.window) as usize);
+            messages.extend(to_resend.map(|(_, vote)| Message::Accept { vote, body: None }));
         }
         messages
     }
@@ -238,8 +239,8 @@ impl Rules for Paxos {
     /// Returns the leaders that proposed the payload, and therefore should have it.
     fn holders(&self, digest: B256) -> Vec<MemberIndex> {
         let states = self.common.bodies.wanted_for(digest).filter_map(|slot| self.slots.get(&slot));
-        let leads = states.filter_map(|state| state.heard.map(|heard| heard.ballot.member));
-        let mut holders: Vec<MemberIndex> = leads.collect();
+        let proposers = states.filter_map(|state| state.received.map(|received| received.ballot.member));
+        let mut holders: Vec<MemberIndex> = proposers.collect();
         holders.dedup();
         holders
     }
@@ -248,17 +249,17 @@ impl Rules for Paxos {
 impl Paxos {
     fn replay_record(&mut self, record: Record) {
         match record {
-            Record::Promised(ballot) => self.leadership.remember(ballot),
+            Record::Promised(ballot) => self.leadership.restore_promise(ballot),
             Record::Body { slot, payload } => self.common.bodies.restore(payload, slot),
             Record::Accepted(vote) => {
                 // A vote implies a promise for its ballot.
-                self.leadership.remember(vote.ballot);
+                self.leadership.restore_promise(vote.ballot);
                 if let Some(digest) = vote.digest {
                     self.common.bodies.retain_through(digest, vote.slot);
                 }
                 let state = self.slots.entry(vote.slot).or_default();
                 state.accepted = Some(vote);
-                state.heard = Some(vote);
+                state.received = Some(vote);
             }
             Record::Stable(certificate) => drop(self.common.attestations.adopt(&certificate)),
         }

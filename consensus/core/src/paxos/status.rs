@@ -31,7 +31,7 @@ impl Paxos {
     /// Checks that this member has not lost a transaction batch that it voted for. True if it still holds the
     /// batch, or no longer needs it because the slot is executed or final.
     pub fn stands_on_body(&self, vote: Vote) -> bool {
-        vote.slot <= self.common.executed.max(self.common.certified()) || self.has_digest(vote.digest)
+        vote.slot <= self.common.executed.max(self.common.certified()) || self.has_payload(vote.digest)
     }
 
     /// Returns the ballot of the last known leader, which may be this member.
@@ -41,7 +41,7 @@ impl Paxos {
 
     /// True if this member is the leader.
     pub fn is_leading(&self) -> bool {
-        self.leadership.leads_by().is_some()
+        self.leadership.leading_ballot().is_some()
     }
 
     pub(super) fn describe(&self) -> Status {
@@ -57,7 +57,7 @@ impl Paxos {
             return format!("votes for slot {slot} ({} of {})", state.votes.len(), self.common.quorum());
         }
         let Some(leader) = self.leader() else { return "a leader".to_owned() };
-        if next.is_some_and(|state| state.heard.is_some()) {
+        if next.is_some_and(|state| state.received.is_some()) {
             return format!("member {} to announce the decision for slot {slot}", leader.member);
         }
         match self.common.proposing.demand.oldest_since {

@@ -17,7 +17,7 @@ use super::slots::SlotState;
 use super::{Cx, Pbft};
 use crate::committee::Payload;
 use crate::committee::rules::Rules as _;
-use crate::views::votes::{Cast, Votes, cast};
+use crate::views::votes::{VoteOutcome, VotesByMember, cast};
 
 impl Pbft {
     pub(super) fn on_pre_prepare(&mut self, vote: Vote, body: Option<Payload>, cx: &mut Cx<'_>) {
@@ -168,7 +168,7 @@ impl Pbft {
     fn record_vote(
         &mut self,
         vote: Vote,
-        votes: fn(&mut SlotState) -> &mut Votes<Phase>,
+        votes: fn(&mut SlotState) -> &mut VotesByMember<Phase>,
         cx: &mut Cx<'_>,
     ) -> bool {
         if vote.choice.view < self.view && vote.phase == Phase::Prepare {
@@ -180,9 +180,9 @@ impl Pbft {
         }
         let state = self.slots.entry(vote.choice.slot).or_default();
         match cast(votes(state), vote) {
-            Cast::Counted => true,
-            Cast::Old => false,
-            Cast::Contradicts(known) => {
+            VoteOutcome::Counted => true,
+            VoteOutcome::Old => false,
+            VoteOutcome::Contradicts(known) => {
                 self.common.report_equivocation(evidence::of_votes(&known, &vote), cx);
                 false
             }

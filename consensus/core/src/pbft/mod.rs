@@ -72,8 +72,8 @@ use crate::committee::{Common, MemberIndex};
 use crate::effects::Context;
 use crate::protocol::Peer;
 use crate::time::Time;
-use crate::views::complaints::Complaints;
-use crate::views::timers::Timers;
+use crate::views::complaints::ComplaintTracker;
+use crate::views::timers::ViewTimers;
 
 type Cx<'a> = Context<'a, Pbft>;
 
@@ -93,8 +93,8 @@ pub struct Pbft {
     slots: BTreeMap<Slot, SlotState>,
     /// Each member's VIEW-CHANGE to the highest view (GEN-9).
     view_changes: BTreeMap<MemberIndex, ViewChange>,
-    timers: Timers,
-    complaints: Complaints,
+    timers: ViewTimers,
+    complaints: ComplaintTracker,
     /// When this member last sent its NEW-VIEW or VIEW-CHANGE to each lagging peer, for rate limiting.
     proof_sent_at: BTreeMap<Peer, Time>,
     /// The slot of the highest stable checkpoint that is guaranteed to survive a restart. This member never

@@ -9,7 +9,7 @@ use super::messages::{Message, NewView, Phase, Record, View, ViewChange, Vote};
 use super::{Cx, Pbft};
 use crate::committee::Event;
 use crate::committee::rules::Rules as _;
-use crate::views::plan::{Plan, plan};
+use crate::views::plan::{NewViewPlan, plan};
 
 impl Pbft {
     /// Broadcasts NEW-VIEW if this member is the view's primary and has a quorum of VIEW-CHANGEs.
@@ -83,7 +83,7 @@ impl Pbft {
     }
 
     /// Applies a NEW-VIEW to the state. Also used when the journal is replayed after a restart.
-    pub(super) fn adopt_view(&mut self, new_view: NewView, plan: &Plan) {
+    pub(super) fn adopt_view(&mut self, new_view: NewView, plan: &NewViewPlan) {
         self.view = new_view.view;
         self.is_active = true;
         self.last_carried_slot = plan.last();

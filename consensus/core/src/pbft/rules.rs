@@ -11,8 +11,8 @@ use crate::committee::rules::Rules;
 use crate::committee::{Fault, FaultModel, History, MemberIndex, Payload};
 use crate::protocol::{Peer, Status};
 use crate::time::Time;
-use crate::views::complaints::Complaints;
-use crate::views::timers::Timers;
+use crate::views::complaints::ComplaintTracker;
+use crate::views::timers::ViewTimers;
 
 impl Rules for Pbft {
     const NAME: &'static str = "pbft";
@@ -55,8 +55,8 @@ impl Rules for Pbft {
             last_carried_slot: Slot(0),
             slots: BTreeMap::new(),
             view_changes: BTreeMap::new(),
-            timers: Timers::new(cx.now()),
-            complaints: Complaints::default(),
+            timers: ViewTimers::new(cx.now()),
+            complaints: ComplaintTracker::default(),
             proof_sent_at: BTreeMap::new(),
             durable_checkpoint: Slot(0),
         };

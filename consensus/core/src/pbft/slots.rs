@@ -8,7 +8,7 @@ use synod_types::{Signature, mutant};
 use super::messages::{Decision, Phase, Prepared, View, Vote};
 use crate::committee::{MemberIndex, Signatures};
 use crate::time::Time;
-use crate::views::votes::{Votes, gather};
+use crate::views::votes::{VotesByMember, gather};
 
 /// The state of one slot. Only each member's vote of the highest view is kept (GEN-9).
 #[derive(Debug, Clone, Default)]
@@ -20,11 +20,11 @@ pub(super) struct SlotState {
     /// The proposal that this member accepted. It is durable, and so is its payload.
     pub(super) accepted: Option<Vote>,
     /// The PREPARE votes received from backups.
-    pub(super) prepares: Votes<Phase>,
+    pub(super) prepares: VotesByMember<Phase>,
     /// The prepared certificate with the highest view. It is stored in the vote journal.
     pub(super) prepared: Option<Prepared>,
     /// The COMMIT votes received.
-    pub(super) commits: Votes<Phase>,
+    pub(super) commits: VotesByMember<Phase>,
     /// The commit certificate, once the slot is decided.
     pub(super) decision: Option<Decision>,
     /// When the current proposal was first seen.

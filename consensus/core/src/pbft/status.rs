@@ -8,7 +8,7 @@ use super::Pbft;
 use super::messages::{Choice, Phase, View};
 use crate::committee::MemberIndex;
 use crate::protocol::Status;
-use crate::views::votes::Votes;
+use crate::views::votes::VotesByMember;
 
 /// A copy of a member's voting state, which the simulator compares with the votes that the member has sent
 /// (A10).
@@ -105,8 +105,9 @@ impl Pbft {
             };
         };
         let proposed = state.in_view(view).map(|vote| vote.choice);
-        let count =
-            |votes: &Votes<Phase>| votes.values().filter(|vote| Some(vote.choice) == proposed).count();
+        let count = |votes: &VotesByMember<Phase>| {
+            votes.values().filter(|vote| Some(vote.choice) == proposed).count()
+        };
         format!(
             "votes for slot {slot} ({} of {} prepares, {} of {quorum} commits)",
             count(&state.prepares).min(quorum - 1),

@@ -13,7 +13,7 @@ use super::evidence;
 use super::messages::{CarriedOver, Message, Record, View, ViewChange};
 use super::{Cx, Pbft};
 use crate::time::Time;
-use crate::views::complaints::Verdict;
+use crate::views::complaints::ComplaintAction;
 
 impl Pbft {
     /// Decides whether the primary should be replaced. Broadcasts a complaint (a request for a new primary)
@@ -26,10 +26,10 @@ impl Pbft {
             let changes = &self.view_changes;
             let deadline = self.common.view_deadline(&self.timers, self.is_active);
             let has_left = |member| changes.get(&member).is_some_and(|change| change.view() > view);
-            match self.complaints.weigh(view, deadline, has_left, &self.common, cx.now()) {
-                Verdict::Stay => return,
-                Verdict::Complain => return cx.broadcast(Message::Complaint(view)),
-                Verdict::Leave => self.start_view_change(view.next(), cx),
+            match self.complaints.next_action(view, deadline, has_left, &self.common, cx.now()) {
+                ComplaintAction::Stay => return,
+                ComplaintAction::Complain => return cx.broadcast(Message::Complaint(view)),
+                ComplaintAction::Leave => self.start_view_change(view.next(), cx),
             }
         }
     }

@@ -11,13 +11,13 @@ const GENESIS_TIME: f64 = 1_700_000_000.0;
 
 /// A simulated chain for testing the difficulty adjustment. It tracks only the height and the time, in
 /// fractional seconds.
-struct Chain {
+struct ExecutionQueue {
     rule: Asert,
     height: u64,
     time: f64,
 }
 
-impl Chain {
+impl ExecutionQueue {
     fn new() -> Self {
         let anchor_target = Target::from_compact(0x1f00_ffff).unwrap();
         let limit = Target::from_compact(0x207f_ffff).unwrap();
@@ -52,7 +52,7 @@ fn share_recovered(factor: f64) -> f64 {
     let mut random = Random::new(7);
     let mut recovered = 0;
     for _ in 0..runs() {
-        let mut chain = Chain::new();
+        let mut chain = ExecutionQueue::new();
         (0..200).for_each(|_| chain.mine(1.0, &mut random));
         recovered += u64::from((0..20).any(|_| {
             chain.mine(factor, &mut random);
@@ -76,7 +76,7 @@ fn pow_4_a_tenfold_change_is_met_within_twenty_blocks() {
 
 #[test]
 fn pow_4_steady_power_keeps_the_target_within_a_factor_of_six() {
-    let mut chain = Chain::new();
+    let mut chain = ExecutionQueue::new();
     let mut random = Random::new(8);
     let mut eases: Vec<f64> = (0..20 * runs())
         .map(|_| {

@@ -7,7 +7,7 @@ use synod_types::{BlockHash, mutant};
 
 use super::body::Body;
 use super::messages::{Fault, Message};
-use super::orphans::Newcomer;
+use super::orphans::ReceivedHeader;
 use super::{Cx, ProofOfWork};
 use crate::effects::Effect;
 use crate::protocol::Peer;
@@ -17,7 +17,7 @@ const LOADS: usize = 64;
 
 /// The bodies in memory, and those that are being read from the block log.
 #[derive(Debug, Default)]
-pub(super) struct Bodies {
+pub(super) struct BodyCache {
     held: BTreeMap<BlockHash, Body>,
     /// The hashes of the held bodies, in order of arrival.
     order: VecDeque<BlockHash>,
@@ -26,7 +26,7 @@ pub(super) struct Bodies {
     loads: BTreeMap<BlockHash, BTreeSet<Peer>>,
 }
 
-impl Bodies {
+impl BodyCache {
     pub(super) fn body(&self, hash: BlockHash) -> Option<&Body> {
         self.held.get(&hash)
     }
@@ -53,8 +53,8 @@ impl Bodies {
 
 impl ProofOfWork {
     /// Stores the body of a newly received block, if the body is new and matches the header.
-    pub(super) fn take_body(&mut self, newcomer: Newcomer, cx: &mut Cx<'_>) {
-        let Some(body) = newcomer.body else { return };
+    pub(super) fn store_body(&mut self, received: ReceivedHeader, cx: &mut Cx<'_>) {
+        let Some(body) = received.body else { return };
         let hash = body.hash();
         let is_new = self.tree.node(hash).is_some_and(|node| !node.held && !node.logged);
         if !is_new {
@@ -63,7 +63,7 @@ impl ProofOfWork {
         // Any peer can attach wrong content to a valid header. If the ledger rejected that content, the real
         // block would be marked invalid, and this node would leave the network's chain (POW-6).
         if body.mismatch().is_some() && !mutant!("pow-6-mismatch-condemns") {
-            if let Some(peer) = newcomer.from {
+            if let Some(peer) = received.from {
                 self.accuse(peer, Fault::WrongBody, cx);
             }
             return;

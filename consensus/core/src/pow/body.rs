@@ -18,9 +18,9 @@ use super::header::HashedHeader;
 
 /// An encoded block, with its parsed header and height. Clones share the data.
 #[derive(Clone)]
-pub struct Body(Arc<Facts>);
+pub struct Body(Arc<ParsedBlock>);
 
-struct Facts {
+struct ParsedBlock {
     bytes: Bytes,
     header: HashedHeader,
     height: Height,
@@ -44,7 +44,7 @@ impl Body {
     }
 
     fn new(bytes: Bytes, block: &Block) -> Self {
-        Self(Arc::new(Facts {
+        Self(Arc::new(ParsedBlock {
             bytes,
             header: HashedHeader::new(block.header),
             height: block.height(),

@@ -16,14 +16,14 @@ use std::collections::VecDeque;
 use synod_types::{BlockHash, Epoch, Height, Position, Slot, mutant};
 
 use super::messages::{Event, Fault, Message, Record};
-use super::sync::Claim;
-use super::tree::Rank;
+use super::sync::ClaimedTip;
+use super::tree::ForkChoiceRank;
 use super::{Cx, ProofOfWork};
 use crate::effects::Effect;
 
 /// The blocks that the ledger is executing, and those that it will get next.
 #[derive(Debug, Default)]
-pub(super) struct Chain {
+pub(super) struct ExecutionQueue {
     /// The blocks that were passed to the ledger and whose results are outstanding.
     in_flight: VecDeque<BlockHash>,
     /// The blocks to append after the in-flight blocks, up to `target`.
@@ -33,10 +33,10 @@ pub(super) struct Chain {
     /// The reported settled height also depends on work ([`super::settlement`]).
     settled: u64,
     /// True while a branch that is too large for memory is executed as it is downloaded.
-    committed: bool,
+    is_streaming_branch: bool,
 }
 
-impl Chain {
+impl ExecutionQueue {
     /// Creates the state at startup, with the tip at `height`.
     pub(super) fn new(height: u64, settled_depth: u64) -> Self {
         Self { settled: height.saturating_sub(settled_depth), ..Self::default() }
@@ -65,19 +65,19 @@ pub fn position(height: u64) -> Position {
 impl ProofOfWork {
     /// Applies the fork choice: reverts and executes blocks to move the tip towards the branch with the most
     /// work whose bodies are all available.
-    pub(super) fn pursue_chain(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn apply_fork_choice(&mut self, cx: &mut Cx<'_>) {
         let target = self.target();
         if target.2 != self.chain.target && !self.set_route(target, cx) {
             return;
         }
-        self.feed(cx);
+        self.append_next_blocks(cx);
     }
 
     /// Returns the block that should become the tip. That is normally the heaviest block with all bodies
     /// available, or the last downloaded block of a branch that is too large for memory.
-    fn target(&mut self) -> Rank {
-        self.chain.committed |= self.bodies.is_over(self.config.limits.body_bytes);
-        if self.chain.committed {
+    fn target(&mut self) -> ForkChoiceRank {
+        self.chain.is_streaming_branch |= self.bodies.is_over(self.config.limits.body_bytes);
+        if self.chain.is_streaming_branch {
             let wanted = self.tree.heaviest_wanted();
             if let (Some(missing), Some(wanted)) = (self.downloads.first_missing(), wanted)
                 && wanted.2 == self.downloads.tip()
@@ -86,7 +86,7 @@ impl ProofOfWork {
             {
                 return rank;
             }
-            self.chain.committed = false;
+            self.chain.is_streaming_branch = false;
         }
         self.tree.heaviest_ready()
     }
@@ -94,11 +94,11 @@ impl ProofOfWork {
     /// Plans which blocks to execute to make `target` the tip, and reverts to the fork point if needed.
     /// Returns `false` if the target has no more work than the current tip, or if the ledger must first
     /// finish blocks of another branch.
-    fn set_route(&mut self, target: Rank, cx: &mut Cx<'_>) -> bool {
+    fn set_route(&mut self, target: ForkChoiceRank, cx: &mut Cx<'_>) -> bool {
         let planned = self.chain.in_flight.back().copied().unwrap_or(self.tree.tip().header.hash());
         let Some(current) = self.tree.rank_of(planned) else { return false };
         // Equal work is no reason to switch, or a miner could undo a block with a later one of the same work.
-        if target.0 <= current.0 && !self.chain.committed {
+        if target.0 <= current.0 && !self.chain.is_streaming_branch {
             self.chain.route.clear();
             return false;
         }
@@ -143,7 +143,7 @@ impl ProofOfWork {
 
     /// Passes the next planned blocks to the ledger while their bodies are in memory. A body that is not in
     /// memory is first loaded from the block log.
-    fn feed(&mut self, cx: &mut Cx<'_>) {
+    fn append_next_blocks(&mut self, cx: &mut Cx<'_>) {
         while self.chain.in_flight.len() < self.config.limits.appends_in_flight
             && let Some(hash) = self.chain.route.front().copied()
         {
@@ -191,7 +191,7 @@ impl ProofOfWork {
         let settled = height.saturating_sub(self.config.rules.settled_depth);
         self.chain.settled = self.chain.settled.max(settled);
         if work > self.advertised.work {
-            self.advertised = Claim { hash, height, work };
+            self.advertised = ClaimedTip { hash, height, work };
             self.announce(cx);
         }
     }

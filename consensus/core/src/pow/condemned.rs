@@ -11,7 +11,7 @@ use super::messages::Record;
 /// Returns the journal records that are still needed after a restart. The driver may drop all other records,
 /// so that the journal does not grow without bound.
 pub fn live_records(records: Vec<Record>, limits: &Limits) -> Vec<Record> {
-    let mut condemned = Condemned::new(limits.condemned);
+    let mut condemned = InvalidBlocks::new(limits.condemned);
     for Record::Condemned { block_hash } in records {
         condemned.insert(block_hash);
     }
@@ -20,13 +20,13 @@ pub fn live_records(records: Vec<Record>, limits: &Limits) -> Vec<Record> {
 
 /// A bounded set of invalid block hashes, which evicts the oldest entry first.
 #[derive(Debug)]
-pub(super) struct Condemned {
+pub(super) struct InvalidBlocks {
     members: BTreeSet<BlockHash>,
     order: VecDeque<BlockHash>,
     bound: usize,
 }
 
-impl Condemned {
+impl InvalidBlocks {
     pub(super) fn new(bound: usize) -> Self {
         Self { members: BTreeSet::new(), order: VecDeque::new(), bound }
     }

@@ -7,7 +7,7 @@
 use synod_types::mutant;
 
 use super::messages::{Fault, Message};
-use super::timers::Timer;
+use super::timers::TimerKind;
 use super::{Cx, ProofOfWork};
 use crate::protocol::Peer;
 
@@ -97,7 +97,7 @@ impl ProofOfWork {
     fn schedule_deadline_check(&mut self, cx: &mut Cx<'_>) {
         if !std::mem::replace(&mut self.is_deadline_check_scheduled, true) {
             let pause_ms = self.config.limits.request_timeout_ms.div_ceil(2);
-            self.timers.set(cx.now().plus_ms(pause_ms), Timer::Deadlines);
+            self.timers.set(cx.now().plus_ms(pause_ms), TimerKind::Deadlines);
         }
     }
 }

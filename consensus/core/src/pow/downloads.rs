@@ -13,10 +13,10 @@ use synod_types::{BlockHash, mutant};
 
 use super::body::Body;
 use super::messages::Message;
-use super::orphans::Newcomer;
+use super::orphans::ReceivedHeader;
 use super::sync::PeerState;
-use super::timers::Timer;
-use super::transfer::Transfer;
+use super::timers::TimerKind;
+use super::transfer::PeerTransfer;
 use super::{Cx, ProofOfWork};
 use crate::protocol::Peer;
 use crate::time::Time;
@@ -31,7 +31,7 @@ const TOO_SLOW: u64 = 8;
 
 /// The requests for missing bodies.
 #[derive(Debug, Default)]
-pub(super) struct Downloads {
+pub(super) struct BodyDownloads {
     /// For each missing body, the peers that were asked for it, and when.
     requests: BTreeMap<BlockHash, BTreeMap<Peer, Time>>,
     /// For each missing body, the peers that do not have it. The entry is removed when the body arrives, or when
@@ -44,7 +44,7 @@ pub(super) struct Downloads {
 }
 
 /// The result of looking for a peer to request a body from.
-enum Source {
+enum BodySource {
     Found(Peer),
     /// The suitable peers are busy.
     Later,
@@ -52,7 +52,7 @@ enum Source {
     Nobody,
 }
 
-impl Downloads {
+impl BodyDownloads {
     /// Returns the number of missing bodies that have an open request.
     pub(super) fn requested(&self) -> usize {
         self.requests.len()
@@ -99,7 +99,7 @@ impl ProofOfWork {
         let bytes = body.bytes().len() as u64;
         let header = *body.header();
         if self.tree.contains(hash) {
-            self.take_body(Newcomer { header, body: Some(body), from: Some(from), asked: true }, cx);
+            self.store_body(ReceivedHeader { header, body: Some(body), from: Some(from), asked: true }, cx);
         }
         let limits = &self.config.limits;
         if let Some(state) = self.peers.get_mut(&from)
@@ -149,10 +149,12 @@ impl ProofOfWork {
                 return;
             }
             match self.find_source(hash, cx) {
-                Source::Found(peer) => self.request(hash, peer, cx),
-                Source::Nobody if self.is_withheld(hash, cx.now()) => return self.give_up(hash, cx),
-                Source::Later if !is_requested => return,
-                Source::Later | Source::Nobody => {}
+                BodySource::Found(peer) => self.request(hash, peer, cx),
+                BodySource::Nobody if self.is_withheld(hash, cx.now()) => {
+                    return self.suspend_download(hash, cx);
+                }
+                BodySource::Later if !is_requested => return,
+                BodySource::Later | BodySource::Nobody => {}
             }
         }
     }
@@ -164,7 +166,7 @@ impl ProofOfWork {
             if below != self.downloads.tip || self.downloads.path.is_empty() {
                 self.downloads.path = self.tree.branch(tip, None).1.into();
                 // Requests for another branch must not use up the limit, because a peer can delay them for long.
-                let Downloads { path, requests, .. } = &mut self.downloads;
+                let BodyDownloads { path, requests, .. } = &mut self.downloads;
                 requests.retain(|hash, _| path.contains(hash));
             } else {
                 self.downloads.path.extend(path);
@@ -201,19 +203,19 @@ impl ProofOfWork {
         })
     }
 
-    fn find_source(&self, hash: BlockHash, cx: &mut Cx<'_>) -> Source {
+    fn find_source(&self, hash: BlockHash, cx: &mut Cx<'_>) -> BodySource {
         let now = cx.now();
-        let able = self.fastest_peers_with(hash, cx);
-        let Some((_, fastest)) = able.first() else { return Source::Nobody };
+        let candidates = self.fastest_peers_with(hash, cx);
+        let Some((_, fastest)) = candidates.first() else { return BodySource::Nobody };
         let timeout_ms = self.config.limits.request_timeout_ms;
         let best_rate = fastest.transfer.rate().map_or(0, |_| fastest.expected_rate(now, timeout_ms));
-        let usable = able.into_iter().take(SOURCES).filter(|(_, state)| {
+        let usable = candidates.into_iter().take(SOURCES).filter(|(_, state)| {
             state.expected_rate(now, timeout_ms) >= best_rate / TOO_SLOW
                 && state.transfer.has_capacity(self.config.limits.requests_per_peer)
                 && self.may_send(&state.transfer, hash, now)
         });
         let least_busy = usable.min_by_key(|(_, state)| state.transfer.bodies.len());
-        least_busy.map_or(Source::Later, |(peer, _)| Source::Found(peer))
+        least_busy.map_or(BodySource::Later, |(peer, _)| BodySource::Found(peer))
     }
 
     /// Returns the peers that should have a body and were not asked for it yet, fastest first. An unmeasured
@@ -222,7 +224,7 @@ impl ProofOfWork {
         let now = cx.now();
         let Some(node) = self.tree.node(hash) else { return Vec::new() };
         let tried = self.downloads.tried.get(&hash);
-        let mut able: Vec<(Peer, &PeerState)> = self
+        let mut candidates: Vec<(Peer, &PeerState)> = self
             .peers
             .iter()
             .filter(|(peer, state)| {
@@ -233,25 +235,25 @@ impl ProofOfWork {
             })
             .map(|(peer, state)| (*peer, state))
             .collect();
-        if able.len() > 1 {
-            let mut turn = cx.random().below(able.len() as u64) as usize;
+        if candidates.len() > 1 {
+            let mut turn = cx.random().below(candidates.len() as u64) as usize;
             if mutant!("gen-11-hash-order") {
-                turn = synod_types::mutant::disorder() as usize % able.len();
+                turn = synod_types::mutant::disorder() as usize % candidates.len();
             }
-            able.rotate_left(turn);
+            candidates.rotate_left(turn);
         }
         let timeout_ms = self.config.limits.request_timeout_ms;
-        able.sort_by_key(|(_, state)| {
+        candidates.sort_by_key(|(_, state)| {
             let is_idle = state.transfer.bodies.is_empty();
             (state.transfer.losses, Reverse(state.expected_rate(now, timeout_ms)), is_idle)
         });
-        able
+        candidates
     }
 
     /// True if a request to this peer is worth the share of this node's bandwidth that it takes from the others.
-    fn may_send(&self, candidate: &Transfer, hash: BlockHash, now: Time) -> bool {
+    fn may_send(&self, candidate: &PeerTransfer, hash: BlockHash, now: Time) -> bool {
         let timeout_ms = self.config.limits.request_timeout_ms;
-        let mut sending: Vec<&Transfer> = self.peers.values().map(|state| &state.transfer).collect();
+        let mut sending: Vec<&PeerTransfer> = self.peers.values().map(|state| &state.transfer).collect();
         sending.retain(|other| !other.bodies.is_empty() && !other.is_silent(now, timeout_ms));
         if candidate.bodies.is_empty() && sending.len() >= SOURCES {
             let waited_ms = sending.iter().map(|other| other.waited_ms(now)).min().unwrap_or(0);
@@ -272,10 +274,10 @@ impl ProofOfWork {
         cx.send(peer, Message::AskBody { block_hash: hash });
     }
 
-    fn give_up(&mut self, hash: BlockHash, cx: &mut Cx<'_>) {
+    fn suspend_download(&mut self, hash: BlockHash, cx: &mut Cx<'_>) {
         let pause = self.config.limits.request_timeout_ms * RETRY_TIMEOUTS;
         self.downloads.tried.remove(&hash);
         self.tree.stall(hash);
-        self.timers.set(cx.now().plus_ms(pause), Timer::Retry(hash));
+        self.timers.set(cx.now().plus_ms(pause), TimerKind::Retry(hash));
     }
 }

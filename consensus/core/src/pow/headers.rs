@@ -7,9 +7,9 @@ use synod_types::mutant;
 
 use super::header::{HeaderError, is_too_early};
 use super::messages::Fault;
-use super::orphans::Newcomer;
-use super::timers::Timer;
-use super::tree::Place;
+use super::orphans::ReceivedHeader;
+use super::timers::TimerKind;
+use super::tree::ParentContext;
 use super::{Cx, ProofOfWork};
 
 /// Sets the threshold for detecting a header flood. An honest peer announces headers in order of increasing
@@ -19,7 +19,7 @@ const STEPS_BACK: usize = 4;
 
 /// The result of trying to add a received header to the tree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum HeaderAdmission {
     /// The header was added to the tree, or was already in it.
     Known,
     /// The header's parent is unknown.
@@ -44,77 +44,81 @@ enum HeaderQuota {
 impl ProofOfWork {
     /// Tries to add a received header to the tree, followed by the orphans that were waiting for it. Returns
     /// the result for the first header.
-    pub(super) fn admit(&mut self, newcomer: Newcomer, cx: &mut Cx<'_>) -> Verdict {
-        let mut queue = VecDeque::from([newcomer]);
+    pub(super) fn admit(&mut self, received: ReceivedHeader, cx: &mut Cx<'_>) -> HeaderAdmission {
+        let mut queue = VecDeque::from([received]);
         let mut first = None;
-        while let Some(newcomer) = queue.pop_front() {
-            let hash = newcomer.header.hash();
-            let verdict = self.admit_one(newcomer, cx);
+        while let Some(received) = queue.pop_front() {
+            let hash = received.header.hash();
+            let verdict = self.admit_one(received, cx);
             first.get_or_insert(verdict);
-            if verdict == Verdict::Known && self.orphans.len() > 0 {
+            if verdict == HeaderAdmission::Known && self.orphans.len() > 0 {
                 queue.extend(self.orphans.take_children(hash));
             }
         }
         first.expect("there was one")
     }
 
-    fn admit_one(&mut self, newcomer: Newcomer, cx: &mut Cx<'_>) -> Verdict {
-        let hash = newcomer.header.hash();
-        let parent = newcomer.header.parent();
+    fn admit_one(&mut self, received: ReceivedHeader, cx: &mut Cx<'_>) -> HeaderAdmission {
+        let hash = received.header.hash();
+        let parent = received.header.parent();
         if self.tree.contains(hash) {
-            self.take_body(newcomer, cx);
-            return Verdict::Known;
+            self.store_body(received, cx);
+            return HeaderAdmission::Known;
         }
         // No amount of work makes a branch valid that contains an invalid block (POW-7).
         if self.condemned.contains(hash) || self.condemned.contains(parent) {
             let invalid = if self.condemned.contains(hash) { hash } else { parent };
-            return self.blame(&newcomer, Fault::OnInvalid(invalid), cx);
+            return self.reject_header(&received, Fault::OnInvalid(invalid), cx);
         }
-        let Some(place) = self.tree.place(parent) else { return Verdict::Orphan };
-        if let Err(error) = self.check_on(&newcomer, &place) {
-            return self.blame(&newcomer, error.into(), cx);
+        let Some(place) = self.tree.place(parent) else { return HeaderAdmission::Orphan };
+        if let Err(error) = self.check_against_parent(&received, &place) {
+            return self.reject_header(&received, error.into(), cx);
         }
-        let time = newcomer.header.header().time;
+        let time = received.header.header().time;
         // A future timestamp would lower the next block's difficulty. The header is only postponed, because
         // the local clock may be the wrong one (POW-3).
         if is_too_early(time, cx.wall().seconds(), self.config.rules.future_limit_seconds) {
-            return self.postpone(newcomer, cx);
+            return self.postpone(received, cx);
         }
-        match self.quota_of(&newcomer, &place) {
+        match self.quota_of(&received, &place) {
             HeaderQuota::Free => {}
-            HeaderQuota::None => return Verdict::NoRoom,
-            HeaderQuota::Flooded => return self.blame(&newcomer, Fault::Flood, cx),
+            HeaderQuota::None => return HeaderAdmission::NoRoom,
+            HeaderQuota::Flooded => return self.reject_header(&received, Fault::Flood, cx),
         }
-        self.tree.insert(newcomer.header, newcomer.from);
-        self.take_body(newcomer, cx);
+        self.tree.insert(received.header, received.from);
+        self.store_body(received, cx);
         self.forget_light_branches();
-        Verdict::Known
+        HeaderAdmission::Known
     }
 
     /// Checks a header's target and timestamp against its ancestors. The proof of work was already checked
     /// when the message was verified.
-    fn check_on(&self, newcomer: &Newcomer, place: &Place) -> Result<(), HeaderError> {
-        self.config.rules.check_header(newcomer.header.header(), &place.as_parent())
+    fn check_against_parent(
+        &self,
+        received: &ReceivedHeader,
+        place: &ParentContext,
+    ) -> Result<(), HeaderError> {
+        self.config.rules.check_header(received.header.header(), &place.as_parent())
     }
 
     /// Buffers a header with a future timestamp, and schedules a retry for when the timestamp becomes
     /// acceptable.
-    fn postpone(&mut self, newcomer: Newcomer, cx: &mut Cx<'_>) -> Verdict {
+    fn postpone(&mut self, received: ReceivedHeader, cx: &mut Cx<'_>) -> HeaderAdmission {
         if mutant!("pow-3-future-is-invalid") {
-            self.condemned.insert(newcomer.header.hash());
-            return Verdict::Refused;
+            self.condemned.insert(received.header.hash());
+            return HeaderAdmission::Refused;
         }
-        self.orphans.insert_early(newcomer);
+        self.orphans.insert_early(received);
         self.set_early_timer(cx);
-        Verdict::Early
+        HeaderAdmission::Early
     }
 
     /// Retries the buffered headers whose timestamps are no longer too far in the future.
     pub(super) fn admit_due(&mut self, cx: &mut Cx<'_>) {
         self.early_at = None;
         let limit = u64::from(self.config.rules.future_limit_seconds);
-        for newcomer in self.orphans.take_due(cx.wall().seconds() + limit) {
-            self.introduce(newcomer, cx);
+        for received in self.orphans.take_due(cx.wall().seconds() + limit) {
+            self.on_new_block(received, cx);
         }
         self.set_early_timer(cx);
     }
@@ -126,9 +130,9 @@ impl ProofOfWork {
         // If the wall clock jumps back before, the timer fires too early, and is set again.
         let at = cx.now().plus_ms(due_ms.saturating_sub(cx.wall().0).max(1));
         if let Some(before) = self.early_at.replace(at) {
-            self.timers.clear(before, Timer::Early);
+            self.timers.clear(before, TimerKind::Early);
         }
-        self.timers.set(at, Timer::Early);
+        self.timers.set(at, TimerKind::Early);
     }
 
     /// Checks and updates the sender's quota of headers with no more total work than the tip (POW-5).
@@ -138,21 +142,21 @@ impl ProofOfWork {
     /// penalty. However, each header that an honest node forwards has more total work than all that it
     /// forwarded before. A peer that breaks this rule more often than reordering can explain is trying to
     /// fill our memory with low-work headers.
-    fn quota_of(&mut self, newcomer: &Newcomer, place: &Place) -> HeaderQuota {
+    fn quota_of(&mut self, received: &ReceivedHeader, place: &ParentContext) -> HeaderQuota {
         let limit = self.config.limits.side_headers_per_peer;
         let tip = self.tree.tip().work;
-        let Some(peer) = newcomer.from.and_then(|from| self.peers.get_mut(&from)) else {
+        let Some(peer) = received.from.and_then(|from| self.peers.get_mut(&from)) else {
             return HeaderQuota::Free;
         };
-        let work = place.work.plus(super::header::work_of(newcomer.header.header()));
-        if newcomer.asked && work <= tip {
+        let work = place.work.plus(super::header::work_of(received.header.header()));
+        if received.asked && work <= tip {
             let Some(session) = &mut peer.session else { return HeaderQuota::None };
             let Some(left) = session.allowance.checked_sub(1) else { return HeaderQuota::None };
             session.allowance = left;
             return HeaderQuota::Free;
         }
-        let goes_back = !newcomer.asked && work <= peer.passed_on;
-        if !newcomer.asked {
+        let goes_back = !received.asked && work <= peer.passed_on;
+        if !received.asked {
             peer.passed_on = peer.passed_on.max(work);
         }
         if work > tip {
@@ -171,11 +175,11 @@ impl ProofOfWork {
         HeaderQuota::Free
     }
 
-    fn blame(&mut self, newcomer: &Newcomer, fault: Fault, cx: &mut Cx<'_>) -> Verdict {
-        if let Some(peer) = newcomer.from {
+    fn reject_header(&mut self, received: &ReceivedHeader, fault: Fault, cx: &mut Cx<'_>) -> HeaderAdmission {
+        if let Some(peer) = received.from {
             self.accuse(peer, fault, cx);
         }
-        Verdict::Refused
+        HeaderAdmission::Refused
     }
 
     fn forget_light_branches(&mut self) {

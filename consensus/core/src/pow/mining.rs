@@ -10,22 +10,22 @@ use synod_types::{BlockHash, Height, mutant};
 use super::body::Body;
 use super::header::check_work;
 use super::messages::Job;
-use super::orphans::Newcomer;
-use super::timers::Timer;
+use super::orphans::ReceivedHeader;
+use super::timers::TimerKind;
 use super::{Cx, ProofOfWork};
 use crate::effects::Effect;
 use crate::time::Time;
 
 /// The state of mining.
 #[derive(Debug, Default)]
-pub(super) struct Mining {
+pub(super) struct MiningState {
     /// The block on top of which this node is mining, or `None` if it is not mining.
     parent: Option<BlockHash>,
     assembled_at: Time,
     timer: Option<Time>,
 }
 
-impl Mining {
+impl MiningState {
     pub(super) fn is_on(&self) -> bool {
         self.parent.is_some()
     }
@@ -81,12 +81,12 @@ impl ProofOfWork {
 
     fn set_template_timer(&mut self, at: Time) {
         if let Some(before) = self.mining.timer.replace(at) {
-            self.timers.clear(before, Timer::Template);
+            self.timers.clear(before, TimerKind::Template);
         }
-        self.timers.set(at, Timer::Template);
+        self.timers.set(at, TimerKind::Template);
     }
 
-    pub(super) fn template_is_old(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn on_template_timer(&mut self, cx: &mut Cx<'_>) {
         self.mining.timer = None;
         if self.mining.is_on() {
             self.assemble(cx);
@@ -120,7 +120,7 @@ impl ProofOfWork {
         let is_solved = check_work(&header, self.config.rules.limit()).is_ok();
         // Solutions bypass the checks of peers' messages, so their proof of work must be checked here.
         if is_solved && body.mismatch().is_none() && self.tree.contains(header.parent()) {
-            self.introduce(Newcomer { header, body: Some(body), from: None, asked: false }, cx);
+            self.on_new_block(ReceivedHeader { header, body: Some(body), from: None, asked: false }, cx);
         }
     }
 }

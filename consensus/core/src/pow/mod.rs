@@ -80,16 +80,16 @@ pub use config::{Config, Limits, Parent, Rules, RulesError};
 pub use header::{HashedHeader, HeaderError};
 pub use messages::{Event, Fault, Job, MESSAGE_LIMIT, Message, Outcome, Record};
 
-use self::bodies::Bodies;
-use self::chain::Chain;
-use self::condemned::Condemned;
-use self::downloads::Downloads;
-use self::mining::Mining;
-use self::orphans::{Newcomer, Orphans};
-use self::private_branch::Sharing;
-use self::sync::{Claim, PeerState};
-use self::timers::{Timer, Timers};
-use self::tree::Tree;
+use self::bodies::BodyCache;
+use self::chain::ExecutionQueue;
+use self::condemned::InvalidBlocks;
+use self::downloads::BodyDownloads;
+use self::mining::MiningState;
+use self::orphans::{OrphanPool, ReceivedHeader};
+use self::private_branch::SharedPrefix;
+use self::sync::{ClaimedTip, PeerState};
+use self::timers::{TimerKind, TimerQueue};
+use self::tree::HeaderTree;
 use crate::effects::Context;
 use crate::protocol::{Input, Peer, Protocol, Status, Verified};
 use crate::time::Time;
@@ -110,23 +110,23 @@ pub struct History {
 #[derive(Debug)]
 pub struct ProofOfWork {
     config: Config,
-    tree: Tree,
-    condemned: Condemned,
-    orphans: Orphans,
+    tree: HeaderTree,
+    condemned: InvalidBlocks,
+    orphans: OrphanPool,
     peers: BTreeMap<Peer, PeerState>,
-    bodies: Bodies,
-    downloads: Downloads,
-    sharing: Sharing,
-    chain: Chain,
-    mining: Mining,
-    timers: Timers,
+    bodies: BodyCache,
+    downloads: BodyDownloads,
+    sharing: SharedPrefix,
+    chain: ExecutionQueue,
+    mining: MiningState,
+    timers: TimerQueue,
     early_at: Option<Time>,
     is_deadline_check_scheduled: bool,
     /// The wall clock minus the monotonic clock at the latest input.
     wall_offset_ms: i64,
     /// The chain tip that this node advertises to peers: the block with the most total work that it has
     /// executed since startup.
-    advertised: Claim,
+    advertised: ClaimedTip,
 }
 
 impl Protocol for ProofOfWork {
@@ -152,24 +152,24 @@ impl Protocol for ProofOfWork {
     }
 
     fn recover(config: Config, records: Vec<Record>, history: History, cx: &mut Cx<'_>) -> Self {
-        let mut condemned = Condemned::new(config.limits.condemned);
+        let mut condemned = InvalidBlocks::new(config.limits.condemned);
         for Record::Condemned { block_hash } in records {
             condemned.insert(block_hash);
         }
-        let tree = Tree::new(&config.rules, &history.chain, config.limits.recent_blocks);
+        let tree = HeaderTree::new(&config.rules, &history.chain, config.limits.recent_blocks);
         let tip = tree.tip();
-        let advertised = Claim { hash: tip.header.hash(), height: tip.height, work: tip.work };
+        let advertised = ClaimedTip { hash: tip.header.hash(), height: tip.height, work: tip.work };
         let mut machine = Self {
-            orphans: Orphans::new(config.limits.orphans, config.limits.orphans_per_peer),
-            chain: Chain::new(tip.height, config.rules.settled_depth),
+            orphans: OrphanPool::new(config.limits.orphans, config.limits.orphans_per_peer),
+            chain: ExecutionQueue::new(tip.height, config.rules.settled_depth),
             tree,
             condemned,
             peers: BTreeMap::new(),
-            bodies: Bodies::default(),
-            downloads: Downloads::default(),
-            sharing: Sharing::default(),
-            mining: Mining::default(),
-            timers: Timers::default(),
+            bodies: BodyCache::default(),
+            downloads: BodyDownloads::default(),
+            sharing: SharedPrefix::default(),
+            mining: MiningState::default(),
+            timers: TimerQueue::default(),
             early_at: None,
             is_deadline_check_scheduled: false,
             wall_offset_ms: 0,
@@ -177,8 +177,8 @@ impl Protocol for ProofOfWork {
             config,
         };
         machine.restore_undone(&history.undone);
-        machine.timers.set(cx.now().plus_ms(machine.config.limits.tip_interval_ms), Timer::Tips);
-        machine.pursue(cx);
+        machine.timers.set(cx.now().plus_ms(machine.config.limits.tip_interval_ms), TimerKind::Tips);
+        machine.after_input(cx);
         machine
     }
 
@@ -198,7 +198,7 @@ impl Protocol for ProofOfWork {
             Input::Done(Outcome::ClockRead { peer, reading }) => self.on_clock_read(peer, reading),
             Input::Wake => self.on_wake(cx),
         }
-        self.pursue(cx);
+        self.after_input(cx);
     }
 
     fn wake_at(&self) -> Option<Time> {
@@ -221,7 +221,7 @@ impl ProofOfWork {
         match message {
             Message::AskTip => cx.send(from, self.own_tip()),
             Message::Tip { block_hash, height, work } => {
-                self.on_tip(from, Claim { hash: block_hash, height: height.0, work }, cx);
+                self.on_tip(from, ClaimedTip { hash: block_hash, height: height.0, work }, cx);
             }
             Message::AskHeaders { locator } => self.on_ask_headers(from, &locator, cx),
             Message::Headers { headers } => self.on_headers(from, &headers, cx),
@@ -229,13 +229,18 @@ impl ProofOfWork {
             Message::Body(body) => self.on_body(from, body, cx),
             Message::NoBody { block_hash } => self.on_no_body(from, block_hash, cx),
             Message::NewBlock(body) => {
-                self.introduce(
-                    Newcomer { header: *body.header(), body: Some(body), from: from_peer, asked: false },
+                self.on_new_block(
+                    ReceivedHeader {
+                        header: *body.header(),
+                        body: Some(body),
+                        from: from_peer,
+                        asked: false,
+                    },
                     cx,
                 );
             }
             Message::NewHeader(header) => {
-                self.introduce(Newcomer { header, body: None, from: from_peer, asked: false }, cx);
+                self.on_new_block(ReceivedHeader { header, body: None, from: from_peer, asked: false }, cx);
             }
         }
     }
@@ -243,19 +248,19 @@ impl ProofOfWork {
     fn on_wake(&mut self, cx: &mut Cx<'_>) {
         while let Some(timer) = self.timers.take_due(cx.now()) {
             match timer {
-                Timer::Tips => self.ask_tips(cx),
-                Timer::Deadlines => self.check_deadlines(cx),
-                Timer::Sharing => self.poll_for_sharing(cx),
-                Timer::Retry(hash) => self.tree.unstall(hash),
-                Timer::Early => self.admit_due(cx),
-                Timer::Template => self.template_is_old(cx),
+                TimerKind::Tips => self.ask_tips(cx),
+                TimerKind::Deadlines => self.check_deadlines(cx),
+                TimerKind::Sharing => self.poll_for_sharing(cx),
+                TimerKind::Retry(hash) => self.tree.unstall(hash),
+                TimerKind::Early => self.admit_due(cx),
+                TimerKind::Template => self.on_template_timer(cx),
             }
         }
     }
 
     /// Runs after every input to update the tip, request missing bodies, and refresh the mining template.
-    fn pursue(&mut self, cx: &mut Cx<'_>) {
-        self.pursue_chain(cx);
+    fn after_input(&mut self, cx: &mut Cx<'_>) {
+        self.apply_fork_choice(cx);
         self.request_bodies(cx);
         self.await_sharing(cx);
         self.mine_on_tip(cx);

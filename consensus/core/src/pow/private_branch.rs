@@ -11,7 +11,7 @@ use alloy_primitives::U256;
 use synod_types::{BlockHash, mutant};
 
 use super::header::work_of;
-use super::timers::Timer;
+use super::timers::TimerKind;
 use super::{Cx, ProofOfWork};
 use crate::time::Time;
 
@@ -23,7 +23,7 @@ const LAST_RESPONSE_MS: u64 = 1_000;
 
 /// How much of the executed chain the peers have.
 #[derive(Debug, Default)]
-pub(super) struct Sharing {
+pub(super) struct SharedPrefix {
     /// The height of the last executed block that a peer is known to have.
     height: u64,
     /// A later block for which this node awaits a peer's confirmation.
@@ -38,7 +38,7 @@ struct AwaitedBlock {
     timer: Option<Time>,
 }
 
-impl Sharing {
+impl SharedPrefix {
     pub(super) fn height(&self) -> u64 {
         self.height
     }
@@ -83,11 +83,11 @@ impl ProofOfWork {
         if let Some(ended) = self.sharing.awaited.take_if(|awaited| !is_needed || awaited.height <= shared)
             && let Some(at) = ended.timer
         {
-            self.timers.clear(at, Timer::Sharing);
+            self.timers.clear(at, TimerKind::Sharing);
         }
         if is_needed && self.sharing.awaited.is_none() {
             let at = cx.now().plus_ms(POLL_PAUSES_MS[0]);
-            self.timers.set(at, Timer::Sharing);
+            self.timers.set(at, TimerKind::Sharing);
             self.sharing.awaited = Some(AwaitedBlock { height: tip, polls: 0, timer: Some(at) });
         }
     }
@@ -101,7 +101,7 @@ impl ProofOfWork {
         awaited.polls += 1;
         let at = cx.now().plus_ms(POLL_PAUSES_MS.get(awaited.polls).copied().unwrap_or(LAST_RESPONSE_MS));
         awaited.timer = Some(at);
-        self.timers.set(at, Timer::Sharing);
+        self.timers.set(at, TimerKind::Sharing);
         self.request_tips(cx);
     }
 

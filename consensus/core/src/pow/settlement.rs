@@ -59,9 +59,9 @@ pub struct Settlement {
     /// False on a test network, where depth alone settles a block.
     needs_work: bool,
     /// One entry for each height, starting at the genesis block.
-    totals: Vec<Totals>,
-    settled: Threshold,
-    safe: Threshold,
+    totals: Vec<ChainTotals>,
+    settled: DepthRule,
+    safe: DepthRule,
     /// The time for which this node has watched the network mine, including earlier runs.
     watched_ms: u64,
     last_block_at: Option<Time>,
@@ -104,7 +104,7 @@ pub struct WatchProgress {
 
 /// The sums over a block and its ancestors.
 #[derive(Debug, Clone, Copy)]
-struct Totals {
+struct ChainTotals {
     work: Work,
     short_gaps: u32,
     /// The block's own timestamp.
@@ -113,7 +113,7 @@ struct Totals {
 
 /// Applies the rule for one depth.
 #[derive(Debug)]
-struct Threshold {
+struct DepthRule {
     depth: u64,
     /// For each block that has enough work on top, from height 1: the height of the block that sets its level.
     levels: Vec<u32>,
@@ -138,9 +138,9 @@ impl Settlement {
             spacing_seconds: parameters.spacing_seconds.into(),
             half_life_seconds: parameters.half_life_seconds.into(),
             needs_work: !is_testnet && !mutant!("pow-16-depth-alone"),
-            totals: vec![Totals { work: Work::default(), short_gaps: 0, time: genesis.time }],
-            settled: Threshold::new(parameters.settled_depth),
-            safe: Threshold::new(SAFE_DEPTH),
+            totals: vec![ChainTotals { work: Work::default(), short_gaps: 0, time: genesis.time }],
+            settled: DepthRule::new(parameters.settled_depth),
+            safe: DepthRule::new(SAFE_DEPTH),
             watched_ms: 0,
             last_block_at: None,
         };
@@ -246,11 +246,11 @@ impl Settlement {
         }
     }
 
-    fn by_work(&self, threshold: &Threshold) -> Height {
+    fn by_work(&self, threshold: &DepthRule) -> Height {
         Height(if self.needs_work { threshold.levels.len() as u64 } else { threshold.by_depth(self.tip()) })
     }
 
-    fn reported(&self, threshold: &Threshold) -> Height {
+    fn reported(&self, threshold: &DepthRule) -> Height {
         let by_time = threshold.watched_height.min(threshold.by_depth(self.tip()));
         self.by_work(threshold).max(Height(by_time))
     }
@@ -259,7 +259,7 @@ impl Settlement {
         let parent = self.totals[self.totals.len() - 1];
         let gap_seconds = u64::from(header.time.saturating_sub(parent.time));
         let is_short = gap_seconds * SHORT_GAPS_PER_INTERVAL < self.spacing_seconds;
-        self.totals.push(Totals {
+        self.totals.push(ChainTotals {
             work: parent.work.plus(work_of(header)),
             short_gaps: parent.short_gaps + u32::from(is_short),
             time: header.time,
@@ -278,7 +278,7 @@ impl Settlement {
     }
 }
 
-impl Threshold {
+impl DepthRule {
     fn new(depth: u64) -> Self {
         Self { depth: depth.max(1), levels: Vec::new(), watched_height: 0, arrivals: VecDeque::new() }
     }
@@ -288,7 +288,7 @@ impl Threshold {
         tip.saturating_sub(self.depth - 1)
     }
 
-    fn advance_by_work(&mut self, totals: &[Totals]) {
+    fn advance_by_work(&mut self, totals: &[ChainTotals]) {
         let tip = totals.len() - 1;
         let block_work = |height: usize| totals[height].work.minus(totals[height - 1].work);
         let work_from = |height: usize| totals[tip].work.minus(totals[height - 1].work).0;

@@ -19,11 +19,11 @@ use synod_types::{BlockHash, Height, mutant};
 use super::clock::PeerClock;
 use super::compact::Work;
 use super::header::HashedHeader;
-use super::headers::Verdict;
+use super::headers::HeaderAdmission;
 use super::messages::{Fault, HEADERS_LIMIT, Message};
-use super::orphans::Newcomer;
-use super::timers::Timer;
-use super::transfer::Transfer;
+use super::orphans::ReceivedHeader;
+use super::timers::TimerKind;
+use super::transfer::PeerTransfer;
 use super::{Cx, ProofOfWork};
 use crate::protocol::Peer;
 use crate::time::Time;
@@ -48,17 +48,17 @@ const EARLY_PAUSE_MS: u64 = 60_000;
 #[derive(Debug, Default)]
 pub(super) struct PeerState {
     /// The heaviest tip that the peer has advertised.
-    pub(super) claim: Option<Claim>,
+    pub(super) claim: Option<ClaimedTip>,
     /// The most work that the peer has advertised, even if it has failed to prove that work.
     pub(super) reported_work: Work,
-    pub(super) session: Option<Session>,
+    pub(super) session: Option<HeaderSync>,
     /// A session whose request was given up. It continues if the response arrives after all.
-    pub(super) abandoned_session: Option<Session>,
+    pub(super) abandoned_session: Option<HeaderSync>,
     /// The last header that the peer has sent in any session.
     pub(super) last_header: Option<BlockHash>,
     /// Set while the peer's chain continues with headers that are too far in the future.
     early: Option<EarlyHeaders>,
-    pub(super) transfer: Transfer,
+    pub(super) transfer: PeerTransfer,
     /// The number of consecutive headers from this peer whose branches had no more total work than the local
     /// tip. Used to limit floods of cheap headers.
     pub(super) side_headers: usize,
@@ -112,7 +112,7 @@ struct EarlyHeaders {
 
 /// A tip that a peer claims to have.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Claim {
+pub(super) struct ClaimedTip {
     pub(super) hash: BlockHash,
     pub(super) height: u64,
     pub(super) work: Work,
@@ -120,7 +120,7 @@ pub(super) struct Claim {
 
 /// A running header synchronisation with one peer.
 #[derive(Debug)]
-pub(super) struct Session {
+pub(super) struct HeaderSync {
     /// The last header that the peer has sent.
     pub(super) last: Option<BlockHash>,
     /// The number of low-work headers that the peer may still send in this sync. A header counts if its
@@ -148,11 +148,11 @@ impl ProofOfWork {
     /// Builds the `Tip` message for the heaviest block that this node has executed and stored. During a
     /// reorganisation the current tip is briefly lower, but the advertised work never decreases.
     pub(super) fn own_tip(&self) -> Message {
-        let Claim { hash, height, work } = self.advertised;
+        let ClaimedTip { hash, height, work } = self.advertised;
         Message::Tip { block_hash: hash, height: Height(height), work }
     }
 
-    pub(super) fn on_tip(&mut self, from: Peer, claim: Claim, cx: &mut Cx<'_>) {
+    pub(super) fn on_tip(&mut self, from: Peer, claim: ClaimedTip, cx: &mut Cx<'_>) {
         self.note_peer_tip(claim.hash);
         self.detect_lost_requests(from, cx);
         let Some(peer) = self.peers.get_mut(&from) else { return };
@@ -175,17 +175,17 @@ impl ProofOfWork {
         let height = self.tree.node(header.hash()).map_or(0, |node| node.height);
         let Some(peer) = self.peers.get_mut(&from) else { return };
         if peer.claim.is_none_or(|before| before.work < rank.0) {
-            peer.claim = Some(Claim { hash: header.hash(), height, work: rank.0 });
+            peer.claim = Some(ClaimedTip { hash: header.hash(), height, work: rank.0 });
         }
     }
 
     /// Handles a newly announced or mined block, which may be only a header.
-    pub(super) fn introduce(&mut self, newcomer: Newcomer, cx: &mut Cx<'_>) {
-        let header = newcomer.header;
-        let from = newcomer.from;
-        let orphan = newcomer.clone();
-        match self.admit(newcomer, cx) {
-            Verdict::Orphan => {
+    pub(super) fn on_new_block(&mut self, received: ReceivedHeader, cx: &mut Cx<'_>) {
+        let header = received.header;
+        let from = received.from;
+        let orphan = received.clone();
+        match self.admit(received, cx) {
+            HeaderAdmission::Orphan => {
                 // A peer's orphans are dropped when it disconnects. Those of a peer that is already gone
                 // would stay for ever.
                 let Some(from) = from.filter(|from| self.peers.contains_key(from)) else { return };
@@ -194,12 +194,12 @@ impl ProofOfWork {
                     self.begin_session(from, cx);
                 }
             }
-            Verdict::Known => {
+            HeaderAdmission::Known => {
                 if let Some(from) = from {
                     self.claims_at_least(from, &header);
                 }
             }
-            Verdict::Early | Verdict::Refused | Verdict::NoRoom => {}
+            HeaderAdmission::Early | HeaderAdmission::Refused | HeaderAdmission::NoRoom => {}
         }
     }
 
@@ -227,16 +227,16 @@ impl ProofOfWork {
             self.infer_clock(from, last.header().time, cx);
         }
         for header in headers {
-            let newcomer = Newcomer { header: *header, body: None, from: Some(from), asked: true };
-            match self.admit(newcomer, cx) {
-                Verdict::Known => {}
+            let received = ReceivedHeader { header: *header, body: None, from: Some(from), asked: true };
+            match self.admit(received, cx) {
+                HeaderAdmission::Known => {}
                 // This is not a fault. The remaining headers are requested once their timestamps are
                 // acceptable.
-                Verdict::Early => return self.postpone_session(from, header.parent(), headers, cx),
-                Verdict::Orphan | Verdict::Refused => return self.fail_session(from, cx),
+                HeaderAdmission::Early => return self.postpone_session(from, header.parent(), headers, cx),
+                HeaderAdmission::Orphan | HeaderAdmission::Refused => return self.fail_session(from, cx),
                 // This need not be the peer's fault, so it is not accused. But other peers get their turn
                 // first.
-                Verdict::NoRoom => {
+                HeaderAdmission::NoRoom => {
                     self.end_session(from);
                     return self.demote(from, cx.now());
                 }
@@ -297,7 +297,8 @@ impl ProofOfWork {
             }
             return;
         }
-        let is_kept = claim.is_none_or(|claim| self.tree.contains(claim.hash) || !self.is_news(&claim));
+        let is_kept =
+            claim.is_none_or(|claim| self.tree.contains(claim.hash) || !self.has_unknown_work(&claim));
         if is_kept {
             if let Some(peer) = self.peers.get_mut(&from) {
                 peer.failures = 0;
@@ -321,7 +322,7 @@ impl ProofOfWork {
         let Some(state) = self.peers.get(&peer).filter(|state| is_available(state, cx)) else { return };
         // The claimed height is no limit, because the peer's chain may have grown since its claim.
         let allowance = match &state.claim {
-            Some(claim) if self.is_news(claim) => self.headers_by_schedule(cx),
+            Some(claim) if self.has_unknown_work(claim) => self.headers_by_schedule(cx),
             _ => self.config.limits.side_headers_per_peer,
         };
         self.ask_headers(peer, None, allowance, cx);
@@ -331,7 +332,7 @@ impl ProofOfWork {
         self.begin_request(to, cx);
         let locator = self.locator(after, self.peers.get(&to).and_then(|peer| peer.last_header));
         let Some(peer) = self.peers.get_mut(&to) else { return };
-        peer.session = Some(Session { last: after, allowance });
+        peer.session = Some(HeaderSync { last: after, allowance });
         cx.send(to, Message::AskHeaders { locator });
     }
 
@@ -362,7 +363,7 @@ impl ProofOfWork {
     pub(super) fn ask_tips(&mut self, cx: &mut Cx<'_>) {
         let pause = self.config.limits.tip_interval_ms;
         let jitter = cx.random().below(pause / 4 + 1);
-        self.timers.set(cx.now().plus_ms(pause + jitter), Timer::Tips);
+        self.timers.set(cx.now().plus_ms(pause + jitter), TimerKind::Tips);
         for peer in self.peers.values_mut() {
             peer.intervals = peer.intervals.saturating_add(1);
         }
@@ -395,7 +396,7 @@ impl ProofOfWork {
 
     fn is_worth_asking(&self, peer: Peer, cx: &Cx<'_>) -> bool {
         let Some(state) = self.peers.get(&peer) else { return false };
-        is_available(state, cx) && state.claim.is_some_and(|claim| self.is_news(&claim))
+        is_available(state, cx) && state.claim.is_some_and(|claim| self.has_unknown_work(&claim))
     }
 
     /// True if a session with `peer` need not wait for the next tip-polling interval.
@@ -415,13 +416,13 @@ impl ProofOfWork {
     }
 
     /// True if a peer's advertised tip has more work than every known block.
-    fn is_news(&self, claim: &Claim) -> bool {
+    fn has_unknown_work(&self, claim: &ClaimedTip) -> bool {
         let known = self.tree.heaviest_wanted().map_or(Work::default(), |rank| rank.0);
         claim.work > known.max(self.tree.heaviest_ready().0) && !self.tree.contains(claim.hash)
     }
 
     /// Returns the transfers of the running sessions whose peers are not silent.
-    fn sessions_with_progress(&self, now: Time) -> Vec<&Transfer> {
+    fn sessions_with_progress(&self, now: Time) -> Vec<&PeerTransfer> {
         let running = self.peers.values().filter(|peer| peer.session.is_some()).map(|peer| &peer.transfer);
         running.filter(|transfer| !transfer.is_silent(now, self.config.limits.request_timeout_ms)).collect()
     }
@@ -436,7 +437,7 @@ impl ProofOfWork {
 
     /// True if a peer that claims to be more than two blocks ahead has been asked for its headers.
     pub(super) fn is_fetching_headers(&self) -> bool {
-        let is_ahead = |claim: Claim| claim.height > self.tree.tip().height + 2;
+        let is_ahead = |claim: ClaimedTip| claim.height > self.tree.tip().height + 2;
         self.peers.values().any(|peer| peer.session.is_some() && peer.claim.is_some_and(is_ahead))
     }
 

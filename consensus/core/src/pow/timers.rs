@@ -8,7 +8,7 @@ use crate::time::Time;
 
 /// The action to take when a timer expires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Timer {
+pub(super) enum TimerKind {
     /// Poll peers for their chain tips.
     Tips,
     /// Check the progress of the open requests.
@@ -25,14 +25,14 @@ pub(super) enum Timer {
 
 /// A set of timers. To cancel a timer, the caller must supply the deadline that it was set for.
 #[derive(Debug, Default)]
-pub(super) struct Timers(BTreeSet<(Time, Timer)>);
+pub(super) struct TimerQueue(BTreeSet<(Time, TimerKind)>);
 
-impl Timers {
-    pub(super) fn set(&mut self, at: Time, timer: Timer) {
+impl TimerQueue {
+    pub(super) fn set(&mut self, at: Time, timer: TimerKind) {
         self.0.insert((at, timer));
     }
 
-    pub(super) fn clear(&mut self, at: Time, timer: Timer) {
+    pub(super) fn clear(&mut self, at: Time, timer: TimerKind) {
         self.0.remove(&(at, timer));
     }
 
@@ -41,7 +41,7 @@ impl Timers {
     }
 
     /// Removes and returns the earliest expired timer.
-    pub(super) fn take_due(&mut self, now: Time) -> Option<Timer> {
+    pub(super) fn take_due(&mut self, now: Time) -> Option<TimerKind> {
         let first = *self.0.first()?;
         if first.0 > now {
             return None;

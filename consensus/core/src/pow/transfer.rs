@@ -38,7 +38,7 @@ const CROWDING_FACTOR: u64 = 16;
 
 /// The requests that are open at one peer, and the measurements of its responses.
 #[derive(Debug, Default)]
-pub(super) struct Transfer {
+pub(super) struct PeerTransfer {
     /// The bodies that the peer still has to send, even if another peer has sent them meanwhile.
     pub(super) bodies: BTreeSet<BlockHash>,
     /// The number of times in a row that the peer's requests were lost.
@@ -60,7 +60,7 @@ pub(super) struct Transfer {
     window: Option<usize>,
 }
 
-impl Transfer {
+impl PeerTransfer {
     /// Notes a request to a peer that had no open request.
     pub(super) fn begin(&mut self, now: Time) {
         if now > self.waiting_since {

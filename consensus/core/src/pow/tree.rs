@@ -6,7 +6,7 @@
 //! keeps two sets sorted by work: `ready`, from which the tip is chosen, and `wanted`, from which the next
 //! bodies to fetch are chosen. The first-seen block wins a tie, and height is irrelevant.
 //!
-//! The recent part of the executed chain is the *spine*, and the older part is the [`Trunk`]. All other
+//! The recent part of the executed chain is the *spine*, and the older part is the [`OldHeaders`]. All other
 //! headers are on side branches. Their number is limited, and those with the least work are dropped first.
 
 use std::cmp::Reverse;
@@ -18,12 +18,12 @@ use synod_types::{BlockHash, Header, mutant};
 use super::compact::Work;
 use super::config::{Parent, Rules};
 use super::header::{HashedHeader, MEDIAN_SPAN, median_time, work_of};
-use super::trunk::Trunk;
+use super::trunk::OldHeaders;
 use crate::protocol::Peer;
 
 /// A validated header in the block tree, with its metadata.
 #[derive(Debug)]
-pub(super) struct Node {
+pub(super) struct TreeNode {
     pub(super) header: HashedHeader,
     pub(super) height: u64,
     /// The cumulative work up to this block, excluding the genesis block.
@@ -48,7 +48,7 @@ pub(super) struct Node {
 
 /// The data about a parent block that is needed to validate a child's header. The parent may be at any depth.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Place {
+pub(super) struct ParentContext {
     pub(super) hash: BlockHash,
     pub(super) time: u32,
     pub(super) height: u64,
@@ -58,7 +58,7 @@ pub(super) struct Place {
     complete: bool,
 }
 
-impl Place {
+impl ParentContext {
     /// Returns what the rules need in order to check or build a child of this block.
     pub(super) fn as_parent(&self) -> Parent {
         Parent {
@@ -71,30 +71,30 @@ impl Place {
 }
 
 /// The fork-choice sort key of a block: more work ranks higher, and earlier arrival breaks ties.
-pub(super) type Rank = (Work, Reverse<u64>, BlockHash);
+pub(super) type ForkChoiceRank = (Work, Reverse<u64>, BlockHash);
 
 /// The tree of all known valid headers, including the executed chain and its side branches.
 #[derive(Debug)]
-pub(super) struct Tree {
-    nodes: BTreeMap<BlockHash, Node>,
-    trunk: Trunk,
+pub(super) struct HeaderTree {
+    nodes: BTreeMap<BlockHash, TreeNode>,
+    trunk: OldHeaders,
     /// The recent blocks of the executed chain, lowest first. The list is never empty, and older blocks are
     /// in `trunk`.
     spine: VecDeque<BlockHash>,
-    ready: BTreeSet<Rank>,
-    wanted: BTreeSet<Rank>,
+    ready: BTreeSet<ForkChoiceRank>,
+    wanted: BTreeSet<ForkChoiceRank>,
     arrivals: u64,
     /// The number of side-branch blocks that triggers the next pruning pass.
     forget_at: usize,
 }
 
-impl Tree {
+impl HeaderTree {
     /// Builds the tree at startup from the executed chain in the block log.
     pub(super) fn new(rules: &Rules, chain: &[Header], recent_blocks: u64) -> Self {
         let genesis = rules.genesis;
         let mut tree = Self {
             nodes: BTreeMap::new(),
-            trunk: Trunk::new(rules.counted_gap_seconds),
+            trunk: OldHeaders::new(rules.counted_gap_seconds),
             spine: VecDeque::new(),
             ready: BTreeSet::new(),
             wanted: BTreeSet::new(),
@@ -105,9 +105,9 @@ impl Tree {
         if deep > 0 {
             tree.trunk.push(&genesis);
             chain[..deep - 1].iter().for_each(|header| tree.trunk.push(&HashedHeader::new(*header)));
-            tree.plant(HashedHeader::new(chain[deep - 1]));
+            tree.prepend_to_spine(HashedHeader::new(chain[deep - 1]));
         } else {
-            tree.plant(genesis);
+            tree.prepend_to_spine(genesis);
         }
         for header in &chain[deep..] {
             let header = HashedHeader::new(*header);
@@ -120,7 +120,7 @@ impl Tree {
 
     /// Prepends an executed block to the recent part of the chain, directly above the older blocks in
     /// `trunk`.
-    fn plant(&mut self, header: HashedHeader) {
+    fn prepend_to_spine(&mut self, header: HashedHeader) {
         let node = self.executed_node(header, self.trunk.len());
         self.ready.insert(rank(&node));
         self.spine.push_front(header.hash());
@@ -129,7 +129,7 @@ impl Tree {
 
     /// Builds the tree node for an executed block, deriving its total work and recent timestamps from its
     /// ancestors' headers in `trunk`.
-    fn executed_node(&mut self, header: HashedHeader, height: u64) -> Node {
+    fn executed_node(&mut self, header: HashedHeader, height: u64) -> TreeNode {
         let below =
             height.checked_sub(1).map(|below| (self.trunk.work_at(below), self.trunk.times_at(below)));
         let (work, times) = match below {
@@ -140,7 +140,7 @@ impl Tree {
             self.trunk.forgiven_at(below).saturating_add(self.trunk.forgiven_between(times[1], times[0]))
         });
         self.arrivals += 1;
-        Node {
+        TreeNode {
             header,
             height,
             work,
@@ -158,7 +158,7 @@ impl Tree {
 
     /// Returns a block's header and metadata. Returns `None` if the block is unknown, or so old that only its
     /// header is kept.
-    pub(super) fn node(&self, hash: BlockHash) -> Option<&Node> {
+    pub(super) fn node(&self, hash: BlockHash) -> Option<&TreeNode> {
         self.nodes.get(&hash)
     }
 
@@ -168,9 +168,9 @@ impl Tree {
     }
 
     /// Returns the data about a known block that is needed to validate a child's header.
-    pub(super) fn place(&self, hash: BlockHash) -> Option<Place> {
+    pub(super) fn place(&self, hash: BlockHash) -> Option<ParentContext> {
         if let Some(node) = self.nodes.get(&hash) {
-            return Some(Place {
+            return Some(ParentContext {
                 hash,
                 time: node.header.header().time,
                 height: node.height,
@@ -184,11 +184,11 @@ impl Tree {
         let times = self.trunk.times_at(height);
         let work = self.trunk.work_at(height);
         let forgiven_seconds = self.trunk.forgiven_at(height);
-        Some(Place { hash, time: times[0], height, work, times, forgiven_seconds, complete: true })
+        Some(ParentContext { hash, time: times[0], height, work, times, forgiven_seconds, complete: true })
     }
 
     /// Returns the tip of the executed chain.
-    pub(super) fn tip(&self) -> &Node {
+    pub(super) fn tip(&self) -> &TreeNode {
         let hash = self.spine.back().expect("the spine is never empty");
         self.nodes.get(hash).expect("the spine's blocks are nodes")
     }
@@ -233,7 +233,7 @@ impl Tree {
         let parent = self.place(header.parent()).expect("a header is inserted above a known one");
         let forgiven = self.trunk.forgiven_between(parent.time, header.header().time);
         self.arrivals += 1;
-        let node = Node {
+        let node = TreeNode {
             header,
             height: parent.height + 1,
             work: parent.work.plus(work_of(header.header())),
@@ -257,13 +257,13 @@ impl Tree {
     }
 
     /// Returns the heaviest block whose branch has all its bodies available.
-    pub(super) fn heaviest_ready(&self) -> Rank {
+    pub(super) fn heaviest_ready(&self) -> ForkChoiceRank {
         *self.ready.last().expect("executed blocks are ready")
     }
 
     /// Returns the heaviest block whose branch has a missing body, ignoring branches whose download is
     /// suspended.
-    pub(super) fn heaviest_wanted(&self) -> Option<Rank> {
+    pub(super) fn heaviest_wanted(&self) -> Option<ForkChoiceRank> {
         self.wanted.last().copied()
     }
 
@@ -274,7 +274,7 @@ impl Tree {
 
     /// Returns a block's fork-choice sort key (total work, then arrival order). Returns `None` if the block
     /// is unknown, or so old that only its header is kept.
-    pub(super) fn rank_of(&self, hash: BlockHash) -> Option<Rank> {
+    pub(super) fn rank_of(&self, hash: BlockHash) -> Option<ForkChoiceRank> {
         self.nodes.get(&hash).map(rank)
     }
 
@@ -429,7 +429,7 @@ impl Tree {
     pub(super) fn rewind_spine(&mut self, height: u64) -> Vec<BlockHash> {
         while self.trunk.len() > height {
             let header = self.trunk.pop().expect("as long as it says");
-            self.plant(header);
+            self.prepend_to_spine(header);
         }
         let mut undone = Vec::new();
         while self.tip().height > height {
@@ -458,7 +458,7 @@ impl Tree {
                 at = node.header.parent();
             }
         }
-        let mut light: Vec<Rank> = self
+        let mut light: Vec<ForkChoiceRank> = self
             .nodes
             .values()
             .filter(|node| !kept.contains(&node.header.hash()) && !self.is_on_chain(node.header.hash()))
@@ -485,7 +485,7 @@ impl Tree {
     }
 }
 
-fn rank(node: &Node) -> Rank {
+fn rank(node: &TreeNode) -> ForkChoiceRank {
     let weight = if mutant!("pow-2-height") { Work(U256::from(node.height)) } else { node.work };
     (weight, Reverse(node.arrival), node.header.hash())
 }

@@ -14,7 +14,7 @@ const WORK_STRIDE: usize = 256;
 
 /// Headers of the executed chain from the genesis block up.
 #[derive(Debug, Default)]
-pub(super) struct Trunk {
+pub(super) struct OldHeaders {
     headers: Vec<Header>,
     /// Cumulative work up to and with the block at every [`WORK_STRIDE`]th height.
     work: Vec<Work>,
@@ -29,7 +29,7 @@ pub(super) struct Trunk {
     pauses: Vec<(u32, u32)>,
 }
 
-impl Trunk {
+impl OldHeaders {
     pub(super) fn new(counted_gap_seconds: Option<u32>) -> Self {
         Self { counted_gap_seconds, ..Self::default() }
     }
@@ -131,7 +131,7 @@ mod tests {
 
     #[test]
     fn blocks_go_in_and_come_back_with_the_same_figures() {
-        let mut trunk = Trunk::default();
+        let mut trunk = OldHeaders::default();
         let mut parent = BlockHash::default();
         let headers: Vec<HashedHeader> = (0..600_u32)
             .map(|height| {

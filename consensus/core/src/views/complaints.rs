@@ -22,7 +22,7 @@ use crate::time::Time;
 
 /// Whether a member stays in its current view, requests a view change, or starts one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum ComplaintAction {
     Stay,
     /// Send or repeat a complaint (a non-binding request for a view change).
     Complain,
@@ -32,33 +32,33 @@ pub(crate) enum Verdict {
 
 /// The complaints (non-binding requests for a view change) that a member has sent and received.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Complaints {
+pub(crate) struct ComplaintTracker {
     /// The highest view that each member has complained about, and when that complaint last arrived (GEN-9).
-    heard: BTreeMap<MemberIndex, (View, Time)>,
+    received: BTreeMap<MemberIndex, (View, Time)>,
     /// The view that this member is complaining about, and when it last sent the complaint.
-    said: Option<(View, Time)>,
+    last_sent: Option<(View, Time)>,
     /// The view in which each member last reported being active.
-    working: BTreeMap<MemberIndex, View>,
+    active_views: BTreeMap<MemberIndex, View>,
     /// When this member must next check whether to complain or to leave the view.
     due: Option<Time>,
 }
 
-impl Complaints {
+impl ComplaintTracker {
     pub(crate) fn hear(&mut self, from: MemberIndex, view: View, now: Time) {
-        let known = self.heard.entry(from).or_insert((view, now));
+        let known = self.received.entry(from).or_insert((view, now));
         *known = (view, now).max(*known);
     }
 
     pub(crate) fn record_status(&mut self, from: MemberIndex, sync_status: ViewStatus) {
         match sync_status.is_active {
-            true => self.working.insert(from, sync_status.view),
-            false => self.working.remove(&from),
+            true => self.active_views.insert(from, sync_status.view),
+            false => self.active_views.remove(&from),
         };
     }
 
     /// True if a quorum is still active in a view below `view`, so that `view` will not begin soon.
     pub(crate) fn is_alone_in(&self, view: View, quorum: usize) -> bool {
-        self.working.values().filter(|theirs| **theirs < view).count() >= quorum
+        self.active_views.values().filter(|theirs| **theirs < view).count() >= quorum
     }
 
     pub(crate) fn due(&self) -> Option<Time> {
@@ -67,34 +67,35 @@ impl Complaints {
 
     /// True if this member is currently requesting a view change.
     pub(crate) fn is_complaining(&self) -> bool {
-        self.said.is_some()
+        self.last_sent.is_some()
     }
 
     /// Decides whether this member stays in `view`, sends a complaint (a non-binding request for a view
     /// change), or leaves the view. `deadline` is when the earliest timeout for the primary expires.
     /// `has_left` tells whether a member has sent a VIEW-CHANGE for a higher view.
-    pub(crate) fn weigh(
+    pub(crate) fn next_action(
         &mut self,
         view: View,
         deadline: Option<Time>,
         has_left: impl Fn(MemberIndex) -> bool,
         common: &Common,
         now: Time,
-    ) -> Verdict {
+    ) -> ComplaintAction {
         let committee = &common.config.committee;
         let limits = common.limits();
         let memory_ms = limits.base_timeout_ms.saturating_mul(2);
         let is_fresh = |at: Time| now < at.plus_ms(memory_ms) || mutant!("pbft-25-never-forgets");
         let complains = |member: &MemberIndex| {
-            has_left(*member) || self.heard.get(member).is_some_and(|(of, at)| *of == view && is_fresh(*at))
+            has_left(*member)
+                || self.received.get(member).is_some_and(|(of, at)| *of == view && is_fresh(*at))
         };
         let others = || committee.indexes().filter(|member| Some(*member) != common.me());
         let joins = others().filter(complains).count() > committee.faults() && !mutant!("pbft-25-join-off");
         let is_late = deadline.is_some_and(|at| at <= now);
         if !common.votes() || !(is_late || joins) {
-            self.said = None;
+            self.last_sent = None;
             self.due = if common.votes() { deadline } else { None };
-            return Verdict::Stay;
+            return ComplaintAction::Stay;
         }
         let is_old = |member: &MemberIndex| {
             common.timeout.reach(*member).is_some_and(|reach| reach.is_old)
@@ -102,18 +103,18 @@ impl Complaints {
         };
         let agreeing = 1 + others().filter(|member| complains(member) || is_old(member)).count();
         if agreeing >= common.quorum() || mutant!("pbft-25-leaves-alone") {
-            self.heard.retain(|_, (of, _)| *of > view);
-            self.said = None;
-            return Verdict::Leave;
+            self.received.retain(|_, (of, _)| *of > view);
+            self.last_sent = None;
+            return ComplaintAction::Leave;
         }
         let pause_ms = (limits.pulse_ms() / 4).max(1);
-        let next = self.said.filter(|(of, _)| *of == view).map(|(_, at)| at.plus_ms(pause_ms));
+        let next = self.last_sent.filter(|(of, _)| *of == view).map(|(_, at)| at.plus_ms(pause_ms));
         if next.is_some_and(|next| next > now) {
             self.due = next;
-            return Verdict::Stay;
+            return ComplaintAction::Stay;
         }
-        self.said = Some((view, now));
+        self.last_sent = Some((view, now));
         self.due = Some(now.plus_ms(pause_ms));
-        Verdict::Complain
+        ComplaintAction::Complain
     }
 }

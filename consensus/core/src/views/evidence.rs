@@ -94,8 +94,8 @@ pub fn proves<P: Phase, C: Carried + DeserializeOwned>(
         return Some("attested two blocks at one place".to_owned());
     }
     double_vote::<P>(evidence, committee)
-        .or_else(|| double_change::<C>(evidence, committee))
-        .or_else(|| double_beginning::<C>(evidence, committee))
+        .or_else(|| double_view_change::<C>(evidence, committee))
+        .or_else(|| double_new_view::<C>(evidence, committee))
         .or_else(|| forgotten_vote::<P, C>(evidence, committee))
 }
 
@@ -119,7 +119,7 @@ fn double_vote<P: Phase>(evidence: &Evidence, committee: &Committee) -> Option<S
     })
 }
 
-fn double_change<C: Carried + DeserializeOwned>(
+fn double_view_change<C: Carried + DeserializeOwned>(
     evidence: &Evidence,
     committee: &Committee,
 ) -> Option<String> {
@@ -129,7 +129,7 @@ fn double_change<C: Carried + DeserializeOwned>(
         .then(|| format!("carried two different things over into view {}", first.view()))
 }
 
-fn double_beginning<C: Carried>(evidence: &Evidence, committee: &Committee) -> Option<String> {
+fn double_new_view<C: Carried>(evidence: &Evidence, committee: &Committee) -> Option<String> {
     let view = |statement: &SignedStatement| {
         let view_bytes = statement.content.first_chunk::<8>()?;
         if !statement.is_by(evidence.member, C::NEW_VIEW_TAG, committee) {

@@ -21,7 +21,7 @@ use crate::committee::{Common, Config};
 
 /// The number of verified signed messages that each half of the signature cache holds. When the newer half is
 /// full, the older half is discarded. This is enough for a few hundred blocks in the largest committees.
-const REMEMBERED: usize = 8_192;
+const CACHE_GENERATION_SIZE: usize = 8_192;
 
 /// Lets the threads that verify incoming messages skip needless signature checks. Holds the range of log
 /// slots that the consensus state machine is interested in, and a cache of verified messages. It is created
@@ -33,12 +33,12 @@ pub struct Horizon {
     /// Votes for log slots above this number are too far ahead, and are dropped without verification.
     up_to: AtomicU64,
     checked: AtomicU64,
-    held: Mutex<Held>,
+    cache: Mutex<VerifiedCache>,
 }
 
 /// A two-generation cache of the hashes of verified statements.
 #[derive(Debug, Default)]
-struct Held {
+struct VerifiedCache {
     newer: BTreeSet<B256>,
     older: BTreeSet<B256>,
 }
@@ -51,7 +51,7 @@ impl Default for Horizon {
             above: AtomicU64::new(0),
             up_to: AtomicU64::new(u64::MAX),
             checked: AtomicU64::new(0),
-            held: Mutex::default(),
+            cache: Mutex::default(),
         }
     }
 }
@@ -73,18 +73,18 @@ impl Horizon {
         statement: &T,
         check: impl FnOnce() -> Result<(), E>,
     ) -> Result<(), E> {
-        let name = sha256(&[&codec::encode(&(kind, statement))]);
-        if self.held().contains(&name) && !mutant!("pbft-17-duplicates-last") {
+        let hash = sha256(&[&codec::encode(&(kind, statement))]);
+        if self.cache().contains(&hash) && !mutant!("pbft-17-duplicates-last") {
             return Ok(());
         }
         self.checked.fetch_add(1, Ordering::Relaxed);
         check()?;
-        self.held().remember(name);
+        self.cache().remember(hash);
         Ok(())
     }
 
-    fn held(&self) -> MutexGuard<'_, Held> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
+    fn cache(&self) -> MutexGuard<'_, VerifiedCache> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the number of statements whose signatures have been checked, excluding cache hits.
@@ -93,16 +93,16 @@ impl Horizon {
     }
 }
 
-impl Held {
-    fn contains(&self, name: &B256) -> bool {
-        self.newer.contains(name) || self.older.contains(name)
+impl VerifiedCache {
+    fn contains(&self, hash: &B256) -> bool {
+        self.newer.contains(hash) || self.older.contains(hash)
     }
 
-    fn remember(&mut self, name: B256) {
-        if self.newer.len() >= REMEMBERED {
+    fn remember(&mut self, hash: B256) {
+        if self.newer.len() >= CACHE_GENERATION_SIZE {
             self.older = std::mem::take(&mut self.newer);
         }
-        self.newer.insert(name);
+        self.newer.insert(hash);
     }
 }
 

@@ -17,7 +17,7 @@ use crate::committee::Certificate;
 
 /// The values that a new primary must propose again, as computed from a quorum of VIEW-CHANGE messages.
 #[derive(Debug, PartialEq)]
-pub(crate) struct Plan {
+pub(crate) struct NewViewPlan {
     /// The certificate of the highest stable checkpoint in the view changes (the paper's min-s).
     pub(crate) stable: Option<Certificate>,
     /// The digest to propose for each slot above the stable checkpoint, up to the highest prepared slot (the
@@ -25,7 +25,7 @@ pub(crate) struct Plan {
     pub(crate) digests: Vec<(Slot, Option<B256>)>,
 }
 
-impl Plan {
+impl NewViewPlan {
     /// Returns the proposals that the primary of `view` must make.
     pub(crate) fn choices(&self, view: View) -> impl Iterator<Item = Choice> {
         self.digests.iter().map(move |(slot, digest)| Choice { view, slot: *slot, digest: *digest })
@@ -42,7 +42,7 @@ impl Plan {
 ///
 /// The messages must have been validated. The plan has an entry for every slot up to the highest proof, and only
 /// the validation keeps that slot within the window.
-pub(crate) fn plan<C: Carried>(changes: &[ViewChange<C>]) -> Plan {
+pub(crate) fn plan<C: Carried>(changes: &[ViewChange<C>]) -> NewViewPlan {
     let stable = if mutant!("pbft-8-min-s-own") {
         changes.first().and_then(|change| change.content.stable())
     } else {
@@ -65,5 +65,5 @@ pub(crate) fn plan<C: Carried>(changes: &[ViewChange<C>]) -> Plan {
         .filter(|slot| !mutant!("pbft-9-no-null") || best.contains_key(slot))
         .map(|slot| (slot, best.get(&slot).and_then(|choice| choice.digest)))
         .collect();
-    Plan { stable: stable.cloned(), digests }
+    NewViewPlan { stable: stable.cloned(), digests }
 }

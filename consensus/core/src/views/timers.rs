@@ -21,7 +21,7 @@ const FUTURE_LIMIT_MS: u64 = 10_000;
 
 /// The timestamps and the back-off state from which the view-change deadlines are computed.
 #[derive(Debug, Clone)]
-pub(crate) struct Timers {
+pub(crate) struct ViewTimers {
     started: Time,
     /// When the newest certificate arrived.
     certified_at: Time,
@@ -32,7 +32,7 @@ pub(crate) struct Timers {
     wanted_until: Option<Time>,
 }
 
-impl Timers {
+impl ViewTimers {
     pub(crate) fn new(now: Time) -> Self {
         Self { started: now, certified_at: now, failed: 0, wanted_until: None }
     }
@@ -88,7 +88,7 @@ impl Payload {
 impl Common {
     /// Returns when this member requests a view change, because the current view makes no progress or a
     /// requested view does not begin.
-    pub(crate) fn view_deadline(&self, timers: &Timers, is_active: bool) -> Option<Time> {
+    pub(crate) fn view_deadline(&self, timers: &ViewTimers, is_active: bool) -> Option<Time> {
         if !is_active {
             return timers.wanted_until;
         }
@@ -104,7 +104,7 @@ impl Common {
     /// member's mempool (PBFT-18). After the deadline, the primary counts as slow or censoring. Full blocks
     /// are no excuse, because this member has forwarded the transaction, and a primary must put forwarded
     /// transactions first.
-    fn suspicion_deadline(&self, timers: &Timers) -> Option<Time> {
+    fn suspicion_deadline(&self, timers: &ViewTimers) -> Option<Time> {
         if !self.may_blame_leader() || mutant!("pbft-18-patient") {
             return None;
         }
@@ -115,7 +115,7 @@ impl Common {
     /// Returns when the oldest pending transaction reaches the maximum wait under one primary (PBFT-26).
     /// Nothing pauses this timer, so a primary that serves just enough transactions to evade the other timers
     /// stays in charge only for a bounded time.
-    fn end_of_turn(&self, timers: &Timers) -> Option<Time> {
+    fn end_of_turn(&self, timers: &ViewTimers) -> Option<Time> {
         if !self.may_blame_leader() || mutant!("pbft-26-endless-turn") {
             return None;
         }
@@ -134,7 +134,7 @@ impl Common {
     ///
     /// Enough members always time out. A quorum accepted the block, so f + 1 honest members run either this
     /// timer or the timer for an undecided proposal, and the remaining members then join them.
-    fn certificate_deadline(&self, timers: &Timers) -> Option<Time> {
+    fn certificate_deadline(&self, timers: &ViewTimers) -> Option<Time> {
         let is_owed = self.votes() && self.executed > self.certified() && !mutant!("pbft-24-content");
         let limits = &self.config.limits;
         // A member that is only faster than the others must not leave the view alone.

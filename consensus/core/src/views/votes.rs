@@ -10,10 +10,10 @@ use super::messages::{Choice, Phase, Vote};
 use crate::committee::{MemberIndex, Signatures};
 
 /// Each member's latest vote in one phase of one slot.
-pub(crate) type Votes<P> = BTreeMap<MemberIndex, Vote<P>>;
+pub(crate) type VotesByMember<P> = BTreeMap<MemberIndex, Vote<P>>;
 
 /// The result of recording a received vote.
-pub(crate) enum Cast<P> {
+pub(crate) enum VoteOutcome<P> {
     /// The vote is new and has been stored.
     Counted,
     /// The vote is a duplicate, or the member has already voted in a later view.
@@ -23,19 +23,23 @@ pub(crate) enum Cast<P> {
 }
 
 /// Stores a vote if its view is higher than the view of the member's previous vote, and detects equivocation.
-pub(crate) fn cast<P: Phase>(votes: &mut Votes<P>, vote: Vote<P>) -> Cast<P> {
+pub(crate) fn cast<P: Phase>(votes: &mut VotesByMember<P>, vote: Vote<P>) -> VoteOutcome<P> {
     match votes.get(&vote.member) {
-        Some(known) if is_double(known, &vote) => Cast::Contradicts(*known),
-        Some(known) if known.choice.view >= vote.choice.view => Cast::Old,
+        Some(known) if is_double(known, &vote) => VoteOutcome::Contradicts(*known),
+        Some(known) if known.choice.view >= vote.choice.view => VoteOutcome::Old,
         _ => {
             votes.insert(vote.member, vote);
-            Cast::Counted
+            VoteOutcome::Counted
         }
     }
 }
 
 /// Returns the signatures of `needed` members that voted for `choice`, or `None` if there are too few votes.
-pub(crate) fn gather<P: Phase>(votes: &Votes<P>, choice: Choice, needed: usize) -> Option<Signatures> {
+pub(crate) fn gather<P: Phase>(
+    votes: &VotesByMember<P>,
+    choice: Choice,
+    needed: usize,
+) -> Option<Signatures> {
     let agreeing = votes.values().filter(|vote| vote.choice == choice);
     let signed: BTreeMap<MemberIndex, Signature> =
         agreeing.take(needed).map(|vote| (vote.member, vote.signature)).collect();

@@ -6,11 +6,11 @@ use synod_types::{Slot, mutant};
 
 use super::messages::{Entry, Message, Record};
 use super::zxid::{ZabEpoch, Zxid};
-use super::{Cx, Following, Leading, Role, Zab};
+use super::{Cx, FollowerState, LeaderState, Zab, ZabRole};
 use crate::committee::rules::Rules as _;
 use crate::committee::{Event, MemberIndex, Payload};
 
-impl Leading {
+impl LeaderState {
     /// Builds the leader's heartbeat. Returns `None` until a quorum has accepted the leader's epoch.
     pub(super) fn ping(&self, committed: Slot) -> Option<Message> {
         if !self.is_syncing {
@@ -51,7 +51,7 @@ impl Zab {
         let entry = Entry { slot, zxid, digest };
         let me = self.common.me();
         self.log_entry(entry, cx);
-        let Role::Leading(leading) = &mut self.role else { return };
+        let ZabRole::Leading(leading) = &mut self.role else { return };
         leading.proposed_at.insert(slot, cx.now());
         for (member, follower) in &mut leading.followers {
             let has_joined = follower.joined.is_some() && !mutant!("zab-6-forward-at-ack-leader");
@@ -81,7 +81,7 @@ impl Zab {
     pub(super) fn on_propose(&mut self, entry: Entry, body: Option<Payload>, cx: &mut Cx<'_>) {
         let Entry { slot, digest, zxid } = entry;
         let reach = self.common.executed.0.saturating_add(self.common.limits().window.saturating_mul(2));
-        let Role::Following(following) = &mut self.role else { return };
+        let ZabRole::Following(following) = &mut self.role else { return };
         if following.is_synced && slot <= self.log.last().slot {
             return match self.log.get(slot).filter(|known| *known != entry) {
                 // A leader uses each zxid only once (ZAB-7).
@@ -109,24 +109,24 @@ impl Zab {
     /// Appends the leader's buffered proposals to this follower's log, in order and without gaps (ZAB-7), and
     /// acknowledges them. Then commits the logged entries up to the leader's commit index. Does nothing until
     /// the follower has synchronised its log with the leader (ACK-LD).
-    pub(super) fn log_waiting(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn log_buffered_proposals(&mut self, cx: &mut Cx<'_>) {
         let before = self.log.last().slot;
-        while let Some(entry) = self.next_waiting() {
+        while let Some(entry) = self.next_buffered_proposal() {
             self.log_entry(entry, cx);
         }
         if self.log.last().slot > before {
             self.acknowledge(cx);
         }
-        let Role::Following(following) = &self.role else { return };
+        let ZabRole::Following(following) = &self.role else { return };
         // Before synchronisation, the log may hold an earlier leader's entries in the committed slots.
         if following.is_synced || mutant!("zab-4-commit-before-synced") {
-            self.commit(following.told, cx);
+            self.commit(following.announced_commit, cx);
         }
     }
 
-    fn next_waiting(&mut self) -> Option<Entry> {
+    fn next_buffered_proposal(&mut self) -> Option<Entry> {
         let last = self.log.last().slot;
-        let Role::Following(following) = &mut self.role else { return None };
+        let ZabRole::Following(following) = &mut self.role else { return None };
         following.waiting = following.waiting.split_off(&Slot(last.0 + 1));
         let entry = following.waiting.first_key_value().map(|(_, entry)| *entry)?;
         // An ACK covers all earlier slots, so the log must have no gap, no missing payload, and no entry that
@@ -139,7 +139,7 @@ impl Zab {
 
     /// Sends the leader a cumulative ACK for all logged slots. The message is released once they are durable.
     fn acknowledge(&self, cx: &mut Cx<'_>) {
-        if let Role::Following(Following { leader, epoch: Some(epoch), .. }) = self.role {
+        if let ZabRole::Following(FollowerState { leader, epoch: Some(epoch), .. }) = self.role {
             cx.send(leader.peer(), Message::Ack { epoch, through: self.log.last().slot });
         }
     }
@@ -148,12 +148,12 @@ impl Zab {
     /// history (ACK-LD). ACKs count only after the ACK-LD, because until then the follower's log may differ
     /// from the leader's (ZAB-4).
     pub(super) fn on_ack(&mut self, from: MemberIndex, through: Slot, is_first: bool, cx: &mut Cx<'_>) {
-        let Role::Leading(leading) = &mut self.role else { return };
+        let ZabRole::Leading(leading) = &mut self.role else { return };
         let Some(follower) = leading.followers.get_mut(&from) else { return };
         if is_first && follower.joined.is_some() {
             // Respond to every ACK-LD with a COMMIT-LD, because an earlier COMMIT-LD may have been lost.
             follower.acked = follower.acked.max(Some(through));
-            follower.told = None;
+            follower.announced_commit = None;
         } else if let Some(acked) = &mut follower.acked {
             *acked = (*acked).max(through);
         }
@@ -165,7 +165,7 @@ impl Zab {
     pub(super) fn advance_commit(&mut self, cx: &mut Cx<'_>) {
         let me = self.common.me();
         let quorum = self.common.quorum();
-        let Role::Leading(leading) = &mut self.role else { return };
+        let ZabRole::Leading(leading) = &mut self.role else { return };
         // Observers do not count, because they store nothing and take no part in the next election.
         let voters = leading.followers.values().filter(|follower| follower.votes);
         let mut acked: Vec<Slot> = voters.filter_map(|follower| follower.acked).collect();
@@ -177,7 +177,7 @@ impl Zab {
         leading.proposed_at = leading.proposed_at.split_off(&Slot(through.0 + 1));
         let is_new = !std::mem::replace(&mut leading.is_established, true);
         if is_new && let (Some(epoch), Some(me)) = (leading.epoch, me) {
-            self.given_up = None;
+            self.abandoned_leader = None;
             cx.tell(Event::LeaderChanged { view: epoch.0, leader: me.0.into() });
         }
         self.commit(through, cx);
@@ -194,12 +194,12 @@ impl Zab {
 
     /// Records the commit index from a COMMIT, a COMMIT-LD, or an established leader's heartbeat.
     pub(super) fn on_commit(&mut self, through: Slot, cx: &mut Cx<'_>) {
-        let Role::Following(following) = &mut self.role else { return };
-        following.told = following.told.max(through);
+        let ZabRole::Following(following) = &mut self.role else { return };
+        following.announced_commit = following.announced_commit.max(through);
         let is_new = !std::mem::replace(&mut following.is_active, true);
         if is_new && let Some(epoch) = following.epoch {
             self.common.progress.note_new_leader(cx.now());
-            self.given_up = None;
+            self.abandoned_leader = None;
             cx.tell(Event::LeaderChanged { view: epoch.0, leader: following.leader.0.into() });
         }
     }
@@ -207,10 +207,10 @@ impl Zab {
     /// Sends the commit index to the followers: as COMMIT-LD to those that have just synchronised, and as
     /// COMMIT to the rest. The messages leave only once the leader's own log is durable, at the same time as
     /// the blocks go to its ledger.
-    pub(super) fn announce(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn announce_commit(&mut self, cx: &mut Cx<'_>) {
         let me = self.common.me();
         let through = self.committed;
-        let Role::Leading(leading) = &mut self.role else { return };
+        let ZabRole::Leading(leading) = &mut self.role else { return };
         if !leading.is_established {
             return;
         }
@@ -218,23 +218,25 @@ impl Zab {
         let synced = leading.followers.iter_mut().filter(|(_, follower)| follower.acked.is_some());
         let first = if mutant!("zab-6-commit-of-the-history") { leading.history } else { through };
         for (member, follower) in synced.filter(|(member, _)| Some(**member) != me) {
-            match follower.told.replace(through) {
+            match follower.announced_commit.replace(through) {
                 None => cx.send(member.peer(), Message::CommitLeader { epoch, through: first }),
-                Some(told) if told < through => cx.send(member.peer(), Message::Commit { epoch, through }),
+                Some(announced_commit) if announced_commit < through => {
+                    cx.send(member.peer(), Message::Commit { epoch, through })
+                }
                 Some(_) => {}
             }
         }
     }
 
     /// Sends the leader's heartbeat, or steps down if no quorum follows it (ZAB-10) or its ledger is stuck (GEN-19).
-    pub(super) fn beat(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn send_heartbeat(&mut self, cx: &mut Cx<'_>) {
         if self.common.progress.is_stuck() {
-            return self.look(cx);
+            return self.start_election(cx);
         }
         let me = self.common.me();
         let now = cx.now();
         let time_limit = self.timers.silence_ms(self.common.limits()).saturating_mul(2);
-        let Role::Leading(leading) = &mut self.role else { return };
+        let ZabRole::Leading(leading) = &mut self.role else { return };
         let mut following = 0;
         for (member, follower) in &mut leading.followers {
             if Some(*member) == me || now.ms_since(follower.heard_at) < time_limit {
@@ -251,12 +253,12 @@ impl Zab {
         if let Some(ping) = leading.ping(self.committed) {
             cx.broadcast(ping);
         }
-        self.timers.beat(self.common.limits(), now);
+        self.timers.schedule_heartbeat(self.common.limits(), now);
     }
 
     /// Handles a heartbeat from this member's leader.
     pub(super) fn on_ping(&mut self, through: Option<Slot>, cx: &mut Cx<'_>) {
-        let Role::Following(Following { leader, epoch: Some(epoch), .. }) = self.role else { return };
+        let ZabRole::Following(FollowerState { leader, epoch: Some(epoch), .. }) = self.role else { return };
         cx.send(leader.peer(), Message::Pong { epoch });
         if let Some(through) = through {
             self.on_commit(through, cx);
@@ -264,23 +266,28 @@ impl Zab {
     }
 
     pub(super) fn on_pong(&mut self, from: MemberIndex, cx: &mut Cx<'_>) {
-        let Role::Leading(leading) = &self.role else { return };
+        let ZabRole::Leading(leading) = &self.role else { return };
         if leading.followers.get(&from).is_some_and(|follower| follower.joined.is_none()) {
             // The follower was away for so long that it must join again.
-            self.feed(from, 0, cx);
+            self.sync_follower(from, 0, cx);
         }
     }
 
     /// Handles a heartbeat from a leader that this member does not follow. A member that already leads or
     /// follows switches only if the sender has a later Zab epoch and the support of a quorum.
-    pub(super) fn on_rival(&mut self, from: MemberIndex, epoch: ZabEpoch, has_quorum: bool, cx: &mut Cx<'_>) {
-        let is_looking = matches!(self.role, Role::Looking(_));
+    pub(super) fn on_other_leader(
+        &mut self,
+        from: MemberIndex,
+        epoch: ZabEpoch,
+        has_quorum: bool,
+        cx: &mut Cx<'_>,
+    ) {
+        let is_looking = matches!(self.role, ZabRole::Looking(_));
         let is_better = match &self.role {
-            Role::Looking(_) => true,
-            Role::Following(Following { leader, epoch: None, .. }) if *leader == from => false,
-            Role::Following(Following { epoch: known, .. }) | Role::Leading(Leading { epoch: known, .. }) => {
-                has_quorum && *known < Some(epoch)
-            }
+            ZabRole::Looking(_) => true,
+            ZabRole::Following(FollowerState { leader, epoch: None, .. }) if *leader == from => false,
+            ZabRole::Following(FollowerState { epoch: known, .. })
+            | ZabRole::Leading(LeaderState { epoch: known, .. }) => has_quorum && *known < Some(epoch),
         };
         if is_better && epoch >= self.accepted.0 {
             self.begin_to_follow(from, cx);

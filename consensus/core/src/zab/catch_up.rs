@@ -8,7 +8,7 @@
 use synod_types::{Slot, mutant};
 
 use super::messages::{Basis, Entry, Message};
-use super::{Cx, Role, Staged, Zab};
+use super::{Cx, StagedHistory, Zab, ZabRole};
 use crate::committee::{Certificate, MemberIndex};
 use crate::protocol::Peer;
 use crate::time::Time;
@@ -16,9 +16,9 @@ use crate::time::Time;
 impl Zab {
     /// Repeats a follower's pending discovery message (CEPOCH or ACK-E in the Zab paper) until the leader has
     /// sent its history in NEWLEADER.
-    pub(super) fn ask_again(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn retry_discovery(&mut self, cx: &mut Cx<'_>) {
         let time_limit = self.timers.timeout_ms(self.common.limits()).saturating_mul(2);
-        let Role::Following(following) = &mut self.role else { return };
+        let ZabRole::Following(following) = &mut self.role else { return };
         if self.common.fetching.is_none() {
             // The leader may no longer have a missing payload, so drop this NEWLEADER and request a new one.
             following.staged.take_if(|staged| cx.now().ms_since(staged.since) >= time_limit);
@@ -29,24 +29,24 @@ impl Zab {
     }
 
     /// Retransmits this leader's unacknowledged messages, to the follower `to` or to all followers.
-    pub(super) fn feed_all(&self, to: Option<Peer>, cx: &mut Cx<'_>) {
-        let Role::Leading(leading) = &self.role else { return };
+    pub(super) fn sync_followers(&self, to: Option<Peer>, cx: &mut Cx<'_>) {
+        let ZabRole::Leading(leading) = &self.role else { return };
         if leading.epoch.is_none() {
             return cx.broadcast(Message::Vote(self.vote_for_itself()));
         }
         // A follower may not have received yet what was just proposed.
         let age_ms = if to.is_some() { 0 } else { self.common.limits().base_timeout_ms / 8 };
         for member in leading.followers.keys().filter(|member| to.is_none_or(|to| to == member.peer())) {
-            self.feed(*member, age_ms, cx);
+            self.sync_follower(*member, age_ms, cx);
         }
     }
 
     /// Sends a follower the next thing that it lacks: NEWEPOCH, NEWLEADER, or unacknowledged proposals that
     /// are at least `age_ms` old.
-    pub(super) fn feed(&self, member: MemberIndex, age_ms: u64, cx: &mut Cx<'_>) {
+    pub(super) fn sync_follower(&self, member: MemberIndex, age_ms: u64, cx: &mut Cx<'_>) {
         let now = cx.now();
         let limits = self.common.limits();
-        let Role::Leading(leading) = &self.role else { return };
+        let ZabRole::Leading(leading) = &self.role else { return };
         if Some(member) == self.common.me() {
             return;
         }
@@ -67,7 +67,7 @@ impl Zab {
             for entry in open.take(limits.in_flight.max(1) as usize) {
                 cx.send(member.peer(), Message::Propose { entry, body: None });
             }
-        } else if let Some(basis) = self.way_from(state) {
+        } else if let Some(basis) = self.choose_basis(state) {
             // The follower has not synchronised yet, or the entries that it lacks have been trimmed from the
             // log.
             let entries = self.log.above(basis.point().slot).collect();
@@ -88,8 +88,8 @@ impl Zab {
     /// finality certificate of the block up to which it must download from peers.
     pub(super) fn missing_blocks(&self, now: Time) -> Option<&Certificate> {
         let is_missing = |certificate: &&Certificate| certificate.slot() > self.common.executed;
-        let snap = if let Role::Following(following) = &self.role
-            && let Some(Staged { basis: Basis::Snap { certificate, .. }, .. }) = &following.staged
+        let snap = if let ZabRole::Following(following) = &self.role
+            && let Some(StagedHistory { basis: Basis::Snap { certificate, .. }, .. }) = &following.staged
         {
             Some(certificate)
         } else {
@@ -97,7 +97,8 @@ impl Zab {
         };
         // The others may have gone on without a member that has looked for a leader for long.
         let time_limit = self.common.limits().base_timeout_ms.saturating_mul(4);
-        let is_left_behind = matches!(&self.role, Role::Looking(it) if now.ms_since(it.since) >= time_limit);
+        let is_left_behind =
+            matches!(&self.role, ZabRole::Looking(it) if now.ms_since(it.since) >= time_limit);
         let is_alone = !self.common.votes() || (is_left_behind && !mutant!("zab-left-behind"));
         let newest = if is_alone { self.common.attestations.newest() } else { None };
         snap.filter(is_missing).or(self.lost_blocks()).or(newest.filter(is_missing))

@@ -8,9 +8,9 @@ use crate::committee::{Committee, Fault};
 
 /// Validates a received Zab message.
 pub(super) fn check(committee: &Committee, message: &Message) -> Result<(), Fault> {
-    let is_led = |epoch: &ZabEpoch| (1..=EPOCH_LIMIT).contains(&epoch.0);
-    if let Some(epoch) = message.epoch().filter(|epoch| !is_led(epoch)) {
-        return Err(no_epoch(epoch));
+    let is_valid_epoch = |epoch: &ZabEpoch| (1..=EPOCH_LIMIT).contains(&epoch.0);
+    if let Some(epoch) = message.epoch().filter(|epoch| !is_valid_epoch(epoch)) {
+        return Err(invalid_epoch(epoch));
     }
     match message {
         Message::Vote(Vote { accepted, state, .. }) => {
@@ -19,19 +19,19 @@ pub(super) fn check(committee: &Committee, message: &Message) -> Result<(), Faul
         }
         Message::FollowerInfo { accepted, .. } | Message::Refused { accepted, .. } => check_epoch(*accepted),
         Message::AckEpoch { state, .. } => check_state(state),
-        Message::NewLeader { epoch, basis, entries } => check_way(committee, *epoch, basis, entries),
+        Message::NewLeader { epoch, basis, entries } => check_history(committee, *epoch, basis, entries),
         Message::Propose { entry, body } => check_digest(Some(entry.digest), body.as_ref()),
         // The others have only an epoch, or are the same under every ordering.
         _ => Ok(()),
     }
 }
 
-fn no_epoch(epoch: ZabEpoch) -> Fault {
+fn invalid_epoch(epoch: ZabEpoch) -> Fault {
     Fault::AgainstTheRules(format!("uses epoch {epoch}, which no leader has"))
 }
 
 fn check_epoch(epoch: ZabEpoch) -> Result<(), Fault> {
-    if epoch.0 > EPOCH_LIMIT { Err(no_epoch(epoch)) } else { Ok(()) }
+    if epoch.0 > EPOCH_LIMIT { Err(invalid_epoch(epoch)) } else { Ok(()) }
 }
 
 fn check_state(state: &State) -> Result<(), Fault> {
@@ -41,7 +41,12 @@ fn check_state(state: &State) -> Result<(), Fault> {
 
 /// Checks the log entries that a leader sends to synchronise a follower (NEWLEADER). They must be well
 /// formed, and must continue without gaps from the log position in `basis` (ZAB-7).
-fn check_way(committee: &Committee, epoch: ZabEpoch, basis: &Basis, entries: &[Entry]) -> Result<(), Fault> {
+fn check_history(
+    committee: &Committee,
+    epoch: ZabEpoch,
+    basis: &Basis,
+    entries: &[Entry],
+) -> Result<(), Fault> {
     if entries.len() > ENTRIES_LIMIT {
         return Err(Fault::wrong("history", "it is longer than any log"));
     }

@@ -5,7 +5,7 @@ use synod_types::mutant;
 
 use super::messages::{Message, Record, State, Vote};
 use super::zxid::ZabEpoch;
-use super::{Cx, Follower, Following, Role, Zab};
+use super::{Cx, FollowerProgress, FollowerState, Zab, ZabRole};
 use crate::committee::MemberIndex;
 
 impl Zab {
@@ -13,7 +13,7 @@ impl Zab {
     /// proposed a Zab epoch, its acknowledgement (ACK-E). The ACK-E is marked as not counting towards a
     /// quorum if this member has promised the same epoch to another leader.
     pub(super) fn join(&self, cx: &mut Cx<'_>) {
-        let Role::Following(Following { leader, epoch, .. }) = self.role else { return };
+        let ZabRole::Following(FollowerState { leader, epoch, .. }) = self.role else { return };
         let accepted = self.accepted;
         let votes = self.common.votes();
         let query = match epoch {
@@ -30,29 +30,30 @@ impl Zab {
         let me = self.common.me();
         let now = cx.now();
         let leading = match &mut self.role {
-            Role::Looking(looking) if votes => {
+            ZabRole::Looking(looking) if votes => {
                 // Followers send no election votes, so treat the CEPOCH as a vote for this member.
                 let known = looking.votes.get(&from).map(|(vote, _)| *vote);
                 let vote = known.unwrap_or(Vote { accepted, ..Vote::default() });
                 looking.votes.insert(from, (Vote { supports: me, ..vote }, now));
-                return self.renew_vote(cx);
+                return self.update_election_vote(cx);
             }
-            Role::Leading(leading) => leading,
+            ZabRole::Leading(leading) => leading,
             _ => return,
         };
         if votes && leading.epoch.is_some_and(|epoch| accepted > epoch) {
-            return self.fall_behind(accepted, cx);
+            return self.restart_above_epoch(accepted, cx);
         }
         // If the member joins again, its earlier answers do not count, and neither do its acknowledgements
         // before the next ACK-LD.
-        let follower = Follower { votes, heard_at: now, joined: None, acked: None, told: None };
+        let follower =
+            FollowerProgress { votes, heard_at: now, joined: None, acked: None, announced_commit: None };
         leading.followers.insert(from, follower);
         let voters = leading.followers.values().filter(|follower| follower.votes).count();
         if votes {
             self.seen_epoch = self.seen_epoch.max(accepted);
         }
         if leading.epoch.is_some() {
-            self.feed(from, 0, cx);
+            self.sync_follower(from, 0, cx);
         } else if voters >= self.common.quorum() {
             // Every quorum includes a member that accepted the last established epoch, so the new one is
             // higher.
@@ -63,11 +64,11 @@ impl Zab {
     /// Sends NEWEPOCH with an epoch higher than any that a quorum has accepted. The epoch is durable before
     /// the message is sent.
     fn begin_epoch(&mut self, cx: &mut Cx<'_>) {
-        let (Some(me), Role::Leading(leading)) = (self.common.me(), &mut self.role) else { return };
+        let (Some(me), ZabRole::Leading(leading)) = (self.common.me(), &mut self.role) else { return };
         let epoch = ZabEpoch(self.accepted.0.max(self.seen_epoch).0.saturating_add(1));
         leading.epoch = Some(epoch);
         self.promise(epoch, me, cx);
-        self.feed_all(None, cx);
+        self.sync_followers(None, cx);
         self.on_ack_epoch(me, true, self.state(), cx);
     }
 
@@ -81,7 +82,7 @@ impl Zab {
     }
 
     pub(super) fn on_new_epoch(&mut self, from: MemberIndex, epoch: ZabEpoch, cx: &mut Cx<'_>) {
-        let Role::Following(following) = &mut self.role else { return };
+        let ZabRole::Following(following) = &mut self.role else { return };
         // Only the chosen leader may set the epoch, and a delayed NEWEPOCH must not lower it.
         if following.leader != from || following.epoch > Some(epoch) {
             return;
@@ -93,12 +94,12 @@ impl Zab {
         }
         if following.epoch != Some(epoch) {
             // Nothing from an earlier epoch of this leader counts in this one.
-            *following = Following { leader: from, epoch: Some(epoch), ..Following::default() };
+            *following = FollowerState { leader: from, epoch: Some(epoch), ..FollowerState::default() };
         }
         if epoch > self.accepted.0 {
             self.promise(epoch, from, cx);
         }
-        self.keep_leader(cx);
+        self.note_leader_message(cx);
         self.join(cx);
     }
 
@@ -106,11 +107,11 @@ impl Zab {
     /// records that the sender is alive.
     pub(super) fn shares_epoch(&mut self, from: MemberIndex, epoch: ZabEpoch, cx: &mut Cx<'_>) -> bool {
         match &mut self.role {
-            Role::Following(following) if following.leader == from && following.epoch == Some(epoch) => {
-                self.keep_leader(cx);
+            ZabRole::Following(following) if following.leader == from && following.epoch == Some(epoch) => {
+                self.note_leader_message(cx);
                 true
             }
-            Role::Leading(leading) if leading.epoch == Some(epoch) => {
+            ZabRole::Leading(leading) if leading.epoch == Some(epoch) => {
                 let Some(follower) = leading.followers.get_mut(&from) else { return false };
                 follower.heard_at = cx.now();
                 true
@@ -120,17 +121,17 @@ impl Zab {
     }
 
     /// Restarts the leader timeout after a message from the leader.
-    fn keep_leader(&mut self, cx: &mut Cx<'_>) {
+    fn note_leader_message(&mut self, cx: &mut Cx<'_>) {
         self.timers.wait_for_leader(self.timers.silence_ms(self.common.limits()), cx);
     }
 
     pub(super) fn on_ack_epoch(&mut self, from: MemberIndex, counts: bool, state: State, cx: &mut Cx<'_>) {
-        let Role::Leading(leading) = &mut self.role else { return };
+        let ZabRole::Leading(leading) = &mut self.role else { return };
         let Some(follower) = leading.followers.get_mut(&from) else { return };
         follower.joined = Some((state, counts));
         follower.acked = None;
         if leading.is_syncing {
-            return self.feed(from, 0, cx);
+            return self.sync_follower(from, 0, cx);
         }
         let joined = leading.followers.values().filter_map(|follower| follower.joined);
         let counted: Vec<State> = joined.filter(|(_, counts)| *counts).map(|(state, _)| state).collect();

@@ -19,21 +19,21 @@ use synod_types::{Slot, mutant};
 
 use super::messages::{Message, Vote};
 use super::zxid::ZabEpoch;
-use super::{Cx, Following, Leading, Role, Zab};
+use super::{Cx, FollowerState, LeaderState, Zab, ZabRole};
 use crate::committee::MemberIndex;
 use crate::time::Time;
 
 /// The votes that a member without a leader has received.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Looking {
+pub(super) struct ElectionState {
     /// When this member started looking for a leader.
     pub(super) since: Time,
     pub(super) votes: BTreeMap<MemberIndex, (Vote, Time)>,
     /// The last vote that this member broadcast, or `None` if the vote must be sent again.
-    pub(super) said: Option<Vote>,
+    pub(super) last_broadcast: Option<Vote>,
 }
 
-impl Looking {
+impl ElectionState {
     pub(super) fn since(since: Time) -> Self {
         Self { since, ..Self::default() }
     }
@@ -42,9 +42,9 @@ impl Looking {
 impl Zab {
     /// Switches to another role (ZAB-9). Unlogged proposals and an unfinished synchronisation are dropped.
     /// Logged proposals are durable before the next election vote is sent.
-    fn take_role(&mut self, role: Role, cx: &mut Cx<'_>) {
-        if let Role::Following(left) = std::mem::replace(&mut self.role, role) {
-            self.keep_what_was_left(left, cx);
+    fn take_role(&mut self, role: ZabRole, cx: &mut Cx<'_>) {
+        if let ZabRole::Following(left) = std::mem::replace(&mut self.role, role) {
+            self.apply_role_change_mutants(left, cx);
         }
         self.common.bodies.cancel_requests();
         self.common.retransmission.reset_back_off();
@@ -53,7 +53,7 @@ impl Zab {
 
     /// Implements three mutants (deliberate bugs) in which unlogged transactions enter the log after a role
     /// change. Does nothing unless one of them is enabled.
-    fn keep_what_was_left(&mut self, left: Following, cx: &mut Cx<'_>) {
+    fn apply_role_change_mutants(&mut self, left: FollowerState, cx: &mut Cx<'_>) {
         let is_logged = mutant!("zab-4712-intake-goes-on");
         let is_kept = is_logged || mutant!("zab-2845-election-from-memory");
         let mut unlogged = Vec::new();
@@ -75,25 +75,25 @@ impl Zab {
     }
 
     /// Enters the LOOKING state and starts a leader election.
-    pub(super) fn look(&mut self, cx: &mut Cx<'_>) {
-        self.take_role(Role::Looking(Looking::since(cx.now())), cx);
-        self.renew_vote(cx);
+    pub(super) fn start_election(&mut self, cx: &mut Cx<'_>) {
+        self.take_role(ZabRole::Looking(ElectionState::since(cx.now())), cx);
+        self.update_election_vote(cx);
     }
 
     /// Returns when this follower abandons its established leader if the leader makes no progress.
     pub(super) fn suspicion_deadline(&self) -> Option<Time> {
-        let Role::Following(Following { is_active: true, is_synced: true, .. }) = self.role else {
+        let ZabRole::Following(FollowerState { is_active: true, is_synced: true, .. }) = self.role else {
             return None;
         };
         self.common.live_leader_deadline(self.timers.silence_ms(self.common.limits()))
     }
 
     pub(super) fn give_up_stalled_leader(&mut self, cx: &mut Cx<'_>) {
-        if let Role::Following(Following { leader, epoch, .. }) = self.role
+        if let ZabRole::Following(FollowerState { leader, epoch, .. }) = self.role
             && self.suspicion_deadline().is_some_and(|at| at <= cx.now())
         {
             self.attempt_failed(cx);
-            self.given_up = epoch.map(|epoch| (epoch, leader));
+            self.abandoned_leader = epoch.map(|epoch| (epoch, leader));
         }
     }
 
@@ -107,58 +107,58 @@ impl Zab {
         now: Time,
     ) -> bool {
         let is_owed = self.common.block_expected_since().is_some_and(|at| at <= now);
-        self.given_up == Some((epoch, from)) && through <= Some(self.committed) && is_owed
+        self.abandoned_leader == Some((epoch, from)) && through <= Some(self.committed) && is_owed
     }
 
     /// Begins another election after a failed attempt.
     pub(super) fn attempt_failed(&mut self, cx: &mut Cx<'_>) {
         self.timers.attempt_failed(self.common.limits(), cx.now());
-        self.look(cx);
+        self.start_election(cx);
     }
 
     /// Restarts the election after learning that a member has accepted a later epoch, which the next attempt
     /// must exceed.
-    pub(super) fn fall_behind(&mut self, accepted: ZabEpoch, cx: &mut Cx<'_>) {
+    pub(super) fn restart_above_epoch(&mut self, accepted: ZabEpoch, cx: &mut Cx<'_>) {
         self.seen_epoch = self.seen_epoch.max(accepted);
         self.attempt_failed(cx);
     }
 
     /// Starts following `leader`, which either has a quorum's support or already leads.
     pub(super) fn begin_to_follow(&mut self, leader: MemberIndex, cx: &mut Cx<'_>) {
-        self.take_role(Role::Following(Following { leader, ..Following::default() }), cx);
+        self.take_role(ZabRole::Following(FollowerState { leader, ..FollowerState::default() }), cx);
         self.join(cx);
     }
 
     pub(super) fn on_vote(&mut self, member: MemberIndex, vote: Vote, cx: &mut Cx<'_>) {
         match &mut self.role {
-            Role::Looking(looking) => {
+            ZabRole::Looking(looking) => {
                 looking.votes.insert(member, (vote, cx.now()));
-                self.renew_vote(cx);
+                self.update_election_vote(cx);
             }
-            Role::Following(following) => {
+            ZabRole::Following(following) => {
                 // The leader gave up after it had begun this epoch.
                 let is_over = following.epoch.is_some_and(|epoch| vote.accepted >= epoch);
                 if following.leader == member && is_over {
-                    self.look(cx);
+                    self.start_election(cx);
                 }
             }
-            Role::Leading(Leading { epoch: None, .. }) => {
+            ZabRole::Leading(LeaderState { epoch: None, .. }) => {
                 // A prospective leader yields only to a more recent history, or to an equal history of a
                 // higher-numbered member. Of two prospective leaders, one therefore always yields.
                 let ours = (self.state().rank(), self.common.me());
                 let is_better = vote.state.is_some_and(|state| (state.rank(), Some(member)) > ours);
                 if is_better && usize::from(vote.hears) >= self.common.quorum() {
-                    self.look(cx);
+                    self.start_election(cx);
                     self.on_vote(member, vote, cx);
                 } else if vote.supports != Some(member) {
                     cx.send(member.peer(), Message::Vote(self.vote_for_itself()));
                 }
             }
-            Role::Leading(leading) => {
+            ZabRole::Leading(leading) => {
                 if let Some(ping) = leading.ping(self.committed) {
                     cx.send(member.peer(), ping);
                 } else if leading.epoch < Some(vote.accepted) && !mutant!("zab-outdated-discovery") {
-                    self.fall_behind(vote.accepted, cx);
+                    self.restart_above_epoch(vote.accepted, cx);
                     self.on_vote(member, vote, cx);
                 }
             }
@@ -175,7 +175,7 @@ impl Zab {
 
     /// Picks the best candidate from the recent votes, broadcasts this member's vote if it has changed, and
     /// starts leading or following once a quorum agrees.
-    pub(super) fn renew_vote(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn update_election_vote(&mut self, cx: &mut Cx<'_>) {
         if self.common.end_certificate().is_some() {
             return;
         }
@@ -189,7 +189,7 @@ impl Zab {
         let state = may_lead.then(|| self.state());
         let accepted = self.accepted.0;
         let recent_ms = self.common.limits().base_timeout_ms.saturating_mul(2);
-        let Role::Looking(looking) = &mut self.role else { return };
+        let ZabRole::Looking(looking) = &mut self.role else { return };
         looking.votes.retain(|_, (_, at)| now.ms_since(*at) < recent_ms);
         let hears = u16::try_from(looking.votes.len() + 1).unwrap_or(Vote::GATHERS - 1);
         let own = Vote { accepted, state, supports: None, hears };
@@ -199,8 +199,8 @@ impl Zab {
             .filter_map(|(member, vote)| Some((vote.state?.rank(), member)));
         let best = if mutant!("zab-2-worst-history") { candidates.min() } else { candidates.max() };
         let vote = Vote { supports: best.map(|(_, member)| member), ..own };
-        if looking.said != Some(vote) {
-            looking.said = Some(vote);
+        if looking.last_broadcast != Some(vote) {
+            looking.last_broadcast = Some(vote);
             cx.broadcast(Message::Vote(vote));
         }
         let Some(leader) = vote.supports else { return };
@@ -208,7 +208,7 @@ impl Zab {
         let is_supported = agreeing.count() + 1 >= quorum;
         let gathers = looking.votes.get(&leader).is_some_and(|(theirs, _)| theirs.hears == Vote::GATHERS);
         if leader == me && is_supported {
-            self.take_role(Role::Leading(Leading::default()), cx);
+            self.take_role(ZabRole::Leading(LeaderState::default()), cx);
             self.on_join(me, accepted, true, cx);
         } else if leader != me && (is_supported || gathers && !mutant!("zab-late-supporter")) {
             self.begin_to_follow(leader, cx);

@@ -9,12 +9,12 @@ use super::zxid::{Point, Zxid};
 
 /// The in-memory copy of a member's Zab log, which the journal stores durably.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Log {
+pub(super) struct TransactionLog {
     base: Point,
     entries: BTreeMap<Slot, Entry>,
 }
 
-impl Log {
+impl TransactionLog {
     /// Returns the point up to which the log has been trimmed. Earlier transactions are kept only as blocks.
     pub(super) fn base(&self) -> Point {
         self.base

@@ -74,10 +74,10 @@ pub use messages::{MESSAGE_LIMIT, Message, Record, State};
 pub use status::Promises;
 pub use zxid::{Point, ZabEpoch, Zxid};
 
-use self::election::Looking;
-use self::log::Log;
+use self::election::ElectionState;
+use self::log::TransactionLog;
 use self::messages::{Basis, Entry};
-use crate::ballots::timers::Timers;
+use crate::ballots::timers::ElectionTimers;
 use crate::committee::{Certificate, Common, MemberIndex};
 use crate::effects::Context;
 use crate::time::Time;
@@ -86,37 +86,37 @@ type Cx<'a> = Context<'a, Zab>;
 
 /// A member's current Zab role, with the state of that role.
 #[derive(Debug, Clone)]
-enum Role {
+enum ZabRole {
     /// The member has no leader, and takes part in an election (phase 0).
-    Looking(Looking),
+    Looking(ElectionState),
     /// The member follows a leader.
-    Following(Following),
+    Following(FollowerState),
     /// The member is a prospective or established leader.
-    Leading(Leading),
+    Leading(LeaderState),
 }
 
 /// A follower's state.
 #[derive(Debug, Clone, Default)]
-struct Following {
+struct FollowerState {
     leader: MemberIndex,
     /// The leader's epoch, once NEWEPOCH has arrived.
     epoch: Option<ZabEpoch>,
     /// The leader's synchronisation message (NEWLEADER), held until the transaction batches or blocks that it
     /// refers to have been downloaded.
-    staged: Option<Staged>,
+    staged: Option<StagedHistory>,
     /// True once this follower has adopted the leader's history.
     is_synced: bool,
     /// True once this follower knows that its leader has synchronised a quorum and may propose.
     is_active: bool,
     /// The last slot that the leader reported as committed.
-    told: Slot,
+    announced_commit: Slot,
     /// Proposals that are not in the log yet.
     waiting: BTreeMap<Slot, Entry>,
 }
 
 /// The log changes from a NEWLEADER message, before they are applied.
 #[derive(Debug, Clone)]
-struct Staged {
+struct StagedHistory {
     basis: Basis,
     entries: Vec<Entry>,
     since: Time,
@@ -124,7 +124,7 @@ struct Staged {
 
 /// A leader's state.
 #[derive(Debug, Clone, Default)]
-struct Leading {
+struct LeaderState {
     /// The leader's Zab epoch, or `None` until a quorum has asked to follow (CEPOCH).
     epoch: Option<ZabEpoch>,
     /// True once a quorum has accepted the leader's Zab epoch (ACK-E). The leader then starts to synchronise
@@ -135,14 +135,14 @@ struct Leading {
     /// The last slot of the log with which this leader began its Zab epoch.
     history: Slot,
     /// The members that have asked to follow this leader (CEPOCH), and the leader itself.
-    followers: BTreeMap<MemberIndex, Follower>,
+    followers: BTreeMap<MemberIndex, FollowerProgress>,
     /// When each uncommitted proposal was made.
     proposed_at: BTreeMap<Slot, Time>,
 }
 
 /// The leader's state for one follower.
 #[derive(Debug, Clone)]
-struct Follower {
+struct FollowerProgress {
     /// True if the follower is a voting member rather than an observer.
     votes: bool,
     /// When the follower's last message arrived.
@@ -155,7 +155,7 @@ struct Follower {
     acked: Option<Slot>,
     /// The last commit index sent to the follower, or `None` if none has been sent since the follower
     /// synchronised.
-    told: Option<Slot>,
+    announced_commit: Option<Slot>,
 }
 
 /// One member's state under Zab, for one epoch of its committee.
@@ -169,10 +169,10 @@ pub struct Zab {
     /// the vote journal.
     current: ZabEpoch,
     /// The transaction log, which is stored in the vote journal.
-    log: Log,
+    log: TransactionLog,
     /// The highest epoch that another member has reported. Any epoch that this member starts is higher.
     seen_epoch: ZabEpoch,
-    role: Role,
+    role: ZabRole,
     /// The commit index. All slots up to this index are committed, and are either in the log or already
     /// trimmed.
     committed: Slot,
@@ -181,13 +181,13 @@ pub struct Zab {
     /// A finality certificate for a slot beyond this member's commit index. It is kept so that the log can be
     /// trimmed once that slot is committed.
     unsettled: Option<Certificate>,
-    timers: Timers,
+    timers: ElectionTimers,
     /// The epoch and leader that this member abandoned for lack of progress. The value is cleared when a
     /// leader is established.
-    given_up: Option<(ZabEpoch, MemberIndex)>,
+    abandoned_leader: Option<(ZabEpoch, MemberIndex)>,
     /// True if this member has downloaded blocks from peers, so that its Zab log may not match its executed
     /// chain. The flag is stored in the vote journal.
-    is_beyond_log: bool,
+    has_fetched_blocks: bool,
 }
 
 impl Zab {

@@ -7,12 +7,12 @@
 use alloy_primitives::B256;
 use synod_types::{Slot, mutant};
 
-use super::election::Looking;
-use super::log::Log;
+use super::election::ElectionState;
+use super::log::TransactionLog;
 use super::messages::{Message, Record};
 use super::zxid::ZabEpoch;
-use super::{Common, Config, Cx, Role, Zab, check};
-use crate::ballots::timers::Timers;
+use super::{Common, Config, Cx, Zab, ZabRole, check};
+use crate::ballots::timers::ElectionTimers;
 use crate::committee::rules::Rules;
 use crate::committee::{Certificate, Fault, FaultModel, History, MemberIndex, Payload};
 use crate::protocol::{Peer, Status};
@@ -55,20 +55,20 @@ impl Rules for Zab {
             common: Common::new(config, history, cx.now()),
             accepted: (ZabEpoch(0), MemberIndex(0)),
             current: ZabEpoch(0),
-            log: Log::default(),
+            log: TransactionLog::default(),
             seen_epoch: ZabEpoch(0),
-            role: Role::Looking(Looking::since(cx.now())),
+            role: ZabRole::Looking(ElectionState::since(cx.now())),
             committed: Slot(0),
             settled: None,
             unsettled: None,
-            timers: Timers::new(cx.now()),
-            given_up: None,
-            is_beyond_log: false,
+            timers: ElectionTimers::new(cx.now()),
+            abandoned_leader: None,
+            has_fetched_blocks: false,
         };
         for record in records {
             machine.replay_record(record);
         }
-        machine.commit_again(cx);
+        machine.restore_commit_index(cx);
         machine.common.attest_uncertified_blocks(history, cx);
         machine.on_new_certificate(cx);
         machine
@@ -84,7 +84,7 @@ impl Rules for Zab {
         let log = self.log.above(Slot(0)).map(Record::Logged);
         let (epoch, leader) = self.accepted;
         let epochs = [Record::Accepted { epoch, leader }, Record::Current(self.current)];
-        let fetching = self.is_beyond_log.then_some(Record::Fetching);
+        let fetching = self.has_fetched_blocks.then_some(Record::Fetching);
         base.into_iter().chain(bodies).chain(log).chain(epochs).chain(fetching).collect()
     }
 
@@ -97,7 +97,8 @@ impl Rules for Zab {
     }
 
     fn slots(&self) -> usize {
-        let waiting = if let Role::Following(following) = &self.role { following.waiting.len() } else { 0 };
+        let waiting =
+            if let ZabRole::Following(following) = &self.role { following.waiting.len() } else { 0 };
         self.log.len() + waiting
     }
 
@@ -113,7 +114,7 @@ impl Rules for Zab {
             Message::NewEpoch { epoch } => self.on_new_epoch(from, epoch, cx),
             Message::Ping { through, .. } if is_shared => self.on_ping(through, cx),
             Message::Ping { epoch, through } if self.is_still_stalled(from, epoch, through, cx.now()) => {}
-            Message::Ping { epoch, through } => self.on_rival(from, epoch, through.is_some(), cx),
+            Message::Ping { epoch, through } => self.on_other_leader(from, epoch, through.is_some(), cx),
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => drop(self.common.bodies.hold_wanted(body)),
             Message::Attestation(attestation) => self.count_attestation(attestation, cx),
@@ -165,12 +166,12 @@ impl Rules for Zab {
     }
 
     fn after_input(&mut self, cx: &mut Cx<'_>) {
-        self.take_history(cx);
-        self.log_waiting(cx);
+        self.adopt_staged_history(cx);
+        self.log_buffered_proposals(cx);
         if self.common.deliver(cx) {
             self.timers.made_progress();
         }
-        self.announce(cx);
+        self.announce_commit(cx);
         let last = self.log.last().slot;
         self.common.progress.note_open(last > self.committed, cx.now());
         self.give_up_stalled_leader(cx);
@@ -178,17 +179,19 @@ impl Rules for Zab {
             self.common.request_payload_as_leader(Slot(last.0 + 1), cx);
         } else if self.may_propose() && last <= self.common.delivered && !mutant!("zab-1-epoch-without-end") {
             // The counter is used up, and so is the epoch (ZAB-1).
-            self.look(cx);
+            self.start_election(cx);
         }
     }
 
     fn proposer(&self) -> Option<MemberIndex> {
-        let Role::Following(following) = &self.role else { return self.given_up.map(|(_, leader)| leader) };
+        let ZabRole::Following(following) = &self.role else {
+            return self.abandoned_leader.map(|(_, leader)| leader);
+        };
         following.is_active.then_some(following.leader)
     }
 
     fn deadline(&self) -> Option<Time> {
-        if matches!(self.role, Role::Looking(_)) || self.common.end_certificate().is_some() {
+        if matches!(self.role, ZabRole::Looking(_)) || self.common.end_certificate().is_some() {
             return None;
         }
         [self.timers.due_at].into_iter().chain(self.suspicion_deadline()).min()
@@ -197,7 +200,7 @@ impl Rules for Zab {
     fn on_wake(&mut self, cx: &mut Cx<'_>) {
         if self.deadline().is_some() && self.timers.due_at <= cx.now() {
             match &self.role {
-                Role::Leading(leading) if leading.is_syncing => self.beat(cx),
+                ZabRole::Leading(leading) if leading.is_syncing => self.send_heartbeat(cx),
                 _ => self.attempt_failed(cx),
             }
         }
@@ -211,7 +214,7 @@ impl Rules for Zab {
             return self.common.schedule_fetch_if_behind(cx.now());
         };
         // The log may lack these blocks, or have others. So a restart must not take it for what was executed.
-        if !std::mem::replace(&mut self.is_beyond_log, true) {
+        if !std::mem::replace(&mut self.has_fetched_blocks, true) {
             self.persist(Record::Fetching, cx);
         }
         self.common.fetch(certificate, cx);
@@ -223,9 +226,11 @@ impl Rules for Zab {
         }
         let last = self.log.last().slot;
         let is_role_pending = match &self.role {
-            Role::Looking(_) => self.common.votes(),
-            Role::Following(following) => !following.is_synced || following.told > self.committed,
-            Role::Leading(leading) => {
+            ZabRole::Looking(_) => self.common.votes(),
+            ZabRole::Following(following) => {
+                !following.is_synced || following.announced_commit > self.committed
+            }
+            ZabRole::Leading(leading) => {
                 let mut joined = leading.followers.values().filter(|follower| follower.joined.is_some());
                 !leading.is_established || joined.any(|follower| follower.acked < Some(last))
             }
@@ -237,19 +242,19 @@ impl Rules for Zab {
     /// sends those itself, so it returns only this member's progress report for the caller to send.
     fn pending_messages(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         match &mut self.role {
-            Role::Looking(looking) => {
-                looking.said = None;
-                self.renew_vote(cx);
+            ZabRole::Looking(looking) => {
+                looking.last_broadcast = None;
+                self.update_election_vote(cx);
             }
-            Role::Following(_) => self.ask_again(cx),
-            Role::Leading(_) => self.feed_all(to, cx),
+            ZabRole::Following(_) => self.retry_discovery(cx),
+            ZabRole::Leading(_) => self.sync_followers(to, cx),
         }
         vec![Message::Standing(self.common.sync_status())]
     }
 
     /// Returns this follower's leader, which is queried first for a missing payload.
     fn holders(&self, _: B256) -> Vec<MemberIndex> {
-        if let Role::Following(following) = &self.role { vec![following.leader] } else { Vec::new() }
+        if let ZabRole::Following(following) = &self.role { vec![following.leader] } else { Vec::new() }
     }
 }
 
@@ -264,22 +269,22 @@ impl Zab {
                 self.common.attestations.adopt(&certificate);
                 self.settled = Some(certificate);
             }
-            Record::Fetching => self.is_beyond_log = true,
+            Record::Fetching => self.has_fetched_blocks = true,
             Record::Logged(entry) => {
                 self.common.bodies.retain_through(entry.digest, entry.slot);
                 self.log.push(entry);
             }
-            Record::Current(epoch) => (self.current, self.is_beyond_log) = (epoch, false),
+            Record::Current(epoch) => (self.current, self.has_fetched_blocks) = (epoch, false),
         }
     }
 
     /// Restores the commit index after a restart. Log entries in executed slots count as committed. The
     /// exception is a member that has downloaded blocks from peers, because its log may hold different
     /// entries for those slots (ZAB-8).
-    fn commit_again(&mut self, cx: &mut Cx<'_>) {
+    fn restore_commit_index(&mut self, cx: &mut Cx<'_>) {
         let last = self.log.last().slot;
         let executed = self.common.executed;
-        let is_of_log = !self.is_beyond_log && executed <= last;
+        let is_of_log = !self.has_fetched_blocks && executed <= last;
         let settled = self.log.base().slot.max(self.settled().min(last));
         self.committed = if is_of_log { executed } else { executed.min(settled) };
         self.commit(settled, cx);

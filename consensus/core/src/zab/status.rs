@@ -4,7 +4,7 @@ use synod_types::Slot;
 
 use super::messages::Entry;
 use super::zxid::{Point, ZabEpoch};
-use super::{Following, Role, Zab};
+use super::{FollowerState, Zab, ZabRole};
 use crate::committee::MemberIndex;
 use crate::protocol::Status;
 
@@ -43,7 +43,9 @@ impl Zab {
     /// Returns the epoch and index of the established leader, which may be this member.
     pub fn leader(&self) -> Option<(ZabEpoch, MemberIndex)> {
         match self.role {
-            Role::Following(Following { epoch, is_active: true, leader, .. }) => epoch.zip(Some(leader)),
+            ZabRole::Following(FollowerState { epoch, is_active: true, leader, .. }) => {
+                epoch.zip(Some(leader))
+            }
             _ if self.is_leading() => self.leads().zip(self.common.me()),
             _ => None,
         }
@@ -51,21 +53,21 @@ impl Zab {
 
     /// Returns the epoch that this member has started as a prospective or established leader.
     pub fn leads(&self) -> Option<ZabEpoch> {
-        if let Role::Leading(leading) = &self.role { leading.epoch } else { None }
+        if let ZabRole::Leading(leading) = &self.role { leading.epoch } else { None }
     }
 
     /// Returns this leader's epoch once a quorum has accepted it, even if the leader is not established yet.
     /// From then on, no earlier leader has a quorum.
     pub fn was_promised(&self) -> Option<ZabEpoch> {
         match &self.role {
-            Role::Leading(leading) if leading.is_syncing => leading.epoch,
+            ZabRole::Leading(leading) if leading.is_syncing => leading.epoch,
             _ => None,
         }
     }
 
     /// True if this member is the established leader.
     pub fn is_leading(&self) -> bool {
-        matches!(&self.role, Role::Leading(leading) if leading.is_established)
+        matches!(&self.role, ZabRole::Leading(leading) if leading.is_established)
     }
 
     /// Returns the last slot that this member knows to be committed.
@@ -76,12 +78,14 @@ impl Zab {
     /// Returns the name of the current phase, as used in the Zab paper.
     pub fn phase(&self) -> &'static str {
         match &self.role {
-            Role::Looking(_) => "election",
-            Role::Following(Following { epoch: None, .. }) => "discovery",
-            Role::Following(following) if !following.is_active || !following.is_synced => "synchronization",
-            Role::Leading(leading) if !leading.is_syncing => "discovery",
-            Role::Leading(leading) if !leading.is_established => "synchronization",
-            Role::Following(_) | Role::Leading(_) => "broadcast",
+            ZabRole::Looking(_) => "election",
+            ZabRole::Following(FollowerState { epoch: None, .. }) => "discovery",
+            ZabRole::Following(following) if !following.is_active || !following.is_synced => {
+                "synchronization"
+            }
+            ZabRole::Leading(leading) if !leading.is_syncing => "discovery",
+            ZabRole::Leading(leading) if !leading.is_established => "synchronization",
+            ZabRole::Following(_) | ZabRole::Leading(_) => "broadcast",
         }
     }
 
@@ -115,19 +119,19 @@ impl Zab {
         }
         let is_discovery = phase == "discovery";
         Some(match &self.role {
-            Role::Looking(looking) => {
+            ZabRole::Looking(looking) => {
                 let have = (looking.votes.len() + 1).min(quorum);
                 format!("a leader ({have} of {quorum} members look for one)")
             }
-            Role::Following(Following { leader, .. }) if is_discovery => {
+            ZabRole::Following(FollowerState { leader, .. }) if is_discovery => {
                 format!("member {leader} to begin an epoch")
             }
-            Role::Following(Following { leader, .. }) => format!("the history of member {leader}"),
-            Role::Leading(leading) if is_discovery => {
+            ZabRole::Following(FollowerState { leader, .. }) => format!("the history of member {leader}"),
+            ZabRole::Leading(leading) if is_discovery => {
                 let have = leading.followers.values().filter(|it| it.joined.is_some()).count().min(quorum);
                 format!("promises for its epoch ({have} of {quorum} have come)")
             }
-            Role::Leading(leading) => {
+            ZabRole::Leading(leading) => {
                 let have = leading.followers.values().filter(|it| it.acked.is_some()).count().min(quorum);
                 format!("{quorum} members to take over its history ({have} have)")
             }

@@ -8,7 +8,7 @@ use synod_types::{Slot, mutant};
 
 use super::messages::{Basis, Entry, Message, Record, State};
 use super::zxid::ZabEpoch;
-use super::{Cx, Role, Staged, Zab};
+use super::{Cx, StagedHistory, Zab, ZabRole};
 use crate::committee::rules::Rules as _;
 
 impl Zab {
@@ -17,21 +17,21 @@ impl Zab {
     /// quorum (ZAB-5).
     pub(super) fn begin_synchronization(&mut self, cx: &mut Cx<'_>) {
         let (Some(me), last) = (self.common.me(), self.log.last().slot) else { return };
-        let Role::Leading(leading) = &mut self.role else { return };
+        let ZabRole::Leading(leading) = &mut self.role else { return };
         let Some(epoch) = leading.epoch else { return };
         leading.is_syncing = true;
         leading.history = last;
         leading.followers.entry(me).and_modify(|own| own.acked = Some(last));
         self.current = epoch;
-        self.is_beyond_log = false;
+        self.has_fetched_blocks = false;
         // Elections compare `currentEpoch` first. Without this record, the restarted leader could lose to a
         // history that lacks the transactions which its own acknowledgement has helped to commit.
         if !mutant!("zab-5-leader-forgets-epoch") {
             self.persist(Record::Current(epoch), cx);
         }
-        self.feed_all(None, cx);
+        self.sync_followers(None, cx);
         self.advance_commit(cx);
-        self.beat(cx);
+        self.send_heartbeat(cx);
     }
 
     /// True if this member holds the transaction batches of all log entries after `slot`, and can therefore
@@ -41,7 +41,7 @@ impl Zab {
     }
 
     /// Chooses DIFF, TRUNC or SNAP to bring a follower with the given history in line with this leader.
-    pub(super) fn way_from(&self, state: State) -> Option<Basis> {
+    pub(super) fn choose_basis(&self, state: State) -> Option<Basis> {
         let common = self.log.last_up_to(state.last.zxid).filter(|point| self.can_serve_above(point.slot));
         if let Some(point) = common {
             return Some(if point == state.last { Basis::Diff(point) } else { Basis::Trunc(point) });
@@ -55,7 +55,7 @@ impl Zab {
     pub(super) fn on_new_leader(&mut self, basis: Basis, entries: Vec<Entry>, cx: &mut Cx<'_>) {
         let last = self.log.last();
         let now = cx.now();
-        let Role::Following(following) = &self.role else { return };
+        let ZabRole::Following(following) = &self.role else { return };
         let (leader, Some(epoch)) = (following.leader, following.epoch) else { return };
         let end = entries.last().map_or(basis.point(), Entry::point);
         if following.is_synced && end.slot <= last.slot {
@@ -64,13 +64,13 @@ impl Zab {
         let since = following.staged.as_ref().map_or(now, |staged| staged.since);
         // A member that has adopted this epoch's history has no transaction that the leader lacks, even if it
         // rejoins the same leader. Any TRUNC now is therefore a response to an earlier state of its log.
-        let has_taken = self.has_taken(epoch);
-        let begins_here = match &basis {
+        let has_adopted_history = self.has_adopted_history(epoch);
+        let continues_own_log = match &basis {
             Basis::Diff(point) => last == *point,
-            Basis::Trunc(point) => self.log.has(*point) && !has_taken,
-            Basis::Snap { point, .. } => !has_taken || point.slot > last.slot,
+            Basis::Trunc(point) => self.log.has(*point) && !has_adopted_history,
+            Basis::Snap { point, .. } => !has_adopted_history || point.slot > last.slot,
         };
-        if !begins_here {
+        if !continues_own_log {
             // This NEWLEADER is a response to an earlier state of the log, so request a new one.
             return self.join(cx);
         }
@@ -89,20 +89,20 @@ impl Zab {
             }
             self.common.bodies.retain_through(entry.digest, entry.slot);
         }
-        if let Role::Following(following) = &mut self.role {
-            following.staged = Some(Staged { basis, entries, since });
+        if let ZabRole::Following(following) = &mut self.role {
+            following.staged = Some(StagedHistory { basis, entries, since });
         }
         self.fetch(cx);
     }
 
-    fn has_taken(&self, epoch: ZabEpoch) -> bool {
+    fn has_adopted_history(&self, epoch: ZabEpoch) -> bool {
         self.current == epoch && !mutant!("zab-8-late-truncation")
     }
 
     /// Adopts the leader's history once all its payloads and blocks are available. Writes the log before
     /// `currentEpoch`, and then sends ACK-LD (ZAB-4).
-    pub(super) fn take_history(&mut self, cx: &mut Cx<'_>) {
-        let Role::Following(following) = &mut self.role else { return };
+    pub(super) fn adopt_staged_history(&mut self, cx: &mut Cx<'_>) {
+        let ZabRole::Following(following) = &mut self.role else { return };
         let common = &self.common;
         let staged = following.staged.take_if(|staged| {
             let has_blocks = match &staged.basis {
@@ -112,7 +112,9 @@ impl Zab {
             // ACK-LD tells the leader that this member holds the whole history, so nothing may be missing.
             has_blocks && staged.entries.iter().all(|entry| common.bodies.get(entry.digest).is_some())
         });
-        let (Some(Staged { basis, entries, .. }), Some(epoch)) = (staged, following.epoch) else { return };
+        let (Some(StagedHistory { basis, entries, .. }), Some(epoch)) = (staged, following.epoch) else {
+            return;
+        };
         following.is_synced = true;
         let leader = following.leader;
         let end = entries.last().map_or(basis.point(), Entry::point);
@@ -132,7 +134,8 @@ impl Zab {
                 }
             }
             // Later proposals have already brought the log past the snapshot point.
-            Basis::Snap { point, .. } if self.has_taken(epoch) && self.log.last().slot >= point.slot => {}
+            Basis::Snap { point, .. }
+                if self.has_adopted_history(epoch) && self.log.last().slot >= point.slot => {}
             Basis::Snap { point, certificate } => {
                 self.log.reset(point);
                 self.settled = Some(certificate.clone());
@@ -158,10 +161,10 @@ impl Zab {
         }
         // With the new epoch but only part of its history, this member could win an election, and then
         // truncate committed transactions from the other logs (ZAB-4).
-        let is_whole = self.log.has(end) || end.slot <= self.log.base().slot;
-        assert!(is_whole, "the epoch is written after the history: {end} is missing");
-        let was_beyond_log = std::mem::take(&mut self.is_beyond_log);
-        if was_beyond_log || self.current != epoch {
+        let has_whole_history = self.log.has(end) || end.slot <= self.log.base().slot;
+        assert!(has_whole_history, "the epoch is written after the history: {end} is missing");
+        let had_fetched_blocks = std::mem::take(&mut self.has_fetched_blocks);
+        if had_fetched_blocks || self.current != epoch {
             self.current = epoch;
             self.persist(Record::Current(epoch), cx);
         }

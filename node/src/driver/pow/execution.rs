@@ -13,8 +13,8 @@ use synod_types::amount::format_syn;
 use synod_types::{Address, Block, BlockHash, Height, Position, UnixMillis};
 use tokio::sync::{oneshot, watch};
 
-use super::reorganisations::Reorganisations;
-use super::templates::{Templates, miner_payout};
+use super::reorganisations::ReorganisationLog;
+use super::templates::{IssuedTemplates, miner_payout};
 use super::time::mining_resumes_at;
 use crate::driver::execution::{ExecutionError, LedgerContext, LedgerWorker};
 use crate::driver::views;
@@ -50,8 +50,8 @@ pub(in crate::driver) struct MiningExecutor {
     /// Publishes the parent block and target for new mining templates.
     pub(in crate::driver) base: watch::Sender<Option<TemplateBase>>,
     /// The templates issued to external miners.
-    pub(in crate::driver) templates: Arc<Mutex<Templates>>,
-    pub(in crate::driver) reorganisations: Arc<Reorganisations>,
+    pub(in crate::driver) templates: Arc<Mutex<IssuedTemplates>>,
+    pub(in crate::driver) reorganisations: Arc<ReorganisationLog>,
     /// The address that receives the built-in miner's rewards, or `None` if this node does not mine.
     pub(in crate::driver) reward_to: Option<Address>,
 }
@@ -124,7 +124,7 @@ fn append(
 
 fn rewind(
     to: BlockHash,
-    reorganisations: &Reorganisations,
+    reorganisations: &ReorganisationLog,
     context: &mut MiningContext,
 ) -> Result<(), ExecutionError> {
     let settled = context.chain.settled_height();

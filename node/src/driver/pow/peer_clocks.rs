@@ -29,12 +29,12 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 pub(in crate::driver) struct PeerClocks {
     path: PathBuf,
     clock: Clock,
-    state: Mutex<Readings>,
+    state: Mutex<ClockReadings>,
     /// Held while the file is written.
     writing: Arc<tokio::sync::Mutex<()>>,
 }
 
-struct Readings {
+struct ClockReadings {
     /// Each peer's wall clock minus the local monotonic clock. A jump of the local wall clock leaves it valid.
     offsets_ms: BTreeMap<PeerName, i64>,
     stored: Option<UnixMillis>,
@@ -61,7 +61,7 @@ pub(in crate::driver) fn is_behind(
 
 impl PeerClocks {
     pub(in crate::driver) fn open(folder: &Path, clock: Clock) -> Self {
-        let state = Mutex::new(Readings { offsets_ms: BTreeMap::new(), stored: stored_time(folder) });
+        let state = Mutex::new(ClockReadings { offsets_ms: BTreeMap::new(), stored: stored_time(folder) });
         Self { path: folder.join(FILE), clock, state, writing: Arc::default() }
     }
 
@@ -132,7 +132,7 @@ impl PeerClocks {
         (self.clock.now().0 / 1_000).cast_signed()
     }
 
-    fn state(&self) -> MutexGuard<'_, Readings> {
+    fn state(&self) -> MutexGuard<'_, ClockReadings> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

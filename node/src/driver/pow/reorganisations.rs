@@ -25,7 +25,7 @@ const MINER_LIMIT: usize = 64;
 const REPORTED_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// A persistent record of recent reorganisations. Only the ledger's thread writes its file.
-pub(in crate::driver) struct Reorganisations {
+pub(in crate::driver) struct ReorganisationLog {
     path: PathBuf,
     state: Mutex<ReorganisationHistory>,
 }
@@ -43,7 +43,7 @@ struct ReorganisationHistory {
     settled_reversals: u64,
 }
 
-impl Reorganisations {
+impl ReorganisationLog {
     /// Loads `reorganisations.json` from a data directory. A missing or damaged file is treated as empty.
     pub(in crate::driver) fn open(folder: &Path) -> Self {
         let path = folder.join(FILE);
@@ -160,7 +160,7 @@ mod tests {
     #[test]
     fn a_deep_reorganisation_outlasts_many_small_ones_but_not_a_day() {
         let folder = tempfile::tempdir().unwrap();
-        let log = Reorganisations::open(folder.path());
+        let log = ReorganisationLog::open(folder.path());
         let mut block = unsolved();
         log.note_miner(block.commitment.fee_recipient);
         for time in 0..40 {

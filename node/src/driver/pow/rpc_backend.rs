@@ -14,8 +14,8 @@ use super::execution::MiningTask;
 use super::external_miners::ExternalMiners;
 use super::miner::{OwnMiner, difficulty};
 use super::peer_clocks::PeerClocks;
-use super::reorganisations::Reorganisations;
-use super::templates::{Templates, refusal};
+use super::reorganisations::ReorganisationLog;
+use super::templates::{IssuedTemplates, refusal};
 use super::time::chain_ahead;
 use crate::diagnosis;
 use crate::driver::chain::SharedChain;
@@ -46,10 +46,10 @@ pub(in crate::driver) struct MiningBackend {
     /// The parent block and target for new mining templates.
     pub(in crate::driver) base: watch::Receiver<Option<TemplateBase>>,
     /// The templates issued to external miners.
-    pub(in crate::driver) templates: Arc<Mutex<Templates>>,
+    pub(in crate::driver) templates: Arc<Mutex<IssuedTemplates>>,
     pub(in crate::driver) external_miners: Arc<ExternalMiners>,
     pub(in crate::driver) miner: Option<Arc<OwnMiner>>,
-    pub(in crate::driver) reorganisations: Arc<Reorganisations>,
+    pub(in crate::driver) reorganisations: Arc<ReorganisationLog>,
     pub(in crate::driver) peer_clocks: Arc<PeerClocks>,
     /// True once the node has caught up with a peer since it started.
     pub(in crate::driver) has_caught_up: AtomicBool,
@@ -203,7 +203,7 @@ impl MiningBackend {
         }
     }
 
-    fn templates(&self) -> MutexGuard<'_, Templates> {
+    fn templates(&self) -> MutexGuard<'_, IssuedTemplates> {
         self.templates.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -32,7 +32,7 @@ struct IssuedTemplate {
 
 /// The mining templates issued to external miners.
 #[derive(Default)]
-pub(in crate::driver) struct Templates {
+pub(in crate::driver) struct IssuedTemplates {
     issued: VecDeque<IssuedTemplate>,
     next: u64,
     /// The parent of the last accepted solution, and the time until which other solutions on that parent are
@@ -40,7 +40,7 @@ pub(in crate::driver) struct Templates {
     solved_parent: Option<(BlockHash, UnixMillis)>,
 }
 
-impl Templates {
+impl IssuedTemplates {
     /// Registers an unsolved `block` on `base` as a new template, and returns its RPC view.
     pub(super) fn issue(
         &mut self,
@@ -107,7 +107,7 @@ impl Templates {
     }
 }
 
-impl Templates {
+impl IssuedTemplates {
     /// Undoes the acceptance of a solution that did not reach the consensus thread, so that it can be
     /// resubmitted.
     pub(super) fn undo_solution(&mut self, id: &str, numbers: (u64, u32, u32)) {
@@ -167,7 +167,7 @@ mod tests {
 
     #[test]
     fn pow_11_a_miner_whose_template_is_of_an_older_tip_does_not_wait_for_the_next_change() {
-        let mut templates = Templates::default();
+        let mut templates = IssuedTemplates::default();
         let block = unsolved();
         let parent = block.header.parent;
         let id = templates.issue(&base(&block), block, U256::ZERO, UnixMillis(0)).template_id;
@@ -183,7 +183,7 @@ mod tests {
 
     #[test]
     fn pow_11_solutions_are_judged_in_order_and_one_is_taken_on_each_tip() {
-        let mut templates = Templates::default();
+        let mut templates = IssuedTemplates::default();
         let block = unsolved();
         let parent = block.header.parent;
         let time = block.header.time;
@@ -218,12 +218,12 @@ mod tests {
 
     #[test]
     fn a_solution_that_found_no_way_in_may_come_again() {
-        let mut templates = Templates::default();
+        let mut templates = IssuedTemplates::default();
         let block = unsolved();
         let parent = block.header.parent;
         let time = block.header.time;
         let id = templates.issue(&base(&block), block, U256::ZERO, UnixMillis(0)).template_id;
-        let solve = |templates: &mut Templates, nonce| {
+        let solve = |templates: &mut IssuedTemplates, nonce| {
             templates.solve(&id, (7, time, nonce), parent, UnixMillis(0)).0.outcome
         };
         let solved = (0..64).find(|nonce| solve(&mut templates, *nonce) == SolveOutcome::Accepted);

@@ -24,7 +24,7 @@ use crate::driver::pow::measurements::PeerMeasurer;
 use crate::driver::pow::miner::OwnMiner;
 use crate::driver::pow::outlet::PowOutlet;
 use crate::driver::pow::peer_clocks::PeerClocks;
-use crate::driver::pow::reorganisations::Reorganisations;
+use crate::driver::pow::reorganisations::ReorganisationLog;
 use crate::driver::pow::rpc_backend::MiningBackend;
 use crate::driver::pow::time::follow_jumps;
 use crate::driver::pow::wire::{PowReader, PowWriter, TipBits};
@@ -57,7 +57,7 @@ pub(in crate::driver) fn start(
         commands,
         base: base_watch,
         templates: Arc::default(),
-        reorganisations: Arc::new(Reorganisations::open(&config.folder)),
+        reorganisations: Arc::new(ReorganisationLog::open(&config.folder)),
         peer_clocks: Arc::new(PeerClocks::open(&config.folder, shared.clock)),
         has_caught_up: AtomicBool::new(false),
     };

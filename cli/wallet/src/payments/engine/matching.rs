@@ -32,7 +32,7 @@ use crate::payments::record::{Obligation, Payment, PaymentKey, PaymentRef, Repor
 
 /// How closely a row must resemble an equal owed row in order to stand for it.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Likeness {
+enum RowMatchLevel {
     SameRunAndNote,
     SameRun,
     AnyList,
@@ -137,7 +137,7 @@ impl Engine {
                 self.jobs[index].debt = debt;
                 self.share_nonces(journal, has_key)?;
                 if self.jobs[index].payment.is_none() {
-                    self.pass_over(journal, index, has_key);
+                    self.handle_equal_unresolved(journal, index, has_key);
                 }
             }
         }
@@ -300,7 +300,7 @@ impl Engine {
     ///
     /// Normally, the user is warned about them. If the user has explicitly asked to pay again, standalone
     /// payments with an unknown outcome are marked as reported instead.
-    fn pass_over(&mut self, journal: &mut Journal, index: usize, has_key: bool) {
+    fn handle_equal_unresolved(&mut self, journal: &mut Journal, index: usize, has_key: bool) {
         let is_again = self.jobs[index].request.kind == RequestKind::SendAgain;
         let wanted = &self.jobs[index].request.payment;
         let others =
@@ -321,10 +321,10 @@ impl Engine {
     }
 
     fn match_rows(&mut self, journal: &mut Journal) -> Result<(), Stop> {
-        self.match_debts(journal, Likeness::SameRunAndNote);
-        self.match_debts(journal, Likeness::SameRun);
+        self.match_debts(journal, RowMatchLevel::SameRunAndNote);
+        self.match_debts(journal, RowMatchLevel::SameRun);
         if self.settings.continues_other_lists {
-            self.match_debts(journal, Likeness::AnyList);
+            self.match_debts(journal, RowMatchLevel::AnyList);
         }
         self.share_nonces(journal, true)?;
         // Without these records, the rows after a rejected one would be neither paid nor listed.
@@ -348,10 +348,10 @@ impl Engine {
     }
 
     /// Assigns owed rows without a live nonce to the equal rows of the list.
-    fn match_debts(&mut self, journal: &Journal, likeness: Likeness) {
+    fn match_debts(&mut self, journal: &Journal, likeness: RowMatchLevel) {
         let traits = |payment: &Payment| {
-            let origin = if likeness == Likeness::AnyList { None } else { payment.origin.as_ref() };
-            let note = (likeness == Likeness::SameRunAndNote).then(|| payment.note.clone());
+            let origin = if likeness == RowMatchLevel::AnyList { None } else { payment.origin.as_ref() };
+            let note = (likeness == RowMatchLevel::SameRunAndNote).then(|| payment.note.clone());
             (payment.call.clone(), origin.map(|origin| origin.run.to_lowercase()), note)
         };
         let taken: BTreeSet<_> = self.jobs.iter().filter_map(|job| job.debt).collect();
@@ -359,7 +359,7 @@ impl Engine {
         for debt in journal.listed().filter(|payment| journal.is_debt(*payment) && !taken.contains(payment)) {
             let record = journal.record(debt);
             let Some(origin) = &record.origin else { continue };
-            if likeness != Likeness::AnyList || !origin.is_single() && !record.is_repeated {
+            if likeness != RowMatchLevel::AnyList || !origin.is_single() && !record.is_repeated {
                 debts.entry(traits(record)).or_default().push_back(debt);
             }
         }

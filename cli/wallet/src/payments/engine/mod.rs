@@ -55,12 +55,12 @@ const WINDOW: u64 = 1_000;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Engine {
     pub(super) settings: Settings,
-    jobs: Vec<Job>,
+    jobs: Vec<PaymentJob>,
     /// The payment requests that have no nonce yet, as indexes into `jobs`.
     unbound: VecDeque<usize>,
     /// Maps each of this command's payments whose outcome can still change to its index in `jobs`.
     active: BTreeMap<PaymentKey, usize>,
-    view: View,
+    view: AccountSnapshot,
     /// The nonces whose transactions have been submitted. They are not submitted again until `Input::Retry`
     /// clears this set.
     offered: BTreeSet<u64>,
@@ -77,14 +77,14 @@ pub struct Engine {
     /// The reason to stop if no node catches up with the stored receipts.
     lag: Option<Stop>,
     /// The rejections that the current query looks up before they are believed.
-    rejections: Vec<responses::Rejection>,
+    rejections: Vec<responses::PendingRejection>,
     /// The cancellation that a node must accept before the one with the next lower nonce is signed.
     cancellation: Option<PaymentKey>,
 }
 
 /// A payment request, and the engine's progress in carrying it out.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-struct Job {
+struct PaymentJob {
     request: Request,
     payment: Option<PaymentKey>,
     /// The owed payment without a live nonce, which the request's new payment will supersede.
@@ -102,7 +102,7 @@ struct Job {
 
 /// The state of the paying account, combined from the latest responses of all nodes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-struct View {
+struct AccountSnapshot {
     height: Height,
     /// The account's next nonce on the chain, according to the most advanced node.
     nonce: u64,
@@ -126,7 +126,7 @@ impl Engine {
     /// only updates the payment journal from the chain.
     pub fn new(settings: Settings, requests: Vec<Request>) -> Self {
         let is_list = requests.iter().any(|request| matches!(request.kind, RequestKind::Row(_)));
-        let job = |request| Job {
+        let job = |request| PaymentJob {
             request,
             payment: None,
             debt: None,
@@ -140,7 +140,7 @@ impl Engine {
             unbound: (0..requests.len()).collect(),
             jobs: requests.into_iter().map(job).collect(),
             active: BTreeMap::new(),
-            view: View::default(),
+            view: AccountSnapshot::default(),
             offered: BTreeSet::new(),
             in_flight: Vec::new(),
             window: if is_list { WINDOW } else { u64::MAX },
@@ -262,7 +262,7 @@ impl Engine {
                 if !self.has_observed {
                     self.attach_named_payments(journal)?;
                 }
-                self.view = View::default();
+                self.view = AccountSnapshot::default();
                 return Ok(Action::Observe(self.query(journal)));
             }
             Input::Timeout => {
@@ -270,7 +270,7 @@ impl Engine {
                 return Err(self.lag.unwrap_or(Stop::TimedOut { request }));
             }
             Input::Observed { observations, .. } if observations.is_empty() => {
-                self.judge_rejections(journal, false)?;
+                self.resolve_rejections(journal, false)?;
                 return Ok(Action::Sleep);
             }
             Input::Observed { mut observations, is_complete } => {
@@ -281,7 +281,7 @@ impl Engine {
                 }
                 self.record_outcomes(journal, &observations, is_complete);
                 journal.update_families();
-                self.judge_rejections(journal, has_all_mempools)?;
+                self.resolve_rejections(journal, has_all_mempools)?;
                 self.recheck_debts(journal)?;
                 self.retire_jobs(journal)?;
                 self.match_requests(journal, signer.is_some())?;
@@ -320,7 +320,7 @@ impl Engine {
     /// Returns true if this command tries to cancel a payment that is already in a block. The cancellation
     /// then fails at once, without waiting for that block to become irreversible.
     fn has_lost_cancellation(&self, journal: &Journal) -> bool {
-        let [Job { request, payment: Some(own), .. }] = &self.jobs[..] else { return false };
+        let [PaymentJob { request, payment: Some(own), .. }] = &self.jobs[..] else { return false };
         let RequestKind::Signed { replaces: Some(original), .. } = &request.kind else { return false };
         let slot = journal.slot_of(*own);
         let cancelled = slot.attempt_with_id(original.id).filter(|attempt| attempt.payment != own.index);
@@ -331,10 +331,10 @@ impl Engine {
     /// final), each with its index in `jobs`.
     fn waiting(&self, journal: &Journal) -> impl Iterator<Item = (PaymentKey, usize)> {
         let active = self.active.iter().map(|(key, index)| (*key, *index));
-        active.filter(|(key, index)| !self.has_arrived(journal, *key, &self.jobs[*index]))
+        active.filter(|(key, index)| !self.has_reached_stage(journal, *key, &self.jobs[*index]))
     }
 
-    fn has_arrived(&self, journal: &Journal, key: PaymentKey, job: &Job) -> bool {
+    fn has_reached_stage(&self, journal: &Journal, key: PaymentKey, job: &PaymentJob) -> bool {
         let status = journal.status(key);
         if status == Status::Pending {
             if job.is_cancellation() && journal.slot_of(key).inclusion.is_some() {
@@ -368,7 +368,7 @@ impl Engine {
     }
 }
 
-impl Job {
+impl PaymentJob {
     fn is_row(&self) -> bool {
         matches!(self.request.kind, RequestKind::Row(_))
     }

@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::receipts::reopen;
-use super::{Engine, Notice, Observation, Query, SettledAccount, View, Wanted};
+use super::{AccountSnapshot, Engine, Notice, Observation, Query, SettledAccount, Wanted};
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
 use crate::payments::record::{Ending, Inclusion, Obligation, Payment, PaymentKey, Reporting, Slot, Status};
@@ -104,7 +104,7 @@ impl Engine {
             let highest = observations.iter().map(|observation| observation.height).max();
             observations.retain(|observation| Some(observation.height) == highest);
         }
-        self.view = View { held, ..View::of(observations) };
+        self.view = AccountSnapshot { held, ..AccountSnapshot::of(observations) };
     }
 
     pub(super) fn record_outcomes(
@@ -280,7 +280,7 @@ fn record_hidden(journal: &mut Journal, nonce: u64, observation: &Observation) {
     });
 }
 
-impl View {
+impl AccountSnapshot {
     fn of(observations: &[Observation]) -> Self {
         let mut view = Self { missing_from: u64::MAX, ..Self::default() };
         for observation in observations {

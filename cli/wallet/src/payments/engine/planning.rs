@@ -14,14 +14,14 @@ use crate::payments::record::{Attempt, Call, Obligation, Payment, PaymentKey, Re
 
 /// The payment engine's decision for one unused nonce: skip it, resubmit a stored transaction, or sign a new
 /// one.
-enum Plan {
+enum NoncePlan {
     Skip,
     /// Resubmit a signed transaction that is stored in the payment journal.
-    Resubmit(Planned),
-    Sign(Signing),
+    Resubmit(PlannedSubmission),
+    Sign(SigningTask),
 }
 
-enum Signing {
+enum SigningTask {
     /// Sign an existing payment again, with the same nonce and the given fees. The `usize` is the index of
     /// the payment's request.
     Renew(usize, PaymentKey, Fees),
@@ -32,7 +32,7 @@ enum Signing {
 }
 
 /// A transaction to submit.
-struct Planned {
+struct PlannedSubmission {
     payment: PaymentKey,
     id: TransactionId,
     raw: Bytes,
@@ -51,25 +51,25 @@ impl Engine {
         let mut nonce = self.view.nonce;
         while nonce - self.view.nonce < self.window && batch.len() < BATCH {
             let planned = match (self.plan_nonce(journal, nonce), signer) {
-                (Plan::Skip, _) => None,
-                (Plan::Resubmit(planned), _) => {
+                (NoncePlan::Skip, _) => None,
+                (NoncePlan::Resubmit(planned), _) => {
                     has_earlier_payment |= !self.active.contains_key(&planned.payment);
                     Some(planned)
                 }
                 // The nodes may reject an earlier payment. Then nothing should be signed behind it.
-                (Plan::Sign(_), _) if has_earlier_payment => break,
+                (NoncePlan::Sign(_), _) if has_earlier_payment => break,
                 // Every node claims nonces that it cannot prove, so the wallet cannot tell which nonce is
                 // free.
-                (Plan::Sign(Signing::Bind | Signing::Fill), _)
+                (NoncePlan::Sign(SigningTask::Bind | SigningTask::Fill), _)
                     if !self.view.can_choose_nonce && !self.unbound.is_empty() =>
                 {
                     break;
                 }
-                (Plan::Sign(signing), Some(signer)) => Some(self.sign(journal, nonce, signing, signer)),
-                (Plan::Sign(_), None) if self.is_watching || self.jobs[0].is_signed() => None,
-                (Plan::Sign(_), None) => return Err(Stop::NeedsKey),
+                (NoncePlan::Sign(signing), Some(signer)) => Some(self.sign(journal, nonce, signing, signer)),
+                (NoncePlan::Sign(_), None) if self.is_watching || self.jobs[0].is_signed() => None,
+                (NoncePlan::Sign(_), None) => return Err(Stop::NeedsKey),
             };
-            if let Some(Planned { payment, id, raw }) = planned {
+            if let Some(PlannedSubmission { payment, id, raw }) = planned {
                 self.offered.insert(nonce);
                 self.in_flight.push((payment, id));
                 batch.push(raw);
@@ -104,12 +104,12 @@ impl Engine {
         later.find(|(key, _)| journal.status(**key) == Status::Pending).map(|(key, _)| key.nonce)
     }
 
-    fn plan_nonce(&self, journal: &Journal, nonce: u64) -> Plan {
+    fn plan_nonce(&self, journal: &Journal, nonce: u64) -> NoncePlan {
         let slot = journal.slot(nonce);
         let next_own = self.next_own_nonce(journal, nonce);
         let is_needed = next_own.is_some() || !self.unbound.is_empty();
         if !is_needed || self.offered.contains(&nonce) || slot.is_some_and(|slot| slot.inclusion.is_some()) {
-            return Plan::Skip;
+            return NoncePlan::Skip;
         }
         // A transaction with a higher fee would evict the other wallet's payment without telling its user.
         let is_replacement = self.job_at(nonce).any(|(_, index)| self.jobs[index].is_signed());
@@ -117,7 +117,7 @@ impl Engine {
             && !is_replacement
             && !is_broken(Mutant::RetryEvicts)
         {
-            return Plan::Skip;
+            return NoncePlan::Skip;
         }
         if let Some(plan) = slot.and_then(|slot| self.plan_slot(slot)) {
             return plan;
@@ -129,21 +129,25 @@ impl Engine {
         let is_gap_elsewhere =
             self.unbound.is_empty() && nonce >= self.view.missing_from && slot.is_some_and(is_unwanted);
         if is_held && !is_gap_elsewhere {
-            return Plan::Skip;
+            return NoncePlan::Skip;
         }
         if !self.unbound.is_empty() {
-            return Plan::Sign(Signing::Bind);
+            return NoncePlan::Sign(SigningTask::Bind);
         }
         // If the transaction was signed elsewhere, leave the nonce gap below it: the signer may have other
         // transactions for those nonces.
         let is_near = next_own.is_some_and(|own| own - nonce <= super::WINDOW);
         let is_own_gap = slot.is_some() || !self.jobs[0].is_signed() && is_near && self.view.can_choose_nonce;
-        if is_own_gap && !is_broken(Mutant::NoGapFilling) { Plan::Sign(Signing::Fill) } else { Plan::Skip }
+        if is_own_gap && !is_broken(Mutant::NoGapFilling) {
+            NoncePlan::Sign(SigningTask::Fill)
+        } else {
+            NoncePlan::Skip
+        }
     }
 
     /// Decides whether to resubmit, sign again or skip a nonce that already has a record in the payment
     /// journal. Returns `None` if neither a stored transaction nor a payment of this command needs the nonce.
-    fn plan_slot(&self, slot: &Slot) -> Option<Plan> {
+    fn plan_slot(&self, slot: &Slot) -> Option<NoncePlan> {
         let nonce = slot.nonce;
         let is_missing = nonce >= self.view.missing_from;
         let is_on_offer = |key: &PaymentKey| slot.offer().is_some_and(|offer| offer.payment == key.index);
@@ -162,18 +166,18 @@ impl Engine {
             && let Some(raised) =
                 self.raised_fees(slot.latest_attempt(key.index), self.jobs[index].request.gas_limit)
         {
-            return Some(Plan::Sign(Signing::Renew(index, key, raised)));
+            return Some(NoncePlan::Sign(SigningTask::Renew(index, key, raised)));
         }
 
         // An expired transaction of an earlier command gives way, even before its expiry is settled.
         let is_current = offering_job.is_some_and(|job| !job.is_resumed || self.is_watching);
-        let offer = slot.offer().filter(|offer| is_current || !self.has_lapsed(offer));
+        let offer = slot.offer().filter(|offer| is_current || !self.has_reached_expiry(offer));
         if let Some(Attempt { payment, id, raw: Some(raw), .. }) = offer {
             if !is_missing && offering_job.is_none_or(|job| job.is_accepted) {
-                return Some(Plan::Skip);
+                return Some(NoncePlan::Skip);
             }
             let payment = PaymentKey { nonce, index: *payment };
-            return Some(Plan::Resubmit(Planned { payment, id: *id, raw: raw.clone() }));
+            return Some(NoncePlan::Resubmit(PlannedSubmission { payment, id: *id, raw: raw.clone() }));
         }
 
         let (key, index) = own?;
@@ -184,16 +188,16 @@ impl Engine {
                 && self.is_held(nonce, offer.id)
         });
         if job.is_signed() || is_held_by_other_row {
-            return Some(Plan::Skip);
+            return Some(NoncePlan::Skip);
         }
         let current = Fees { gas_limit: job.request.gas_limit, ..self.settings.fees };
         let earlier = slot.latest_attempt(key.index).fees;
         let is_unconfirmed = !job.is_accepted && (!job.is_row() || !job.is_resumed);
         if is_missing || offer.is_none() || is_unconfirmed && offering_job.is_some() {
             let fees = if earlier.differs_only_in_salt(&current) { earlier } else { current };
-            return Some(Plan::Sign(Signing::Renew(index, key, fees)));
+            return Some(NoncePlan::Sign(SigningTask::Renew(index, key, fees)));
         }
-        Some(Plan::Skip)
+        Some(NoncePlan::Skip)
     }
 
     /// Returns higher fees for replacing an underpriced transaction. Returns `None` if the transaction is not
@@ -208,13 +212,19 @@ impl Engine {
 
     /// Returns true if the chain has reached the transaction's expiry height. Under proof of work, the expiry
     /// is not yet certain, because a reorganisation could include the transaction in an earlier block.
-    pub(super) fn has_lapsed(&self, attempt: &Attempt) -> bool {
+    pub(super) fn has_reached_expiry(&self, attempt: &Attempt) -> bool {
         attempt.fees.has_expired_at(self.view.height)
     }
 
-    fn sign(&mut self, journal: &mut Journal, nonce: u64, signing: Signing, signer: &dyn Sign) -> Planned {
+    fn sign(
+        &mut self,
+        journal: &mut Journal,
+        nonce: u64,
+        signing: SigningTask,
+        signer: &dyn Sign,
+    ) -> PlannedSubmission {
         match signing {
-            Signing::Renew(index, key, fees) => {
+            SigningTask::Renew(index, key, fees) => {
                 let job = &mut self.jobs[index];
                 let call = &job.request.payment.call;
                 if !job.is_row() {
@@ -230,7 +240,7 @@ impl Engine {
                     add_transaction(slot, key, &fees, !job.is_row(), signer)
                 })
             }
-            Signing::Bind => {
+            SigningTask::Bind => {
                 let index = self.unbound.pop_front().expect("a job needs a nonce");
                 let payment = self.new_payment(journal, index, nonce);
                 let job = &self.jobs[index];
@@ -242,7 +252,7 @@ impl Engine {
                 self.bind(index, planned.payment, false);
                 planned
             }
-            Signing::Fill => {
+            SigningTask::Fill => {
                 self.notices.push(Notice::Filled);
                 let call = Call::empty(self.settings.filler_recipient);
                 let filler = Payment { call, reporting: Reporting::Reported, ..Payment::default() };
@@ -265,9 +275,9 @@ fn add_transaction(
     fees: &Fees,
     keeps_bytes: bool,
     signer: &dyn Sign,
-) -> Planned {
+) -> PlannedSubmission {
     let signed = signer.sign(key.nonce, &slot.payments[key.index].call, fees);
     let raw = keeps_bytes.then(|| signed.raw.clone());
     slot.add_attempt(Attempt { payment: key.index, id: signed.id, fees: *fees, raw, is_rejected: false });
-    Planned { payment: key, id: signed.id, raw: signed.raw }
+    PlannedSubmission { payment: key, id: signed.id, raw: signed.raw }
 }

@@ -18,7 +18,7 @@ use crate::payments::record::{Ending, PaymentKey, Reporting};
 
 /// The rejection of one of the command's own transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct Rejection {
+pub(super) struct PendingRejection {
     payment: PaymentKey,
     id: TransactionId,
     position: usize,
@@ -45,7 +45,7 @@ impl Engine {
             if let Some(index) = self.active.get(&payment).copied() {
                 if self.record_own_response(journal, index, payment, id, response) {
                     let is_trusted = self.trusts_rejection(journal, index, payment);
-                    self.rejections.push(Rejection { payment, id, position, is_trusted });
+                    self.rejections.push(PendingRejection { payment, id, position, is_trusted });
                 }
             } else if self.is_blocked_by(journal, payment, response) {
                 result = result.and(Err(Stop::Blocked { id, position }));
@@ -55,14 +55,18 @@ impl Engine {
         if needs_lookup && !is_broken(Mutant::RejectionIsNotLookedUp) {
             return result;
         }
-        result.and(self.judge_rejections(journal, true))
+        result.and(self.resolve_rejections(journal, true))
     }
 
     /// Stops the command at its first rejection. A trusted rejection also frees the nonce, if the lookup of
     /// its transaction `is_complete` and has found nothing.
-    pub(super) fn judge_rejections(&mut self, journal: &mut Journal, is_complete: bool) -> Result<(), Stop> {
+    pub(super) fn resolve_rejections(
+        &mut self,
+        journal: &mut Journal,
+        is_complete: bool,
+    ) -> Result<(), Stop> {
         let mut result = Ok(());
-        for Rejection { payment, id, position, is_trusted } in std::mem::take(&mut self.rejections) {
+        for PendingRejection { payment, id, position, is_trusted } in std::mem::take(&mut self.rejections) {
             // A proxy may have sent the request twice, so that the node rejected only the second copy.
             let is_found = self.is_held(payment.nonce, id) || journal.status(payment).inclusion().is_some();
             if is_trusted && is_found {
@@ -134,7 +138,7 @@ impl Engine {
             }
             ErrorCode::Expired => {
                 let awaits_proof =
-                    self.settings.has_committee || !self.has_lapsed(journal.latest_attempt(key));
+                    self.settings.has_committee || !self.has_reached_expiry(journal.latest_attempt(key));
                 !job.is_first_submission && awaits_proof
             }
             ErrorCode::NonceTooHigh | ErrorCode::PoolFull => is_persistent,

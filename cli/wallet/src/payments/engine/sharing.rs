@@ -8,14 +8,14 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::{Engine, Job, Notice, RequestKind, Stop};
+use super::{Engine, Notice, PaymentJob, RequestKind, Stop};
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
 use crate::payments::record::{Obligation, Payment, PaymentKey, PaymentRef, Status};
 
 /// The reason why an equal payment may be the same debt as a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Kinship {
+enum TwinReason {
     /// The payment was made, but damage to the journal has erased its name.
     Salvaged,
     /// The payment is an unfinished row, which a forced list replaces.
@@ -34,10 +34,10 @@ impl Engine {
             return Err(Stop::JournalIncomplete);
         }
         let twins = self.find_twins(journal);
-        for (twin, kinship) in twins.values() {
+        for (twin, twin_reason) in twins.values() {
             match (*twin, journal.status_of(*twin)) {
                 (PaymentRef::Signed(key), Status::Unknown | Status::Ambiguous(_))
-                    if *kinship != Kinship::Salvaged =>
+                    if *twin_reason != TwinReason::Salvaged =>
                 {
                     return Err(Stop::EqualsUnknown(key));
                 }
@@ -46,14 +46,14 @@ impl Engine {
                 _ => {}
             }
         }
-        for (index, (twin, kinship)) in twins {
-            if kinship == Kinship::Replaced {
+        for (index, (twin, twin_reason)) in twins {
+            if twin_reason == TwinReason::Replaced {
                 self.notices.extend(journal.record(twin).origin.clone().map(Notice::Replaced));
                 // Even an executed twin is given up, or a rollback would make both rows owed.
                 journal.edit_record(twin, Payment::give_up);
             }
             let PaymentRef::Signed(key) = twin else { continue };
-            if kinship == Kinship::Rejected && journal.status(key) == Status::Pending {
+            if twin_reason == TwinReason::Rejected && journal.status(key) == Status::Pending {
                 self.notices.push(Notice::SharesNonce(key));
             }
             if !journal.status(key).allows_retry() && !is_broken(Mutant::NoNonceSharing) {
@@ -65,14 +65,16 @@ impl Engine {
     }
 
     /// Chooses at most one twin for each queued request, so that no two of the command's payments share a nonce.
-    fn find_twins(&self, journal: &Journal) -> BTreeMap<usize, (PaymentRef, Kinship)> {
+    fn find_twins(&self, journal: &Journal) -> BTreeMap<usize, (PaymentRef, TwinReason)> {
         let mut own_nonces: BTreeSet<_> =
             self.jobs.iter().filter_map(|job| Some(job.payment?.nonce)).collect();
         let mut taken: BTreeSet<_> = self.jobs.iter().filter_map(|job| job.debt).collect();
         let mut twins = BTreeMap::new();
-        for kinship in [Kinship::Salvaged, Kinship::Replaced, Kinship::Rejected] {
+        for twin_reason in [TwinReason::Salvaged, TwinReason::Replaced, TwinReason::Rejected] {
             let mut by_call: BTreeMap<_, VecDeque<_>> = BTreeMap::new();
-            for candidate in journal.all().filter(|candidate| self.is_kin(journal, *candidate, kinship)) {
+            for candidate in
+                journal.all().filter(|candidate| self.is_twin_candidate(journal, *candidate, twin_reason))
+            {
                 // A single request such as "send all" can equal a payment with another call.
                 let first = &self.jobs[0].request.payment;
                 let record = journal.record(candidate);
@@ -80,7 +82,7 @@ impl Engine {
                 by_call.entry(call).or_default().push_back(candidate);
             }
             let mut requests = Vec::from_iter(&self.unbound);
-            if kinship == Kinship::Salvaged {
+            if twin_reason == TwinReason::Salvaged {
                 // The newest payments are the most likely to be repeated.
                 requests.reverse();
                 by_call.values_mut().for_each(|candidates| candidates.make_contiguous().reverse());
@@ -88,7 +90,7 @@ impl Engine {
             for index in requests {
                 let job = &self.jobs[*index];
                 let Some(candidates) = by_call.get_mut(&job.request.payment.call) else { continue };
-                if twins.contains_key(index) || !may_have_twin(job, kinship) {
+                if twins.contains_key(index) || !may_have_twin(job, twin_reason) {
                     continue;
                 }
                 while let Some(twin) = candidates
@@ -101,7 +103,7 @@ impl Engine {
                         _ => taken.insert(twin),
                     };
                     if is_free {
-                        twins.insert(*index, (twin, kinship));
+                        twins.insert(*index, (twin, twin_reason));
                         break;
                     }
                 }
@@ -110,37 +112,37 @@ impl Engine {
         twins
     }
 
-    fn is_kin(&self, journal: &Journal, payment: PaymentRef, kinship: Kinship) -> bool {
+    fn is_twin_candidate(&self, journal: &Journal, payment: PaymentRef, twin_reason: TwinReason) -> bool {
         let record = journal.record(payment);
         let is_replaceable =
-            kinship == Kinship::Replaced && self.settings.replaces_abandoned_rows && record.is_row();
+            twin_reason == TwinReason::Replaced && self.settings.replaces_abandoned_rows && record.is_row();
         let PaymentRef::Signed(key) = payment else { return is_replaceable };
         let status = journal.status(key);
-        match (kinship, status) {
-            (Kinship::Salvaged, _) => {
+        match (twin_reason, status) {
+            (TwinReason::Salvaged, _) => {
                 record.is_salvaged && journal.account.compares_salvaged && !status.allows_retry()
             }
             (_, Status::AssumedPaid) => false,
-            (Kinship::Replaced, Status::Paid(_) | Status::Unmoved(_) | Status::Unclear(_)) => {
+            (TwinReason::Replaced, Status::Paid(_) | Status::Unmoved(_) | Status::Unclear(_)) => {
                 is_replaceable
                     && (journal.slot_of(key).is_unresolved(key.index) || journal.is_in_stopped_run(key))
             }
-            (Kinship::Replaced, _) => is_replaceable && record.is_wanted(),
-            (Kinship::Rejected, _) if self.settings.in_progress.contains(&key) => false,
-            (Kinship::Rejected, Status::Unpaid | Status::Failed(_) | Status::Ambiguous(_)) => false,
-            (Kinship::Rejected, Status::Pending) => {
+            (TwinReason::Replaced, _) => is_replaceable && record.is_wanted(),
+            (TwinReason::Rejected, _) if self.settings.in_progress.contains(&key) => false,
+            (TwinReason::Rejected, Status::Unpaid | Status::Failed(_) | Status::Ambiguous(_)) => false,
+            (TwinReason::Rejected, Status::Pending) => {
                 let may_be_rejected = record.may_be_rejected && key.nonce >= self.view.held_below;
                 let can_execute =
                     journal.slot_of(key).inclusion.is_none() && record.obligation != Obligation::GivenUp;
                 can_execute && (journal.is_rejected(key) || may_be_rejected)
             }
             // The user has asked for a second payment after learning that the lost one is back.
-            (Kinship::Rejected, _)
+            (TwinReason::Rejected, _)
                 if self.jobs[0].request.kind == RequestKind::SendAgain && journal.has_returned(key) =>
             {
                 false
             }
-            (Kinship::Rejected, _) => journal.is_rejected(key) && record.assigned.is_none(),
+            (TwinReason::Rejected, _) => journal.is_rejected(key) && record.assigned.is_none(),
         }
     }
 
@@ -156,8 +158,8 @@ impl Engine {
     }
 }
 
-fn may_have_twin(job: &Job, kinship: Kinship) -> bool {
-    if kinship != Kinship::Salvaged {
+fn may_have_twin(job: &PaymentJob, twin_reason: TwinReason) -> bool {
+    if twin_reason != TwinReason::Salvaged {
         return job.debt.is_none();
     }
     // Even a recorded debt may have been paid in the part of the journal that is lost.
@@ -165,7 +167,7 @@ fn may_have_twin(job: &Job, kinship: Kinship) -> bool {
 }
 
 /// Returns true if the user has declared that a salvaged `twin` is not the request's payment.
-fn is_ruled_out(journal: &Journal, job: &Job, twin: PaymentRef) -> bool {
+fn is_ruled_out(journal: &Journal, job: &PaymentJob, twin: PaymentRef) -> bool {
     let (Some(PaymentRef::Signed(debt)), PaymentRef::Signed(twin)) = (job.debt, twin) else { return false };
     let payment = journal.payment(debt);
     if payment.ruled_out.is_some() {

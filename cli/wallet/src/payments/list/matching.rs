@@ -20,7 +20,7 @@ pub(crate) struct RowMatcher<'a> {
 
 /// How far a row has come.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Progress {
+enum RowProgress {
     /// The row needs another command, or a decision.
     Stalled,
     /// A node has accepted the row, which will probably execute.
@@ -28,7 +28,7 @@ enum Progress {
     Made,
 }
 
-impl Progress {
+impl RowProgress {
     /// Returns `None` for a row that was given up or superseded.
     fn of(journal: &Journal, payment: PaymentRef) -> Option<Self> {
         let record = journal.record(payment);
@@ -73,7 +73,7 @@ impl RowMatcher<'_> {
             if let (Some(origin), Some(transfer)) = (&record.origin, record.call.transfer())
                 && self.counts(record)
                 && row_counts.contains_key(&transfer)
-                && let Some(progress) = Progress::of(journal, payment)
+                && let Some(progress) = RowProgress::of(journal, payment)
             {
                 equal.entry((&origin.run, transfer)).or_default().push((progress, payment));
             }
@@ -104,7 +104,7 @@ impl RowMatcher<'_> {
         for payment in journal.all().filter(|payment| self.counts(journal.record(*payment))) {
             let record = journal.record(payment);
             let (Some(origin), Some(transfer)) = (&record.origin, record.call.transfer()) else { continue };
-            if Progress::of(journal, payment).is_some() {
+            if RowProgress::of(journal, payment).is_some() {
                 live.insert((transfer, &record.note));
             } else if record.obligation == Obligation::GivenUp
                 && let Some(other) = deleted.get(&(&origin.run, transfer))
@@ -195,7 +195,7 @@ pub(super) fn renamed_payments(journal: &Journal, entries: &[Entry]) -> Vec<Paym
     renamed.retain(|key| {
         let record = journal.payment(*key);
         !rows.contains(&(record.call.amount_sent(), &record.note))
-            && Progress::of(journal, PaymentRef::Signed(*key)).is_some()
+            && RowProgress::of(journal, PaymentRef::Signed(*key)).is_some()
     });
     renamed
 }

@@ -13,7 +13,7 @@ use synod_types::{Address, Height, TransactionId};
 use super::Payer;
 use crate::home::locks;
 use crate::payments::alerts::dropped_message;
-use crate::payments::diagnosis::Diagnosis;
+use crate::payments::diagnosis::DelayDiagnosis;
 use crate::payments::draft::Unsigned;
 use crate::payments::engine::{Notice, Stop};
 use crate::payments::error::{PaymentError, Remedy, equal_payment, name_of, rejected};
@@ -277,7 +277,7 @@ impl Payer<'_> {
         };
         let id = journal.id(key);
         let depth = journal.status(key).inclusion().map_or(0, |own| self.depth(own));
-        let Diagnosis { code, reason, remedy } = self.diagnose(key, depth > 0);
+        let DelayDiagnosis { code, reason, remedy } = self.diagnose(key, depth > 0);
         let reason = shown(&reason);
         let mut details = json!({"id": id.to_string(), "depth": depth, "reason": code});
         let failure = match row {
@@ -302,7 +302,7 @@ impl Payer<'_> {
     }
 
     /// Finds out why a payment has made no progress.
-    pub(super) fn diagnose(&self, key: PaymentKey, is_included: bool) -> Diagnosis {
+    pub(super) fn diagnose(&self, key: PaymentKey, is_included: bool) -> DelayDiagnosis {
         let journal = self.journal();
         let slot = journal.slot_of(key);
         if !is_included && let Some(other) = slot.inclusion {
@@ -313,14 +313,14 @@ impl Payer<'_> {
                 "the transaction {}, which was signed elsewhere, is pending with its nonce",
                 rival.id
             );
-            return Diagnosis::new(codes::NONCE_HELD, reason, Remedy::AwaitRival(rival.id));
+            return DelayDiagnosis::new(codes::NONCE_HELD, reason, Remedy::AwaitRival(rival.id));
         }
         let attempt = slot.offer().unwrap_or(journal.latest_attempt(key));
         let transaction =
             Unsigned::new(self.sender, key.nonce, slot.payments[attempt.payment].call.clone(), &attempt.fees);
         let ids: Vec<_> = slot.attempts.iter().map(|attempt| attempt.id).collect();
         let has_grown = self.latest.height > self.session.status.head.height;
-        let mut found = Diagnosis::ask(
+        let mut found = DelayDiagnosis::ask(
             &self.peers[self.latest.best_node].node,
             &transaction,
             &ids,
@@ -333,7 +333,7 @@ impl Payer<'_> {
             && !is_included
         {
             if let Some(problem) = &self.latest.problem {
-                found = Diagnosis::new(problem.code(), problem.to_string(), Remedy::AsHinted);
+                found = DelayDiagnosis::new(problem.code(), problem.to_string(), Remedy::AsHinted);
             } else if let Some(refusal) = refusal {
                 found.reason = format!("{}; {refusal}", found.reason);
             }
@@ -349,11 +349,11 @@ impl Payer<'_> {
     }
 
     /// Explains that the transaction `other` has used a payment's nonce in a block that is not settled.
-    fn diagnose_displacement(&self, key: PaymentKey, other: Inclusion) -> Diagnosis {
+    fn diagnose_displacement(&self, key: PaymentKey, other: Inclusion) -> DelayDiagnosis {
         let used = format!("the transaction {} has used its nonce in block {}", other.id, other.height);
         let unsettled = format!("{used}, which is not settled yet");
         let (false, Ok(genesis)) = (self.session.network_has_committee(), self.session.genesis()) else {
-            return Diagnosis::new(codes::DISPLACED, unsettled, Remedy::Wait);
+            return DelayDiagnosis::new(codes::DISPLACED, unsettled, Remedy::Wait);
         };
         let blocks = genesis.pow.settled_depth.saturating_sub(self.depth(other));
         let reason = match blocks {
@@ -362,7 +362,11 @@ impl Payer<'_> {
         };
         let seconds = blocks.saturating_mul(genesis.pow.spacing_seconds.into());
         let may_retry_now = self.journal().allows_early_retry(key);
-        Diagnosis::new(codes::DISPLACED, reason, Remedy::AwaitSettlement { blocks, seconds, may_retry_now })
+        DelayDiagnosis::new(
+            codes::DISPLACED,
+            reason,
+            Remedy::AwaitSettlement { blocks, seconds, may_retry_now },
+        )
     }
 }
 

@@ -30,14 +30,14 @@ use synod_types::{Address, Bytes, Height};
 pub use self::cancel::Cancellation;
 use self::pace::BlockPace;
 pub use self::recovery::Salvaged;
-use self::waiting::{ProgressRecord, Stall, WaitReport};
+use self::waiting::{ProgressRecord, StallPeriod, WaitReport};
 use super::engine::{
     Action, Engine, Input, Notice, Query, Request, RequestKind, Response, Settings, Sign, Stop, Wait,
 };
 use super::error::{PaymentError, Remedy};
 use super::journal::Journal;
-use super::nodes::{self, Broadcast, Peer};
-use super::observe::{Report, observe};
+use super::nodes::{self, NodeConnection, ParallelRequests};
+use super::observe::{AccountReport, observe};
 use super::record::{PaymentKey, Reporting, Slot, Status};
 use super::signing::KeySigner;
 use super::store::{Key, Store};
@@ -85,15 +85,15 @@ pub struct Payer<'a> {
     is_writer: bool,
     /// The per-payment locks that tell other wallet commands which payments this command is still working on.
     claims: BTreeMap<PaymentKey, Claim>,
-    peers: Vec<Arc<Peer>>,
-    observers: Broadcast<Report>,
-    submitters: Broadcast<Answers<SubmitView>>,
-    latest: Latest,
+    peers: Vec<Arc<NodeConnection>>,
+    observers: ParallelRequests<AccountReport>,
+    submitters: ParallelRequests<Answers<SubmitView>>,
+    latest: LatestResponses,
 }
 
 /// Details from the nodes' latest responses, kept for receipts, progress output and error messages.
 #[derive(Default)]
-struct Latest {
+struct LatestResponses {
     receipts: Vec<Checked<TransactionStatusView>>,
     /// For each transaction in the last submitted batch, the first rejection that a node returned, if any.
     refusals: Vec<Option<Refusal>>,
@@ -159,10 +159,10 @@ impl<'a> Payer<'a> {
             lock: None,
             is_writer: false,
             claims: BTreeMap::new(),
-            observers: Broadcast::new(peers.clone()),
-            submitters: Broadcast::new(peers.clone()),
+            observers: ParallelRequests::new(peers.clone()),
+            submitters: ParallelRequests::new(peers.clone()),
             peers,
-            latest: Latest::default(),
+            latest: LatestResponses::default(),
         }
     }
 
@@ -399,7 +399,7 @@ impl<'a> Payer<'a> {
     fn drive(&mut self, signer: Option<&dyn Sign>) -> Outcome<Result<(), Stop>> {
         let mut report = WaitReport::new(self.output);
         let mut record = ProgressRecord::default();
-        let mut stall = Stall::begin(self.timeout);
+        let mut stall = StallPeriod::begin(self.timeout);
         let mut last_retry = Instant::now();
         let mut input = Input::Poll;
         loop {
@@ -412,7 +412,7 @@ impl<'a> Payer<'a> {
                     let is_mined = !self.session.network_has_committee();
                     let has_progressed = record.update(counters, self.latest.best_node, is_mined);
                     if has_progressed {
-                        stall = Stall::begin(self.timeout);
+                        stall = StallPeriod::begin(self.timeout);
                         last_retry = stall.since;
                     }
                     let waited = stall.since.elapsed();
@@ -473,7 +473,7 @@ impl<'a> Payer<'a> {
     fn observe(&mut self, query: Query) -> Outcome<Input> {
         let sender = self.sender;
         let known_height = self.session.status.head.height;
-        let is_sufficient = |report: &Report| {
+        let is_sufficient = |report: &AccountReport| {
             report.observation.hidden.is_empty() && report.observation.height >= known_height
         };
         let replies = self.observers.ask(move |node| observe(node, sender, &query), is_sufficient);
@@ -483,13 +483,14 @@ impl<'a> Payer<'a> {
         self.latest.problem = None;
         self.latest.receipts.clear();
         for reply in replies {
-            let Report { observation, receipts, unproven, is_isolated, branch_warning } = match reply.result {
-                Ok(report) => report,
-                Err(error) => {
-                    errors.push(error);
-                    continue;
-                }
-            };
+            let AccountReport { observation, receipts, unproven, is_isolated, branch_warning } =
+                match reply.result {
+                    Ok(report) => report,
+                    Err(error) => {
+                        errors.push(error);
+                        continue;
+                    }
+                };
             if observations.is_empty() || observation.height > self.latest.height {
                 self.latest.is_isolated = is_isolated;
                 // The wait for a settled payment is long, so the warning must not wait for the receipt.

@@ -34,7 +34,7 @@ use crate::text::date;
 /// The maximum number of nonces that a salvage looks up. A search of an account's history covers no more.
 const MOST_SALVAGED: usize = 100_000;
 /// The number of transactions that are fetched in one batch.
-const GROUP: usize = 5_000;
+const LOOKUP_BATCH_SIZE: usize = 5_000;
 
 /// The result of salvaging a journal.
 #[derive(Debug, Default)]
@@ -51,7 +51,7 @@ pub struct Salvaged {
 
 /// What it means for an intact journal that no node shows some of the account's transactions.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Gaps {
+enum GapPolicy {
     StopNewNames,
     /// The user will repeat no old command.
     AreExpected,
@@ -78,7 +78,7 @@ impl<'a> Payer<'a> {
         sender: Address,
         output: &'a dyn Observer,
     ) -> Result<(Self, Salvaged), PaymentError> {
-        Self::salvage_with(session, wallet, sender, output, Gaps::StopNewNames)
+        Self::salvage_with(session, wallet, sender, output, GapPolicy::StopNewNames)
     }
 
     /// Salvages the journal, and then ignores the transactions so far. Missing transactions stop unknown names only
@@ -89,7 +89,8 @@ impl<'a> Payer<'a> {
         sender: Address,
         output: &'a dyn Observer,
     ) -> Result<(Self, Salvaged), PaymentError> {
-        let (mut payer, salvaged) = Self::salvage_with(session, wallet, sender, output, Gaps::AreExpected)?;
+        let (mut payer, salvaged) =
+            Self::salvage_with(session, wallet, sender, output, GapPolicy::AreExpected)?;
         payer.ignore_salvaged_payments()?;
         Ok((payer, salvaged))
     }
@@ -99,7 +100,7 @@ impl<'a> Payer<'a> {
         wallet: &Path,
         sender: Address,
         output: &'a dyn Observer,
-        gaps: Gaps,
+        gaps: GapPolicy,
     ) -> Result<(Self, Salvaged), PaymentError> {
         let lock = locks::lock(wallet, &session.network, sender, &session.node, output)?;
         let original = Store::rebuild(wallet, &session.network, sender, &lock)?;
@@ -128,7 +129,7 @@ impl<'a> Payer<'a> {
         })
     }
 
-    fn fetch_unaccounted(&mut self, gaps: Gaps) -> Outcome<Salvaged> {
+    fn fetch_unaccounted(&mut self, gaps: GapPolicy) -> Outcome<Salvaged> {
         let node = &self.session.node;
         // A lagging node would hide the newest payments, which are the most likely to be repeated.
         demand_no_lag(node, &self.session.status)?;
@@ -162,7 +163,7 @@ impl<'a> Payer<'a> {
         let account = &self.journal().account;
         salvaged.missing = salvaged.missing.saturating_add(account.missing_linked);
         // A rebuilt journal is already marked as incomplete.
-        let may_have_lost_names = account.is_incomplete || gaps == Gaps::StopNewNames;
+        let may_have_lost_names = account.is_incomplete || gaps == GapPolicy::StopNewNames;
         salvaged.is_incomplete = may_have_lost_names && salvaged.missing > account.accepted_missing;
         self.store.update(|journal| journal.account.is_incomplete = salvaged.is_incomplete)?;
         Ok(salvaged)
@@ -174,7 +175,7 @@ impl<'a> Payer<'a> {
         let executed = seen.inclusions.values().map(|inclusion| inclusion.id);
         let ids: Vec<_> = executed.chain(seen.mempool.iter().flatten().map(|held| held.id)).collect();
         let mut count = 0;
-        for group in ids.chunks(GROUP) {
+        for group in ids.chunks(LOOKUP_BATCH_SIZE) {
             let views = node.checked_transactions(group)?;
             self.store.update(|journal| {
                 for view in views.iter().map(|view| &view.value) {

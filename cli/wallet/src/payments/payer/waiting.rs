@@ -13,7 +13,7 @@ use synod_types::Height;
 
 use super::Payer;
 use super::pace::BlockPace;
-use crate::payments::diagnosis::{Diagnosis, STATUS_TIMEOUT};
+use crate::payments::diagnosis::{DelayDiagnosis, STATUS_TIMEOUT};
 use crate::payments::engine::Wait;
 
 /// A miner may have begun one block before the payment arrived. This many blocks without progress are no chance.
@@ -57,7 +57,7 @@ impl ProgressRecord {
 }
 
 /// A period in which the payments have made no progress.
-pub(super) struct Stall {
+pub(super) struct StallPeriod {
     pub(super) since: Instant,
     /// The chain's height at the first poll of this period.
     height: Option<Height>,
@@ -67,7 +67,7 @@ pub(super) struct Stall {
     has_obstacle: bool,
 }
 
-impl Stall {
+impl StallPeriod {
     pub(super) fn begin(timeout: Duration) -> Self {
         Self { since: Instant::now(), height: None, timeout, has_obstacle: false }
     }
@@ -128,7 +128,7 @@ impl Payer<'_> {
     /// Returns true if the wait must end. `waits_for_depth` is true if each new block counts as progress.
     pub(super) fn gives_up(
         &mut self,
-        stall: &mut Stall,
+        stall: &mut StallPeriod,
         waits_for_depth: bool,
         report: &mut WaitReport<'_>,
     ) -> bool {
@@ -191,7 +191,7 @@ impl Payer<'_> {
             return false;
         }
         let node = &self.peers[self.latest.best_node].node;
-        let is_network_sound = || Diagnosis::ask_about_network(node).is_none();
+        let is_network_sound = || DelayDiagnosis::query_network_problem(node).is_none();
         let request = self.engine.first_unfinished(self.journal());
         // A request without a payment waits until the account's earlier transactions are in blocks.
         let Some(key) = request.and_then(|request| self.engine.payment(request)) else {

@@ -36,12 +36,12 @@ pub struct Key(u64);
 
 /// A key-value pair in the payment journal's index. For [`Key::nonce`], the value is a record's byte offset
 /// in the journal file. For all other keys, it is the nonce of a matching payment.
-pub(super) type Entry = (Key, u64);
+pub(super) type IndexEntry = (Key, u64);
 
 /// A summary of the payment journal up to the byte offset `position`. When the journal is opened, only the
 /// lines after that offset are replayed.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Checkpoint {
+pub(super) struct IndexCheckpoint {
     pub(super) position: u64,
     pub(super) fingerprint: Option<u32>,
     /// The byte offsets of the journal records whose payments are unresolved or not yet irreversible. Release
@@ -57,11 +57,11 @@ pub(super) struct Checkpoint {
 
 /// An open index file.
 #[derive(Debug)]
-pub(super) struct Index {
+pub(super) struct JournalIndex {
     file: File,
-    pub(super) checkpoint: Checkpoint,
+    pub(super) checkpoint: IndexCheckpoint,
     summaries: std::ops::Range<u64>,
-    pages: HashMap<u64, Vec<Entry>>,
+    pages: HashMap<u64, Vec<IndexEntry>>,
 }
 
 impl Key {
@@ -116,7 +116,7 @@ impl Key {
 }
 
 /// Appends to `entries` all index entries for the journal record `slot`, which is stored at byte `offset`.
-pub(super) fn add_entries(entries: &mut Vec<Entry>, slot: &Slot, offset: u64) {
+pub(super) fn add_entries(entries: &mut Vec<IndexEntry>, slot: &Slot, offset: u64) {
     entries.push((Key::nonce(slot.nonce), offset));
     for payment in &slot.payments {
         if payment.is_salvaged {
@@ -133,7 +133,7 @@ pub(super) fn add_entries(entries: &mut Vec<Entry>, slot: &Slot, offset: u64) {
     }
 }
 
-impl Index {
+impl JournalIndex {
     pub(super) fn open(path: &Path) -> io::Result<Self> {
         let file = File::open(path)?;
         let length = file.metadata()?.len();
@@ -148,14 +148,14 @@ impl Index {
     pub(super) fn write(
         path: &Path,
         old: Option<&Self>,
-        mut new: Vec<Entry>,
+        mut new: Vec<IndexEntry>,
         runs: &RunSummaries,
-        checkpoint: Checkpoint,
+        checkpoint: IndexCheckpoint,
     ) -> io::Result<()> {
         new.sort_unstable();
         let mut new = new.into_iter().peekable();
         let fill = |file: &File| {
-            let mut writer = Writer {
+            let mut writer = IndexWriter {
                 output: BufWriter::new(file),
                 page: Vec::new(),
                 last: None,
@@ -183,7 +183,7 @@ impl Index {
     }
 
     /// Returns the greatest index entry that sorts before `bound`, using a binary search over the pages.
-    pub(super) fn before(&mut self, bound: Entry) -> io::Result<Option<Entry>> {
+    pub(super) fn before(&mut self, bound: IndexEntry) -> io::Result<Option<IndexEntry>> {
         let mut pages = 0..self.checkpoint.entry_count.div_ceil(PAGE_ENTRIES);
         let mut found = None;
         while !pages.is_empty() {
@@ -201,7 +201,7 @@ impl Index {
         Ok(entries[..entries.partition_point(|entry| *entry < bound)].last().copied())
     }
 
-    fn page(&mut self, page: u64) -> io::Result<&[Entry]> {
+    fn page(&mut self, page: u64) -> io::Result<&[IndexEntry]> {
         if !self.pages.contains_key(&page) {
             if self.pages.len() >= CACHED_PAGES {
                 self.pages.clear();
@@ -212,7 +212,7 @@ impl Index {
         Ok(&self.pages[&page])
     }
 
-    fn read_page(&self, page: u64) -> io::Result<Vec<Entry>> {
+    fn read_page(&self, page: u64) -> io::Result<Vec<IndexEntry>> {
         let start = page.saturating_mul(PAGE_ENTRIES * ENTRY_BYTES + CHECKSUM_BYTES);
         let count = PAGE_ENTRIES.min(self.checkpoint.entry_count - page * PAGE_ENTRIES);
         let bytes = read_part(&self.file, start..start.saturating_add(count * ENTRY_BYTES + CHECKSUM_BYTES))?;
@@ -223,16 +223,16 @@ impl Index {
     }
 }
 
-struct Writer<'a> {
+struct IndexWriter<'a> {
     output: BufWriter<&'a File>,
     page: Vec<u8>,
-    last: Option<Entry>,
+    last: Option<IndexEntry>,
     entry_count: u64,
     length: u64,
 }
 
-impl Writer<'_> {
-    fn add(&mut self, entry: Entry) -> io::Result<()> {
+impl IndexWriter<'_> {
+    fn add(&mut self, entry: IndexEntry) -> io::Result<()> {
         if self.last.replace(entry) == Some(entry) {
             return Ok(());
         }
@@ -248,9 +248,9 @@ impl Writer<'_> {
         self.write_part(&page).map(drop)
     }
 
-    fn finish(mut self, runs: &RunSummaries, checkpoint: Checkpoint) -> io::Result<()> {
+    fn finish(mut self, runs: &RunSummaries, checkpoint: IndexCheckpoint) -> io::Result<()> {
         self.end_page()?;
-        let checkpoint = Checkpoint { entry_count: self.entry_count, ..checkpoint };
+        let checkpoint = IndexCheckpoint { entry_count: self.entry_count, ..checkpoint };
         let summaries_start = self.write_part(&serde_json::to_vec(runs)?)?;
         let checkpoint_start = self.write_part(&serde_json::to_vec(&checkpoint)?)?;
         self.write_part(&[summaries_start.to_be_bytes(), checkpoint_start.to_be_bytes()].concat())?;

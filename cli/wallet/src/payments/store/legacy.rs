@@ -42,14 +42,14 @@ const RECORD_LIMIT: usize = 300 * 1024;
 
 /// One account's payment records from releases up to 0.4.0, converted to the current journal format.
 #[derive(Default)]
-pub(super) struct Records {
+pub(super) struct LegacyRecords {
     pub(super) slots: BTreeMap<u64, Slot>,
     pub(super) repeating: BTreeSet<Transfer>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Event {
+pub(super) enum LegacyListEvent {
     Signed(Vec<SignedRow>),
     Taken(Vec<UsedNonce>),
     Freed(Vec<u64>),
@@ -104,7 +104,7 @@ struct OutboxRecord {
     purpose: Option<Purpose>,
 }
 
-impl Records {
+impl LegacyRecords {
     /// Reads and converts the legacy file in which releases up to 0.4.0 recorded an account's list payments.
     pub(super) fn of_list(path: &Path) -> Outcome<Self> {
         let mut records = Self::default();
@@ -177,22 +177,24 @@ impl Records {
         Ok(())
     }
 
-    fn apply(&mut self, event: Event) {
+    fn apply(&mut self, event: LegacyListEvent) {
         match event {
-            Event::Signed(rows) => rows.into_iter().for_each(|row| self.add_row(row)),
-            Event::Taken(nonces) => nonces.iter().for_each(|used| self.add_inclusion(used)),
-            Event::Freed(nonces) => {
+            LegacyListEvent::Signed(rows) => rows.into_iter().for_each(|row| self.add_row(row)),
+            LegacyListEvent::Taken(nonces) => nonces.iter().for_each(|used| self.add_inclusion(used)),
+            LegacyListEvent::Freed(nonces) => {
                 for nonce in nonces {
                     self.slots.entry(nonce).and_modify(|slot| slot.inclusion = None);
                 }
             }
-            Event::Again(transfers) => {
+            LegacyListEvent::Again(transfers) => {
                 for payment in self.slots.values_mut().flat_map(|slot| &mut slot.payments) {
                     payment.is_repeated |= transfers.contains(&payment.call.amount_sent());
                 }
                 self.repeating.extend(transfers);
             }
-            Event::Finished(transfers) => self.repeating.retain(|transfer| !transfers.contains(transfer)),
+            LegacyListEvent::Finished(transfers) => {
+                self.repeating.retain(|transfer| !transfers.contains(transfer))
+            }
         }
     }
 
@@ -260,7 +262,7 @@ pub(super) fn merge(slot: &mut Slot, old: Slot) {
 
 /// Passes each event in a legacy journal of list payments to `apply`. Returns the total length in bytes of
 /// the complete lines, counting a newline for each even if the last one lacks it.
-pub(super) fn replay_list(path: &Path, mut apply: impl FnMut(Event)) -> Outcome<u64> {
+pub(super) fn replay_list(path: &Path, mut apply: impl FnMut(LegacyListEvent)) -> Outcome<u64> {
     let mut file = match File::open(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
         file => BufReader::new(file.map_err(|error| Failure::file(path, &error))?),

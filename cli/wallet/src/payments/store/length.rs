@@ -12,7 +12,7 @@ use synod_client::failure::{Failure, Outcome};
 use synod_files::read::read_bytes;
 use synod_files::write::{Existing, write_private};
 
-use super::log::{Log, checked_json, checksum, damaged};
+use super::log::{JournalFile, checked_json, checksum, damaged};
 
 const FILE_LIMIT: usize = 64;
 
@@ -48,7 +48,7 @@ impl SyncedLength {
 
 impl ExpectedLength {
     /// Fails if the journal, which has been read to its end, may have lost synced records.
-    pub(super) fn check(self, log: &Log, path: &Path) -> Outcome<()> {
+    pub(super) fn check(self, log: &JournalFile, path: &Path) -> Outcome<()> {
         let is_whole = match self {
             Self::AtLeast(length) => log.position >= length,
             Self::Unrecorded => is_cut_line(&log.tail()?),

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 
-use crate::payments::journal::Record;
+use crate::payments::journal::JournalRecord;
 use crate::payments::record::Slot;
 
 /// The maximum length of a line in the payment journal, in bytes. A line holds all transactions for one
@@ -23,14 +23,14 @@ const PREFIX: usize = 9;
 
 /// An open journal file.
 #[derive(Debug)]
-pub(super) struct Log {
+pub(super) struct JournalFile {
     file: File,
     path: PathBuf,
     /// The byte offset just after the last complete journal line that was read or written.
     pub(super) position: u64,
 }
 
-impl Log {
+impl JournalFile {
     pub(super) fn open(path: &Path, is_writable: bool) -> Outcome<Self> {
         let opened = File::options()
             .read(true)
@@ -56,7 +56,7 @@ impl Log {
 
     /// Reads the journal records that have not been read yet, and passes each to `apply` with its byte
     /// offset.
-    pub(super) fn read_new(&mut self, mut apply: impl FnMut(u64, Record<'_>)) -> Outcome<()> {
+    pub(super) fn read_new(&mut self, mut apply: impl FnMut(u64, JournalRecord<'_>)) -> Outcome<()> {
         let mut reader = BufReader::new(&self.file);
         reader.seek(SeekFrom::Start(self.position)).map_err(|error| self.failure(&error))?;
         let mut end = self.position;
@@ -64,7 +64,7 @@ impl Log {
         let mut group_size = 1;
         while let Some((record, length)) = self.read_line(&mut reader, end)? {
             match record {
-                Record::Group(size) => group_size = size,
+                JournalRecord::Group(size) => group_size = size,
                 record => group.push((end, record)),
             }
             end += length;
@@ -80,7 +80,7 @@ impl Log {
     }
 
     /// Passes every intact record of a damaged journal to `apply`.
-    pub(super) fn read_intact(&self, mut apply: impl FnMut(Record<'_>)) -> Outcome<()> {
+    pub(super) fn read_intact(&self, mut apply: impl FnMut(JournalRecord<'_>)) -> Outcome<()> {
         let mut reader = BufReader::new(&self.file);
         loop {
             let mut line = Vec::new();
@@ -94,7 +94,7 @@ impl Log {
             // Zeros may have replaced the previous line's end.
             for json in line.trim_ascii_end().split(|byte| *byte == 0).filter_map(checked_json) {
                 match serde_json::from_slice(json) {
-                    Ok(Record::Slot(slot)) if !slot.is_consistent() => {}
+                    Ok(JournalRecord::Slot(slot)) if !slot.is_consistent() => {}
                     Ok(record) => apply(record),
                     Err(error) => return Err(self.unknown_record(&error)),
                 }
@@ -115,12 +115,12 @@ impl Log {
     /// Reads the record of one nonce's payments from the journal line at byte `offset`.
     pub(super) fn slot_at(&self, offset: u64) -> Outcome<Slot> {
         match self.record_at(offset)? {
-            Record::Slot(slot) => Ok(slot.into_owned()),
+            JournalRecord::Slot(slot) => Ok(slot.into_owned()),
             _ => Err(self.missing(offset)),
         }
     }
 
-    pub(super) fn record_at(&self, offset: u64) -> Outcome<Record<'static>> {
+    pub(super) fn record_at(&self, offset: u64) -> Outcome<JournalRecord<'static>> {
         let mut reader = BufReader::with_capacity(2_048, &self.file);
         reader.seek(SeekFrom::Start(offset)).map_err(|error| self.failure(&error))?;
         self.read_line(&mut reader, offset)?.map(|(record, _)| record).ok_or_else(|| self.missing(offset))
@@ -128,13 +128,13 @@ impl Log {
 
     /// Appends records to the journal file, and returns their byte offsets. The caller must hold the file
     /// lock, and must have read all existing lines.
-    pub(super) fn append(&mut self, records: &[Record<'_>]) -> Outcome<Vec<u64>> {
+    pub(super) fn append(&mut self, records: &[JournalRecord<'_>]) -> Outcome<Vec<u64>> {
         // The previous line end is written again, in case an editor has removed it.
         let start = self.position.saturating_sub(1);
         let mut bytes = if self.position > 0 { vec![b'\n'] } else { Vec::new() };
         let mut offsets = Vec::new();
         if records.len() > 1 {
-            push_line(&mut bytes, &Record::Group(records.len()));
+            push_line(&mut bytes, &JournalRecord::Group(records.len()));
         }
         for record in records {
             offsets.push(start + bytes.len() as u64);
@@ -166,7 +166,11 @@ impl Log {
 
     /// Reads the next journal record, and returns it with the length of its line. Returns `None` at the end
     /// of the file, or if the last line is truncated.
-    fn read_line(&self, reader: &mut impl BufRead, offset: u64) -> Outcome<Option<(Record<'static>, u64)>> {
+    fn read_line(
+        &self,
+        reader: &mut impl BufRead,
+        offset: u64,
+    ) -> Outcome<Option<(JournalRecord<'static>, u64)>> {
         let mut line = Vec::new();
         reader.take(LINE_LIMIT).read_until(b'\n', &mut line).map_err(|error| self.failure(&error))?;
         let is_last = line.pop_if(|last| *last == b'\n').is_none() && (line.len() as u64) < LINE_LIMIT;
@@ -180,7 +184,7 @@ impl Log {
             };
         };
         match serde_json::from_slice(json) {
-            Ok(Record::Slot(slot)) if !slot.is_consistent() => Err(damage("contradicts itself")),
+            Ok(JournalRecord::Slot(slot)) if !slot.is_consistent() => Err(damage("contradicts itself")),
             Ok(record) => Ok(Some((record, line.len() as u64 + 1))),
             Err(error) => Err(self.unknown_record(&error)),
         }
@@ -211,7 +215,7 @@ pub(super) fn damaged(path: &Path, problem: &str) -> Failure {
 }
 
 /// Appends a record's line to `bytes`.
-pub(super) fn push_line(bytes: &mut Vec<u8>, record: &Record<'_>) {
+pub(super) fn push_line(bytes: &mut Vec<u8>, record: &JournalRecord<'_>) {
     let json = serde_json::to_vec(record).expect("a record always serializes");
     bytes.extend_from_slice(checksum(&json).as_bytes());
     bytes.extend_from_slice(&json);

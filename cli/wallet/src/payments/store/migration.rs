@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use synod_client::failure::{Failure, Outcome};
 use synod_files::write::{Existing, sync_folder, write_private};
 
-use super::legacy::{self, MARKER_FILE, MIGRATED_LINE, MIGRATING_LINE, Records};
+use super::legacy::{self, LegacyRecords, MARKER_FILE, MIGRATED_LINE, MIGRATING_LINE};
 use super::log::damaged;
 use crate::home::network::Network;
 use crate::home::private_folder;
@@ -24,12 +24,12 @@ use crate::home::private_folder;
 const MARKER: &str = "{\"version\": 2, \"id\": \"\", \"created_at\": 0, \"raw\": \"0x\"}\n";
 
 /// The paths at which releases up to 0.4.0 store one account's payments.
-pub(super) struct Migration {
+pub(super) struct LegacyMigration {
     pub(super) outbox: PathBuf,
     pub(super) list: PathBuf,
 }
 
-impl Migration {
+impl LegacyMigration {
     /// Returns true if the account's legacy payment records have all been copied to `journal`, and both
     /// legacy stores are marked so that older releases refuse to use them.
     pub(super) fn is_finished(&self, journal: &Path) -> Outcome<bool> {
@@ -69,13 +69,17 @@ impl Migration {
     }
 
     /// Reads all of the account's legacy payment records, for both payment lists and single payments.
-    pub(super) fn read(&self, network: &Network) -> Outcome<Records> {
-        self.read_outbox(network, Records::of_list(&self.list)?)
+    pub(super) fn read(&self, network: &Network) -> Outcome<LegacyRecords> {
+        self.read_outbox(network, LegacyRecords::of_list(&self.list)?)
     }
 
     /// Adds the single payments in the account's legacy `outbox/` directory to `records`, including rejected
     /// ones.
-    pub(super) fn read_outbox(&self, network: &Network, mut records: Records) -> Outcome<Records> {
+    pub(super) fn read_outbox(
+        &self,
+        network: &Network,
+        mut records: LegacyRecords,
+    ) -> Outcome<LegacyRecords> {
         records.add_outbox(&self.outbox.join("refused"), network, true)?;
         records.add_outbox(&self.outbox, network, false)?;
         Ok(records)

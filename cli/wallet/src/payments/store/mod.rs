@@ -34,12 +34,12 @@ use synod_types::address::format_address;
 use synod_types::{Address, TransactionId};
 
 pub use self::index::Key;
-use self::index::{Checkpoint, Entry, Index};
+use self::index::{IndexCheckpoint, IndexEntry, JournalIndex};
 use self::length::SyncedLength;
-use self::log::Log;
-use self::migration::Migration;
+use self::log::JournalFile;
+use self::migration::LegacyMigration;
 pub use self::summary::{RunSummaries, RunSummary};
-use super::journal::{Journal, Record};
+use super::journal::{Journal, JournalRecord};
 use super::record::{Slot, Status};
 use crate::home::locks::NonceLock;
 use crate::home::network::Network;
@@ -54,18 +54,18 @@ const UNINDEXED_BYTES: u64 = 64 * 1024;
 #[derive(Debug, Default)]
 pub struct Store {
     journal: Journal,
-    log: Option<Log>,
+    log: Option<JournalFile>,
     is_writable: bool,
     /// The byte offset up to which the journal file has been synced to disk.
     synced: u64,
     synced_length: Option<SyncedLength>,
-    index: Option<Index>,
+    index: Option<JournalIndex>,
     index_path: PathBuf,
     /// Maps each loaded nonce to the byte offset of its newest record in the journal file.
     offsets: BTreeMap<u64, u64>,
     /// Maps the serial number of each unsigned payment to the byte offset of its newest record.
     unsigned_offsets: BTreeMap<u64, u64>,
-    /// The byte offset of [`Record::EarlyRetries`], if the journal has that record.
+    /// The byte offset of [`JournalRecord::EarlyRetries`], if the journal has that record.
     marker_offset: Option<u64>,
     /// If set, the journal's records for this nonce and all higher nonces are loaded in memory.
     loaded_from: Option<u64>,
@@ -153,7 +153,7 @@ impl Store {
             return Self::load(&path, false);
         }
         let mut store = Self::default();
-        store.import(migration.read_outbox(network, legacy::Records::default())?)?;
+        store.import(migration.read_outbox(network, legacy::LegacyRecords::default())?)?;
         Ok(store)
     }
 
@@ -181,7 +181,7 @@ impl Store {
             return Self::load(&path, false);
         }
         let mut store = Self::default();
-        store.import(legacy::Records::of_list(&migration.list)?)?;
+        store.import(legacy::LegacyRecords::of_list(&migration.list)?)?;
         Ok(store)
     }
 
@@ -230,7 +230,7 @@ impl Store {
     }
 
     fn summaries_of_slots(&mut self) -> Outcome<RunSummaries> {
-        let indexed = self.index.as_ref().map(Index::summaries).transpose();
+        let indexed = self.index.as_ref().map(JournalIndex::summaries).transpose();
         if indexed.is_err() {
             self.discard_index()?;
         }
@@ -281,7 +281,7 @@ impl Store {
                 }
             }
         };
-        self.write(set_aside, Some(Record::RepeatBegun(transfers.iter().copied().collect())))
+        self.write(set_aside, Some(JournalRecord::RepeatBegun(transfers.iter().copied().collect())))
     }
 
     /// Records that the repeated payment of `transfers` (`--again`) is complete and was shown to the user.
@@ -291,17 +291,17 @@ impl Store {
         if transfers.is_empty() {
             return Ok(());
         }
-        self.write(|_| (), Some(Record::RepeatFinished(transfers)))
+        self.write(|_| (), Some(JournalRecord::RepeatFinished(transfers)))
     }
 
     fn load(path: &Path, is_writable: bool) -> Outcome<Self> {
         let mut store = Self::default();
         store.index_path = path.with_extension("index");
-        store.index = Index::open(&store.index_path).ok();
+        store.index = JournalIndex::open(&store.index_path).ok();
         // Read before the journal, because another command may extend both meanwhile.
         let expected_length = length::read(path);
-        let log = store.log.insert(Log::open(path, is_writable)?);
-        if let Some(Index { checkpoint, .. }) = &store.index {
+        let log = store.log.insert(JournalFile::open(path, is_writable)?);
+        if let Some(JournalIndex { checkpoint, .. }) = &store.index {
             // A journal that was truncated or replaced may lack payments, which would then be made again.
             if log.fingerprint(checkpoint.position) != checkpoint.fingerprint {
                 return Err(log::damaged(
@@ -312,7 +312,7 @@ impl Store {
             log.position = checkpoint.position;
             store.repeating.extend(&checkpoint.repeating);
             if let Some(account) = &checkpoint.account {
-                store.journal.load(Record::Account(Cow::Borrowed(account)));
+                store.journal.load(JournalRecord::Account(Cow::Borrowed(account)));
             }
             for offset in checkpoint.open.clone() {
                 store.load_offset(offset)?;
@@ -333,7 +333,7 @@ impl Store {
 
     /// Imports payment records from older Synod releases into the journal. Importing the same records twice
     /// has no further effect.
-    fn import(&mut self, records: legacy::Records) -> Outcome<()> {
+    fn import(&mut self, records: legacy::LegacyRecords) -> Outcome<()> {
         for nonce in records.slots.keys() {
             self.load_nonce(*nonce)?;
         }
@@ -344,12 +344,16 @@ impl Store {
             upgrade::track_open_payments(journal);
         };
         let repeating = Some(Vec::from_iter(records.repeating)).filter(|rows| !rows.is_empty());
-        self.write(merge, repeating.map(Record::RepeatBegun))
+        self.write(merge, repeating.map(JournalRecord::RepeatBegun))
     }
 
     /// Applies `change` to the in-memory journal. If the store is writable, appends the modified records and
     /// then the optional `record` to the journal file, and syncs it.
-    fn write<T>(&mut self, change: impl FnOnce(&mut Journal) -> T, record: Option<Record<'_>>) -> Outcome<T> {
+    fn write<T>(
+        &mut self,
+        change: impl FnOnce(&mut Journal) -> T,
+        record: Option<JournalRecord<'_>>,
+    ) -> Outcome<T> {
         let lock = match &self.log {
             Some(log) if self.is_writable => Some(log.lock()?),
             _ => None,
@@ -381,10 +385,10 @@ impl Store {
         if !records.is_empty() {
             for (record, offset) in records.iter().zip(log.append(&records)?) {
                 match record {
-                    Record::Slot(slot) => {
+                    JournalRecord::Slot(slot) => {
                         self.offsets.insert(slot.nonce, offset);
                     }
-                    Record::EarlyRetries => self.marker_offset = Some(offset),
+                    JournalRecord::EarlyRetries => self.marker_offset = Some(offset),
                     _ => {}
                 }
                 track_unsigned(&mut self.unsigned_offsets, record, offset);
@@ -403,15 +407,15 @@ impl Store {
     fn read_new_lines(&mut self) -> Outcome<()> {
         let Some(log) = &mut self.log else { return Ok(()) };
         log.read_new(|offset, record| match record {
-            Record::Slot(slot) => {
+            JournalRecord::Slot(slot) => {
                 if self.offsets.get(&slot.nonce).is_none_or(|known| *known < offset) {
                     self.offsets.insert(slot.nonce, offset);
-                    self.journal.load(Record::Slot(slot));
+                    self.journal.load(JournalRecord::Slot(slot));
                 }
             }
-            Record::EarlyRetries => {
+            JournalRecord::EarlyRetries => {
                 self.marker_offset = Some(offset);
-                self.journal.load(Record::EarlyRetries);
+                self.journal.load(JournalRecord::EarlyRetries);
             }
             record => {
                 track_repeats(&mut self.repeating, &record);
@@ -424,11 +428,11 @@ impl Store {
     fn load_offset(&mut self, offset: u64) -> Outcome<()> {
         let record = self.log.as_ref().expect("an index has a journal").record_at(offset)?;
         match &record {
-            Record::Slot(slot) if self.journal.slot(slot.nonce).is_none() => {
+            JournalRecord::Slot(slot) if self.journal.slot(slot.nonce).is_none() => {
                 self.offsets.insert(slot.nonce, offset)
             }
-            Record::Unsigned(serial, _) => self.unsigned_offsets.insert(*serial, offset),
-            Record::EarlyRetries => self.marker_offset.replace(offset),
+            JournalRecord::Unsigned(serial, _) => self.unsigned_offsets.insert(*serial, offset),
+            JournalRecord::EarlyRetries => self.marker_offset.replace(offset),
             _ => return Ok(()),
         };
         self.journal.load(record);
@@ -443,7 +447,7 @@ impl Store {
         Ok(self.entry_before((key, bound))?.filter(|(found, _)| *found == key).map(|(_, value)| value))
     }
 
-    fn entry_before(&mut self, bound: Entry) -> Outcome<Option<Entry>> {
+    fn entry_before(&mut self, bound: IndexEntry) -> Outcome<Option<IndexEntry>> {
         match self.index.as_mut().map(|index| index.before(bound)) {
             Some(Ok(entry)) => Ok(entry),
             Some(Err(_)) => self.discard_index().map(|()| None),
@@ -462,7 +466,7 @@ impl Store {
     }
 
     fn write_index(&mut self) -> Outcome<()> {
-        let _lock = self.log.as_ref().map(Log::lock).transpose()?;
+        let _lock = self.log.as_ref().map(JournalFile::lock).transpose()?;
         self.read_new_lines()?;
         self.journal.hidden.clear();
         let runs = self.summaries_of_slots()?;
@@ -472,7 +476,7 @@ impl Store {
         for slot in self.journal.slots() {
             index::add_entries(&mut entries, slot, self.offsets[&slot.nonce]);
         }
-        let checkpoint = Checkpoint {
+        let checkpoint = IndexCheckpoint {
             position: log.position,
             fingerprint: log.fingerprint(log.position),
             open: self
@@ -487,7 +491,7 @@ impl Store {
             repeating: self.repeating.iter().copied().collect(),
             entry_count: 0,
         };
-        let written = Index::write(&self.index_path, self.index.as_ref(), entries, &runs, checkpoint);
+        let written = JournalIndex::write(&self.index_path, self.index.as_ref(), entries, &runs, checkpoint);
         if written.as_ref().is_err_and(|error| error.kind() == std::io::ErrorKind::InvalidData) {
             // The old index is damaged, so the next command builds a new one.
             let _ = std::fs::remove_file(&self.index_path);
@@ -510,26 +514,26 @@ impl Drop for Store {
 }
 
 /// Returns the path of an account's payment journal, and the paths of its legacy payment records.
-fn locate(wallet: &Path, network: &Network, sender: Address) -> (PathBuf, Migration) {
+fn locate(wallet: &Path, network: &Network, sender: Address) -> (PathBuf, LegacyMigration) {
     locate_on(wallet, &network.short(), sender)
 }
 
-fn locate_on(wallet: &Path, network: &str, sender: Address) -> (PathBuf, Migration) {
+fn locate_on(wallet: &Path, network: &str, sender: Address) -> (PathBuf, LegacyMigration) {
     let [payments, outbox, lists] =
         directories(wallet, network).map(|directory| directory.join(format_address(&sender)));
-    (payments.with_extension("journal"), Migration { outbox, list: lists.with_extension("jsonl") })
+    (payments.with_extension("journal"), LegacyMigration { outbox, list: lists.with_extension("jsonl") })
 }
 
 fn directories(wallet: &Path, network: &str) -> [PathBuf; 3] {
     ["payments", "outbox", "lists"].map(|name| wallet.join(name).join(network))
 }
 
-fn track_unsigned(offsets: &mut BTreeMap<u64, u64>, record: &Record<'_>, offset: u64) {
+fn track_unsigned(offsets: &mut BTreeMap<u64, u64>, record: &JournalRecord<'_>, offset: u64) {
     match record {
-        Record::Unsigned(serial, _) => {
+        JournalRecord::Unsigned(serial, _) => {
             offsets.insert(*serial, offset);
         }
-        Record::UnsignedClosed(serials) => {
+        JournalRecord::UnsignedClosed(serials) => {
             for serial in serials {
                 offsets.remove(serial);
             }
@@ -538,10 +542,10 @@ fn track_unsigned(offsets: &mut BTreeMap<u64, u64>, record: &Record<'_>, offset:
     }
 }
 
-fn track_repeats(repeating: &mut BTreeSet<Transfer>, record: &Record<'_>) {
+fn track_repeats(repeating: &mut BTreeSet<Transfer>, record: &JournalRecord<'_>) {
     match record {
-        Record::RepeatBegun(transfers) => repeating.extend(transfers),
-        Record::RepeatFinished(transfers) => {
+        JournalRecord::RepeatBegun(transfers) => repeating.extend(transfers),
+        JournalRecord::RepeatFinished(transfers) => {
             for transfer in transfers {
                 repeating.remove(transfer);
             }

@@ -10,12 +10,12 @@ use synod_client::failure::{Failure, Outcome};
 use synod_files::write::{Existing, sync_folder, write_private};
 use synod_types::Address;
 
-use super::log::{Log, push_line};
+use super::log::{JournalFile, push_line};
 use super::{Store, length, locate, locate_on, track_repeats, upgrade};
 use crate::home::locks::NonceLock;
 use crate::home::network::Network;
 use crate::home::private_folder;
-use crate::payments::journal::{Journal, Record};
+use crate::payments::journal::{Journal, JournalRecord};
 use crate::payments::record::{Obligation, PaymentRef, Slot};
 
 impl Store {
@@ -47,7 +47,7 @@ impl Store {
         for record in journal
             .all_records()
             .iter()
-            .chain([&Record::RepeatBegun(Vec::from_iter(repeating.iter().copied()))])
+            .chain([&JournalRecord::RepeatBegun(Vec::from_iter(repeating.iter().copied()))])
         {
             push_line(&mut bytes, record);
         }
@@ -78,7 +78,7 @@ impl Store {
         let mut store = Self::default();
         let Self { journal, repeating, .. } = &mut store;
         if path.exists() {
-            Log::open(path, false)?.read_intact(|record| {
+            JournalFile::open(path, false)?.read_intact(|record| {
                 track_repeats(repeating, &record);
                 journal.load(record);
             })?;

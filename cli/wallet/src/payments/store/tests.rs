@@ -32,7 +32,7 @@ impl Home {
         Store::open(self.0.path(), &NETWORK, SENDER, &locks::unshared_lock(self.0.path()))
     }
 
-    fn paths(&self) -> (PathBuf, Migration) {
+    fn paths(&self) -> (PathBuf, LegacyMigration) {
         locate(self.0.path(), &NETWORK, SENDER)
     }
 
@@ -48,7 +48,7 @@ impl Home {
     /// A home of release 0.4.0 with a paid row, a token row that 0.3.0 called failed, a pending payment and a rejected one.
     fn of_earlier_release() -> Self {
         let home = Self::new();
-        let Migration { outbox, list } = home.paths().1;
+        let LegacyMigration { outbox, list } = home.paths().1;
         let row = |nonce: u64, token: Option<Address>| {
             let transfer = Transfer { token, ..transfer(nonce) };
             json!({"nonce": nonce, "id": id(nonce), "transfer": transfer, "note": "März", "gas": 1, "max_fee": "2", "max_tip": "1"})
@@ -199,7 +199,7 @@ fn the_migration_keeps_every_record_whenever_it_is_killed() {
     assert_eq!([2, 3].map(|nonce| expected.is_rejected(key(nonce))), [false, true]);
 
     let home = Home::of_earlier_release();
-    let (journal_path, Migration { list: list_path, .. }) = home.paths();
+    let (journal_path, LegacyMigration { list: list_path, .. }) = home.paths();
     assert_eq!(*home.open().unwrap().journal(), expected);
     let journal = fs::read(&journal_path).unwrap();
     let list = fs::read(&list_path).unwrap();
@@ -289,7 +289,10 @@ fn the_marker_of_early_retries_is_written_once_and_survives_the_index_and_a_rebu
         let checkpoint = &store.index.as_ref().unwrap().checkpoint;
         assert_eq!(checkpoint.position, log.position);
         assert!(
-            checkpoint.open.iter().any(|offset| matches!(log.record_at(*offset), Ok(Record::EarlyRetries)))
+            checkpoint
+                .open
+                .iter()
+                .any(|offset| matches!(log.record_at(*offset), Ok(JournalRecord::EarlyRetries)))
         );
     }
     retry_early(2);
@@ -331,7 +334,7 @@ fn the_upgrade_from_0_5_owes_only_open_payments_whenever_it_is_killed() {
     old.journal.edit(1, |slot| slot.inclusion.as_mut().unwrap().succeeded = false);
     let mut bytes = Vec::new();
     for slot in old.journal().slots() {
-        log::push_line(&mut bytes, &Record::Slot(Cow::Borrowed(slot)));
+        log::push_line(&mut bytes, &JournalRecord::Slot(Cow::Borrowed(slot)));
     }
     let home = Home::new();
     let path = home.paths().0;

@@ -15,7 +15,7 @@ const LONE_PAUSE_INTERVALS: u64 = 16;
 const PAUSE_INTERVALS: u64 = 120;
 
 /// The sums over some recent blocks, without those that followed a pause.
-struct Sample {
+struct PaceSample {
     blocks: u64,
     seconds: u64,
     work: U256,
@@ -77,7 +77,7 @@ impl Settlement {
             |height: &usize| self.block_work(*height) > tip_work.saturating_mul(U256::from(TOLERATED_FALL));
         let fall_height = (1..=tip).rev().take(SAMPLED_BLOCKS).find(is_before_fall);
         let work = match self.sample_above(fall_height.unwrap_or_default()) {
-            Some(Sample { work, seconds, .. }) => {
+            Some(PaceSample { work, seconds, .. }) => {
                 work.saturating_mul(U256::from(self.spacing_seconds)) / U256::from(seconds.max(1))
             }
             None => tip_work,
@@ -86,7 +86,7 @@ impl Settlement {
     }
 
     /// Sums up the recent blocks above `height`.
-    fn sample_above(&self, height: usize) -> Option<Sample> {
+    fn sample_above(&self, height: usize) -> Option<PaceSample> {
         let gap_seconds =
             |height: usize| u64::from(self.totals[height].time.saturating_sub(self.totals[height - 1].time));
         // Nobody need have mined between the genesis and block 1.
@@ -98,7 +98,7 @@ impl Settlement {
         if heights.len() < FEWEST_GAPS {
             return None;
         }
-        Some(Sample {
+        Some(PaceSample {
             blocks: heights.len() as u64,
             seconds: heights.iter().copied().map(gap_seconds).sum(),
             work: heights
