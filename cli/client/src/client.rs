@@ -312,3 +312,35 @@ pub fn connect(nodes: &[Endpoint], trust: Trust) -> Result<(Node, StatusView), F
     }
     Err(failure)
 }
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use std::io::{BufRead, BufReader};
+    use std::net::TcpListener;
+
+    use super::*;
+
+    #[test]
+    fn an_endpoint_sends_its_token() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let server = std::thread::spawn(move || {
+            let (stream, _) = listener.accept().unwrap();
+            let lines = BufReader::new(stream).lines().map(Result::unwrap);
+            lines.take_while(|line| !line.is_empty()).collect::<Vec<_>>()
+        });
+
+        let endpoint = Endpoint::new(&url).unwrap().with_token("s3cret").unwrap();
+        assert!(Client::connect(&[endpoint], B256::ZERO).is_err(), "the server sends no response");
+        let headers = server.join().unwrap();
+        assert!(headers.iter().any(|header| header == "Authorization: Bearer s3cret"), "{headers:?}");
+    }
+
+    #[test]
+    fn malformed_tokens_and_certificates_are_rejected() {
+        let endpoint = Endpoint::new("https://localhost").unwrap();
+        assert_eq!(endpoint.clone().with_token("two\nlines").unwrap_err().code(), codes::BAD_TOKEN);
+        assert_eq!(endpoint.with_certificates("no certificate").unwrap_err().code(), codes::BAD_RPC_CA);
+    }
+}

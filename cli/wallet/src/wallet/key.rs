@@ -62,3 +62,28 @@ impl Key {
         self.0.address()
     }
 }
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    /// The development phrase of Hardhat and anvil.
+    const PHRASE: &str = "test test test test test test test test test test test junk";
+
+    #[test]
+    fn a_recovery_phrase_gives_the_account_of_the_requested_kind_and_index() {
+        let address = |kind, index| Key::from_recovery_phrase(kind, PHRASE, index).unwrap().address();
+        assert_eq!(address(KeyKind::Ethereum, 0).to_string(), "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266");
+        assert_eq!(address(KeyKind::Ethereum, 1).to_string(), "0x70997970C51812dc3A010C7d01b50e0d17dc79C8");
+        assert_ne!(address(KeyKind::Native, 0), address(KeyKind::Ethereum, 0));
+    }
+
+    #[test]
+    fn invalid_key_material_is_rejected() {
+        let code = |result: Result<Key, Failure>| result.err().unwrap().code().to_owned();
+        assert_eq!(code(Key::from_recovery_phrase(KeyKind::Native, "test junk", 0)), codes::BAD_WORDS);
+        assert_eq!(code(Key::from_recovery_phrase(KeyKind::Native, PHRASE, 1 << 31)), codes::BAD_KEY);
+        assert_eq!(code(Key::from_bytes(KeyKind::Ethereum, &[0; 32])), codes::BAD_KEY);
+    }
+}
