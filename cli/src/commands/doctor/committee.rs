@@ -48,8 +48,8 @@ pub(super) fn examine(
     // relayed reports.
     let is_witness = |name: &str| witnesses.iter().any(|witness| witness.name == name);
     if !view.members.iter().all(|member| is_witness(&member.name)) {
-        let ask = || answering.node.validators().settle();
-        warnings.extend(members_that_stay_apart(ask, CONNECT_GRACE_PERIOD, Duration::ZERO)?);
+        let query_committee = || answering.node.validators().settle();
+        warnings.extend(members_that_stay_apart(query_committee, CONNECT_GRACE_PERIOD, Duration::ZERO)?);
     }
     // Do not warn twice about a clock that was already compared with this machine's.
     if network_concerns.iter().any(|concern| concern.code == codes::CLOCK) {
@@ -141,22 +141,22 @@ fn removal_advice(view: &CommitteeView, member_name: &str) -> String {
 /// to a direct status request. They are then running, so `synod doctor` should advise repairing the
 /// connections instead of starting them.
 fn are_missing_members_running(view: &CommitteeView, witnesses: &[Witness]) -> bool {
-    let runs = |member: &&MemberView| {
+    let is_running = |member: &&MemberView| {
         let is_member_status =
             |witness: &Witness| witness.name == member.name && matches!(witness.answer, Answer::Status(_));
         witnesses.iter().any(is_member_status)
     };
     let is_missing = |member: &&MemberView| !member.connected && member.votes != Some(false);
     let missing: Vec<&MemberView> = view.members.iter().filter(is_missing).collect();
-    !missing.is_empty() && missing.iter().all(runs)
+    !missing.is_empty() && missing.iter().all(is_running)
 }
 
 /// Marks a member as non-voting in `view` if that member's own status says that it does not vote.
 fn mark_if_not_voting(view: &mut CommitteeView, status: &StatusView, is_queried_node: bool) {
     let votes = status.facts.get("votes").and_then(|text| text.parse::<bool>().ok());
     // A node that has not reached the current epoch does not yet know whether it votes in it.
-    let is_present = status.facts.get("epoch").is_some_and(|epoch| *epoch == view.epoch.to_string());
-    if votes != Some(false) || status.syncing.is_some() || !is_present {
+    let is_in_current_epoch = status.facts.get("epoch").is_some_and(|epoch| *epoch == view.epoch.to_string());
+    if votes != Some(false) || status.syncing.is_some() || !is_in_current_epoch {
         return;
     }
     if let Some(member) = view.members.iter_mut().find(|member| member.name == status.name) {

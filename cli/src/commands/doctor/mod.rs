@@ -124,9 +124,9 @@ impl Doctor {
         let history_from = history_from(&witnesses, status);
         if history_from > 1 {
             warnings.push(format!(
-"the queried nodes have the history from block {history_from} on; earlier blocks may be on other \
- nodes, or in the history/ directory of a node that skipped ahead to a snapshot"
-));
+                "the queried nodes have the history from block {history_from} on; earlier blocks may be on other \
+                 nodes, or in the history/ directory of a node that skipped ahead to a snapshot"
+            ));
         }
         if !has_committee(status) {
             // The comparison of the nodes has already copied some of these warnings.

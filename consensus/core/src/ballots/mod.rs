@@ -134,7 +134,7 @@ pub(crate) trait BallotProtocol: Rules {
             }
             ElectionMessage::Promise(promise) => self.on_promise(from, promise, cx),
             ElectionMessage::Refused { ballot, promised } => {
-                leadership.on_refused(ballot, promised, common, cx)
+                leadership.on_refused(ballot, promised, common, cx);
             }
             ElectionMessage::Heartbeat(ballot) => {
                 if leadership.follow(from, ballot, common, cx) && common.votes() {

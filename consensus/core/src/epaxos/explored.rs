@@ -103,7 +103,9 @@ impl Explored {
     /// Returns a deduplication key with all of the member's state that affects how it handles payloads.
     fn identity(&self, me: u8) -> String {
         let open = self.machine.open.iter().filter(|(id, _)| id.kind == Kind::Payload);
-        let open = open.map(|(id, InstanceState { state, lead, seen, .. })| (id, state, lead, seen));
+        let open = open.map(|(id, InstanceState { state, lead, highest_rejection, .. })| {
+            (id, state, lead, highest_rejection)
+        });
         format!("{me} {:?} {}", open.collect::<Vec<_>>(), self.machine.common.bodies.sizes().0)
     }
 

@@ -115,7 +115,7 @@ struct InstanceState {
     /// through recovery.
     lead: Option<CoordinatorPhase>,
     /// The highest ballot reported by a member that rejected one of this member's requests.
-    seen: Ballot,
+    highest_rejection: Ballot,
     /// When this member starts recovery of the instance, if it is still uncommitted.
     recover_at: Time,
     /// When this member first learned of the instance, or restored it after a restart.
@@ -128,7 +128,7 @@ impl InstanceState {
             state,
             touched: TouchedAccounts::Nothing,
             lead: None,
-            seen: Ballot::default(),
+            highest_rejection: Ballot::default(),
             recover_at,
             since,
         }

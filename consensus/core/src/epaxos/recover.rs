@@ -37,19 +37,19 @@ pub(crate) fn decide_recovery(
     reports: &BTreeMap<MemberIndex, State>,
     quorums: Quorums,
 ) -> RecoveryDecision {
-    let of = |phase| reports.values().filter(move |state| state.phase == phase);
-    if let Some(value) = of(Phase::Committed).find_map(|state| state.value.clone()) {
+    let reports_in = |phase| reports.values().filter(move |state| state.phase == phase);
+    if let Some(value) = reports_in(Phase::Committed).find_map(|state| state.value.clone()) {
         return RecoveryDecision::Commit(value);
     }
     // If the slow path has committed a value, the highest accepted ballot in any quorum has that value.
     if let Some(value) =
-        of(Phase::Accepted).max_by_key(|state| state.accepted).and_then(|it| it.value.clone())
+        reports_in(Phase::Accepted).max_by_key(|state| state.accepted).and_then(|it| it.value.clone())
     {
         return RecoveryDecision::Accept(value);
     }
     let has_initial_value =
         |state: &&State| state.value == state.initial || mutant!("epx-20-adopt-what-is-known-here");
-    let unchanged: Vec<&State> = of(Phase::PreAccepted).filter(has_initial_value).collect();
+    let unchanged: Vec<&State> = reports_in(Phase::PreAccepted).filter(has_initial_value).collect();
     let has_coordinator =
         reports.contains_key(&id.at.member) && !mutant!("epx-20-coordinator-does-not-count");
     let may_have_committed_fast = !has_coordinator && unchanged.len() >= quorums.recovering();
@@ -90,8 +90,8 @@ impl EPaxos {
     /// True if `member` is disconnected. During the first timeout after this node starts, members that have
     /// not connected yet are assumed to be present.
     pub(super) fn is_disconnected(&self, member: MemberIndex, now: Time) -> bool {
-        let is_late = now >= self.started.plus_ms(self.common.limits().base_timeout_ms);
-        let is_connected = self.links.get(&member).copied().unwrap_or(!is_late);
+        let is_startup_over = now >= self.started.plus_ms(self.common.limits().base_timeout_ms);
+        let is_connected = self.links.get(&member).copied().unwrap_or(!is_startup_over);
         !is_connected && Some(member) != self.common.me()
     }
 
@@ -171,14 +171,14 @@ impl EPaxos {
             return;
         }
         let now = cx.now();
-        let late = self.open.iter().filter(|(_, instance)| instance.due().is_some_and(|due| due <= now));
-        let late: Vec<Id> = late.map(|(id, _)| *id).collect();
+        let overdue = self.open.iter().filter(|(_, instance)| instance.due().is_some_and(|due| due <= now));
+        let overdue: Vec<Id> = overdue.map(|(id, _)| *id).collect();
         // Instances become due one by one, so the timeout doubles at most once within its own length.
-        if !late.is_empty() && now >= self.next_back_off_at {
+        if !overdue.is_empty() && now >= self.next_back_off_at {
             self.failed = self.failed.saturating_add(1);
             self.next_back_off_at = now.plus_ms(self.common.limits().timeout_ms(self.failed));
         }
-        for id in late {
+        for id in overdue {
             self.recover_instance(id, cx);
         }
     }
@@ -187,7 +187,7 @@ impl EPaxos {
         let recover_at = self.retry_deadline(cx);
         let (Some(me), Some(instance)) = (self.common.me(), self.open.get_mut(&id)) else { return };
         instance.recover_at = recover_at;
-        let round = instance.state.promised.max(instance.seen).round.saturating_add(1);
+        let round = instance.state.promised.max(instance.highest_rejection).round.saturating_add(1);
         let ballot = Ballot { round, member: me };
         let report = instance.state.clone();
         self.statistics.recovered += 1;
@@ -231,7 +231,7 @@ impl EPaxos {
 
     pub(super) fn on_refused(&mut self, id: Id, promised: Ballot, cx: &mut Cx<'_>) {
         let Some(instance) = self.open.get_mut(&id) else { return };
-        instance.seen = instance.seen.max(promised);
+        instance.highest_rejection = instance.highest_rejection.max(promised);
         let own_ballot = match &instance.lead {
             Some(CoordinatorPhase::PreAccepting { .. }) => Ballot::default(),
             Some(
@@ -289,17 +289,18 @@ impl EPaxos {
         match decide_recovery(id, &reports, self.quorums) {
             RecoveryDecision::Commit(value) => self.decide(id, value, cx),
             RecoveryDecision::Accept(value) => {
-                let holds =
+                let has_command =
                     |state: &State| state.value.as_ref().is_some_and(|it| it.command == value.command);
-                let holder =
-                    reports.iter().find(|(member, state)| Some(**member) != self.common.me() && holds(state));
+                let holder = reports
+                    .iter()
+                    .find(|(member, state)| Some(**member) != self.common.me() && has_command(state));
                 let holder = holder.map_or(id.at.member, |(member, _)| *member);
                 if self.lacks_body(&value.command, holder, cx) {
                     return;
                 }
                 // A member without the payload could vote only at the next repetition.
                 let lacking =
-                    reports.iter().filter(|(member, state)| **member != ballot.member && !holds(state));
+                    reports.iter().filter(|(member, state)| **member != ballot.member && !has_command(state));
                 if let Some(body) = self.body_of(&value.command) {
                     lacking.for_each(|(member, _)| cx.send(member.peer(), Message::Body(body.clone())));
                 }

@@ -60,8 +60,8 @@ impl Paxos {
         self.resume_slots(unblocked, cx);
         // The COMMIT may have overtaken this proposal. It covers only proposals of its own ballot, because
         // another ballot may have proposed a different value for the slot (MPX-7).
-        let (ballot, through) = self.commit;
-        if ballot == vote.ballot && vote.slot <= through {
+        let (commit_ballot, committed_through) = self.commit;
+        if commit_ballot == vote.ballot && vote.slot <= committed_through {
             self.choose(vote.slot, vote.digest, cx);
         }
     }

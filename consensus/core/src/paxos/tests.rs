@@ -4,7 +4,7 @@
 use synod_types::{Epoch, Position, Slot};
 
 use super::messages::{Message, Promise, SyncStatus, Vote};
-use super::prepare::plan;
+use super::prepare::values_to_repropose;
 use super::stage::{Stage, ballot, vote};
 use super::*;
 use crate::ballots::ROUND_LIMIT;
@@ -238,10 +238,10 @@ fn mpx_5_the_highest_ballot_decides_and_gaps_are_filled() {
     let old = body("old");
     let new = body("new");
     let votes = [vote(2, 1, 2, &new), vote(1, 0, 2, &old), vote(1, 0, 4, &old), vote(9, 0, 1, &old)];
-    let planned: Vec<_> = plan(Slot(1), &votes).into_iter().collect();
+    let planned: Vec<_> = values_to_repropose(Slot(1), &votes).into_iter().collect();
     let digests = [Some(new.digest()), None, Some(old.digest())];
     assert_eq!(planned, [2, 3, 4].map(Slot).into_iter().zip(digests).collect::<Vec<_>>());
-    assert!(plan(Slot(7), &[]).is_empty());
+    assert!(values_to_repropose(Slot(7), &[]).is_empty());
 }
 
 /// MPX-5: a recovered value does not stop the leader if the only member with its body is down. The leader

@@ -80,7 +80,8 @@ impl Zab {
 
     pub(super) fn on_propose(&mut self, entry: Entry, body: Option<Payload>, cx: &mut Cx<'_>) {
         let Entry { slot, digest, zxid } = entry;
-        let reach = self.common.executed.0.saturating_add(self.common.limits().window.saturating_mul(2));
+        let last_buffered_slot =
+            self.common.executed.0.saturating_add(self.common.limits().window.saturating_mul(2));
         let ZabRole::Following(following) = &mut self.role else { return };
         if following.is_synced && slot <= self.log.last().slot {
             return match self.log.get(slot).filter(|known| *known != entry) {
@@ -91,7 +92,7 @@ impl Zab {
                 None => self.acknowledge(cx),
             };
         }
-        if slot.0 > reach {
+        if slot.0 > last_buffered_slot {
             // The ledger lags too far behind. The leader repeats the proposal.
             return;
         }
@@ -132,9 +133,9 @@ impl Zab {
         // An ACK covers all earlier slots, so the log must have no gap, no missing payload, and no entry that
         // differs from the leader's. Otherwise the leader would count this member for a transaction that it
         // does not hold.
-        let may_follow = self.log.is_next(&entry) || mutant!("zab-7-gap-accepted");
+        let is_next_entry = self.log.is_next(&entry) || mutant!("zab-7-gap-accepted");
         let has_body = self.common.bodies.get(entry.digest).is_some() || mutant!("zab-10-ack-without-body");
-        (following.is_synced && may_follow && has_body).then_some(entry)
+        (following.is_synced && is_next_entry && has_body).then_some(entry)
     }
 
     /// Sends the leader a cumulative ACK for all logged slots. The message is released once they are durable.
@@ -144,13 +145,13 @@ impl Zab {
         }
     }
 
-    /// Handles a follower's acknowledgement of proposals (ACK) or, if `is_first`, of the leader's initial
+    /// Handles a follower's acknowledgement of proposals (ACK) or, if `is_ack_leader`, of the leader's initial
     /// history (ACK-LD). ACKs count only after the ACK-LD, because until then the follower's log may differ
     /// from the leader's (ZAB-4).
-    pub(super) fn on_ack(&mut self, from: MemberIndex, through: Slot, is_first: bool, cx: &mut Cx<'_>) {
+    pub(super) fn on_ack(&mut self, from: MemberIndex, through: Slot, is_ack_leader: bool, cx: &mut Cx<'_>) {
         let ZabRole::Leading(leading) = &mut self.role else { return };
         let Some(follower) = leading.followers.get_mut(&from) else { return };
-        if is_first && follower.joined.is_some() {
+        if is_ack_leader && follower.joined.is_some() {
             // Respond to every ACK-LD with a COMMIT-LD, because an earlier COMMIT-LD may have been lost.
             follower.acked = follower.acked.max(Some(through));
             follower.announced_commit = None;
@@ -172,11 +173,12 @@ impl Zab {
         acked.sort_unstable_by_key(|slot| Reverse(*slot));
         let needed = if mutant!("zab-10-one-fewer") { quorum - 1 } else { quorum };
         // The leader commits nothing until a quorum holds its whole initial history (ZAB-5).
-        let through = acked.get(needed - 1).copied().filter(|through| *through >= leading.history);
+        let through =
+            acked.get(needed - 1).copied().filter(|through| *through >= leading.initial_history_end);
         let Some(through) = through else { return };
         leading.proposed_at = leading.proposed_at.split_off(&Slot(through.0 + 1));
-        let is_new = !std::mem::replace(&mut leading.is_established, true);
-        if is_new && let (Some(epoch), Some(me)) = (leading.epoch, me) {
+        let is_newly_established = !std::mem::replace(&mut leading.is_established, true);
+        if is_newly_established && let (Some(epoch), Some(me)) = (leading.epoch, me) {
             self.abandoned_leader = None;
             cx.tell(Event::LeaderChanged { view: epoch.0, leader: me.0.into() });
         }
@@ -196,8 +198,8 @@ impl Zab {
     pub(super) fn on_commit(&mut self, through: Slot, cx: &mut Cx<'_>) {
         let ZabRole::Following(following) = &mut self.role else { return };
         following.announced_commit = following.announced_commit.max(through);
-        let is_new = !std::mem::replace(&mut following.is_active, true);
-        if is_new && let Some(epoch) = following.epoch {
+        let is_newly_established = !std::mem::replace(&mut following.is_active, true);
+        if is_newly_established && let Some(epoch) = following.epoch {
             self.common.progress.note_new_leader(cx.now());
             self.abandoned_leader = None;
             cx.tell(Event::LeaderChanged { view: epoch.0, leader: following.leader.0.into() });
@@ -216,12 +218,13 @@ impl Zab {
         }
         let Some(epoch) = leading.epoch else { return };
         let synced = leading.followers.iter_mut().filter(|(_, follower)| follower.acked.is_some());
-        let first = if mutant!("zab-6-commit-of-the-history") { leading.history } else { through };
+        let initial_commit =
+            if mutant!("zab-6-commit-of-the-history") { leading.initial_history_end } else { through };
         for (member, follower) in synced.filter(|(member, _)| Some(**member) != me) {
             match follower.announced_commit.replace(through) {
-                None => cx.send(member.peer(), Message::CommitLeader { epoch, through: first }),
-                Some(announced_commit) if announced_commit < through => {
-                    cx.send(member.peer(), Message::Commit { epoch, through })
+                None => cx.send(member.peer(), Message::CommitLeader { epoch, through: initial_commit }),
+                Some(previous) if previous < through => {
+                    cx.send(member.peer(), Message::Commit { epoch, through });
                 }
                 Some(_) => {}
             }
@@ -235,19 +238,19 @@ impl Zab {
         }
         let me = self.common.me();
         let now = cx.now();
-        let time_limit = self.timers.silence_ms(self.common.limits()).saturating_mul(2);
+        let silence_limit_ms = self.timers.silence_ms(self.common.limits()).saturating_mul(2);
         let ZabRole::Leading(leading) = &mut self.role else { return };
-        let mut following = 0;
+        let mut active_voters = 0;
         for (member, follower) in &mut leading.followers {
-            if Some(*member) == me || now.ms_since(follower.heard_at) < time_limit {
-                following += usize::from(follower.votes);
+            if Some(*member) == me || now.ms_since(follower.heard_at) < silence_limit_ms {
+                active_voters += usize::from(follower.votes);
             } else {
                 // Absent followers are sent no proposals, and join again later.
                 follower.joined = None;
                 follower.acked = None;
             }
         }
-        if following < self.common.quorum() && !mutant!("zab-10-no-step-down") {
+        if active_voters < self.common.quorum() && !mutant!("zab-10-no-step-down") {
             return self.attempt_failed(cx);
         }
         if let Some(ping) = leading.ping(self.committed) {

@@ -133,7 +133,7 @@ struct LeaderState {
     /// True once a quorum has acknowledged the leader's initial log (ACK-LD). The leader may then propose.
     is_established: bool,
     /// The last slot of the log with which this leader began its Zab epoch.
-    history: Slot,
+    initial_history_end: Slot,
     /// The members that have asked to follow this leader (CEPOCH), and the leader itself.
     followers: BTreeMap<MemberIndex, FollowerProgress>,
     /// When each uncommitted proposal was made.

@@ -20,7 +20,7 @@ impl Zab {
         let ZabRole::Leading(leading) = &mut self.role else { return };
         let Some(epoch) = leading.epoch else { return };
         leading.is_syncing = true;
-        leading.history = last;
+        leading.initial_history_end = last;
         leading.followers.entry(me).and_modify(|own| own.acked = Some(last));
         self.current = epoch;
         self.has_fetched_blocks = false;

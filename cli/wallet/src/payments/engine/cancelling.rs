@@ -66,7 +66,7 @@ impl Engine {
         // A node that has accepted a cancellation no longer holds the cancelled payment.
         blocked.retain(|key| {
             !self
-                .job_at(key.nonce)
+                .jobs_at(key.nonce)
                 .any(|(_, index)| self.jobs[index].is_signed() && self.jobs[index].is_accepted)
         });
         if !blocked.is_empty() && !is_broken(Mutant::ReleasesSilently) {
@@ -76,14 +76,14 @@ impl Engine {
 
     /// Gives up the payments that the command cancels, and queues one request for each nonce to replace.
     pub(super) fn give_up_targets(&mut self, journal: &mut Journal) {
-        for index in &self.unbound {
+        for index in &self.awaiting_nonce {
             journal.give_up(self.target(*index));
         }
         let with_nonce = |index: &usize| Some((self.nonce_to_replace(journal, self.target(*index))?, *index));
-        let by_nonce: BTreeMap<_, _> = self.unbound.iter().filter_map(with_nonce).collect();
-        self.unbound = by_nonce.into_values().rev().collect();
+        let by_nonce: BTreeMap<_, _> = self.awaiting_nonce.iter().filter_map(with_nonce).collect();
+        self.awaiting_nonce = by_nonce.into_values().rev().collect();
         if is_broken(Mutant::CancelLowestFirst) {
-            self.unbound.make_contiguous().reverse();
+            self.awaiting_nonce.make_contiguous().reverse();
         }
     }
 
@@ -97,7 +97,8 @@ impl Engine {
         self.cancellation
             .take_if(|key| key.nonce < self.view.nonce || journal.slot_of(*key).inclusion.is_some());
         while self.cancellation.is_none() {
-            let Some(index) = self.unbound.pop_front_if(|index| self.jobs[*index].is_cancellation()) else {
+            let Some(index) = self.awaiting_nonce.pop_front_if(|index| self.jobs[*index].is_cancellation())
+            else {
                 return Ok(None);
             };
             let Some(nonce) = self.nonce_to_replace(journal, self.target(index)) else { continue };
@@ -106,7 +107,7 @@ impl Engine {
             self.bind(index, key, true);
             self.cancellation = Some(key);
         }
-        let Some(key) = self.cancellation.filter(|key| self.offered.insert(key.nonce)) else {
+        let Some(key) = self.cancellation.filter(|key| self.submitted_nonces.insert(key.nonce)) else {
             return Ok(Some(Action::Sleep));
         };
         let attempt = journal.latest_attempt(key);

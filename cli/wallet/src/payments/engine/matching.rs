@@ -42,7 +42,7 @@ impl Engine {
     /// Links payment requests to journal records where no search is needed: list rows that already identify
     /// their payment, and transactions that are already signed. No data from a node is required.
     pub(super) fn attach_named_payments(&mut self, journal: &mut Journal) -> Result<(), Stop> {
-        for index in std::mem::take(&mut self.unbound) {
+        for index in std::mem::take(&mut self.awaiting_nonce) {
             match self.jobs[index].request.kind {
                 RequestKind::Row(Some(key)) => {
                     if journal.payment(key).obligation == Obligation::GivenUp {
@@ -55,7 +55,7 @@ impl Engine {
                     self.bind(index, key, true);
                 }
                 RequestKind::Signed { .. } => self.attach_signed(journal, index)?,
-                _ => self.unbound.push_back(index),
+                _ => self.awaiting_nonce.push_back(index),
             }
         }
         Ok(())
@@ -64,7 +64,7 @@ impl Engine {
     /// Searches the journal for earlier payments that the still unmatched requests should resume. A request
     /// without a live payment stays queued, and later gets a new nonce.
     pub(super) fn match_requests(&mut self, journal: &mut Journal, has_key: bool) -> Result<(), Stop> {
-        let Some(&index) = self.unbound.front() else { return Ok(()) };
+        let Some(&index) = self.awaiting_nonce.front() else { return Ok(()) };
         if !self.has_observed {
             self.find_failed_payments(journal);
         }
@@ -274,7 +274,7 @@ impl Engine {
         self.notices.push(Notice::Resumed(key));
         self.jobs[index].debt = None;
         self.bind(index, key, true);
-        self.unbound.pop_front();
+        self.awaiting_nonce.pop_front();
     }
 
     /// Returns the first of `payments` that no running wallet command is working on. Fails with
@@ -328,7 +328,7 @@ impl Engine {
         }
         self.share_nonces(journal, true)?;
         // Without these records, the rows after a rejected one would be neither paid nor listed.
-        for index in &self.unbound {
+        for index in &self.awaiting_nonce {
             let job = &mut self.jobs[*index];
             if job.debt.is_none() {
                 job.debt =
@@ -341,7 +341,7 @@ impl Engine {
         // The run's name may be mistyped, so nothing is signed until the user has decided.
         let mut payments = self.jobs.iter().filter_map(|job| job.payment);
         if payments.any(|key| journal.twin_that_executed(key).is_some()) {
-            self.unbound.clear();
+            self.awaiting_nonce.clear();
             self.active.clear();
         }
         Ok(())
@@ -366,7 +366,7 @@ impl Engine {
         if debts.is_empty() {
             return;
         }
-        for index in &self.unbound {
+        for index in &self.awaiting_nonce {
             let job = &mut self.jobs[*index];
             if job.debt.is_none() {
                 job.debt = debts.get_mut(&traits(&job.request.payment)).and_then(VecDeque::pop_front);
@@ -389,7 +389,7 @@ impl Engine {
         if failed.is_empty() {
             return;
         }
-        for index in &self.unbound {
+        for index in &self.awaiting_nonce {
             let job = &mut self.jobs[*index];
             let Payment { origin: Some(origin), call, .. } = &job.request.payment else { continue };
             job.failed

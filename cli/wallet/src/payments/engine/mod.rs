@@ -57,13 +57,13 @@ pub struct Engine {
     pub(super) settings: Settings,
     jobs: Vec<PaymentJob>,
     /// The payment requests that have no nonce yet, as indexes into `jobs`.
-    unbound: VecDeque<usize>,
+    awaiting_nonce: VecDeque<usize>,
     /// Maps each of this command's payments whose outcome can still change to its index in `jobs`.
     active: BTreeMap<PaymentKey, usize>,
     view: AccountSnapshot,
     /// The nonces whose transactions have been submitted. They are not submitted again until `Input::Retry`
     /// clears this set.
-    offered: BTreeSet<u64>,
+    submitted_nonces: BTreeSet<u64>,
     /// The batch of transactions that was last submitted, until the nodes' responses arrive.
     in_flight: Vec<(PaymentKey, TransactionId)>,
     window: u64,
@@ -137,11 +137,11 @@ impl Engine {
         };
         Self {
             settings,
-            unbound: (0..requests.len()).collect(),
+            awaiting_nonce: (0..requests.len()).collect(),
             jobs: requests.into_iter().map(job).collect(),
             active: BTreeMap::new(),
             view: AccountSnapshot::default(),
-            offered: BTreeSet::new(),
+            submitted_nonces: BTreeSet::new(),
             in_flight: Vec::new(),
             window: if is_list { WINDOW } else { u64::MAX },
             has_observed: false,
@@ -199,12 +199,12 @@ impl Engine {
 
     /// Returns the number of payment requests that the command no longer has to wait for.
     pub fn finished_count(&self, journal: &Journal) -> usize {
-        self.jobs.len() - self.unbound.len() - self.waiting(journal).count()
+        self.jobs.len() - self.awaiting_nonce.len() - self.waiting(journal).count()
     }
 
     /// Returns the index of the first payment request for which the command still waits.
     pub(crate) fn first_unfinished(&self, journal: &Journal) -> Option<usize> {
-        self.waiting(journal).map(|(_, index)| index).chain(self.unbound.iter().copied()).next()
+        self.waiting(journal).map(|(_, index)| index).chain(self.awaiting_nonce.iter().copied()).next()
     }
 
     /// Returns three counters: finished payment requests, the account's nonce, and the chain height. The
@@ -257,7 +257,7 @@ impl Engine {
         match input {
             Input::Poll | Input::Retry => {
                 if input == Input::Retry {
-                    self.offered.clear();
+                    self.submitted_nonces.clear();
                 }
                 if !self.has_observed {
                     self.attach_named_payments(journal)?;
@@ -302,7 +302,7 @@ impl Engine {
             return Ok(action);
         }
         // Resubmitting an earlier payment could release rows before the user has consented.
-        if signer.is_none() && !self.unbound.is_empty() {
+        if signer.is_none() && !self.awaiting_nonce.is_empty() {
             return Err(Stop::NeedsKey);
         }
         let blocked = self.blocked_payments(journal);
@@ -311,7 +311,7 @@ impl Engine {
             self.announce_release(blocked);
             return Ok(Action::Submit(batch));
         }
-        if self.unbound.is_empty() && self.waiting(journal).next().is_none() {
+        if self.awaiting_nonce.is_empty() && self.waiting(journal).next().is_none() {
             return Ok(Action::Finish(Ok(())));
         }
         Ok(Action::Sleep)
@@ -357,7 +357,7 @@ impl Engine {
     }
 
     /// Assigns the journal's payment `key` to the request at `index`. The caller must remove the request from
-    /// the `unbound` queue.
+    /// the `awaiting_nonce` queue.
     fn bind(&mut self, index: usize, key: PaymentKey, is_resumed: bool) {
         let job = &mut self.jobs[index];
         job.payment = Some(key);

@@ -53,7 +53,7 @@ impl Engine {
         let starts_list = self.jobs.len() > 1 && !self.has_observed;
         let mut unused = journal.open_slots().filter(|slot| slot.inclusion.is_none());
         starts_list
-            || unused.any(|slot| !self.job_at(slot.nonce).any(|(_, index)| self.jobs[index].is_accepted))
+            || unused.any(|slot| !self.jobs_at(slot.nonce).any(|(_, index)| self.jobs[index].is_accepted))
     }
 
     fn wanted(&self, journal: &Journal, slot: &Slot) -> Wanted {
@@ -152,7 +152,7 @@ impl Engine {
             // A signed transaction is recorded before the nodes are first queried, when the dropped block still
             // seems to hold its nonce. The user has just asked for this transaction, so it must not be withdrawn.
             let given =
-                self.job_at(nonce).find(|(_, index)| !self.has_observed && self.jobs[*index].is_signed());
+                self.jobs_at(nonce).find(|(_, index)| !self.has_observed && self.jobs[*index].is_signed());
             for key in journal.edit(nonce, |slot| reopen(slot, given.map(|(key, _)| key))) {
                 if !node_is_behind {
                     self.notice_dropped(journal, key);
@@ -219,7 +219,7 @@ impl Engine {
         let expired: Vec<_> = pending.filter(is_unused).filter(has_expired).collect();
         for key in expired {
             journal.end(key, Ending::Expired);
-            self.offered.remove(&key.nonce);
+            self.submitted_nonces.remove(&key.nonce);
             self.notice_not_made(journal, key);
         }
     }

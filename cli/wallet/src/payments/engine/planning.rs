@@ -24,11 +24,11 @@ enum NoncePlan {
 enum SigningTask {
     /// Sign an existing payment again, with the same nonce and the given fees. The `usize` is the index of
     /// the payment's request.
-    Renew(usize, PaymentKey, Fees),
+    SignAgain(usize, PaymentKey, Fees),
     /// Assign the nonce to the next payment request that has none, and sign that payment.
-    Bind,
+    NewPayment,
     /// Sign a zero-value transaction to fill a nonce gap.
-    Fill,
+    FillGap,
 }
 
 /// A transaction to submit.
@@ -60,8 +60,8 @@ impl Engine {
                 (NoncePlan::Sign(_), _) if has_earlier_payment => break,
                 // Every node claims nonces that it cannot prove, so the wallet cannot tell which nonce is
                 // free.
-                (NoncePlan::Sign(SigningTask::Bind | SigningTask::Fill), _)
-                    if !self.view.can_choose_nonce && !self.unbound.is_empty() =>
+                (NoncePlan::Sign(SigningTask::NewPayment | SigningTask::FillGap), _)
+                    if !self.view.can_choose_nonce && !self.awaiting_nonce.is_empty() =>
                 {
                     break;
                 }
@@ -70,7 +70,7 @@ impl Engine {
                 (NoncePlan::Sign(_), None) => return Err(Stop::NeedsKey),
             };
             if let Some(PlannedSubmission { payment, id, raw }) = planned {
-                self.offered.insert(nonce);
+                self.submitted_nonces.insert(nonce);
                 self.in_flight.push((payment, id));
                 batch.push(raw);
             }
@@ -81,7 +81,7 @@ impl Engine {
     }
 
     /// Returns this command's unfinished payments that use `nonce`, each with the index of its request.
-    pub(super) fn job_at(&self, nonce: u64) -> impl Iterator<Item = (PaymentKey, usize)> {
+    pub(super) fn jobs_at(&self, nonce: u64) -> impl Iterator<Item = (PaymentKey, usize)> {
         let keys = PaymentKey { nonce, index: 0 }..=PaymentKey { nonce, index: usize::MAX };
         self.active.range(keys).map(|(key, index)| (*key, *index))
     }
@@ -91,7 +91,7 @@ impl Engine {
     /// gaps are skipped.
     fn next_nonce(&self, journal: &Journal, nonce: u64) -> Option<u64> {
         let next = nonce.checked_add(1)?;
-        if !self.unbound.is_empty() {
+        if !self.awaiting_nonce.is_empty() {
             return Some(next);
         }
         let own = self.next_own_nonce(journal, next)?;
@@ -107,12 +107,15 @@ impl Engine {
     fn plan_nonce(&self, journal: &Journal, nonce: u64) -> NoncePlan {
         let slot = journal.slot(nonce);
         let next_own = self.next_own_nonce(journal, nonce);
-        let is_needed = next_own.is_some() || !self.unbound.is_empty();
-        if !is_needed || self.offered.contains(&nonce) || slot.is_some_and(|slot| slot.inclusion.is_some()) {
+        let is_needed = next_own.is_some() || !self.awaiting_nonce.is_empty();
+        if !is_needed
+            || self.submitted_nonces.contains(&nonce)
+            || slot.is_some_and(|slot| slot.inclusion.is_some())
+        {
             return NoncePlan::Skip;
         }
         // A transaction with a higher fee would evict the other wallet's payment without telling its user.
-        let is_replacement = self.job_at(nonce).any(|(_, index)| self.jobs[index].is_signed());
+        let is_replacement = self.jobs_at(nonce).any(|(_, index)| self.jobs[index].is_signed());
         if self.foreign_transaction(journal, nonce).is_some()
             && !is_replacement
             && !is_broken(Mutant::RetryEvicts)
@@ -126,20 +129,22 @@ impl Engine {
         // One node's claim to hold a rejected transaction must not leave a gap at the others.
         let is_unwanted =
             |slot: &Slot| slot.offer().is_none_or(|offer| slot.payments[offer.payment].call.is_empty());
-        let is_gap_elsewhere =
-            self.unbound.is_empty() && nonce >= self.view.missing_from && slot.is_some_and(is_unwanted);
-        if is_held && !is_gap_elsewhere {
+        let is_gap_at_another_node = self.awaiting_nonce.is_empty()
+            && nonce >= self.view.missing_from
+            && slot.is_some_and(is_unwanted);
+        if is_held && !is_gap_at_another_node {
             return NoncePlan::Skip;
         }
-        if !self.unbound.is_empty() {
-            return NoncePlan::Sign(SigningTask::Bind);
+        if !self.awaiting_nonce.is_empty() {
+            return NoncePlan::Sign(SigningTask::NewPayment);
         }
         // If the transaction was signed elsewhere, leave the nonce gap below it: the signer may have other
         // transactions for those nonces.
-        let is_near = next_own.is_some_and(|own| own - nonce <= super::WINDOW);
-        let is_own_gap = slot.is_some() || !self.jobs[0].is_signed() && is_near && self.view.can_choose_nonce;
+        let is_within_window = next_own.is_some_and(|own| own - nonce <= super::WINDOW);
+        let is_own_gap =
+            slot.is_some() || !self.jobs[0].is_signed() && is_within_window && self.view.can_choose_nonce;
         if is_own_gap && !is_broken(Mutant::NoGapFilling) {
-            NoncePlan::Sign(SigningTask::Fill)
+            NoncePlan::Sign(SigningTask::FillGap)
         } else {
             NoncePlan::Skip
         }
@@ -151,7 +156,7 @@ impl Engine {
         let nonce = slot.nonce;
         let is_missing = nonce >= self.view.missing_from;
         let is_on_offer = |key: &PaymentKey| slot.offer().is_some_and(|offer| offer.payment == key.index);
-        let pending_jobs = self.job_at(nonce).filter(|(key, _)| {
+        let pending_jobs = self.jobs_at(nonce).filter(|(key, _)| {
             slot.status(key.index) == Status::Pending
                 && slot.payments[key.index].obligation != Obligation::GivenUp
         });
@@ -166,7 +171,7 @@ impl Engine {
             && let Some(raised) =
                 self.raised_fees(slot.latest_attempt(key.index), self.jobs[index].request.gas_limit)
         {
-            return Some(NoncePlan::Sign(SigningTask::Renew(index, key, raised)));
+            return Some(NoncePlan::Sign(SigningTask::SignAgain(index, key, raised)));
         }
 
         // An expired transaction of an earlier command gives way, even before its expiry is settled.
@@ -195,7 +200,7 @@ impl Engine {
         let is_unconfirmed = !job.is_accepted && (!job.is_row() || !job.is_resumed);
         if is_missing || offer.is_none() || is_unconfirmed && offering_job.is_some() {
             let fees = if earlier.differs_only_in_salt(&current) { earlier } else { current };
-            return Some(NoncePlan::Sign(SigningTask::Renew(index, key, fees)));
+            return Some(NoncePlan::Sign(SigningTask::SignAgain(index, key, fees)));
         }
         Some(NoncePlan::Skip)
     }
@@ -224,7 +229,7 @@ impl Engine {
         signer: &dyn Sign,
     ) -> PlannedSubmission {
         match signing {
-            SigningTask::Renew(index, key, fees) => {
+            SigningTask::SignAgain(index, key, fees) => {
                 let job = &mut self.jobs[index];
                 let call = &job.request.payment.call;
                 if !job.is_row() {
@@ -240,8 +245,8 @@ impl Engine {
                     add_transaction(slot, key, &fees, !job.is_row(), signer)
                 })
             }
-            SigningTask::Bind => {
-                let index = self.unbound.pop_front().expect("a job needs a nonce");
+            SigningTask::NewPayment => {
+                let index = self.awaiting_nonce.pop_front().expect("a job needs a nonce");
                 let payment = self.new_payment(journal, index, nonce);
                 let job = &self.jobs[index];
                 let fees = Fees { gas_limit: job.request.gas_limit, ..self.settings.fees };
@@ -252,7 +257,7 @@ impl Engine {
                 self.bind(index, planned.payment, false);
                 planned
             }
-            SigningTask::Fill => {
+            SigningTask::FillGap => {
                 self.notices.push(Notice::Filled);
                 let call = Call::empty(self.settings.filler_recipient);
                 let filler = Payment { call, reporting: Reporting::Reported, ..Payment::default() };

@@ -49,7 +49,7 @@ impl Engine {
                     Obligation::Untracked => job.failed.push(*key),
                 }
                 job.payment = None;
-                self.unbound.push_back(*index);
+                self.awaiting_nonce.push_back(*index);
                 return false;
             }
             has_unclear_outcome |=
@@ -60,7 +60,7 @@ impl Engine {
         // A token transfer succeeded with no sign that the tokens arrived. Sign no further rows, in case the
         // tokens are being lost.
         if has_unclear_outcome {
-            self.unbound.clear();
+            self.awaiting_nonce.clear();
         }
         result
     }
@@ -72,7 +72,7 @@ impl Engine {
             return Ok(());
         }
         let mut revived = Vec::new();
-        for index in &self.unbound {
+        for index in &self.awaiting_nonce {
             let job = &self.jobs[*index];
             let (true, Some(PaymentRef::Signed(key))) = (job.is_row(), job.debt) else { continue };
             if journal.payment(key).may_be_revived() {
@@ -87,7 +87,7 @@ impl Engine {
             self.bind(*index, *key, true);
         }
         if !revived.is_empty() {
-            self.unbound.retain(|index| self.jobs[*index].payment.is_none());
+            self.awaiting_nonce.retain(|index| self.jobs[*index].payment.is_none());
         }
         Ok(())
     }

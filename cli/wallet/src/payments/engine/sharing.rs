@@ -60,7 +60,7 @@ impl Engine {
                 self.join(journal, index, key);
             }
         }
-        self.unbound.retain(|index| self.jobs[*index].payment.is_none());
+        self.awaiting_nonce.retain(|index| self.jobs[*index].payment.is_none());
         Ok(())
     }
 
@@ -81,7 +81,7 @@ impl Engine {
                 let call = if record.is_equal_to(first) { &first.call } else { &record.call };
                 by_call.entry(call).or_default().push_back(candidate);
             }
-            let mut requests = Vec::from_iter(&self.unbound);
+            let mut requests = Vec::from_iter(&self.awaiting_nonce);
             if twin_reason == TwinReason::Salvaged {
                 // The newest payments are the most likely to be repeated.
                 requests.reverse();

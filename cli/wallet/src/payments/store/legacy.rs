@@ -193,7 +193,7 @@ impl LegacyRecords {
                 self.repeating.extend(transfers);
             }
             LegacyListEvent::Finished(transfers) => {
-                self.repeating.retain(|transfer| !transfers.contains(transfer))
+                self.repeating.retain(|transfer| !transfers.contains(transfer));
             }
         }
     }
