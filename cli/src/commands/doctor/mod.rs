@@ -50,7 +50,7 @@ pub(crate) struct Doctor {}
 
 /// The output of `synod doctor` for a healthy network.
 #[derive(Debug, PartialEq, Serialize)]
-struct Healthy {
+struct HealthyReport {
     healthy: bool,
     sentence: String,
     /// Problems that do not prevent the network from processing payments.
@@ -62,7 +62,7 @@ struct Healthy {
     reach: Option<String>,
 }
 
-impl Healthy {
+impl HealthyReport {
     fn new(sentence: String) -> Self {
         Self { healthy: true, sentence, warnings: Vec::new(), history_from: 1, reach: None }
     }
@@ -78,12 +78,12 @@ impl Doctor {
         // record.
         let mut answering = context.answering().map_err(|failure| {
             let is_local = context.named_nodes().is_ok_and(|named| named.is_empty());
-            folders::fork(context, |_| is_local).map_or(failure, |fork| ill_of(&fork))
+            folders::fork(context, |_| is_local).map_or(failure, |fork| concern_failure(&fork))
         })?;
         name_local_directory(&mut answering.status, &answering.node);
         let status = &answering.status;
-        let mut warnings: Vec<String> = other_network(context, &answering).into_iter().collect();
-        warnings.extend(exposures(context)?);
+        let mut warnings: Vec<String> = other_network_warning(context, &answering).into_iter().collect();
+        warnings.extend(key_file_warnings(context)?);
         warnings.extend(reach::warning(status).map(str::to_owned));
         warnings.extend(status.reach.as_ref().and_then(reach::lost_port_warning));
         let reach = reach::sentence(status);
@@ -92,65 +92,75 @@ impl Doctor {
         warnings.extend(catalogue::warnings(context, &answering, &witnesses));
         warnings.extend(cache::warnings(&witnesses));
         let now = now();
-        let mut found = of_network(&witnesses, &names, now);
+        let mut network_concerns = of_network(&witnesses, &names, now);
         let is_down =
             |name: &str| witnesses.iter().any(|one| one.name == name && matches!(one.answer, Answer::Nobody));
-        let fork = found
-            .iter()
-            .find(|one| one.code == codes::FORK)
-            .cloned()
-            .or_else(|| folders::fork(context, is_down));
+        let fork = match network_concerns.iter().find(|one| one.code == codes::FORK) {
+            Some(reported) => Some(reported.clone()),
+            None => folders::fork(context, is_down),
+        };
         if fork.is_some() {
             // Do not advise restarting a member that stopped because of the fork.
-            found.retain(|one| one.code != codes::NODE_DOWN);
+            network_concerns.retain(|one| one.code != codes::NODE_DOWN);
         }
         // Being absent from a closed network's allowlist is fatal only if the node has no connection at all.
         let is_connected = status.links.iter().any(|link| link.connected);
         let own_refusal = not_listed(status);
-        let shut_out = found.iter().find(|one| !is_connected && Some(*one) == own_refusal.as_ref());
-        let hash_split = found.iter().chain(&status.concerns).find(|one| one.code == HASH_SPLIT);
-        let illness =
-            fork.or_else(|| hash_split.or(shut_out).cloned()).or_else(|| illness(&witnesses, status, now));
-        let others = found.iter().filter(|one| Some(*one) != illness.as_ref());
+        let allowlist_rejection =
+            network_concerns.iter().find(|one| !is_connected && Some(*one) == own_refusal.as_ref());
+        let latest = latest_status(&witnesses, status);
+        let hash_split = network_concerns.iter().chain(&status.concerns).find(|one| one.code == HASH_SPLIT);
+        // The most serious problem comes first. The first one that was found becomes the diagnosis.
+        let ranked_problems = [
+            fork,
+            hash_split.cloned(),
+            allowlist_rejection.cloned(),
+            stopping_concern(latest, codes::STALLED),
+            stopping_concern(latest, codes::DISK_FULL),
+            stopping_concern(latest, codes::CLOCK),
+            of_wall_clock(latest, now),
+        ];
+        let diagnosis = ranked_problems.into_iter().flatten().next();
+        let others = network_concerns.iter().filter(|one| Some(*one) != diagnosis.as_ref());
         warnings.extend(others.map(|one| format!("{}; {}", one.sentence, one.hint)));
         let history_from = history_from(&witnesses, status);
         if history_from > 1 {
             warnings.push(format!(
-"the queried nodes have the history from block {history_from} on; earlier blocks may be on other \
- nodes, or in the history/ directory of a node that skipped ahead to a snapshot"
-));
+                "the queried nodes have the history from block {history_from} on; earlier blocks may be on other \
+                 nodes, or in the history/ directory of a node that skipped ahead to a snapshot"
+            ));
         }
         if !has_committee(status) {
             // The comparison of the nodes has already copied some of these warnings.
             let own: Vec<_> = mined::warnings(status).filter(|warning| !warnings.contains(warning)).collect();
             warnings.extend(own);
         }
-        let examined = match &illness {
-            Some(illness) => Err(ill_of(illness)),
+        let examined = match &diagnosis {
+            Some(concern) => Err(concern_failure(concern)),
             None if has_committee(status) => {
                 warnings.extend(status.isolation().map(|isolation| isolation.sentence));
-                committee::examine(context, &answering, &witnesses, &found, &mut warnings)
+                committee::examine(context, &answering, &witnesses, &network_concerns, &mut warnings)
             }
             None => {
                 warnings.extend(mined::reorganisation(status));
                 warnings.extend(mined::undone_payments(&answering));
                 let spacing = u64::from(answering.genesis()?.pow.spacing_seconds);
-                mined::gets_blocks(status, crate::reach::lowest_peer(&answering.node))
+                mined::check_not_left_behind(status, crate::reach::lowest_peer(&answering.node))
                     .and_then(|()| mined::examine(status, now, spacing, mined::recent_gap(&answering)))
             }
         };
         match examined {
             Ok(healthy) => {
                 let warnings = warnings.iter().map(|warning| with_node_flags(warning)).collect();
-                context.output.result(&Healthy { warnings, history_from, reach, ..healthy });
+                context.output.result(&HealthyReport { warnings, history_from, reach, ..healthy });
                 Ok(())
             }
-            Err(illness) => {
-                let diagnosis = illness.to_string();
-                warnings.retain(|warning| !warning.starts_with(&diagnosis));
+            Err(failure) => {
+                let failure_text = failure.to_string();
+                warnings.retain(|warning| !warning.starts_with(&failure_text));
                 warnings.iter().for_each(|warning| context.output.warning(shown(warning)));
                 reach.iter().for_each(|reach| context.output.note(reach));
-                Err(illness)
+                Err(failure)
             }
         }
     }
@@ -180,7 +190,7 @@ fn members(answering: &Answering) -> BTreeMap<String, String> {
 
 /// Returns a warning if the node is on a different network from the wallet. The diagnosis continues
 /// regardless.
-fn other_network(context: &Context, answering: &Answering) -> Option<String> {
+fn other_network_warning(context: &Context, answering: &Answering) -> Option<String> {
     let pinned = Pin::new(&context.wallet().ok()?).read().ok().flatten();
     let network = Network::from(&answering.status);
     if pinned.as_ref() == Some(&network) {
@@ -206,34 +216,32 @@ fn other_network(context: &Context, answering: &Answering) -> Option<String> {
 }
 
 /// Returns a warning for each wallet key file that other users can read.
-fn exposures(context: &Context) -> Outcome<Vec<String>> {
+fn key_file_warnings(context: &Context) -> Outcome<Vec<String>> {
     let keystore = context.keystore()?;
     Ok(keystore.names()?.iter().filter_map(|name| keystore.exposure(name)).collect())
 }
 
-/// Returns a problem with the queried node's machine, if any: a hung or full disk, or a wrong clock. A
-/// node with a wrong clock accepts blocks late, or produces blocks that its peers reject.
-fn illness(witnesses: &[Witness], status: &StatusView, now: u64) -> Option<Concern> {
+/// Returns the queried node's status from the survey, which is newer than its first `status`.
+fn latest_status<'a>(witnesses: &'a [Witness], status: &'a StatusView) -> &'a StatusView {
     let mut answers = witnesses.iter().filter_map(|witness| match &witness.answer {
         Answer::Status(answer) => Some(&**answer),
         _ => None,
     });
-    let latest = answers.find(|answer| answer.peer_id == status.peer_id).unwrap_or(status);
-    // Since release 0.6.0, the clocks of a node's peers cause only a warning.
-    let reported =
-        |code| latest.concerns.iter().find(|concern| concern.code == code && concern.stops).cloned();
-    [codes::STALLED, codes::DISK_FULL, codes::CLOCK]
-        .into_iter()
-        .find_map(reported)
-        .or_else(|| of_wall_clock(latest, now))
+    answers.find(|answer| answer.peer_id == status.peer_id).unwrap_or(status)
 }
 
-fn behind_or_not_ready(status: &StatusView) -> Outcome<()> {
+/// Returns the problem with this code, if the node reports that the problem stops it.
+fn stopping_concern(status: &StatusView, code: &str) -> Option<Concern> {
+    // Since release 0.6.0, the clocks of a node's peers cause only a warning.
+    status.concerns.iter().find(|concern| concern.code == code && concern.stops).cloned()
+}
+
+fn check_synced_and_ready(status: &StatusView) -> Outcome<()> {
     if let Some(sync) = &status.syncing {
         let current = sync.current_height;
         let target = sync.target_height;
         let wait = "wait; `synod chain status` shows its progress";
-        return Err(ill(
+        return Err(diagnosis_failure(
             codes::SYNCING,
             format!(
                 "the node is catching up, at block {current} of {target}, and is waiting for {}",
@@ -248,21 +256,21 @@ fn behind_or_not_ready(status: &StatusView) -> Outcome<()> {
     // Problems that stop the committee are diagnosed separately.
     if !status.ready && !status.concerns.iter().any(|concern| concern.stops) {
         let reason = status.reason.as_deref().unwrap_or("it has just started");
-        return Err(ill(codes::NOT_READY, format!("the node is not ready: {reason}"))
+        return Err(diagnosis_failure(codes::NOT_READY, format!("the node is not ready: {reason}"))
             .hint("see the node's log for details"));
     }
     Ok(())
 }
 
-fn ill_of(concern: &Concern) -> Failure {
+fn concern_failure(concern: &Concern) -> Failure {
     Failure::new(Exit::Failed, concern.code.clone(), shown(&concern.sentence)).hint(shown(&concern.hint))
 }
 
-fn ill(code: &'static str, sentence: String) -> Failure {
+fn diagnosis_failure(code: &'static str, sentence: String) -> Failure {
     Failure::failed(code, shown(&sentence))
 }
 
-impl fmt::Display for Healthy {
+impl fmt::Display for HealthyReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "✓ {}", shown(&self.sentence))?;
         self.reach.iter().try_for_each(|reach| write!(formatter, "\n  {reach}"))?;

@@ -321,6 +321,8 @@ impl Slot {
         if may_be_fee_bump && is_broken(Mutant::EqualTransactionIsOwn) {
             return inclusion.status();
         }
+        // Calling this payment unpaid could pay it twice, and calling it paid could leave a debt open. Only
+        // the user knows whether the equal transaction was the same payment.
         if may_be_fee_bump && !is_broken(Mutant::EqualTransactionFreesNonce) {
             return Status::Ambiguous(inclusion);
         }
@@ -599,7 +601,10 @@ impl Call {
         if self.data.is_empty() {
             return Some(Transfer { token: None, to, amount: self.value });
         }
-        let (holder, amount) = Token::transfer_in(&self.data).filter(|_| self.value.is_zero())?;
+        if !self.value.is_zero() {
+            return None;
+        }
+        let (holder, amount) = Token::transfer_in(&self.data)?;
         Some(Transfer { token: Some(to), to: holder, amount })
     }
 
@@ -684,6 +689,8 @@ impl Status {
     pub fn allows_retry(self) -> bool {
         match self {
             Self::Unpaid => true,
+            // A reorganisation can execute the failed transaction again, with success. A retry would then pay
+            // twice.
             Self::Failed(inclusion) => inclusion.settled || is_broken(Mutant::UnsettledFailureFreesNonce),
             _ => false,
         }

@@ -15,7 +15,7 @@ use super::slots::SlotState;
 use super::{Bpcon, Cx};
 use crate::committee::rules::Rules as _;
 use crate::committee::{MemberIndex, Payload};
-use crate::views::votes::{Cast, Votes, cast};
+use crate::views::votes::{VoteOutcome, VotesByMember, cast};
 
 impl Bpcon {
     pub(super) fn on_pre_prepare(&mut self, vote: Vote, body: Option<Payload>, cx: &mut Cx<'_>) {
@@ -26,7 +26,7 @@ impl Bpcon {
         if !self.common.is_buffered(slot) {
             return;
         }
-        let is_news = if self.is_under_way(ballot) {
+        let is_new = if self.is_under_way(ballot) {
             self.note_proposal(vote, cx)
         } else {
             // The lowest ballot above the current one is the next that can begin.
@@ -39,7 +39,7 @@ impl Bpcon {
             }
             is_next
         };
-        if is_news {
+        if is_new {
             let mut unblocked = body.map(|body| self.common.bodies.hold(body, slot)).unwrap_or_default();
             unblocked.insert(slot);
             self.resume_slots(unblocked, cx);
@@ -56,6 +56,8 @@ impl Bpcon {
         let state = self.slots.entry(vote.choice.slot).or_default();
         match state.in_ballot(vote.choice.view) {
             Some(known) if known.choice == vote.choice => true,
+            // The primary has signed two proposals for one slot. The first one stays, and the pair is
+            // evidence.
             Some(known) if !mutant!("bpx-1-echo-all") => {
                 self.common.report_equivocation(evidence::of_votes(&known, &vote), cx);
                 false
@@ -79,6 +81,8 @@ impl Bpcon {
     /// Casts the slot's ECHO and ACCEPTED votes in the current ballot if their preconditions are met.
     pub(super) fn try_vote(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let is_under_way = self.is_under_way(self.ballot);
+        // A vote for a ballot that this member has left, or for a slot outside the window, would be missing
+        // from its PROMISE. The next primary could then replace a decided value (BPX-6).
         if is_under_way && self.common.is_in_window(slot) && !self.common.is_past_end(slot) {
             self.try_echo(slot, cx);
             self.try_accept(slot, cx);
@@ -92,6 +96,8 @@ impl Bpcon {
         let Some(vote) = state.in_ballot(self.ballot) else { return };
         let is_proven = state.proof_in(self.ballot).is_some();
         let has_echoed = state.has_echoed_in(self.ballot) && !mutant!("bpx-1-echo-all");
+        // If honest members echoed twice in a ballot, a Byzantine primary could get proofs for two values
+        // (BPX-1).
         if is_proven || has_echoed || state.echoed == Some(vote) {
             return;
         }
@@ -99,7 +105,10 @@ impl Bpcon {
         match vote.choice.digest {
             // Empty payloads only fill gaps at the beginning of a ballot. A primary never proposes new ones.
             None if is_new_proposal => {}
+            // Without the payload, this member could help to decide a value that no honest member can
+            // execute.
             Some(digest) if self.lacks_body(digest, slot, cx) => {}
+            // A carried-over value may already be decided, so only a new proposal is held back for its time.
             Some(digest) if is_new_proposal && self.is_ahead(digest, cx) => {}
             _ => self.echo(vote, cx),
         }
@@ -127,7 +136,8 @@ impl Bpcon {
     pub(super) fn echo(&mut self, vote: Vote, cx: &mut Cx<'_>) {
         let slot = vote.choice.slot;
         let Some(echo) = self.sign(Phase::Echo, vote.choice) else { return };
-        self.keep_body(vote.choice, cx);
+        self.persist_payload(vote.choice, cx);
+        // Without this record, a restarted member could echo a second proposal for the same ballot and slot.
         if !mutant!("bpx-1-forget-echo") {
             self.persist(Record::Echoed(vote), cx);
         }
@@ -135,13 +145,13 @@ impl Bpcon {
         state.echoed = Some(vote);
         state.since.get_or_insert(cx.now());
         state.echoes.insert(echo.member, echo);
-        self.tell_primary(Message::Echo(echo), cx);
+        self.send_to_primary(Message::Echo(echo), cx);
         self.check_proven(slot, cx);
     }
 
     /// Writes the transaction batch that this member votes for to the vote journal. Also writes the newest
     /// finality certificate if a PROMISE after a restart would need it to report the vote.
-    fn keep_body(&mut self, choice: Choice, cx: &mut Cx<'_>) {
+    fn persist_payload(&mut self, choice: Choice, cx: &mut Cx<'_>) {
         let Choice { slot, digest, .. } = choice;
         self.persist_checkpoint_for(slot, cx);
         if let Some(payload) = digest.and_then(|digest| self.common.bodies.begin_journalling(digest)) {
@@ -149,7 +159,7 @@ impl Bpcon {
         }
     }
 
-    fn tell_primary(&self, message: Message, cx: &mut Cx<'_>) {
+    fn send_to_primary(&self, message: Message, cx: &mut Cx<'_>) {
         let primary = self.primary();
         if self.common.me() != Some(primary) {
             cx.send(primary.peer(), message);
@@ -169,7 +179,7 @@ impl Bpcon {
     fn record_vote(
         &mut self,
         vote: Vote,
-        votes: fn(&mut SlotState) -> &mut Votes<Phase>,
+        votes: fn(&mut SlotState) -> &mut VotesByMember<Phase>,
         cx: &mut Cx<'_>,
     ) -> bool {
         if !self.common.is_buffered(vote.choice.slot) {
@@ -177,9 +187,9 @@ impl Bpcon {
         }
         let state = self.slots.entry(vote.choice.slot).or_default();
         match cast(votes(state), vote) {
-            Cast::Counted => true,
-            Cast::Old => false,
-            Cast::Contradicts(known) => {
+            VoteOutcome::Counted => true,
+            VoteOutcome::Old => false,
+            VoteOutcome::Contradicts(known) => {
                 self.common.report_equivocation(evidence::of_votes(&known, &vote), cx);
                 false
             }
@@ -231,17 +241,24 @@ impl Bpcon {
         let Some(state) = self.slots.get(&slot).filter(|state| state.accepted_in(ballot).is_none()) else {
             return;
         };
+        // Only the proof shows that no other value can be accepted in this ballot (BPX-2).
         let Some(choice) = state.proof_in(ballot).map(Proof::choice) else { return };
-        let is_missing = choice.digest.is_some_and(|digest| self.lacks_body(digest, slot, cx));
-        let Some(accepted) = self.sign(Phase::Accept, choice).filter(|_| !is_missing) else { return };
-        self.keep_body(choice, cx);
+        if choice.digest.is_some_and(|digest| self.lacks_body(digest, slot, cx)) {
+            return;
+        }
+        let Some(accepted) = self.sign(Phase::Accept, choice) else { return };
+        self.persist_payload(choice, cx);
         let Some(state) = self.slots.get_mut(&slot) else { return };
         state.accepted = state.proof.take();
         state.acceptances.insert(accepted.member, accepted);
-        if let Some(proof) = state.accepted.clone().filter(|_| !mutant!("bpx-3-forget-accepted")) {
+        // Without this record, a restarted member would omit the proof from its PROMISE, and the next primary
+        // could replace a decided value.
+        if !mutant!("bpx-3-forget-accepted")
+            && let Some(proof) = state.accepted.clone()
+        {
             self.persist(Record::Accepted(proof), cx);
         }
-        self.tell_primary(Message::Accepted(accepted), cx);
+        self.send_to_primary(Message::Accepted(accepted), cx);
         self.check_decided(slot, cx);
     }
 
@@ -262,6 +279,7 @@ impl Bpcon {
     fn check_decided(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let committee = &self.common.config.committee;
         let quorum = self.common.quorum();
+        // Only a full quorum of acceptances shares an honest member with every quorum of promises (BPX-3).
         let needed = if mutant!("bpx-3-few") { committee.faults() + 1 } else { quorum };
         let state = self.slots.get(&slot);
         let Some(decision) = state.and_then(|state| state.gather_decision(needed)) else { return };

@@ -32,7 +32,7 @@ use crate::payments::record::{Obligation, Payment, PaymentKey, PaymentRef, Repor
 
 /// How closely a row must resemble an equal owed row in order to stand for it.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Likeness {
+enum RowMatchLevel {
     SameRunAndNote,
     SameRun,
     AnyList,
@@ -42,7 +42,7 @@ impl Engine {
     /// Links payment requests to journal records where no search is needed: list rows that already identify
     /// their payment, and transactions that are already signed. No data from a node is required.
     pub(super) fn attach_named_payments(&mut self, journal: &mut Journal) -> Result<(), Stop> {
-        for index in std::mem::take(&mut self.unbound) {
+        for index in std::mem::take(&mut self.awaiting_nonce) {
             match self.jobs[index].request.kind {
                 RequestKind::Row(Some(key)) => {
                     if journal.payment(key).obligation == Obligation::GivenUp {
@@ -55,7 +55,7 @@ impl Engine {
                     self.bind(index, key, true);
                 }
                 RequestKind::Signed { .. } => self.attach_signed(journal, index)?,
-                _ => self.unbound.push_back(index),
+                _ => self.awaiting_nonce.push_back(index),
             }
         }
         Ok(())
@@ -64,7 +64,7 @@ impl Engine {
     /// Searches the journal for earlier payments that the still unmatched requests should resume. A request
     /// without a live payment stays queued, and later gets a new nonce.
     pub(super) fn match_requests(&mut self, journal: &mut Journal, has_key: bool) -> Result<(), Stop> {
-        let Some(&index) = self.unbound.front() else { return Ok(()) };
+        let Some(&index) = self.awaiting_nonce.front() else { return Ok(()) };
         if !self.has_observed {
             self.find_failed_payments(journal);
         }
@@ -137,7 +137,7 @@ impl Engine {
                 self.jobs[index].debt = debt;
                 self.share_nonces(journal, has_key)?;
                 if self.jobs[index].payment.is_none() {
-                    self.pass_over(journal, index, has_key);
+                    self.handle_equal_unresolved(journal, index, has_key);
                 }
             }
         }
@@ -274,7 +274,7 @@ impl Engine {
         self.notices.push(Notice::Resumed(key));
         self.jobs[index].debt = None;
         self.bind(index, key, true);
-        self.unbound.pop_front();
+        self.awaiting_nonce.pop_front();
     }
 
     /// Returns the first of `payments` that no running wallet command is working on. Fails with
@@ -285,6 +285,8 @@ impl Engine {
     ) -> Result<Option<PaymentKey>, Stop> {
         let mut running = None;
         for key in payments {
+            // If two commands resumed one payment, both would report success although only one payment is
+            // made.
             if !self.settings.in_progress.contains(&key) {
                 return Ok(Some(key));
             }
@@ -298,7 +300,7 @@ impl Engine {
     ///
     /// Normally, the user is warned about them. If the user has explicitly asked to pay again, standalone
     /// payments with an unknown outcome are marked as reported instead.
-    fn pass_over(&mut self, journal: &mut Journal, index: usize, has_key: bool) {
+    fn handle_equal_unresolved(&mut self, journal: &mut Journal, index: usize, has_key: bool) {
         let is_again = self.jobs[index].request.kind == RequestKind::SendAgain;
         let wanted = &self.jobs[index].request.payment;
         let others =
@@ -319,14 +321,14 @@ impl Engine {
     }
 
     fn match_rows(&mut self, journal: &mut Journal) -> Result<(), Stop> {
-        self.match_debts(journal, Likeness::SameRunAndNote);
-        self.match_debts(journal, Likeness::SameRun);
+        self.match_debts(journal, RowMatchLevel::SameRunAndNote);
+        self.match_debts(journal, RowMatchLevel::SameRun);
         if self.settings.continues_other_lists {
-            self.match_debts(journal, Likeness::AnyList);
+            self.match_debts(journal, RowMatchLevel::AnyList);
         }
         self.share_nonces(journal, true)?;
         // Without these records, the rows after a rejected one would be neither paid nor listed.
-        for index in &self.unbound {
+        for index in &self.awaiting_nonce {
             let job = &mut self.jobs[*index];
             if job.debt.is_none() {
                 job.debt =
@@ -339,32 +341,32 @@ impl Engine {
         // The run's name may be mistyped, so nothing is signed until the user has decided.
         let mut payments = self.jobs.iter().filter_map(|job| job.payment);
         if payments.any(|key| journal.twin_that_executed(key).is_some()) {
-            self.unbound.clear();
+            self.awaiting_nonce.clear();
             self.active.clear();
         }
         Ok(())
     }
 
     /// Assigns owed rows without a live nonce to the equal rows of the list.
-    fn match_debts(&mut self, journal: &Journal, likeness: Likeness) {
+    fn match_debts(&mut self, journal: &Journal, likeness: RowMatchLevel) {
         let traits = |payment: &Payment| {
-            let run = payment.origin.as_ref().filter(|_| likeness != Likeness::AnyList);
-            let note = (likeness == Likeness::SameRunAndNote).then(|| payment.note.clone());
-            (payment.call.clone(), run.map(|origin| origin.run.to_lowercase()), note)
+            let origin = if likeness == RowMatchLevel::AnyList { None } else { payment.origin.as_ref() };
+            let note = (likeness == RowMatchLevel::SameRunAndNote).then(|| payment.note.clone());
+            (payment.call.clone(), origin.map(|origin| origin.run.to_lowercase()), note)
         };
         let taken: BTreeSet<_> = self.jobs.iter().filter_map(|job| job.debt).collect();
         let mut debts: BTreeMap<_, VecDeque<_>> = BTreeMap::new();
         for debt in journal.listed().filter(|payment| journal.is_debt(*payment) && !taken.contains(payment)) {
             let record = journal.record(debt);
             let Some(origin) = &record.origin else { continue };
-            if likeness != Likeness::AnyList || !origin.is_single() && !record.is_repeated {
+            if likeness != RowMatchLevel::AnyList || !origin.is_single() && !record.is_repeated {
                 debts.entry(traits(record)).or_default().push_back(debt);
             }
         }
         if debts.is_empty() {
             return;
         }
-        for index in &self.unbound {
+        for index in &self.awaiting_nonce {
             let job = &mut self.jobs[*index];
             if job.debt.is_none() {
                 job.debt = debts.get_mut(&traits(&job.request.payment)).and_then(VecDeque::pop_front);
@@ -378,14 +380,16 @@ impl Engine {
         let mut failed: BTreeMap<_, Vec<PaymentKey>> = BTreeMap::new();
         for key in journal.slots().flat_map(Slot::keys).filter(|key| journal.status(*key).allows_retry()) {
             let payment = journal.payment(key);
-            if let Some(origin) = payment.origin.as_ref().filter(|_| !payment.is_wanted()) {
+            if let Some(origin) = &payment.origin
+                && !payment.is_wanted()
+            {
                 failed.entry((origin.run.clone(), origin.row, payment.call.clone())).or_default().push(key);
             }
         }
         if failed.is_empty() {
             return;
         }
-        for index in &self.unbound {
+        for index in &self.awaiting_nonce {
             let job = &mut self.jobs[*index];
             let Payment { origin: Some(origin), call, .. } = &job.request.payment else { continue };
             job.failed
@@ -426,6 +430,8 @@ fn with_reference(journal: &Journal, wanted: &Payment) -> Result<Option<PaymentR
             }
             debt = Some(payment);
         } else if !journal.status_of(payment).allows_retry() && !record.may_be_revived() {
+            // Resuming would show the receipt of a different payment, and paying would use the reference
+            // twice.
             if !record.is_equal_to(wanted) || live.is_some() {
                 return Err(Stop::ReferenceTaken);
             }

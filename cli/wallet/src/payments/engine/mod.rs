@@ -55,15 +55,15 @@ const WINDOW: u64 = 1_000;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Engine {
     pub(super) settings: Settings,
-    jobs: Vec<Job>,
+    jobs: Vec<PaymentJob>,
     /// The payment requests that have no nonce yet, as indexes into `jobs`.
-    unbound: VecDeque<usize>,
+    awaiting_nonce: VecDeque<usize>,
     /// Maps each of this command's payments whose outcome can still change to its index in `jobs`.
     active: BTreeMap<PaymentKey, usize>,
-    view: View,
+    view: AccountSnapshot,
     /// The nonces whose transactions have been submitted. They are not submitted again until `Input::Retry`
     /// clears this set.
-    offered: BTreeSet<u64>,
+    submitted_nonces: BTreeSet<u64>,
     /// The batch of transactions that was last submitted, until the nodes' responses arrive.
     in_flight: Vec<(PaymentKey, TransactionId)>,
     window: u64,
@@ -77,14 +77,14 @@ pub struct Engine {
     /// The reason to stop if no node catches up with the stored receipts.
     lag: Option<Stop>,
     /// The rejections that the current query looks up before they are believed.
-    rejections: Vec<responses::Rejection>,
+    rejections: Vec<responses::PendingRejection>,
     /// The cancellation that a node must accept before the one with the next lower nonce is signed.
     cancellation: Option<PaymentKey>,
 }
 
 /// A payment request, and the engine's progress in carrying it out.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-struct Job {
+struct PaymentJob {
     request: Request,
     payment: Option<PaymentKey>,
     /// The owed payment without a live nonce, which the request's new payment will supersede.
@@ -102,7 +102,7 @@ struct Job {
 
 /// The state of the paying account, combined from the latest responses of all nodes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-struct View {
+struct AccountSnapshot {
     height: Height,
     /// The account's next nonce on the chain, according to the most advanced node.
     nonce: u64,
@@ -126,7 +126,7 @@ impl Engine {
     /// only updates the payment journal from the chain.
     pub fn new(settings: Settings, requests: Vec<Request>) -> Self {
         let is_list = requests.iter().any(|request| matches!(request.kind, RequestKind::Row(_)));
-        let job = |request| Job {
+        let job = |request| PaymentJob {
             request,
             payment: None,
             debt: None,
@@ -137,11 +137,11 @@ impl Engine {
         };
         Self {
             settings,
-            unbound: (0..requests.len()).collect(),
+            awaiting_nonce: (0..requests.len()).collect(),
             jobs: requests.into_iter().map(job).collect(),
             active: BTreeMap::new(),
-            view: View::default(),
-            offered: BTreeSet::new(),
+            view: AccountSnapshot::default(),
+            submitted_nonces: BTreeSet::new(),
             in_flight: Vec::new(),
             window: if is_list { WINDOW } else { u64::MAX },
             has_observed: false,
@@ -199,12 +199,12 @@ impl Engine {
 
     /// Returns the number of payment requests that the command no longer has to wait for.
     pub fn finished_count(&self, journal: &Journal) -> usize {
-        self.jobs.len() - self.unbound.len() - self.waiting(journal).count()
+        self.jobs.len() - self.awaiting_nonce.len() - self.waiting(journal).count()
     }
 
     /// Returns the index of the first payment request for which the command still waits.
     pub(crate) fn first_unfinished(&self, journal: &Journal) -> Option<usize> {
-        self.waiting(journal).map(|(_, index)| index).chain(self.unbound.iter().copied()).next()
+        self.waiting(journal).map(|(_, index)| index).chain(self.awaiting_nonce.iter().copied()).next()
     }
 
     /// Returns three counters: finished payment requests, the account's nonce, and the chain height. The
@@ -257,12 +257,12 @@ impl Engine {
         match input {
             Input::Poll | Input::Retry => {
                 if input == Input::Retry {
-                    self.offered.clear();
+                    self.submitted_nonces.clear();
                 }
                 if !self.has_observed {
                     self.attach_named_payments(journal)?;
                 }
-                self.view = View::default();
+                self.view = AccountSnapshot::default();
                 return Ok(Action::Observe(self.query(journal)));
             }
             Input::Timeout => {
@@ -270,7 +270,7 @@ impl Engine {
                 return Err(self.lag.unwrap_or(Stop::TimedOut { request }));
             }
             Input::Observed { observations, .. } if observations.is_empty() => {
-                self.judge_rejections(journal, false)?;
+                self.resolve_rejections(journal, false)?;
                 return Ok(Action::Sleep);
             }
             Input::Observed { mut observations, is_complete } => {
@@ -281,7 +281,7 @@ impl Engine {
                 }
                 self.record_outcomes(journal, &observations, is_complete);
                 journal.update_families();
-                self.judge_rejections(journal, has_all_mempools)?;
+                self.resolve_rejections(journal, has_all_mempools)?;
                 self.recheck_debts(journal)?;
                 self.retire_jobs(journal)?;
                 self.match_requests(journal, signer.is_some())?;
@@ -302,7 +302,7 @@ impl Engine {
             return Ok(action);
         }
         // Resubmitting an earlier payment could release rows before the user has consented.
-        if signer.is_none() && !self.unbound.is_empty() {
+        if signer.is_none() && !self.awaiting_nonce.is_empty() {
             return Err(Stop::NeedsKey);
         }
         let blocked = self.blocked_payments(journal);
@@ -311,7 +311,7 @@ impl Engine {
             self.announce_release(blocked);
             return Ok(Action::Submit(batch));
         }
-        if self.unbound.is_empty() && self.waiting(journal).next().is_none() {
+        if self.awaiting_nonce.is_empty() && self.waiting(journal).next().is_none() {
             return Ok(Action::Finish(Ok(())));
         }
         Ok(Action::Sleep)
@@ -320,7 +320,7 @@ impl Engine {
     /// Returns true if this command tries to cancel a payment that is already in a block. The cancellation
     /// then fails at once, without waiting for that block to become irreversible.
     fn has_lost_cancellation(&self, journal: &Journal) -> bool {
-        let [Job { request, payment: Some(own), .. }] = &self.jobs[..] else { return false };
+        let [PaymentJob { request, payment: Some(own), .. }] = &self.jobs[..] else { return false };
         let RequestKind::Signed { replaces: Some(original), .. } = &request.kind else { return false };
         let slot = journal.slot_of(*own);
         let cancelled = slot.attempt_with_id(original.id).filter(|attempt| attempt.payment != own.index);
@@ -331,10 +331,10 @@ impl Engine {
     /// final), each with its index in `jobs`.
     fn waiting(&self, journal: &Journal) -> impl Iterator<Item = (PaymentKey, usize)> {
         let active = self.active.iter().map(|(key, index)| (*key, *index));
-        active.filter(|(key, index)| !self.has_arrived(journal, *key, &self.jobs[*index]))
+        active.filter(|(key, index)| !self.has_reached_stage(journal, *key, &self.jobs[*index]))
     }
 
-    fn has_arrived(&self, journal: &Journal, key: PaymentKey, job: &Job) -> bool {
+    fn has_reached_stage(&self, journal: &Journal, key: PaymentKey, job: &PaymentJob) -> bool {
         let status = journal.status(key);
         if status == Status::Pending {
             if job.is_cancellation() && journal.slot_of(key).inclusion.is_some() {
@@ -357,7 +357,7 @@ impl Engine {
     }
 
     /// Assigns the journal's payment `key` to the request at `index`. The caller must remove the request from
-    /// the `unbound` queue.
+    /// the `awaiting_nonce` queue.
     fn bind(&mut self, index: usize, key: PaymentKey, is_resumed: bool) {
         let job = &mut self.jobs[index];
         job.payment = Some(key);
@@ -368,7 +368,7 @@ impl Engine {
     }
 }
 
-impl Job {
+impl PaymentJob {
     fn is_row(&self) -> bool {
         matches!(self.request.kind, RequestKind::Row(_))
     }

@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::receipts::reopen;
-use super::{Engine, Notice, Observation, Query, SettledAccount, View, Wanted};
+use super::{AccountSnapshot, Engine, Notice, Observation, Query, SettledAccount, Wanted};
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
 use crate::payments::record::{Ending, Inclusion, Obligation, Payment, PaymentKey, Reporting, Slot, Status};
@@ -53,7 +53,7 @@ impl Engine {
         let starts_list = self.jobs.len() > 1 && !self.has_observed;
         let mut unused = journal.open_slots().filter(|slot| slot.inclusion.is_none());
         starts_list
-            || unused.any(|slot| !self.job_at(slot.nonce).any(|(_, index)| self.jobs[index].is_accepted))
+            || unused.any(|slot| !self.jobs_at(slot.nonce).any(|(_, index)| self.jobs[index].is_accepted))
     }
 
     fn wanted(&self, journal: &Journal, slot: &Slot) -> Wanted {
@@ -104,7 +104,7 @@ impl Engine {
             let highest = observations.iter().map(|observation| observation.height).max();
             observations.retain(|observation| Some(observation.height) == highest);
         }
-        self.view = View { held, ..View::of(observations) };
+        self.view = AccountSnapshot { held, ..AccountSnapshot::of(observations) };
     }
 
     pub(super) fn record_outcomes(
@@ -125,6 +125,7 @@ impl Engine {
             self.record_expiry(journal, account);
         }
         self.forget_executed_import(journal);
+        // A node that has not responded yet may still show the transaction that the others lack (rule 8).
         if !is_complete {
             return;
         }
@@ -144,13 +145,14 @@ impl Engine {
         let included: Vec<_> = unused.filter_map(|slot| Some((slot.nonce, slot.inclusion?))).collect();
         for (nonce, inclusion) in included {
             let node_is_behind = self.view.height < inclusion.height;
+            // A node that has not reached the block is no evidence against a settled receipt.
             if node_is_behind && inclusion.settled {
                 continue;
             }
             // A signed transaction is recorded before the nodes are first queried, when the dropped block still
             // seems to hold its nonce. The user has just asked for this transaction, so it must not be withdrawn.
             let given =
-                self.job_at(nonce).find(|(_, index)| !self.has_observed && self.jobs[*index].is_signed());
+                self.jobs_at(nonce).find(|(_, index)| !self.has_observed && self.jobs[*index].is_signed());
             for key in journal.edit(nonce, |slot| reopen(slot, given.map(|(key, _)| key))) {
                 if !node_is_behind {
                     self.notice_dropped(journal, key);
@@ -166,6 +168,8 @@ impl Engine {
 
     fn record_inclusion(&mut self, journal: &mut Journal, nonce: u64, inclusion: Inclusion) {
         let Some(slot) = journal.slot(nonce) else { return };
+        // A settled receipt may already have freed the nonce's other payments for a retry, so an ordinary
+        // response never replaces it.
         if slot.inclusion.is_some_and(|known| known.settled || known == inclusion) {
             return;
         }
@@ -206,6 +210,7 @@ impl Engine {
             attempts.all(|attempt| attempt.fees.has_expired_at(account.height))
                 || change.is_some_and(|signed| signed.change.epoch.0 < account.epoch)
         };
+        // If the nonce is used, the payment may have executed before it expired, and a retry would pay twice.
         let is_unused =
             |key: &PaymentKey| key.nonce >= account.nonce || is_broken(Mutant::ExpiryIgnoresNonce);
         // A payment that has joined another's nonce has a placeholder, which never expires. It therefore stays
@@ -214,7 +219,7 @@ impl Engine {
         let expired: Vec<_> = pending.filter(is_unused).filter(has_expired).collect();
         for key in expired {
             journal.end(key, Ending::Expired);
-            self.offered.remove(&key.nonce);
+            self.submitted_nonces.remove(&key.nonce);
             self.notice_not_made(journal, key);
         }
     }
@@ -275,7 +280,7 @@ fn record_hidden(journal: &mut Journal, nonce: u64, observation: &Observation) {
     });
 }
 
-impl View {
+impl AccountSnapshot {
     fn of(observations: &[Observation]) -> Self {
         let mut view = Self { missing_from: u64::MAX, ..Self::default() };
         for observation in observations {

@@ -13,7 +13,7 @@ use synod_types::{Address, Height, TransactionId};
 use super::Payer;
 use crate::home::locks;
 use crate::payments::alerts::dropped_message;
-use crate::payments::diagnosis::Diagnosis;
+use crate::payments::diagnosis::DelayDiagnosis;
 use crate::payments::draft::Unsigned;
 use crate::payments::engine::{Notice, Stop};
 use crate::payments::error::{PaymentError, Remedy, equal_payment, name_of, rejected};
@@ -231,7 +231,9 @@ impl Payer<'_> {
             details.insert("refused".to_owned(), id.to_string().into());
             failure = failure.details(details.into());
         }
-        if let Some(row) = payment.origin.as_ref().and_then(|origin| origin.row).filter(|_| self.is_list()) {
+        if self.is_list()
+            && let Some(row) = payment.origin.as_ref().and_then(|origin| origin.row)
+        {
             return failure.at(&format!("row {row}")).into();
         }
         let is_earlier =
@@ -261,7 +263,7 @@ impl Payer<'_> {
         let journal = self.journal();
         let seconds = self.expired_timeout.as_secs();
         let origin = self.engine.request(request).and_then(|request| request.payment.origin.as_ref());
-        let row = origin.and_then(|origin| origin.row).filter(|_| self.is_list());
+        let row = if self.is_list() { origin.and_then(|origin| origin.row) } else { None };
         let still_pending =
             |message: String| Failure::new(Exit::Indeterminate, codes::STILL_PENDING, message);
         let Some(key) = self.engine.payment(request) else {
@@ -275,7 +277,7 @@ impl Payer<'_> {
         };
         let id = journal.id(key);
         let depth = journal.status(key).inclusion().map_or(0, |own| self.depth(own));
-        let Diagnosis { code, reason, remedy } = self.diagnose(key, depth > 0);
+        let DelayDiagnosis { code, reason, remedy } = self.diagnose(key, depth > 0);
         let reason = shown(&reason);
         let mut details = json!({"id": id.to_string(), "depth": depth, "reason": code});
         let failure = match row {
@@ -300,25 +302,25 @@ impl Payer<'_> {
     }
 
     /// Finds out why a payment has made no progress.
-    pub(super) fn diagnose(&self, key: PaymentKey, is_included: bool) -> Diagnosis {
+    pub(super) fn diagnose(&self, key: PaymentKey, is_included: bool) -> DelayDiagnosis {
         let journal = self.journal();
         let slot = journal.slot_of(key);
-        if let Some(other) = slot.inclusion.filter(|_| !is_included) {
+        if !is_included && let Some(other) = slot.inclusion {
             return self.diagnose_displacement(key, other);
         }
-        if let Some(rival) = self.engine.foreign_transaction(journal, key.nonce).filter(|_| !is_included) {
+        if !is_included && let Some(rival) = self.engine.foreign_transaction(journal, key.nonce) {
             let reason = format!(
                 "the transaction {}, which was signed elsewhere, is pending with its nonce",
                 rival.id
             );
-            return Diagnosis::new(codes::NONCE_HELD, reason, Remedy::AwaitRival(rival.id));
+            return DelayDiagnosis::new(codes::NONCE_HELD, reason, Remedy::AwaitRival(rival.id));
         }
         let attempt = slot.offer().unwrap_or(journal.latest_attempt(key));
         let transaction =
             Unsigned::new(self.sender, key.nonce, slot.payments[attempt.payment].call.clone(), &attempt.fees);
         let ids: Vec<_> = slot.attempts.iter().map(|attempt| attempt.id).collect();
         let has_grown = self.latest.height > self.session.status.head.height;
-        let mut found = Diagnosis::ask(
+        let mut found = DelayDiagnosis::ask(
             &self.peers[self.latest.best_node].node,
             &transaction,
             &ids,
@@ -331,7 +333,7 @@ impl Payer<'_> {
             && !is_included
         {
             if let Some(problem) = &self.latest.problem {
-                found = Diagnosis::new(problem.code(), problem.to_string(), Remedy::AsHinted);
+                found = DelayDiagnosis::new(problem.code(), problem.to_string(), Remedy::AsHinted);
             } else if let Some(refusal) = refusal {
                 found.reason = format!("{}; {refusal}", found.reason);
             }
@@ -347,11 +349,11 @@ impl Payer<'_> {
     }
 
     /// Explains that the transaction `other` has used a payment's nonce in a block that is not settled.
-    fn diagnose_displacement(&self, key: PaymentKey, other: Inclusion) -> Diagnosis {
+    fn diagnose_displacement(&self, key: PaymentKey, other: Inclusion) -> DelayDiagnosis {
         let used = format!("the transaction {} has used its nonce in block {}", other.id, other.height);
         let unsettled = format!("{used}, which is not settled yet");
         let (false, Ok(genesis)) = (self.session.network_has_committee(), self.session.genesis()) else {
-            return Diagnosis::new(codes::DISPLACED, unsettled, Remedy::Wait);
+            return DelayDiagnosis::new(codes::DISPLACED, unsettled, Remedy::Wait);
         };
         let blocks = genesis.pow.settled_depth.saturating_sub(self.depth(other));
         let reason = match blocks {
@@ -360,7 +362,11 @@ impl Payer<'_> {
         };
         let seconds = blocks.saturating_mul(genesis.pow.spacing_seconds.into());
         let may_retry_now = self.journal().allows_early_retry(key);
-        Diagnosis::new(codes::DISPLACED, reason, Remedy::AwaitSettlement { blocks, seconds, may_retry_now })
+        DelayDiagnosis::new(
+            codes::DISPLACED,
+            reason,
+            Remedy::AwaitSettlement { blocks, seconds, may_retry_now },
+        )
     }
 }
 
