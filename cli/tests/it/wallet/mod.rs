@@ -6,6 +6,7 @@ mod contacts;
 mod early_retries;
 mod false_responses;
 mod keys;
+mod library_calls;
 mod owed_payments;
 mod passwords;
 mod payment_lists;
