@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, select};
 use synod_consensus_core::{Input, Protocol};
@@ -31,6 +31,9 @@ use crate::mempool::Changed;
 /// The capacity of the ledger thread's command queue. Consensus has only a few appends in flight; the
 /// remaining capacity is for RPC requests.
 pub(super) const COMMAND_QUEUE: usize = 256;
+/// The time after which no further command joins a commit. A member that is slightly slower than the others
+/// always has a block queued. Without this limit, its mempool and its clients would learn of none of them.
+const LONGEST_GROUP: Duration = Duration::from_millis(100);
 
 /// A command for the ledger's thread.
 pub(super) enum LedgerCommand<T> {
@@ -164,8 +167,9 @@ where
     fn run(mut self) {
         while let Some(command) = self.next_command() {
             let committed = stall::during(Activity::Execution, || {
+                let commit_at = Instant::now() + LONGEST_GROUP;
                 self.carry_out(command)?;
-                self.drain()?;
+                self.drain(commit_at)?;
                 self.context.commit()
             });
             self.context.intake.execution.stop(Instant::now());
@@ -183,9 +187,11 @@ where
         }
     }
 
-    /// Performs all commands that are already queued, so that they share one commit.
-    fn drain(&mut self) -> Result<(), ExecutionError> {
-        while let Ok(command) = self.commands.try_recv() {
+    /// Performs the commands that are already queued until `commit_at`, so that they share one commit.
+    fn drain(&mut self, commit_at: Instant) -> Result<(), ExecutionError> {
+        while Instant::now() < commit_at
+            && let Ok(command) = self.commands.try_recv()
+        {
             self.carry_out(command)?;
         }
         Ok(())

@@ -11,6 +11,7 @@
 //! If blocks include nothing for [`STALL`], the cause is not load: members are missing, or the leader is
 //! censoring. Only the mempool's own limits apply then. Time in which this node executes decided blocks does not
 //! count, up to [`LONGEST_EXCUSE`]. Slow execution is a sign of load, and admitting everything would slow it further.
+//! Quiet senders never wait for longer than [`STALL`], because heavy blocks may also be a censor's.
 //!
 //! Only this node's clients are delayed. Transactions from peers are limited by the gossip rate and the
 //! mempool's capacity instead. Transactions with a high gas limit wait in a queue of their own, so that they
@@ -39,8 +40,8 @@ const STALL: Duration = Duration::from_millis(1_500);
 /// keeps backpressure on for no longer than the sum, which is shorter than [`STUCK`].
 const LONGEST_EXCUSE: Duration = Duration::from_secs(3);
 /// How long backpressure may delay a client's submission before it is rejected. If the chain stalls,
-/// backpressure is switched off after the shorter time [`STALL`], so a stall causes rejections only while
-/// slow execution excuses it.
+/// backpressure is switched off after the shorter time [`STALL`], so a stall causes rejections only for busy
+/// senders, while slow execution excuses it.
 const HOLD: Duration = Duration::from_secs(2);
 /// The maximum number of submissions that backpressure delays in each of two queues. One queue is for senders
 /// that have submitted recently, and the other is for all other senders.
@@ -175,7 +176,11 @@ impl<T> Backlog<T> {
         // otherwise starve.
         let mut quiet = self.quiet.len().min(room - self.busy.len().min(room / 2));
         let busy = self.busy.len().min(room - quiet);
-        if quiet < self.quiet.len() {
+        // The first transactions of a flood may hold the whole reserve. A leader with heavy blocks could then
+        // keep a lone payment out of the mempool, where no member would notice the censorship.
+        if self.has_waited(STALL, now) {
+            quiet = self.quiet.len().min(GROUP);
+        } else if quiet < self.quiet.len() {
             let clients = self.entered.iter().map(|(_, client, _)| client).chain(&self.verifying);
             let used = clients.filter(|client| **client == SenderActivity::Quiet).take(RESERVE);
             quiet = quiet.max(RESERVE - used.count()).min(self.quiet.len());
@@ -186,7 +191,12 @@ impl<T> Backlog<T> {
     /// Returns true if clients' transactions have waited so long for a block that load is not the cause.
     fn is_stalled(&self, now: Instant) -> bool {
         let excuse = self.execution_time.saturating_sub(self.execution_time_at_progress).min(LONGEST_EXCUSE);
-        !self.is_empty() && self.progress + STALL + excuse <= now
+        self.has_waited(STALL + excuse, now)
+    }
+
+    /// Returns true if clients' transactions are waiting, and blocks have included none of them for `time`.
+    fn has_waited(&self, time: Duration, now: Instant) -> bool {
+        !self.is_empty() && self.progress + time <= now
     }
 
     fn note_progress(&mut self, now: Instant) {

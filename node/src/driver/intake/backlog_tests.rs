@@ -148,6 +148,20 @@ fn a_lone_payment_is_admitted_at_once_while_a_leader_censors_with_heavy_blocks()
 }
 
 #[test]
+fn heavy_blocks_keep_no_lone_payment_out_although_a_flood_holds_the_reserve() {
+    let mut node = Node::new();
+    node.submit([FLOODER; 3_000]);
+    node.submit([LONE]);
+    let begun = node.now;
+    while node.now < begun + STALL {
+        node.execute_slowly();
+        node.submit([FLOODER]);
+    }
+    assert!(node.pool.iter().any(|(_, sender)| *sender == LONE));
+    assert!(!node.backlog.busy.is_empty(), "the flood's later transactions still wait");
+}
+
+#[test]
 fn only_a_crowd_is_collected() {
     let mut node = Node::flooded(300);
     node.backlog.note_admission(Duration::from_micros(400));
