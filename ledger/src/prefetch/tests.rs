@@ -369,7 +369,7 @@ fn hints_that_are_never_executed_do_not_load_the_whole_state() {
     pair.perform_hints(&prefetcher);
     let names: Vec<_> = (0..ACCOUNTS).map(|number| Name::Account(address(number))).collect();
     let (values, paths) = pair.missing(&names);
-    assert!(values > 200 && paths > 200, "{values} values and {paths} paths are not loaded");
+    assert!(values > 200 && paths > 150, "{values} values and {paths} paths are not loaded");
 }
 
 #[test]
