@@ -562,6 +562,7 @@ impl<H: BlockHistory> Ledger<H> {
         // The workers keep their handles, so the new tree moves in behind the existing lock.
         std::mem::swap(&mut *self.tree.lock(), &mut *tree.lock());
         self.writer = writer;
+        self.writer.iter_mut().for_each(Writer::resume);
         *self.recent.write().expect(UNPOISONED) = recent;
         self.workers.start_if_needed(&self.tree, &self.options);
         self.workers.begin_preload(self.state.cache(), PreloadScope::All);

@@ -14,6 +14,7 @@ use crate::chain::Ledger;
 use crate::execution::{Beginning, Rules};
 pub use crate::index::Floor;
 use crate::index::home::Home;
+use crate::index::writer::Writer;
 use crate::index::{Broken, Index};
 pub use crate::open_report::{IndexFound, OpenError, OpenReport, Unusable};
 pub use crate::options::{Options, Progress};
@@ -41,7 +42,9 @@ impl<H: BlockHistory> Ledger<H> {
             None => (None, source.replay(None)?),
         };
         index.iter().for_each(|index| index.arm(&options.on_index_failure));
-        let Replayed { state, tree, recent, writer, from, found } = replayed;
+        let Replayed { state, tree, recent, mut writer, from, found } = replayed;
+        // A checkpoint holds the index's lock, for which the steps above would have waited.
+        writer.iter_mut().for_each(Writer::resume);
         let height = recent.head().height();
         let hash = recent.head().hash;
         let mut workers = Workers::default();

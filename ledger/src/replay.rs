@@ -38,6 +38,7 @@ pub(crate) struct Replayed {
     pub(crate) state: State,
     pub(crate) tree: SharedTree,
     pub(crate) recent: Recent,
+    /// The checkpoint writer, which the caller must resume.
     pub(crate) writer: Option<Writer>,
     pub(crate) from: Height,
     pub(crate) found: IndexFound,
@@ -102,7 +103,6 @@ impl<H: BlockHistory> Source<'_, H> {
             let reason = "its state root differs from that of the replay".to_owned();
             return Err(OpenError::Broken { height: to, reason });
         }
-        writer.iter_mut().for_each(Writer::resume);
         Ok(Replayed { state, tree, recent, writer, from, found })
     }
 

@@ -17,7 +17,7 @@ use crate::state::stored::Version;
 const COLD_READ_WEIGHT: usize = 2_400;
 
 /// A replay begins with an empty cache, and may read every page once, even if all pages fit. Up to this many
-/// state entries, that takes at most about two seconds.
+/// state entries, that takes a few seconds.
 const QUICKLY_READ_LEAVES: u64 = 2_000_000;
 /// The lowest weight of a changed entry in a larger state. It limits a replay to about as many page reads as a
 /// state of [`QUICKLY_READ_LEAVES`] has pages.
