@@ -16,12 +16,12 @@ use crate::state::stored::Version;
 /// The estimated cost of reading the page of one changed state entry from disk.
 const COLD_READ_WEIGHT: usize = 2_400;
 
-/// A replay begins with an empty cache, and may read every page once, even if all pages fit. Up to this many
-/// state entries, that takes a few seconds.
-const QUICKLY_READ_LEAVES: u64 = 2_000_000;
-/// The lowest weight of a changed entry in a larger state. It limits a replay to about as many page reads as a
-/// state of [`QUICKLY_READ_LEAVES`] has pages.
-const LARGE_STATE_WEIGHT: usize = 600;
+/// A replay begins with an empty cache, and may read every page once, even if all pages fit. The pages of this
+/// many state entries take about two seconds to read.
+const QUICKLY_READ_LEAVES: u64 = 1_250_000;
+/// The lowest weight of a changed entry in the part of the state beyond [`QUICKLY_READ_LEAVES`]. It limits a replay
+/// to about as many page reads as a state of that size needs.
+const LARGE_STATE_WEIGHT: u64 = 1_400;
 
 /// Adds a replayed block to the recent blocks in memory. If that exceeds their limit, the oldest blocks are
 /// queued to be written to the on-disk index.
@@ -68,12 +68,14 @@ pub(crate) fn weight_of_a_change(stored: &Version) -> usize {
     weight_of_a_read(stored.leaves(), &stored.shares())
 }
 
-/// Only the pages that do not fit into the cache are charged. A higher charge would make checkpoints more
-/// frequent, and each of them rewrites the page of every changed entry.
+/// Only the pages that do not fit into the cache, or that a restart cannot read quickly, are charged. A higher charge
+/// would make checkpoints more frequent, and each of them rewrites the page of every changed entry.
 fn weight_of_a_read(leaves: u64, shares: &CacheShares) -> usize {
     let missing_pages = CacheShares::ALL_PAGES - shares.fitting_pages;
-    let weight = COLD_READ_WEIGHT * missing_pages / CacheShares::ALL_PAGES;
-    if leaves > QUICKLY_READ_LEAVES { weight.max(LARGE_STATE_WEIGHT) } else { weight }
+    let for_missing_pages = COLD_READ_WEIGHT * missing_pages / CacheShares::ALL_PAGES;
+    let further_leaves = leaves.saturating_sub(QUICKLY_READ_LEAVES);
+    let for_the_replay = LARGE_STATE_WEIGHT.saturating_mul(further_leaves) / leaves.max(1);
+    for_missing_pages.max(for_the_replay as usize)
 }
 
 #[cfg(test)]
@@ -93,6 +95,6 @@ mod tests {
 
     #[test]
     fn a_state_that_a_restart_cannot_read_quickly_is_charged_although_it_fits() {
-        assert_eq!(weight(1 << 40, 10_000_000), LARGE_STATE_WEIGHT);
+        assert_eq!(weight(1 << 40, 2 * QUICKLY_READ_LEAVES) as u64, LARGE_STATE_WEIGHT / 2);
     }
 }

@@ -234,6 +234,8 @@ fn a_store_of_format_1_works_as_it_is_until_a_start_has_room_to_copy_it() {
         publish(&mixed, &mut whole, [(*address, round)].into());
     }
     let items = listed(&mixed.newest().unwrap());
+    let preloaded = mixed.newest().unwrap().items_from(B256::ZERO, 10_000).unwrap();
+    assert_eq!(preloaded, (items.clone(), None));
     drop(mixed);
     drop(home.path().to_owned().accounts(B256::ZERO, 0).unwrap());
     // As if that start had been killed just before its copy was in place.
