@@ -417,3 +417,8 @@ fn log(bytes: usize, commits: u32, folder: Option<PathBuf>) -> Outcome<Figures> 
     );
     Ok(Figures::new(&result, text))
 }
+
+/// Parses `--cache`, so that a wrong size is rejected before any node starts.
+fn cache_size(text: &str) -> Result<synod_node::config::Size, String> {
+    Ok(text.parse::<synod_node::config::Size>()?.check_as_cache()?)
+}

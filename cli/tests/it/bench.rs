@@ -350,7 +350,9 @@ fn a_running_network_cannot_be_resized() {
 
 #[test]
 fn values_out_of_range_are_rejected() {
-    for (bench, flag, value) in [("transfers", "--nodes", "17"), ("transfers", "--accounts", "0")] {
+    for (bench, flag, value) in
+        [("transfers", "--nodes", "17"), ("transfers", "--accounts", "0"), ("transfers", "--cache", "512")]
+    {
         let ran = Home::new().run(&["bench", bench, flag, value]);
         assert!(ran.code == 2 && ran.stderr.contains(flag), "{ran:?}");
     }

@@ -62,8 +62,8 @@ impl StorageConfig {
 impl Config {
     pub(super) fn check_storage(&self) -> Result<(), ConfigError> {
         let prunes = self.storage.prunes();
-        let (key, problem) = if !(64 << 10..=1 << 40).contains(&(self.storage.cache_bytes() as u64)) {
-            ("storage.cache", "must be from 64 KiB to 1 TiB; write it with a unit, such as \"512 MiB\"")
+        let (key, problem) = if let Err(problem) = Size(self.storage.cache_bytes() as u64).check_as_cache() {
+            ("storage.cache", problem)
         } else if prunes && self.sync.snapshot_every == 0 {
             (
                 "storage.keep",
@@ -148,6 +148,20 @@ const UNITS: [(&str, u64); 8] = [
     ("MB", 1_000_000),
     ("kB", 1_000),
 ];
+
+impl Size {
+    /// Checks that this size is a valid `storage.cache`.
+    ///
+    /// # Errors
+    /// Returns the rule that the size breaks.
+    #[doc(hidden)]
+    pub fn check_as_cache(self) -> Result<Self, &'static str> {
+        if !(64 << 10..=1 << 40).contains(&self.0) {
+            return Err("must be from 64 KiB to 1024 GiB; write it with a unit, such as \"512 MiB\"");
+        }
+        Ok(self)
+    }
+}
 
 impl FromStr for Size {
     type Err = String;

@@ -46,7 +46,7 @@ pub(crate) struct Growth {
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(2..=100_000_000))]
     accounts: u64,
     /// The node's `storage.cache` [default: 256 MiB]
-    #[arg(long, value_name = "SIZE")]
+    #[arg(long, value_name = "SIZE", value_parser = super::cache_size)]
     cache: Option<Size>,
     /// New data directory for the node, kept afterwards [default: a temporary directory]
     #[arg(long, value_name = "FOLDER")]

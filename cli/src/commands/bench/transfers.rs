@@ -79,7 +79,7 @@ pub(crate) struct Transfers {
     #[arg(long, conflicts_with = "token", value_parser = clap::value_parser!(u32).range(1..=2_000_000))]
     accounts: Option<u32>,
     /// Each node's `storage.cache` [default: 256 MiB]
-    #[arg(long, value_name = "SIZE")]
+    #[arg(long, value_name = "SIZE", value_parser = super::cache_size)]
     cache: Option<Size>,
     /// Send ERC-20 transfers in Ethereum transactions, instead of SYN in native transactions
     #[arg(long)]
