@@ -144,6 +144,12 @@ impl Command {
     }
 }
 
+/// Returns the parser of the command line, for the test that lists all commands and flags.
+#[doc(hidden)]
+pub fn command() -> clap::Command {
+    Synod::command()
+}
+
 /// Parses the command line, runs the selected command, and returns its exit code.
 pub fn run() -> ExitCode {
     if let Some(commit) = option_env!("SYNOD_COMMIT") {

@@ -1,7 +1,7 @@
 //! Integration tests that run the `synod` binary as its users do.
 //!
 //! A test belongs in the module of the command that it checks. `general` has the tests that concern all commands, and
-//! `repository` those that check the source and the manual.
+//! `repository` those that check the source and the manual. `released` checks compatibility with earlier releases.
 
 #![allow(clippy::unwrap_used)]
 
@@ -13,6 +13,7 @@ mod general;
 mod init;
 mod join;
 mod node;
+mod released;
 mod repository;
 mod sim;
 #[path = "../support/mod.rs"]

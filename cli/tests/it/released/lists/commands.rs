@@ -1,0 +1,58 @@
+//! Lists the commands with their arguments, flags, environment variables and named values, as the parser accepts them.
+
+use std::collections::BTreeSet;
+
+use clap::{Arg, Command};
+
+#[test]
+fn released_commands_and_flags_still_exist() {
+    let mut offered = BTreeSet::new();
+    let mut hidden = BTreeSet::new();
+    collect("synod", &synod_cli::command(), &mut offered, &mut hidden);
+    super::check("commands.txt", &offered, |entry| hidden.contains(entry));
+}
+
+/// Adds the entries of a command and of those below it. A global flag is listed once, at the command that declares it.
+fn collect(path: &str, command: &Command, offered: &mut BTreeSet<String>, hidden: &mut BTreeSet<String>) {
+    offered.insert(path.to_owned());
+    let mut position = 0;
+    for argument in command.get_arguments() {
+        // Renaming a positional argument breaks no script, but moving it does.
+        let name = if argument.is_positional() {
+            position += 1;
+            format!("<argument {position}>")
+        } else {
+            spellings(argument).remove(0)
+        };
+        let entries = if argument.is_hide_set() { &mut *hidden } else { &mut *offered };
+        entries.insert(format!("{path} {name}"));
+        entries.extend(spellings(argument).iter().map(|flag| format!("{path} {flag}")));
+        if let Some(variable) = argument.get_env() {
+            entries.insert(format!("{path} ${}", variable.display()));
+        }
+        if argument.get_action().takes_values() {
+            for value in argument.get_possible_values() {
+                entries.extend(value.get_name_and_aliases().map(|value| format!("{path} {name} = {value}")));
+            }
+        }
+    }
+    for subcommand in command.get_subcommands() {
+        for name in std::iter::once(subcommand.get_name()).chain(subcommand.get_all_aliases()) {
+            let path = format!("{path} {name}");
+            if subcommand.is_hide_set() {
+                let mut below = BTreeSet::new();
+                collect(&path, subcommand, &mut below, hidden);
+                hidden.extend(below);
+            } else {
+                collect(&path, subcommand, offered, hidden);
+            }
+        }
+    }
+}
+
+/// Returns a flag's long names and then its short names, with their dashes.
+fn spellings(argument: &Arg) -> Vec<String> {
+    let long = argument.get_long().into_iter().chain(argument.get_all_aliases().unwrap_or_default());
+    let short = argument.get_short().into_iter().chain(argument.get_all_short_aliases().unwrap_or_default());
+    long.map(|name| format!("--{name}")).chain(short.map(|letter| format!("-{letter}"))).collect()
+}
