@@ -29,6 +29,7 @@ use crate::driver::committee::CommitteeBackend;
 use crate::driver::intake::Intake;
 use crate::driver::peers::PeerTable;
 use crate::driver::pow::MiningBackend;
+use crate::driver::pow::templates::SubmittedSolution;
 use crate::driver::stall::StallDetector;
 use crate::network::Network;
 use crate::port_mapping::NatStatus;
@@ -402,7 +403,8 @@ impl Backend for NodeBackend {
         time: u32,
         nonce: u32,
     ) -> Result<SolveView, Refusal> {
-        self.mining()?.solve(&self.chain, &template_id, (extra_nonce, time, nonce), self.clock.wall()).await
+        let solution = SubmittedSolution { extra_nonce, time, nonce };
+        self.mining()?.solve(&self.chain, &template_id, solution, self.clock.wall()).await
     }
 }
 

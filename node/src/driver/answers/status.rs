@@ -14,7 +14,7 @@ use super::backend::NodeBackend;
 use crate::diagnosis::{self, CommitteeFacts, PeerFacts};
 use crate::driver::committee::CommitteeBackend;
 use crate::driver::pow::MiningBackend;
-use crate::driver::pow::time::chain_ahead;
+use crate::driver::pow::time::chain_ahead_warning;
 use crate::driver::stall::Stall;
 use crate::driver::views;
 use crate::faults;
@@ -92,7 +92,7 @@ impl NodeBackend {
                 head: views::executed_summary(&head),
                 safe_height: self.chain.safe_height(),
                 settled_height: self.chain.settled_height(),
-                settled_reversals: self.rpc_backend.mining().map_or(0, MiningBackend::reversals),
+                settled_reversals: self.rpc_backend.mining().map_or(0, MiningBackend::settled_reversals),
                 base_height: self.chain.base(),
                 state_height: Some(self.chain.state_base()),
                 snapshot_height: self.rpc_backend.committee().and_then(CommitteeBackend::snapshot_height),
@@ -180,7 +180,7 @@ impl NodeBackend {
         let Some(rpc_backend) = self.rpc_backend.committee() else {
             let mining = self.rpc_backend.mining();
             return Vec::from_iter(
-                mining.and_then(|mining| chain_ahead(&self.chain, &mining.peer_clocks, now)),
+                mining.and_then(|mining| chain_ahead_warning(&self.chain, &mining.peer_clocks, now)),
             );
         };
         let seconds_since = |time: UnixMillis| now.0.saturating_sub(time.0) / 1_000;
@@ -217,7 +217,7 @@ impl NodeBackend {
             concerns.push(branch);
         }
         concerns.extend(self.chain.low_work_seconds().map(diagnosis::of_lasting_low_work));
-        concerns.extend(mining.starvation());
+        concerns.extend(mining.starvation_warning());
     }
 
     /// Returns warnings about this node's own machine, such as low disk space or failing background jobs.

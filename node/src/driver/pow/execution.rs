@@ -72,7 +72,7 @@ impl LedgerWorker for MiningExecutor {
             MiningTask::Load { block_hash } => load(block_hash, context),
             MiningTask::Job(job) => {
                 context.commit()?;
-                self.start(job, context);
+                self.start_job(job, context);
                 Ok(())
             }
             MiningTask::Template { reward_to, reply } => {
@@ -93,8 +93,8 @@ fn append(
     context: &mut MiningContext,
 ) -> Result<(), ExecutionError> {
     let block = Block::from_bytes(body).map_err(ExecutionError::InvalidBlock)?;
-    let checked = context.verify_signatures(block.transactions.clone());
-    match context.ledger.append(&block, &checked) {
+    let signatures = context.verify_signatures(block.transactions.clone());
+    match context.ledger.append(&block, &signatures) {
         Ok(executed) => {
             context.note_appended(&executed, Some(position));
             if own_account == Some(block.commitment.fee_recipient) {
@@ -141,8 +141,8 @@ fn rewind(
     // Collect the reverted transactions, oldest block first, so that they can return to the mempool.
     let mut reverted = Vec::new();
     for block in rewound.blocks.into_iter().rev() {
-        let verdicts = context.intake.signatures.verify(block.transactions);
-        reverted.extend(verdicts.into_iter().filter_map(Result::ok));
+        let verified = context.intake.signatures.verify(block.transactions);
+        reverted.extend(verified.into_iter().filter_map(Result::ok));
     }
     context.note_rewound(height, reverted);
     Ok(())
@@ -169,11 +169,11 @@ impl MiningExecutor {
         if parent == context.ledger.head().hash { self.reward_to } else { None }
     }
 
-    fn start(&mut self, job: Job, context: &mut MiningContext) {
+    fn start_job(&mut self, job: Job, context: &mut MiningContext) {
         let Job::Assemble { parent, height, bits, earliest } = job else { return };
         let base = TemplateBase { parent, height, bits, earliest };
         if let Some(reward_to) = self.reward_to
-            && let Some((block, _)) = build(&base, reward_to, context)
+            && let Some((block, _)) = build_block(&base, reward_to, context)
         {
             self.reorganisations.note_miner(reward_to);
             context.send_result(Input::Done(Outcome::Assembled(Body::from_block(&block))));
@@ -183,33 +183,35 @@ impl MiningExecutor {
 
     fn template_for(&mut self, reward_to: Address, context: &mut MiningContext) -> Option<TemplateView> {
         let base = self.base.borrow().clone()?;
-        let (block, receipts) = build(&base, reward_to, context)?;
+        let (block, receipts) = build_block(&base, reward_to, context)?;
         self.reorganisations.note_miner(reward_to);
         let reward = context.ledger.rules().pow.reward_at(base.height.0);
-        let pays = miner_payout(reward, block.commitment.base_fee, &receipts);
+        let payout = miner_payout(reward, block.commitment.base_fee, &receipts);
         let mut templates = self.templates.lock().unwrap_or_else(PoisonError::into_inner);
-        Some(templates.issue(&base, block, pays, context.clock.wall()))
+        Some(templates.issue(&base, block, payout, context.clock.wall()))
     }
 }
 
 /// Builds an unsolved block on `base`. Returns `None` if `base` is no longer the tip, or if the local clock
 /// is too far behind the chain.
-fn build(
+fn build_block(
     base: &TemplateBase,
     reward_to: Address,
     context: &mut MiningContext,
 ) -> Option<(Block, Vec<synod_types::Receipt>)> {
-    if context.ledger.head().hash != base.parent
-        || mining_resumes_at(&context.chain, context.clock.wall()).is_some()
-    {
+    if context.ledger.head().hash != base.parent {
+        return None;
+    }
+    if mining_resumes_at(&context.chain, context.clock.wall()).is_some() {
         return None;
     }
     let earliest = UnixMillis(u64::from(base.earliest) * 1000);
     let parent_time = context.ledger.head().time();
-    let lowest = if context.ledger.rules().pow.monotonic_time { earliest.max(parent_time) } else { earliest };
-    let time = context.clock.wall().max(lowest);
-    let room = BlockCapacity::of(context.ledger.genesis());
-    let transactions = context.intake.demand.select(room, context.ledger.base_fee_at(time));
+    let lowest_time =
+        if context.ledger.rules().pow.monotonic_time { earliest.max(parent_time) } else { earliest };
+    let time = context.clock.wall().max(lowest_time);
+    let capacity = BlockCapacity::of(context.ledger.genesis());
+    let transactions = context.intake.demand.select(capacity, context.ledger.base_fee_at(time));
     let proposal = Proposal { time, proposer: reward_to, fee_recipient: reward_to, transactions };
     let built = context.ledger.build(proposal, base.bits);
     for (transaction, reason) in &built.left_out {

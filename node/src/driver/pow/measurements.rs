@@ -18,7 +18,7 @@ use crate::driver::peers::PeerTable;
 use crate::network::{Network, PeerName};
 
 /// How often the connections are examined. It must be well below the protocol's request timeout.
-const PAUSE: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// How often each peer's clock is read. A request times out within this period, so few are open at once.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -36,7 +36,7 @@ impl PeerMeasurer {
     pub(in crate::driver) async fn run(self) {
         let mut clock_requests: BTreeMap<Peer, Instant> = BTreeMap::new();
         loop {
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(CHECK_INTERVAL).await;
             clock_requests.retain(|_, sent| sent.elapsed() < CLOCK_INTERVAL);
             self.peer_clocks.retain(|name| self.peers.number(name).is_some());
             for info in self.network.peers() {

@@ -21,13 +21,13 @@ use crate::miner::{
 
 /// An unsolved block whose header can be computed for any extra nonce.
 #[derive(Debug)]
-pub(super) struct OpenTemplate {
+pub(super) struct UnsolvedBlock {
     block: Block,
     /// The encoded block commitment without its last field, the extra nonce.
     prefix: Vec<u8>,
 }
 
-impl OpenTemplate {
+impl UnsolvedBlock {
     /// Creates a mining template from an unsolved block.
     pub(in crate::driver) fn new(block: Block) -> Self {
         let mut prefix = codec::encode(&block.commitment);
@@ -56,17 +56,24 @@ impl OpenTemplate {
 }
 
 /// The current mining job, shared with the threads that report solutions.
-type CurrentJob = Arc<Mutex<Option<(JobId, Arc<OpenTemplate>)>>>;
+type CurrentJob = Arc<Mutex<Option<(JobId, Arc<UnsolvedBlock>)>>>;
 
 /// The built-in miner's statistics, for the status and metrics.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct MinerFigures {
+pub(super) struct MinerStatistics {
     /// Each mining thread's recent hash rate, in hashes per second.
     pub(super) hash_rates: Vec<u64>,
     /// The number of blocks found since the node started.
     pub(super) found: u64,
     /// True if the miner is currently working on a template.
     pub(super) searching: bool,
+}
+
+/// The latest measurement of the mining threads' hash rates.
+struct MeasuredRates {
+    /// The hash counters at the end of the measurement.
+    counters: Snapshot,
+    per_thread: Vec<u64>,
 }
 
 /// The node's built-in miner and its current job.
@@ -78,7 +85,7 @@ pub(in crate::driver) struct OwnMiner {
     /// This node's first extra nonce. It differs between nodes, so that those with the same reward address do
     /// not repeat each other's work.
     first_extra_nonce: u64,
-    rates: Mutex<(Snapshot, Vec<u64>)>,
+    rates: Mutex<MeasuredRates>,
     starvation: Mutex<StarvationMeter>,
 }
 
@@ -95,12 +102,12 @@ impl OwnMiner {
             Settings { kernel: Kernel::best(), threads: threads.max(1), polite, share: Share::FULL };
         let current: CurrentJob = Arc::default();
         let found = Arc::new(AtomicU64::new(0));
-        let reported = current.clone();
-        let counted = found.clone();
+        let shared_job = current.clone();
+        let shared_found = found.clone();
         let miner = Miner::start(settings, move |report| match report {
             Report::Solved(solution) => {
-                counted.fetch_add(1, Atomic::Relaxed);
-                submit_solution(&reported, &solution, &ordering);
+                shared_found.fetch_add(1, Atomic::Relaxed);
+                submit_solution(&shared_job, &solution, &ordering);
             }
             Report::Exhausted(_) => {
                 tracing::warn!(
@@ -109,7 +116,8 @@ impl OwnMiner {
                 );
             }
         })?;
-        let rates = Mutex::new((miner.snapshot(), vec![0; settings.threads]));
+        let rates =
+            Mutex::new(MeasuredRates { counters: miner.snapshot(), per_thread: vec![0; settings.threads] });
         let first_extra_nonce = u64::from(salt) << 32;
         Ok(Self {
             miner,
@@ -126,7 +134,7 @@ impl OwnMiner {
     pub(super) fn search(&self, template: Block) {
         let Ok(target) = Target::from_compact(template.header.bits) else { return };
         let id = JobId(self.next_job.fetch_add(1, Atomic::Relaxed));
-        let template = Arc::new(OpenTemplate::new(template));
+        let template = Arc::new(UnsolvedBlock::new(template));
         let headers = template.clone();
         *self.current.lock().unwrap_or_else(PoisonError::into_inner) = Some((id, template));
         self.miner.search(Job {
@@ -148,17 +156,18 @@ impl OwnMiner {
 
     /// Returns the miner's statistics. Hash rates are averaged over the time since the last call, but over at
     /// least one second.
-    pub(super) fn figures(&self) -> MinerFigures {
+    pub(super) fn statistics(&self) -> MinerStatistics {
         let mut rates = self.rates.lock().unwrap_or_else(PoisonError::into_inner);
-        if rates.0.at.elapsed().as_millis() >= 1000 {
-            let now = self.miner.snapshot();
-            let each = now.since(&rates.0).into_iter().map(|rate| rate.per_second() as u64).collect();
-            *rates = (now, each);
+        if rates.counters.at.elapsed().as_millis() >= 1000 {
+            let counters = self.miner.snapshot();
+            let per_thread =
+                counters.since(&rates.counters).into_iter().map(|rate| rate.per_second() as u64).collect();
+            *rates = MeasuredRates { counters, per_thread };
         }
-        let hash_rates = rates.1.clone();
+        let hash_rates = rates.per_thread.clone();
         drop(rates);
         let searching = self.current.lock().unwrap_or_else(PoisonError::into_inner).is_some();
-        MinerFigures { hash_rates, found: self.found.load(Atomic::Relaxed), searching }
+        MinerStatistics { hash_rates, found: self.found.load(Atomic::Relaxed), searching }
     }
 
     /// Returns the percentage of its possible hash rate that the miner reaches, if other programs starve it. The
@@ -203,7 +212,7 @@ mod tests {
 
     #[test]
     fn a_template_gives_the_header_that_its_block_will_have() {
-        let template = OpenTemplate::new(unsolved());
+        let template = UnsolvedBlock::new(unsolved());
         for extra_nonce in [0, 1, u64::MAX] {
             let solved = template.solved(extra_nonce, 1_700_000_001, 9);
             assert_eq!(solved.check_body(), Ok(()));
@@ -221,6 +230,6 @@ mod tests {
         };
         let target = Target::from_compact(0x207f_ffff).expect("the easiest target");
         assert!(target.is_met_by(body.hash()) && body.mismatch().is_none());
-        assert_eq!(miner.figures().found, 1);
+        assert_eq!(miner.statistics().found, 1);
     }
 }

@@ -11,6 +11,7 @@
 //! - `miner` is the built-in miner, and `templates` tracks the work given to external miners.
 //! - `time` handles jumps of the wall clock, and `measurements` reads the peers' clocks and watches slow links.
 //! - `peer_clocks` remembers those clocks.
+//! - `reorganisations` records what reverted blocks have cost this node's miners.
 //! - `rpc_backend` handles RPC requests about mining.
 
 pub(super) mod execution;
@@ -21,7 +22,7 @@ pub(super) mod outlet;
 pub(super) mod peer_clocks;
 pub(super) mod reorganisations;
 pub(super) mod rpc_backend;
-mod templates;
+pub(super) mod templates;
 pub(super) mod time;
 pub(super) mod wire;
 

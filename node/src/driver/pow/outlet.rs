@@ -31,7 +31,7 @@ pub(in crate::driver) struct PowOutlet {
     pub(in crate::driver) tip_bits: TipBits,
     /// Set while the node is waiting to recover blocks that it lost from its disk. Mining is paused in the
     /// meantime.
-    pub(in crate::driver) lost_work: Option<MiningPause>,
+    pub(in crate::driver) mining_pause: Option<MiningPause>,
 }
 
 impl PowOutlet {
@@ -81,8 +81,8 @@ impl Outlet<ProofOfWork> for PowOutlet {
             Effect::Start(job) => {
                 if let Job::Assemble { bits, height, .. } = &job {
                     self.tip_bits.set(*bits);
-                    self.lost_work.take_if(|lost| lost.is_over(*height, Instant::now()));
-                    if self.lost_work.is_some() {
+                    self.mining_pause.take_if(|pause| pause.is_over(*height, Instant::now()));
+                    if self.mining_pause.is_some() {
                         // Drop the job. The protocol requests a template again every few seconds.
                         return Ok(());
                     }

@@ -97,7 +97,7 @@ impl PeerClocks {
 
     /// Returns what most of the connected peers say about this node's clock. Without a reading, the stored time can
     /// still show that the clock is behind.
-    pub(super) fn verdict(&self, future_limit_seconds: u32) -> PeersOnClock {
+    pub(super) fn assess_local_clock(&self, future_limit_seconds: u32) -> PeersOnClock {
         let is_behind = |time| is_behind(self.clock.wall(), time, future_limit_seconds);
         let stored = self.state().stored;
         match self.majority_time() {
@@ -152,22 +152,22 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_most_peers_put_the_clock_behind_and_their_verdict_outlasts_a_restart() {
+    async fn only_most_peers_put_the_clock_behind_and_their_time_outlasts_a_restart() {
         let folder = tempfile::tempdir().unwrap();
         let open = || Arc::new(PeerClocks::open(folder.path(), Clock::start()));
         // The limit is far above any delay of the test.
-        let verdict = |clocks: &PeerClocks| clocks.verdict(3_600);
+        let assess = |clocks: &PeerClocks| clocks.assess_local_clock(3_600);
         let clocks = open();
-        assert_eq!(verdict(&clocks), PeersOnClock::Unknown);
+        assert_eq!(assess(&clocks), PeersOnClock::Unknown);
         report(&clocks, 1, 0).await;
         report(&clocks, 2, u64::MAX).await;
-        assert_eq!(verdict(&clocks), PeersOnClock::NotBehind);
-        assert_eq!(verdict(&open()), PeersOnClock::Unknown);
+        assert_eq!(assess(&clocks), PeersOnClock::NotBehind);
+        assert_eq!(assess(&open()), PeersOnClock::Unknown);
         report(&clocks, 3, DAY_MS).await;
-        assert_eq!(verdict(&clocks), PeersOnClock::Behind);
+        assert_eq!(assess(&clocks), PeersOnClock::Behind);
         crate::testing::until("the stored time", async || {
             report(&clocks, 3, DAY_MS).await;
-            verdict(&open()) == PeersOnClock::BehindEarlierPeers
+            assess(&open()) == PeersOnClock::BehindEarlierPeers
         })
         .await;
     }

@@ -69,7 +69,7 @@ impl ReorganisationLog {
         settled: Height,
         time: UnixMillis,
     ) -> Option<ReorganisationView> {
-        let first = blocks.last()?;
+        let oldest = blocks.last()?;
         let mut state = self.state();
         let mut own_blocks = 0;
         let mut rewards: BTreeMap<Address, U256> = BTreeMap::new();
@@ -80,8 +80,8 @@ impl ReorganisationLog {
         }
         let record = ReorganisationView {
             time,
-            fork_height: Height(first.height().0.saturating_sub(1)),
-            first_block: first.hash(),
+            fork_height: Height(oldest.height().0.saturating_sub(1)),
+            first_block: oldest.hash(),
             last_block: blocks[0].hash(),
             blocks: blocks.len() as u64,
             settled_blocks: blocks.iter().filter(|block| block.height() <= settled).count() as u64,

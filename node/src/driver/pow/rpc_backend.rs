@@ -15,8 +15,8 @@ use super::external_miners::ExternalMiners;
 use super::miner::{OwnMiner, difficulty};
 use super::peer_clocks::PeerClocks;
 use super::reorganisations::ReorganisationLog;
-use super::templates::{IssuedTemplates, refusal};
-use super::time::chain_ahead;
+use super::templates::{IssuedTemplates, SubmittedSolution, rejected_solution};
+use super::time::chain_ahead_warning;
 use crate::diagnosis;
 use crate::driver::chain::SharedChain;
 use crate::driver::clock::Clock;
@@ -28,11 +28,11 @@ use crate::rpc::types::{
 };
 
 /// How long a miner's request for a new template is held open.
-const LONG_POLL: Duration = Duration::from_secs(30);
+const LONG_POLL_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a miner's request waits for the first template after the tip has changed. A block's timestamp
 /// must exceed the median of recent blocks, so after a burst of blocks no valid template may exist for up to
 /// a second.
-const NEW_TIP: Duration = Duration::from_millis(1_500);
+const NEW_TIP_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How long the RPC handler for a miner's solution waits for the block to be appended to the chain. This must
 /// be below the 10 s request timeout of `synod mine`.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(8);
@@ -40,7 +40,7 @@ const APPEND_TIMEOUT: Duration = Duration::from_secs(8);
 /// The mining-specific part of the RPC backend.
 pub(in crate::driver) struct MiningBackend {
     /// Sends solved blocks to the consensus thread.
-    pub(in crate::driver) answers: Sender<Input<ProofOfWork>>,
+    pub(in crate::driver) ordering: Sender<Input<ProofOfWork>>,
     /// Sends commands to the ledger's thread.
     pub(in crate::driver) commands: Sender<LedgerCommand<MiningTask>>,
     /// The parent block and target for new mining templates.
@@ -65,7 +65,8 @@ impl MiningBackend {
         reward_to: Address,
         wait_for_change_of: Option<String>,
     ) -> Result<TemplateView, Refusal> {
-        let _long_poll = wait_for_change_of.as_ref().map(|_| self.external_miners.begin_long_poll());
+        let _long_poll =
+            if wait_for_change_of.is_some() { Some(self.external_miners.begin_long_poll()) } else { None };
         self.external_miners.note_request(Instant::now());
         if let Some(id) = wait_for_change_of {
             let mut base = self.base.clone();
@@ -74,22 +75,22 @@ impl MiningBackend {
             let may_wait = self.templates().may_wait(&id, parent);
             if may_wait {
                 // After this time the miner gets a template on the same tip, with a newer time.
-                let _ = tokio::time::timeout(LONG_POLL, base.changed()).await;
+                let _ = tokio::time::timeout(LONG_POLL_TIMEOUT, base.changed()).await;
             }
         }
         let mut base = self.base.clone();
         base.mark_unchanged();
-        if let Some(template) = self.build(reward_to).await? {
+        if let Some(template) = self.request_template(reward_to).await? {
             return Ok(template);
         }
-        if let Some(ahead) = chain_ahead(chain, &self.peer_clocks, clock.wall()) {
+        if let Some(warning) = chain_ahead_warning(chain, &self.peer_clocks, clock.wall()) {
             // Only `synod doctor` can put the data directory into the command that the status offers.
             let is_testnet = chain.reader().genesis().testnet;
-            let hint = if is_testnet { ahead.hint } else { "`synod doctor` says what to do".to_owned() };
-            return Err(Refusal::new(ErrorCode::NotReady, ahead.sentence).hint(hint));
+            let hint = if is_testnet { warning.hint } else { "`synod doctor` says what to do".to_owned() };
+            return Err(Refusal::new(ErrorCode::NotReady, warning.sentence).hint(hint));
         }
-        let _ = tokio::time::timeout(NEW_TIP, base.changed()).await;
-        self.build(reward_to).await?.ok_or_else(|| {
+        let _ = tokio::time::timeout(NEW_TIP_TIMEOUT, base.changed()).await;
+        self.request_template(reward_to).await?.ok_or_else(|| {
             Refusal::new(
                 ErrorCode::NotReady,
                 "the node is still synchronising, so there is no template to mine on",
@@ -98,34 +99,34 @@ impl MiningBackend {
         })
     }
 
-    async fn build(&self, reward_to: Address) -> Result<Option<TemplateView>, Refusal> {
-        let (reply, answer) = oneshot::channel();
+    async fn request_template(&self, reward_to: Address) -> Result<Option<TemplateView>, Refusal> {
+        let (reply, response) = oneshot::channel();
         self.commands.try_send(LedgerCommand::Task(MiningTask::Template { reward_to, reply })).map_err(
             |_| Refusal::new(ErrorCode::Busy, "the ledger is busy").hint("try again in a few seconds"),
         )?;
-        Ok(answer.await.ok().flatten())
+        Ok(response.await.ok().flatten())
     }
 
-    /// Checks an external miner's solution (extra nonce, time and nonce), and passes its block to the
-    /// consensus thread. The solution is reported as accepted only once the block is on the best chain.
+    /// Checks an external miner's solution, and passes its block to the consensus thread. The solution is
+    /// reported as accepted only once the block is on the best chain.
     pub(in crate::driver) async fn solve(
         &self,
         chain: &SharedChain,
         template_id: &str,
-        numbers: (u64, u32, u32),
+        solution: SubmittedSolution,
         now: UnixMillis,
     ) -> Result<SolveView, Refusal> {
-        let (view, body) = self.templates().solve(template_id, numbers, chain.reader().head().hash, now);
+        let (view, body) = self.templates().solve(template_id, solution, chain.reader().head().hash, now);
         let (Some(body), Some(height)) = (body, view.height) else { return Ok(view) };
         let hash = body.hash();
-        let stale = |reason| Ok(refusal(SolveOutcome::Stale, Some((hash, height)), reason));
-        let limit = chain.reader().genesis().pow.future_limit_seconds;
-        if u64::from(numbers.1) > now.seconds() + u64::from(limit) {
-            self.templates().undo_solution(template_id, numbers);
+        let stale = |reason| Ok(rejected_solution(SolveOutcome::Stale, Some((hash, height)), reason));
+        let future_limit_seconds = chain.reader().genesis().pow.future_limit_seconds;
+        if u64::from(solution.time) > now.seconds() + u64::from(future_limit_seconds) {
+            self.templates().undo_solution(template_id, solution);
             return stale("the node's clock was set back, so the template's time is in the future");
         }
-        if self.answers.try_send(Input::Done(Outcome::Solved(body))).is_err() {
-            self.templates().undo_solution(template_id, numbers);
+        if self.ordering.try_send(Input::Done(Outcome::Solved(body))).is_err() {
+            self.templates().undo_solution(template_id, solution);
             return Err(Refusal::new(
                 ErrorCode::Busy,
                 "the node is too busy to accept a block: send the solution again",
@@ -145,23 +146,23 @@ impl MiningBackend {
     /// Returns the built-in miner's statistics, or `None` if the node does not mine.
     pub(in crate::driver) fn view(&self, reward_to: Address) -> Option<MiningView> {
         let miner = self.miner.as_ref()?;
-        let figures = miner.figures();
+        let statistics = miner.statistics();
         let settings = miner.settings();
         let bits = self.base.borrow().as_ref().map(|base| base.bits);
         Some(MiningView {
-            enabled: figures.searching,
+            enabled: statistics.searching,
             threads: u32::try_from(settings.threads).unwrap_or(u32::MAX),
-            hash_rate: figures.hash_rates.iter().sum(),
-            hash_rates: figures.hash_rates,
+            hash_rate: statistics.hash_rates.iter().sum(),
+            hash_rates: statistics.hash_rates,
             difficulty: bits.map_or(U256::ZERO, difficulty),
             kernel: settings.kernel.name().to_owned(),
             reward_to,
-            blocks_found: figures.found,
+            blocks_found: statistics.found,
         })
     }
 
     /// Returns a warning if other programs leave the built-in miner almost no CPU time.
-    pub(in crate::driver) fn starvation(&self) -> Option<Concern> {
+    pub(in crate::driver) fn starvation_warning(&self) -> Option<Concern> {
         let percent = self.miner.as_ref()?.starved_percent()?;
         let remedy = "set mining.priority (`priority = \"normal\"` under [mining] in node.toml) or \
                       SYNOD_MINE_PRIORITY=normal, and restart the node with that setting";
@@ -179,7 +180,7 @@ impl MiningBackend {
     }
 
     /// Returns the number of reorganisations that have reverted settled blocks.
-    pub(in crate::driver) fn reversals(&self) -> u64 {
+    pub(in crate::driver) fn settled_reversals(&self) -> u64 {
         self.reorganisations.settled_reversals()
     }
 

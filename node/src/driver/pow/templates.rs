@@ -10,31 +10,39 @@ use std::collections::{BTreeSet, VecDeque};
 use synod_consensus_core::pow::{Body, Target};
 use synod_types::{Block, BlockHash, Header, Height, U256, UnixMillis};
 
-use super::miner::OpenTemplate;
+use super::miner::UnsolvedBlock;
 use crate::rpc::TemplateBase;
 use crate::rpc::types::{SolveOutcome, SolveView, TemplateView};
 
 /// The maximum number of issued mining templates that are remembered.
-const REMEMBERED: usize = 512;
+const TEMPLATE_LIMIT: usize = 512;
 /// How long an accepted block may take to become the tip, in milliseconds. Until then, other solutions on the
 /// same parent are rejected as stale, since they would only create a fork. Afterwards, the block is assumed
 /// to have failed, and another solution is accepted.
-const SETTLING_MS: u64 = 10_000;
+const TIP_RESERVATION_MS: u64 = 10_000;
 /// How long a miner should work on one template before its timestamp and transactions are outdated, in
 /// milliseconds.
-const LIFE_MS: u64 = 15_000;
+const TEMPLATE_LIFETIME_MS: u64 = 15_000;
+
+/// The values with which an external miner claims to have solved a template.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::driver) struct SubmittedSolution {
+    pub(in crate::driver) extra_nonce: u64,
+    pub(in crate::driver) time: u32,
+    pub(in crate::driver) nonce: u32,
+}
 
 struct IssuedTemplate {
     id: String,
-    template: OpenTemplate,
-    solved: BTreeSet<(u64, u32, u32)>,
+    template: UnsolvedBlock,
+    solved: BTreeSet<SubmittedSolution>,
 }
 
 /// The mining templates issued to external miners.
 #[derive(Default)]
 pub(in crate::driver) struct IssuedTemplates {
     issued: VecDeque<IssuedTemplate>,
-    next: u64,
+    issued_count: u64,
     /// The parent of the last accepted solution, and the time until which other solutions on that parent are
     /// rejected.
     solved_parent: Option<(BlockHash, UnixMillis)>,
@@ -46,16 +54,16 @@ impl IssuedTemplates {
         &mut self,
         base: &TemplateBase,
         block: Block,
-        pays: U256,
+        payout: U256,
         now: UnixMillis,
     ) -> TemplateView {
-        self.next += 1;
-        let id = format!("{:x}-{}", self.next, block.header.commitment);
-        let view = describe(&id, base, &block, pays, now);
-        if self.issued.len() == REMEMBERED {
+        self.issued_count += 1;
+        let id = format!("{:x}-{}", self.issued_count, block.header.commitment);
+        let view = template_view(&id, base, &block, payout, now);
+        if self.issued.len() == TEMPLATE_LIMIT {
             self.issued.pop_front();
         }
-        let template = OpenTemplate::new(block);
+        let template = UnsolvedBlock::new(block);
         self.issued.push_back(IssuedTemplate { id, template, solved: BTreeSet::new() });
         view
     }
@@ -72,53 +80,64 @@ impl IssuedTemplates {
     pub(super) fn solve(
         &mut self,
         id: &str,
-        numbers: (u64, u32, u32),
+        solution: SubmittedSolution,
         tip: BlockHash,
         now: UnixMillis,
     ) -> (SolveView, Option<Body>) {
         let Some(issued) = self.issued.iter_mut().find(|issued| issued.id == id) else {
-            return (refusal(SolveOutcome::Stale, None, "the template is unknown or too old"), None);
+            return (
+                rejected_solution(SolveOutcome::Stale, None, "the template is unknown or too old"),
+                None,
+            );
         };
-        let (extra_nonce, time, nonce) = numbers;
+        let SubmittedSolution { extra_nonce, time, nonce } = solution;
         let header = Header { time, nonce, ..issued.template.header(extra_nonce) };
         let block = Some((header.hash(), issued.template.block().height()));
         if header.parent != tip {
-            return (refusal(SolveOutcome::Stale, block, "the tip has moved"), None);
+            return (rejected_solution(SolveOutcome::Stale, block, "the tip has moved"), None);
         }
-        if issued.solved.contains(&numbers) {
-            return (refusal(SolveOutcome::Duplicate, block, "this solution was sent before"), None);
+        if issued.solved.contains(&solution) {
+            return (
+                rejected_solution(SolveOutcome::Duplicate, block, "this solution was sent before"),
+                None,
+            );
         }
-        if self.solved_parent.is_some_and(|(taken, until)| taken == tip && now < until) {
-            return (refusal(SolveOutcome::Stale, block, "another block on this tip came first"), None);
+        if self.solved_parent.is_some_and(|(parent, until)| parent == tip && now < until) {
+            return (
+                rejected_solution(SolveOutcome::Stale, block, "another block on this tip came first"),
+                None,
+            );
         }
         if time != issued.template.block().header.time {
-            return (refusal(SolveOutcome::Wrong, block, "the time must be the template's"), None);
+            return (rejected_solution(SolveOutcome::Wrong, block, "the time must be the template's"), None);
         }
         let target = Target::from_compact(header.bits).expect("templates carry canonical bits");
         if !target.is_met_by(header.hash()) {
-            return (refusal(SolveOutcome::Wrong, block, "the hash is above the target"), None);
+            return (rejected_solution(SolveOutcome::Wrong, block, "the hash is above the target"), None);
         }
-        issued.solved.insert(numbers);
-        self.solved_parent = Some((tip, UnixMillis(now.0.saturating_add(SETTLING_MS))));
+        issued.solved.insert(solution);
+        self.solved_parent = Some((tip, UnixMillis(now.0.saturating_add(TIP_RESERVATION_MS))));
         let body = Body::from_block(&issued.template.solved(extra_nonce, time, nonce));
         let block_hash = Some(header.hash());
         let height = block.map(|(_, height)| height);
         (SolveView { outcome: SolveOutcome::Accepted, block_hash, height, reason: None }, Some(body))
     }
-}
 
-impl IssuedTemplates {
     /// Undoes the acceptance of a solution that did not reach the consensus thread, so that it can be
     /// resubmitted.
-    pub(super) fn undo_solution(&mut self, id: &str, numbers: (u64, u32, u32)) {
+    pub(super) fn undo_solution(&mut self, id: &str, solution: SubmittedSolution) {
         self.solved_parent = None;
         if let Some(issued) = self.issued.iter_mut().find(|issued| issued.id == id) {
-            issued.solved.remove(&numbers);
+            issued.solved.remove(&solution);
         }
     }
 }
 
-pub(super) fn refusal(outcome: SolveOutcome, block: Option<(BlockHash, Height)>, reason: &str) -> SolveView {
+pub(super) fn rejected_solution(
+    outcome: SolveOutcome,
+    block: Option<(BlockHash, Height)>,
+    reason: &str,
+) -> SolveView {
     SolveView {
         outcome,
         block_hash: block.map(|(hash, _)| hash),
@@ -127,7 +146,13 @@ pub(super) fn refusal(outcome: SolveOutcome, block: Option<(BlockHash, Height)>,
     }
 }
 
-fn describe(id: &str, base: &TemplateBase, block: &Block, pays: U256, now: UnixMillis) -> TemplateView {
+fn template_view(
+    id: &str,
+    base: &TemplateBase,
+    block: &Block,
+    payout: U256,
+    now: UnixMillis,
+) -> TemplateView {
     let target = Target::from_compact(base.bits).map_or(U256::ZERO, Target::to_number);
     TemplateView {
         template_id: id.to_owned(),
@@ -139,9 +164,9 @@ fn describe(id: &str, base: &TemplateBase, block: &Block, pays: U256, now: UnixM
         header: block.header.to_bytes().into(),
         min_time: block.header.time,
         max_time: block.header.time,
-        expires_at: now.0.saturating_add(LIFE_MS),
+        expires_at: now.0.saturating_add(TEMPLATE_LIFETIME_MS),
         transactions: u32::try_from(block.transactions.len()).unwrap_or(u32::MAX),
-        pays,
+        pays: payout,
         reward_to: block.commitment.fee_recipient,
     }
 }
@@ -182,15 +207,16 @@ mod tests {
     }
 
     #[test]
-    fn pow_11_solutions_are_judged_in_order_and_one_is_taken_on_each_tip() {
+    fn pow_11_solutions_are_checked_in_order_and_one_is_taken_on_each_tip() {
         let mut templates = IssuedTemplates::default();
         let block = unsolved();
         let parent = block.header.parent;
         let time = block.header.time;
         let id = templates.issue(&base(&block), block, U256::ZERO, UnixMillis(0)).template_id;
         let moved = BlockHash(synod_types::B256::repeat_byte(1));
-        let mut outcome = |id: &str, numbers, tip, now| {
-            let (view, body) = templates.solve(id, numbers, tip, UnixMillis(now));
+        let mut outcome = |id: &str, (extra_nonce, time, nonce): (u64, u32, u32), tip, now| {
+            let solution = SubmittedSolution { extra_nonce, time, nonce };
+            let (view, body) = templates.solve(id, solution, tip, UnixMillis(now));
             assert_eq!(body.is_some(), view.outcome == SolveOutcome::Accepted);
             view.outcome
         };
@@ -207,9 +233,9 @@ mod tests {
         assert_eq!(outcome(&id, (7, time, solved), parent, 0), SolveOutcome::Duplicate);
         assert_eq!(outcome(&id, (7, time, solved), moved, 0), SolveOutcome::Stale);
         for nonce in nonces {
-            assert_eq!(outcome(&id, (7, time, nonce), parent, SETTLING_MS - 1), SolveOutcome::Stale);
+            assert_eq!(outcome(&id, (7, time, nonce), parent, TIP_RESERVATION_MS - 1), SolveOutcome::Stale);
         }
-        let later = (solved + 1..64).map(|nonce| outcome(&id, (7, time, nonce), parent, SETTLING_MS));
+        let later = (solved + 1..64).map(|nonce| outcome(&id, (7, time, nonce), parent, TIP_RESERVATION_MS));
         assert!(
             later.collect::<Vec<_>>().contains(&SolveOutcome::Accepted),
             "the first did not become a block"
@@ -223,12 +249,13 @@ mod tests {
         let parent = block.header.parent;
         let time = block.header.time;
         let id = templates.issue(&base(&block), block, U256::ZERO, UnixMillis(0)).template_id;
+        let solution = |nonce| SubmittedSolution { extra_nonce: 7, time, nonce };
         let solve = |templates: &mut IssuedTemplates, nonce| {
-            templates.solve(&id, (7, time, nonce), parent, UnixMillis(0)).0.outcome
+            templates.solve(&id, solution(nonce), parent, UnixMillis(0)).0.outcome
         };
         let solved = (0..64).find(|nonce| solve(&mut templates, *nonce) == SolveOutcome::Accepted);
         let solved = solved.expect("one solves");
-        templates.undo_solution(&id, (7, time, solved));
+        templates.undo_solution(&id, solution(solved));
         assert_eq!(solve(&mut templates, solved), SolveOutcome::Accepted);
     }
 }

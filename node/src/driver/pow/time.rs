@@ -20,54 +20,54 @@ use crate::rpc::types::Concern;
 /// The number of ancestors whose median timestamp a block's timestamp must exceed (POW-3).
 const MEDIAN_SPAN: usize = 11;
 /// How often the clock is checked for a jump.
-const PAUSE: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// The smallest clock jump that triggers a new mining template, in milliseconds.
 const JUMP_MS: u64 = 2_000;
 
 /// Returns a warning if the local clock is too far behind the chain to mine a valid block on the tip.
-pub(in crate::driver) fn chain_ahead(
+pub(in crate::driver) fn chain_ahead_warning(
     chain: &SharedChain,
     peers: &PeerClocks,
     now: UnixMillis,
 ) -> Option<Concern> {
-    let due = mining_resumes_at(chain, now)?;
+    let resumes_at = mining_resumes_at(chain, now)?;
     let genesis = chain.reader().genesis();
     let future_limit_seconds = genesis.pow.future_limit_seconds;
     // Dropping blocks cannot help if the genesis itself is dated in the future.
     if genesis.testnet || genesis.time.seconds() > now.seconds() + u64::from(future_limit_seconds) {
-        return diagnosis::of_early_clock(now.seconds(), due, genesis.testnet);
+        return diagnosis::of_early_clock(now.seconds(), resumes_at, genesis.testnet);
     }
-    diagnosis::of_future_blocks(now.seconds(), due, peers.verdict(future_limit_seconds))
+    diagnosis::of_future_blocks(now.seconds(), resumes_at, peers.assess_local_clock(future_limit_seconds))
 }
 
 /// Returns the Unix time from which a block on the tip is valid, if that time has not come yet.
 pub(super) fn mining_resumes_at(chain: &SharedChain, now: UnixMillis) -> Option<u64> {
     let head = chain.reader().head();
     let genesis = chain.reader().genesis();
-    let tip = head.time().seconds();
-    let tip_is_valid_at = tip.saturating_sub(genesis.pow.future_limit_seconds.into());
+    let tip_time = head.time().seconds();
+    let tip_is_valid_at = tip_time.saturating_sub(genesis.pow.future_limit_seconds.into());
     if tip_is_valid_at <= now.seconds() {
         return None;
     }
     let heights = (0..=head.height().0).rev().take(MEDIAN_SPAN);
     let mut times: Vec<u32> = heights.filter_map(|at| Some(chain.header_at(Height(at))?.time)).collect();
     times.sort_unstable();
-    let median = times.get(times.len() / 2).map_or(tip, |time| u64::from(*time));
-    let due = (median + 1).max(if genesis.pow.monotonic_time { tip_is_valid_at } else { 0 });
-    (due > now.seconds()).then_some(due)
+    let median = times.get(times.len() / 2).map_or(tip_time, |time| u64::from(*time));
+    let resumes_at = (median + 1).max(if genesis.pow.monotonic_time { tip_is_valid_at } else { 0 });
+    (resumes_at > now.seconds()).then_some(resumes_at)
 }
 
 /// Requests a new mining template whenever the wall clock jumps. Mining may be waiting for the next valid
 /// block timestamp, and the timer for that wait is monotonic, so it does not notice the jump.
-pub(in crate::driver) async fn follow_jumps(clock: Clock, ordering: Sender<Input<ProofOfWork>>) {
+pub(in crate::driver) async fn watch_clock_jumps(clock: Clock, ordering: Sender<Input<ProofOfWork>>) {
     let offset_ms = || clock.wall().0.saturating_sub(clock.now().0 / 1_000);
-    let mut known = offset_ms();
+    let mut known_offset = offset_ms();
     loop {
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
         let offset = offset_ms();
         let demand = Input::Demand { oldest_since: None, turn_since: None, bytes: 0 };
-        if offset.abs_diff(known) >= JUMP_MS && ordering.try_send(demand).is_ok() {
-            known = offset;
+        if offset.abs_diff(known_offset) >= JUMP_MS && ordering.try_send(demand).is_ok() {
+            known_offset = offset;
         }
     }
 }

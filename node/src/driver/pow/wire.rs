@@ -25,13 +25,13 @@ use crate::network::{
 
 /// A gossiped block is not relayed if its target is more than this many times easier than the tip's, because
 /// such blocks are cheap to produce.
-const EASIER_LIMIT: u64 = 64;
+const RELAY_TARGET_FACTOR: u64 = 64;
 /// The number of bytes charged to a peer's rate limit for each request for its tip or for headers.
-const QUERY_BYTES: usize = 32 * 1024;
+const REQUEST_COST_BYTES: usize = 32 * 1024;
 /// The number of bytes charged to a peer's rate limit for each request for a block body, in addition to the
 /// response's size. It is a quarter of the charge for other requests, because a syncing node sends one
 /// request per block.
-const BODY_QUERY_BYTES: usize = QUERY_BYTES / 4;
+const BODY_REQUEST_COST_BYTES: usize = REQUEST_COST_BYTES / 4;
 
 /// The tip's compact difficulty target, shared with the code that validates gossip.
 #[derive(Debug, Clone, Default)]
@@ -44,13 +44,13 @@ impl TipBits {
     }
 
     /// Returns true if a header with this target has enough work to be relayed.
-    fn allows(&self, bits: u32) -> bool {
-        let (Ok(tip), Ok(theirs)) =
+    fn is_worth_relaying(&self, bits: u32) -> bool {
+        let (Ok(tip), Ok(gossiped)) =
             (Target::from_compact(self.0.load(Atomic::Relaxed)), Target::from_compact(bits))
         else {
             return false;
         };
-        theirs.to_number() / synod_types::U256::from(EASIER_LIMIT) <= tip.to_number()
+        gossiped.to_number() / synod_types::U256::from(RELAY_TARGET_FACTOR) <= tip.to_number()
     }
 }
 
@@ -104,7 +104,7 @@ impl<D: TransactionHandler> PowReader<D> {
             NetworkEvent::Message { from, data } if self.peers.intercept_reply(from, &data) => {}
             NetworkEvent::Message { from, data } => self.on_direct_message(from, &data),
             NetworkEvent::Gossip { id, topic: Topic::Blocks, from, data } => {
-                let verdict = self.gossiped_block(from, &data);
+                let verdict = self.on_gossiped_block(from, &data);
                 self.network.report(id, verdict);
             }
             NetworkEvent::Gossip { id, topic: Topic::Transactions, from, data } => {
@@ -112,7 +112,7 @@ impl<D: TransactionHandler> PowReader<D> {
             }
             NetworkEvent::Request { from, subject: Subject::Pool, data, reply } => {
                 match self.transactions.on_mempool_request(&data) {
-                    Some(answer) => reply.send(answer),
+                    Some(response) => reply.send(response),
                     None => {
                         reply.refuse();
                         self.network.demote(from, Demerit::Invalid);
@@ -148,7 +148,7 @@ impl<D: TransactionHandler> PowReader<D> {
         }
     }
 
-    fn gossiped_block(&self, from: PeerName, data: &[u8]) -> Verdict {
+    fn on_gossiped_block(&self, from: PeerName, data: &[u8]) -> Verdict {
         let Ok(message) = Message::from_bytes(data) else { return Verdict::Reject };
         let bits = match &message {
             Message::NewBlock(body) => body.header().header().bits,
@@ -160,7 +160,7 @@ impl<D: TransactionHandler> PowReader<D> {
         if self.check_and_forward(number, message).is_err() {
             return Verdict::Reject;
         }
-        if self.tip_bits.allows(bits) { Verdict::Accept } else { Verdict::Ignore }
+        if self.tip_bits.is_worth_relaying(bits) { Verdict::Accept } else { Verdict::Ignore }
     }
 
     fn check_and_forward(&self, from: Peer, message: Message) -> Result<(), Fault> {
@@ -220,8 +220,8 @@ impl PowWriter {
 /// Returns the bytes that a message counts for in the rate limit of its sender.
 fn request_cost(message: &Message) -> usize {
     match message {
-        Message::AskTip | Message::AskHeaders { .. } => QUERY_BYTES,
-        Message::AskBody { .. } => BODY_QUERY_BYTES,
+        Message::AskTip | Message::AskHeaders { .. } => REQUEST_COST_BYTES,
+        Message::AskBody { .. } => BODY_REQUEST_COST_BYTES,
         _ => 0,
     }
 }
@@ -255,10 +255,10 @@ mod tests {
     #[test]
     fn blocks_far_easier_than_the_tip_are_not_passed_on() {
         let tip = TipBits::default();
-        assert!(!tip.allows(0x1d00_ffff), "no block is passed on before there is a tip");
+        assert!(!tip.is_worth_relaying(0x1d00_ffff), "no block is passed on before there is a tip");
         tip.set(0x1d00_ffff);
-        assert!(tip.allows(0x1d00_ffff) && tip.allows(0x1c00_ffff));
-        assert!(tip.allows(0x1d3f_0000) && !tip.allows(0x1e00_ffff));
-        assert!(!tip.allows(0));
+        assert!(tip.is_worth_relaying(0x1d00_ffff) && tip.is_worth_relaying(0x1c00_ffff));
+        assert!(tip.is_worth_relaying(0x1d3f_0000) && !tip.is_worth_relaying(0x1e00_ffff));
+        assert!(!tip.is_worth_relaying(0));
     }
 }

@@ -26,7 +26,7 @@ use crate::driver::pow::outlet::PowOutlet;
 use crate::driver::pow::peer_clocks::PeerClocks;
 use crate::driver::pow::reorganisations::ReorganisationLog;
 use crate::driver::pow::rpc_backend::MiningBackend;
-use crate::driver::pow::time::follow_jumps;
+use crate::driver::pow::time::watch_clock_jumps;
 use crate::driver::pow::wire::{PowReader, PowWriter, TipBits};
 use crate::driver::shared::NodeHandles;
 use crate::driver::stop::spawn_until_stop;
@@ -53,7 +53,7 @@ pub(in crate::driver) fn start(
     let rpc_backend = MiningBackend {
         external_miners: Arc::default(),
         miner: own_miner(config, &inputs.answers)?,
-        answers: inputs.answers.clone(),
+        ordering: inputs.answers.clone(),
         commands,
         base: base_watch,
         templates: Arc::default(),
@@ -61,15 +61,15 @@ pub(in crate::driver) fn start(
         peer_clocks: Arc::new(PeerClocks::open(&config.folder, shared.clock)),
         has_caught_up: AtomicBool::new(false),
     };
-    spawn_until_stop(shared.stop.clone(), follow_jumps(shared.clock, inputs.answers.clone()));
-    let measurements = PeerMeasurer {
+    spawn_until_stop(shared.stop.clone(), watch_clock_jumps(shared.clock, inputs.answers.clone()));
+    let measurer = PeerMeasurer {
         network: shared.network.clone(),
         peers: shared.peers.clone(),
         clock: shared.clock,
         peer_clocks: Arc::clone(&rpc_backend.peer_clocks),
         ordering: inputs.answers.clone(),
     };
-    spawn_until_stop(shared.stop.clone(), measurements.run());
+    spawn_until_stop(shared.stop.clone(), measurer.run());
     let reward_to = if config.mining.enabled { config.mining.reward_to } else { None };
     let execution = ExecutionThread {
         context: shared.ledger_context(stores.ledger, inputs.answers),
@@ -158,6 +158,10 @@ fn ordering_thread(
     journal: PowJournal,
     inbox: OrderingInbox<ProofOfWork>,
 ) -> OrderingThread<ProofOfWork, PowJournal, PowOutlet> {
+    let mining_pause = MiningPause::read(&config.folder);
+    if mining_pause.is_some() {
+        tracing::info!("mining is paused for up to a minute, until the chain regains its previous height");
+    }
     OrderingThread {
         status: watch::Sender::new(replica.status()),
         replica,
@@ -168,11 +172,7 @@ fn ordering_thread(
             prefetcher: shared.chain.reader().prefetcher(),
             miner: rpc_backend.miner.clone(),
             tip_bits: TipBits::default(),
-            lost_work: MiningPause::read(&config.folder).inspect(|_| {
-                tracing::info!(
-                    "mining is paused for up to a minute, until the chain regains its previous height"
-                );
-            }),
+            mining_pause,
         },
         inbox,
         clock: shared.clock,
@@ -183,12 +183,12 @@ fn ordering_thread(
 
 fn own_miner(
     config: &Config,
-    answers: &Sender<Input<ProofOfWork>>,
+    ordering: &Sender<Input<ProofOfWork>>,
 ) -> Result<Option<Arc<OwnMiner>>, NodeError> {
     if !config.mining.enabled {
         return Ok(None);
     }
     let salt = u32::from_be_bytes(random::<4>()?);
-    let miner = OwnMiner::start(config.mining.threads, config.mining.priority, salt, answers.clone())?;
+    let miner = OwnMiner::start(config.mining.threads, config.mining.priority, salt, ordering.clone())?;
     Ok(Some(Arc::new(miner)))
 }
