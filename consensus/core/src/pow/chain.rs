@@ -66,8 +66,8 @@ impl ProofOfWork {
     /// Applies the fork choice: reverts and executes blocks to move the tip towards the branch with the most
     /// work whose bodies are all available.
     pub(super) fn apply_fork_choice(&mut self, cx: &mut Cx<'_>) {
-        let target = self.target();
-        if target.2 != self.chain.target && !self.set_route(target, cx) {
+        let target = self.choose_tip();
+        if target.hash != self.chain.target && !self.set_route(target, cx) {
             return;
         }
         self.append_next_blocks(cx);
@@ -75,12 +75,12 @@ impl ProofOfWork {
 
     /// Returns the block that should become the tip. That is normally the heaviest block with all bodies
     /// available, or the last downloaded block of a branch that is too large for memory.
-    fn target(&mut self) -> ForkChoiceRank {
+    fn choose_tip(&mut self) -> ForkChoiceRank {
         self.chain.is_streaming_branch |= self.bodies.is_over(self.config.limits.body_bytes);
         if self.chain.is_streaming_branch {
             let wanted = self.tree.heaviest_wanted();
             if let (Some(missing), Some(wanted)) = (self.downloads.first_missing(), wanted)
-                && wanted.2 == self.downloads.tip()
+                && wanted.hash == self.downloads.tip()
                 && let Some(below) = self.tree.node(missing).map(|node| node.header.parent())
                 && let Some(rank) = self.tree.rank_of(below)
             {
@@ -98,11 +98,11 @@ impl ProofOfWork {
         let planned = self.chain.in_flight.back().copied().unwrap_or(self.tree.tip().header.hash());
         let Some(current) = self.tree.rank_of(planned) else { return false };
         // Equal work is no reason to switch, or a miner could undo a block with a later one of the same work.
-        if target.0 <= current.0 && !self.chain.is_streaming_branch {
+        if target.work <= current.work && !self.chain.is_streaming_branch {
             self.chain.route.clear();
             return false;
         }
-        let (fork, mut path) = self.tree.branch(target.2, None);
+        let (fork, mut path) = self.tree.branch(target.hash, None);
         let in_flight = &self.chain.in_flight;
         let is_extension = fork == self.tree.tip().header.hash()
             && path.len() >= in_flight.len()
@@ -117,7 +117,7 @@ impl ProofOfWork {
         }
         path.drain(..self.chain.in_flight.len());
         self.chain.route = path.into();
-        self.chain.target = target.2;
+        self.chain.target = target.hash;
         true
     }
 
@@ -204,7 +204,7 @@ impl ProofOfWork {
     fn announce(&mut self, cx: &mut Cx<'_>) {
         let tip = self.tree.tip();
         let known = self.tree.heaviest_wanted().into_iter().chain([self.tree.heaviest_ready()]);
-        if known.max().is_some_and(|rank| rank.0 > tip.work) {
+        if known.max().is_some_and(|rank| rank.work > tip.work) {
             return;
         }
         let header = tip.header;

@@ -27,7 +27,7 @@ const RETRY_TIMEOUTS: u64 = 5;
 /// The number of peers from which bodies are normally requested at the same time.
 const SOURCES: usize = 2;
 /// A peer that is this many times slower than another one would only delay the download.
-const TOO_SLOW: u64 = 8;
+const SLOW_PEER_FACTOR: u64 = 8;
 
 /// The requests for missing bodies.
 #[derive(Debug, Default)]
@@ -131,10 +131,10 @@ impl ProofOfWork {
     /// Requests missing bodies of the heaviest branch, as many as the limits allow.
     pub(super) fn request_bodies(&mut self, cx: &mut Cx<'_>) {
         let Some(rank) = self.tree.heaviest_wanted() else { return };
-        if rank.0 <= self.tree.tip().work {
+        if rank.work <= self.tree.tip().work {
             return;
         }
-        self.plan_branch(rank.2);
+        self.plan_branch(rank.hash);
         if self.bodies.is_over(self.config.limits.body_bytes) {
             return;
         }
@@ -142,7 +142,7 @@ impl ProofOfWork {
         for index in 0..self.downloads.path.len().min(2 * limit) {
             let hash = self.downloads.path[index];
             let is_requested = self.downloads.requests.contains_key(&hash);
-            if is_requested && !self.is_late(hash, cx.now()) || self.is_body_here(hash) {
+            if is_requested && !self.is_late(hash, cx.now()) || self.has_body(hash) {
                 continue;
             }
             if !is_requested && self.downloads.requested() >= limit {
@@ -173,12 +173,12 @@ impl ProofOfWork {
             }
             self.downloads.tip = tip;
         }
-        while self.downloads.first_missing().is_some_and(|hash| self.is_body_here(hash)) {
+        while self.downloads.first_missing().is_some_and(|hash| self.has_body(hash)) {
             self.downloads.path.pop_front();
         }
     }
 
-    fn is_body_here(&self, hash: BlockHash) -> bool {
+    fn has_body(&self, hash: BlockHash) -> bool {
         self.tree.node(hash).map_or_else(|| self.tree.contains(hash), |node| node.held || node.logged)
     }
 
@@ -210,7 +210,7 @@ impl ProofOfWork {
         let timeout_ms = self.config.limits.request_timeout_ms;
         let best_rate = fastest.transfer.rate().map_or(0, |_| fastest.expected_rate(now, timeout_ms));
         let usable = candidates.into_iter().take(SOURCES).filter(|(_, state)| {
-            state.expected_rate(now, timeout_ms) >= best_rate / TOO_SLOW
+            state.expected_rate(now, timeout_ms) >= best_rate / SLOW_PEER_FACTOR
                 && state.transfer.has_capacity(self.config.limits.requests_per_peer)
                 && self.may_send(&state.transfer, hash, now)
         });

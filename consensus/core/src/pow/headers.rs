@@ -14,8 +14,8 @@ use super::{Cx, ProofOfWork};
 
 /// Sets the threshold for detecting a header flood. An honest peer announces headers in order of increasing
 /// total work, but its messages can be reordered. A peer is therefore reported only after more than
-/// `side_headers_per_peer / STEPS_BACK` out-of-order headers.
-const STEPS_BACK: usize = 4;
+/// `side_headers_per_peer / OUT_OF_ORDER_DIVISOR` out-of-order headers.
+const OUT_OF_ORDER_DIVISOR: usize = 4;
 
 /// The result of trying to add a received header to the tree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,13 +29,13 @@ pub(super) enum HeaderAdmission {
     /// The header is invalid. Its sender, if any, has been reported.
     Refused,
     /// The peer has used up its quota of low-work headers. This is not a fault.
-    NoRoom,
+    OverQuota,
 }
 
 /// The result of checking a peer's quota of low-work headers, which protects the node against header floods.
 enum HeaderQuota {
-    Free,
-    None,
+    Available,
+    Exhausted,
     /// The peer is flooding: it has sent too many headers of branches that an honest node would have
     /// abandoned.
     Flooded,
@@ -49,9 +49,9 @@ impl ProofOfWork {
         let mut first = None;
         while let Some(received) = queue.pop_front() {
             let hash = received.header.hash();
-            let verdict = self.admit_one(received, cx);
-            first.get_or_insert(verdict);
-            if verdict == HeaderAdmission::Known && self.orphans.len() > 0 {
+            let admission = self.admit_one(received, cx);
+            first.get_or_insert(admission);
+            if admission == HeaderAdmission::Known && self.orphans.len() > 0 {
                 queue.extend(self.orphans.take_children(hash));
             }
         }
@@ -60,18 +60,18 @@ impl ProofOfWork {
 
     fn admit_one(&mut self, received: ReceivedHeader, cx: &mut Cx<'_>) -> HeaderAdmission {
         let hash = received.header.hash();
-        let parent = received.header.parent();
+        let parent_hash = received.header.parent();
         if self.tree.contains(hash) {
             self.store_body(received, cx);
             return HeaderAdmission::Known;
         }
         // No amount of work makes a branch valid that contains an invalid block (POW-7).
-        if self.condemned.contains(hash) || self.condemned.contains(parent) {
-            let invalid = if self.condemned.contains(hash) { hash } else { parent };
+        if self.condemned.contains(hash) || self.condemned.contains(parent_hash) {
+            let invalid = if self.condemned.contains(hash) { hash } else { parent_hash };
             return self.reject_header(&received, Fault::OnInvalid(invalid), cx);
         }
-        let Some(place) = self.tree.place(parent) else { return HeaderAdmission::Orphan };
-        if let Err(error) = self.check_against_parent(&received, &place) {
+        let Some(parent) = self.tree.parent_context(parent_hash) else { return HeaderAdmission::Orphan };
+        if let Err(error) = self.check_against_parent(&received, &parent) {
             return self.reject_header(&received, error.into(), cx);
         }
         let time = received.header.header().time;
@@ -80,9 +80,9 @@ impl ProofOfWork {
         if is_too_early(time, cx.wall().seconds(), self.config.rules.future_limit_seconds) {
             return self.postpone(received, cx);
         }
-        match self.quota_of(&received, &place) {
-            HeaderQuota::Free => {}
-            HeaderQuota::None => return HeaderAdmission::NoRoom,
+        match self.charge_quota(&received, &parent) {
+            HeaderQuota::Available => {}
+            HeaderQuota::Exhausted => return HeaderAdmission::OverQuota,
             HeaderQuota::Flooded => return self.reject_header(&received, Fault::Flood, cx),
         }
         self.tree.insert(received.header, received.from);
@@ -96,9 +96,9 @@ impl ProofOfWork {
     fn check_against_parent(
         &self,
         received: &ReceivedHeader,
-        place: &ParentContext,
+        parent: &ParentContext,
     ) -> Result<(), HeaderError> {
-        self.config.rules.check_header(received.header.header(), &place.as_parent())
+        self.config.rules.check_header(received.header.header(), &parent.as_parent())
     }
 
     /// Buffers a header with a future timestamp, and schedules a retry for when the timestamp becomes
@@ -142,37 +142,37 @@ impl ProofOfWork {
     /// penalty. However, each header that an honest node forwards has more total work than all that it
     /// forwarded before. A peer that breaks this rule more often than reordering can explain is trying to
     /// fill our memory with low-work headers.
-    fn quota_of(&mut self, received: &ReceivedHeader, place: &ParentContext) -> HeaderQuota {
+    fn charge_quota(&mut self, received: &ReceivedHeader, parent: &ParentContext) -> HeaderQuota {
         let limit = self.config.limits.side_headers_per_peer;
         let tip = self.tree.tip().work;
         let Some(peer) = received.from.and_then(|from| self.peers.get_mut(&from)) else {
-            return HeaderQuota::Free;
+            return HeaderQuota::Available;
         };
-        let work = place.work.plus(super::header::work_of(received.header.header()));
+        let work = parent.work.plus(super::header::work_of(received.header.header()));
         if received.asked && work <= tip {
-            let Some(session) = &mut peer.session else { return HeaderQuota::None };
-            let Some(left) = session.allowance.checked_sub(1) else { return HeaderQuota::None };
+            let Some(session) = &mut peer.session else { return HeaderQuota::Exhausted };
+            let Some(left) = session.allowance.checked_sub(1) else { return HeaderQuota::Exhausted };
             session.allowance = left;
-            return HeaderQuota::Free;
+            return HeaderQuota::Available;
         }
-        let goes_back = !received.asked && work <= peer.passed_on;
+        let is_out_of_order = !received.asked && work <= peer.forwarded_work;
         if !received.asked {
-            peer.passed_on = peer.passed_on.max(work);
+            peer.forwarded_work = peer.forwarded_work.max(work);
         }
         if work > tip {
             peer.side_headers = 0;
-            peer.steps_back = 0;
-            return HeaderQuota::Free;
+            peer.out_of_order_headers = 0;
+            return HeaderQuota::Available;
         }
-        peer.steps_back += usize::from(goes_back);
-        if peer.steps_back > limit / STEPS_BACK {
+        peer.out_of_order_headers += usize::from(is_out_of_order);
+        if peer.out_of_order_headers > limit / OUT_OF_ORDER_DIVISOR {
             return HeaderQuota::Flooded;
         }
         if peer.side_headers >= limit {
-            return HeaderQuota::None;
+            return HeaderQuota::Exhausted;
         }
         peer.side_headers += 1;
-        HeaderQuota::Free
+        HeaderQuota::Available
     }
 
     fn reject_header(&mut self, received: &ReceivedHeader, fault: Fault, cx: &mut Cx<'_>) -> HeaderAdmission {

@@ -55,9 +55,9 @@ impl ProofOfWork {
     /// Requests a block template on top of the current tip.
     fn assemble(&mut self, cx: &mut Cx<'_>) {
         let tip = self.tree.tip();
-        let place = self.tree.place(tip.header.hash()).expect("the tip is known");
-        let median_passed = place.as_parent().median_time.saturating_add(1);
-        let early_ms = (u64::from(median_passed) * 1000).saturating_sub(cx.wall().0);
+        let parent = self.tree.parent_context(tip.header.hash()).expect("the tip is known");
+        let after_median = parent.as_parent().median_time.saturating_add(1);
+        let early_ms = (u64::from(after_median) * 1000).saturating_sub(cx.wall().0);
         if early_ms > 0 {
             // The block's time would be in the future. Many such blocks would compete for the same second,
             // and none of them would win.
@@ -66,12 +66,12 @@ impl ProofOfWork {
         }
         // Nodes that accepted the parent's time accept it again, so a miner whose clock is behind need not
         // wait.
-        let lowest = if self.config.rules.monotonic_time { place.time } else { 0 };
-        let earliest = median_passed.max(lowest);
-        let bits = self.config.rules.next_target(&place.as_parent()).to_compact();
+        let lowest = if self.config.rules.monotonic_time { parent.time } else { 0 };
+        let earliest = after_median.max(lowest);
+        let bits = self.config.rules.next_target(&parent.as_parent()).to_compact();
         cx.effect(Effect::Start(Job::Assemble {
-            parent: place.hash,
-            height: Height(place.height + 1),
+            parent: parent.hash,
+            height: Height(parent.height + 1),
             bits,
             earliest,
         }));

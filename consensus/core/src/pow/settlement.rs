@@ -213,7 +213,7 @@ impl Settlement {
     /// Returns the watched heights if a reported height depends on them. The node must store them before it
     /// reports that height, or the height would fall at the next restart.
     pub fn watched(&self) -> Option<WatchedHeights> {
-        let is_needed = |threshold| self.reported(threshold) > self.by_work(threshold);
+        let is_needed = |rule| self.reported(rule) > self.by_work(rule);
         if !is_needed(&self.safe) && !is_needed(&self.settled) {
             return None;
         }
@@ -246,13 +246,13 @@ impl Settlement {
         }
     }
 
-    fn by_work(&self, threshold: &DepthRule) -> Height {
-        Height(if self.needs_work { threshold.levels.len() as u64 } else { threshold.by_depth(self.tip()) })
+    fn by_work(&self, rule: &DepthRule) -> Height {
+        Height(if self.needs_work { rule.levels.len() as u64 } else { rule.by_depth(self.tip()) })
     }
 
-    fn reported(&self, threshold: &DepthRule) -> Height {
-        let by_time = threshold.watched_height.min(threshold.by_depth(self.tip()));
-        self.by_work(threshold).max(Height(by_time))
+    fn reported(&self, rule: &DepthRule) -> Height {
+        let by_time = rule.watched_height.min(rule.by_depth(self.tip()));
+        self.by_work(rule).max(Height(by_time))
     }
 
     fn add_totals(&mut self, header: &Header) {
@@ -271,9 +271,9 @@ impl Settlement {
             return;
         }
         let arrival = Arrival { height: self.tip(), watched_ms: self.watched_ms };
-        for threshold in [&mut self.safe, &mut self.settled] {
-            threshold.advance_by_work(&self.totals);
-            threshold.advance_by_time(arrival, self.spacing_seconds);
+        for rule in [&mut self.safe, &mut self.settled] {
+            rule.advance_by_work(&self.totals);
+            rule.advance_by_time(arrival, self.spacing_seconds);
         }
     }
 }

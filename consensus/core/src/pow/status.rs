@@ -37,7 +37,7 @@ impl ProofOfWork {
     /// Returns the heaviest block whose branch has all its bodies available. The executed tip moves towards
     /// this block.
     pub fn heaviest_complete(&self) -> Tip {
-        let (_, _, hash) = self.tree.heaviest_ready();
+        let hash = self.tree.heaviest_ready().hash;
         let node = self.tree.node(hash).expect("ready blocks are nodes");
         Tip { block_hash: hash, height: Height(node.height), work: node.work }
     }
@@ -47,9 +47,9 @@ impl ProofOfWork {
         if !self.tree.is_on_chain(block_hash) {
             return None;
         }
-        let place = self.tree.place(block_hash)?;
+        let block = self.tree.parent_context(block_hash)?;
         let tip = self.tree.tip();
-        Some(Confirmations { depth: tip.height - place.height + 1, work_on_top: tip.work.minus(place.work) })
+        Some(Confirmations { depth: tip.height - block.height + 1, work_on_top: tip.work.minus(block.work) })
     }
 
     /// Returns the recent blocks whose branches have all their bodies available, including executed blocks.
@@ -126,7 +126,7 @@ impl ProofOfWork {
 
     /// True if this node has the headers of a chain with more work than its own.
     fn is_outweighed(&self) -> bool {
-        self.tree.heaviest_wanted().is_some_and(|rank| rank.0 > self.tree.tip().work)
+        self.tree.heaviest_wanted().is_some_and(|rank| rank.work > self.tree.tip().work)
             || self.heavier_heights().next().is_some()
     }
 
@@ -138,7 +138,7 @@ impl ProofOfWork {
 
     fn best_header_height(&self) -> u64 {
         let best = self.tree.heaviest_wanted().into_iter().chain([self.tree.heaviest_ready()]).max();
-        best.and_then(|rank| self.tree.node(rank.2)).map_or(0, |node| node.height)
+        best.and_then(|rank| self.tree.node(rank.hash)).map_or(0, |node| node.height)
     }
 
     fn waits_for(&self) -> String {

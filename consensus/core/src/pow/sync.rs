@@ -64,9 +64,9 @@ pub(super) struct PeerState {
     pub(super) side_headers: usize,
     /// The number of low-work headers that the peer announced out of order, that is, after a header with at
     /// least as much total work. A high count indicates a flood.
-    pub(super) steps_back: usize,
+    pub(super) out_of_order_headers: usize,
     /// The highest cumulative work of any header that the peer has forwarded.
-    pub(super) passed_on: Work,
+    pub(super) forwarded_work: Work,
     /// The end of the back-off period, during which no headers or bodies are requested from the peer.
     pub(super) demoted_until: Time,
     pub(super) clock: Option<PeerClock>,
@@ -170,12 +170,12 @@ impl ProofOfWork {
 
     /// Raises a peer's known chain tip to a block that it has announced. The peer must have that block and
     /// all its ancestors.
-    fn claims_at_least(&mut self, from: Peer, header: &HashedHeader) {
+    fn raise_claim(&mut self, from: Peer, header: &HashedHeader) {
         let Some(rank) = self.tree.rank_of(header.hash()) else { return };
         let height = self.tree.node(header.hash()).map_or(0, |node| node.height);
         let Some(peer) = self.peers.get_mut(&from) else { return };
-        if peer.claim.is_none_or(|before| before.work < rank.0) {
-            peer.claim = Some(ClaimedTip { hash: header.hash(), height, work: rank.0 });
+        if peer.claim.is_none_or(|before| before.work < rank.work) {
+            peer.claim = Some(ClaimedTip { hash: header.hash(), height, work: rank.work });
         }
     }
 
@@ -196,10 +196,10 @@ impl ProofOfWork {
             }
             HeaderAdmission::Known => {
                 if let Some(from) = from {
-                    self.claims_at_least(from, &header);
+                    self.raise_claim(from, &header);
                 }
             }
-            HeaderAdmission::Early | HeaderAdmission::Refused | HeaderAdmission::NoRoom => {}
+            HeaderAdmission::Early | HeaderAdmission::Refused | HeaderAdmission::OverQuota => {}
         }
     }
 
@@ -236,7 +236,7 @@ impl ProofOfWork {
                 HeaderAdmission::Orphan | HeaderAdmission::Refused => return self.fail_session(from, cx),
                 // This need not be the peer's fault, so it is not accused. But other peers get their turn
                 // first.
-                HeaderAdmission::NoRoom => {
+                HeaderAdmission::OverQuota => {
                     self.end_session(from);
                     return self.demote(from, cx.now());
                 }
@@ -297,15 +297,16 @@ impl ProofOfWork {
             }
             return;
         }
-        let is_kept =
+        let is_claim_resolved =
             claim.is_none_or(|claim| self.tree.contains(claim.hash) || !self.has_unknown_work(&claim));
-        if is_kept {
+        if is_claim_resolved {
             if let Some(peer) = self.peers.get_mut(&from) {
                 peer.failures = 0;
             }
             return;
         }
-        if last.is_some_and(|last| self.tree.rank_of(last).is_some_and(|rank| rank.0 >= self.tree.tip().work))
+        if last
+            .is_some_and(|last| self.tree.rank_of(last).is_some_and(|rank| rank.work >= self.tree.tip().work))
         {
             // The peer's chain has changed since it advertised its tip, so wait for its next claim.
             if let Some(peer) = self.peers.get_mut(&from) {
@@ -371,9 +372,9 @@ impl ProofOfWork {
             return;
         }
         self.request_tips(cx);
-        let worthy: Vec<Peer> =
+        let candidates: Vec<Peer> =
             self.peers.keys().copied().filter(|peer| self.is_worth_asking(*peer, cx)).collect();
-        if let Some(peer) = cx.random().pick(&worthy)
+        if let Some(peer) = cx.random().pick(&candidates)
             && (self.has_bandwidth_for(*peer, cx.now()) || cx.random().chance(EXTRA_SESSION_CHANCE))
         {
             self.begin_session(*peer, cx);
@@ -417,8 +418,8 @@ impl ProofOfWork {
 
     /// True if a peer's advertised tip has more work than every known block.
     fn has_unknown_work(&self, claim: &ClaimedTip) -> bool {
-        let known = self.tree.heaviest_wanted().map_or(Work::default(), |rank| rank.0);
-        claim.work > known.max(self.tree.heaviest_ready().0) && !self.tree.contains(claim.hash)
+        let known = self.tree.heaviest_wanted().map_or(Work::default(), |rank| rank.work);
+        claim.work > known.max(self.tree.heaviest_ready().work) && !self.tree.contains(claim.hash)
     }
 
     /// Returns the transfers of the running sessions whose peers are not silent.
@@ -431,8 +432,8 @@ impl ProofOfWork {
     /// blocks ahead of its tip. A claim without headers does not count, or any peer could stop the mining.
     pub(super) fn is_syncing(&self) -> bool {
         let tip = self.tree.tip();
-        let wanted = self.tree.heaviest_wanted().filter(|rank| rank.0 > tip.work);
-        wanted.and_then(|rank| self.tree.node(rank.2)).is_some_and(|node| node.height > tip.height + 2)
+        let wanted = self.tree.heaviest_wanted().filter(|rank| rank.work > tip.work);
+        wanted.and_then(|rank| self.tree.node(rank.hash)).is_some_and(|node| node.height > tip.height + 2)
     }
 
     /// True if a peer that claims to be more than two blocks ahead has been asked for its headers.
@@ -457,12 +458,12 @@ impl ProofOfWork {
     /// down to the genesis block. `peers_branch` is a block that was on the peer's chain earlier.
     fn locator(&self, after: Option<BlockHash>, peers_branch: Option<BlockHash>) -> Vec<BlockHash> {
         let ready = self.tree.heaviest_ready();
-        let (most_work, _, heaviest) = self.tree.heaviest_wanted().map_or(ready, |wanted| wanted.max(ready));
-        let mut at = after.unwrap_or(heaviest);
+        let heaviest = self.tree.heaviest_wanted().map_or(ready, |wanted| wanted.max(ready));
+        let mut at = after.unwrap_or(heaviest.hash);
         let mut locator = Vec::new();
         // Skip the headers that other peers have sent meanwhile, if this peer has them too.
-        if self.tree.place(at).is_some_and(|place| place.work < most_work) {
-            locator.push(heaviest);
+        if self.tree.parent_context(at).is_some_and(|start| start.work < heaviest.work) {
+            locator.push(heaviest.hash);
         }
         while (locator.len() as u64) < LOCATOR_DENSE && !self.tree.is_on_chain(at) {
             locator.push(at);

@@ -70,8 +70,14 @@ impl ParentContext {
     }
 }
 
-/// The fork-choice sort key of a block: more work ranks higher, and earlier arrival breaks ties.
-pub(super) type ForkChoiceRank = (Work, Reverse<u64>, BlockHash);
+/// The fork-choice sort key of a block: more work ranks higher, and earlier arrival breaks ties. The derived
+/// comparison depends on the order of the fields.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ForkChoiceRank {
+    pub(super) work: Work,
+    arrival: Reverse<u64>,
+    pub(super) hash: BlockHash,
+}
 
 /// The tree of all known valid headers, including the executed chain and its side branches.
 #[derive(Debug)]
@@ -133,8 +139,10 @@ impl HeaderTree {
         let below =
             height.checked_sub(1).map(|below| (self.trunk.work_at(below), self.trunk.times_at(below)));
         let (work, times) = match below {
-            Some((work, times)) => (work.plus(work_of(header.header())), pushed(times, header.header().time)),
-            None => (Work::default(), pushed([0; MEDIAN_SPAN], header.header().time)),
+            Some((work, times)) => {
+                (work.plus(work_of(header.header())), with_newest_time(times, header.header().time))
+            }
+            None => (Work::default(), with_newest_time([0; MEDIAN_SPAN], header.header().time)),
         };
         let forgiven_seconds = height.checked_sub(1).map_or(0, |below| {
             self.trunk.forgiven_at(below).saturating_add(self.trunk.forgiven_between(times[1], times[0]))
@@ -168,7 +176,7 @@ impl HeaderTree {
     }
 
     /// Returns the data about a known block that is needed to validate a child's header.
-    pub(super) fn place(&self, hash: BlockHash) -> Option<ParentContext> {
+    pub(super) fn parent_context(&self, hash: BlockHash) -> Option<ParentContext> {
         if let Some(node) = self.nodes.get(&hash) {
             return Some(ParentContext {
                 hash,
@@ -230,14 +238,14 @@ impl HeaderTree {
     /// # Panics
     /// Panics if the header's parent is unknown.
     pub(super) fn insert(&mut self, header: HashedHeader, from: Option<Peer>) {
-        let parent = self.place(header.parent()).expect("a header is inserted above a known one");
+        let parent = self.parent_context(header.parent()).expect("a header is inserted above a known one");
         let forgiven = self.trunk.forgiven_between(parent.time, header.header().time);
         self.arrivals += 1;
         let node = TreeNode {
             header,
             height: parent.height + 1,
             work: parent.work.plus(work_of(header.header())),
-            times: pushed(parent.times, header.header().time),
+            times: with_newest_time(parent.times, header.header().time),
             forgiven_seconds: parent.forgiven_seconds.saturating_add(forgiven),
             arrival: self.arrivals,
             children: Vec::new(),
@@ -269,7 +277,7 @@ impl HeaderTree {
 
     /// Returns all recent blocks whose branches have all their bodies available, in order of increasing work.
     pub(super) fn complete_blocks(&self) -> impl Iterator<Item = BlockHash> {
-        self.ready.iter().map(|rank| rank.2)
+        self.ready.iter().map(|rank| rank.hash)
     }
 
     /// Returns a block's fork-choice sort key (total work, then arrival order). Returns `None` if the block
@@ -283,38 +291,39 @@ impl HeaderTree {
         let Some(node) = self.nodes.get_mut(&hash) else { return };
         node.held = true;
         self.unstall(hash);
-        self.complete(hash);
+        self.mark_complete(hash);
     }
 
     /// Notes that the body is durable in the block log.
     pub(super) fn log_body(&mut self, hash: BlockHash) {
         let Some(node) = self.nodes.get_mut(&hash) else { return };
         node.logged = true;
-        self.complete(hash);
+        self.mark_complete(hash);
     }
 
     /// Notes that the body is no longer in memory.
     pub(super) fn drop_body(&mut self, hash: BlockHash) {
         let Some(node) = self.nodes.get_mut(&hash) else { return };
         node.held = false;
-        self.incomplete_unless_here(hash);
+        self.mark_incomplete_if_body_is_missing(hash);
     }
 
     /// Notes that the block log does not have the body.
     pub(super) fn lose_body(&mut self, hash: BlockHash) {
         let Some(node) = self.nodes.get_mut(&hash) else { return };
         node.logged = false;
-        self.incomplete_unless_here(hash);
+        self.mark_incomplete_if_body_is_missing(hash);
     }
 
     /// Marks a block as ready for execution if its body and all its ancestors' bodies are available, and then
     /// checks its descendants.
-    fn complete(&mut self, hash: BlockHash) {
+    fn mark_complete(&mut self, hash: BlockHash) {
         let mut open = vec![hash];
         while let Some(hash) = open.pop() {
             let Some(node) = self.nodes.get(&hash) else { continue };
-            let is_above = self.place(node.header.parent()).is_some_and(|parent| parent.complete);
-            if node.complete || !is_above || !(node.held || node.logged) {
+            let is_parent_complete =
+                self.parent_context(node.header.parent()).is_some_and(|parent| parent.complete);
+            if node.complete || !is_parent_complete || !(node.held || node.logged) {
                 continue;
             }
             let node = self.nodes.get_mut(&hash).expect("found just before");
@@ -325,7 +334,7 @@ impl HeaderTree {
         }
     }
 
-    fn incomplete_unless_here(&mut self, hash: BlockHash) {
+    fn mark_incomplete_if_body_is_missing(&mut self, hash: BlockHash) {
         if self.nodes.get(&hash).is_none_or(|node| node.held || node.logged) {
             return;
         }
@@ -467,7 +476,7 @@ impl HeaderTree {
         light.sort_unstable();
         let surplus = light.len().saturating_sub(bound / 2);
         let mut forgotten = Vec::new();
-        for (_, _, hash) in light {
+        for ForkChoiceRank { hash, .. } in light {
             if forgotten.len() >= surplus {
                 break;
             }
@@ -486,12 +495,12 @@ impl HeaderTree {
 }
 
 fn rank(node: &TreeNode) -> ForkChoiceRank {
-    let weight = if mutant!("pow-2-height") { Work(U256::from(node.height)) } else { node.work };
-    (weight, Reverse(node.arrival), node.header.hash())
+    let work = if mutant!("pow-2-height") { Work(U256::from(node.height)) } else { node.work };
+    ForkChoiceRank { work, arrival: Reverse(node.arrival), hash: node.header.hash() }
 }
 
-fn pushed(times: [u32; MEDIAN_SPAN], time: u32) -> [u32; MEDIAN_SPAN] {
-    let mut pushed = [time; MEDIAN_SPAN];
-    pushed[1..].copy_from_slice(&times[..MEDIAN_SPAN - 1]);
-    pushed
+fn with_newest_time(times: [u32; MEDIAN_SPAN], time: u32) -> [u32; MEDIAN_SPAN] {
+    let mut shifted = [time; MEDIAN_SPAN];
+    shifted[1..].copy_from_slice(&times[..MEDIAN_SPAN - 1]);
+    shifted
 }
