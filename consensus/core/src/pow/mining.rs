@@ -45,6 +45,7 @@ impl ProofOfWork {
         if self.mining.parent.take().is_some() {
             cx.effect(Effect::Cancel);
         }
+        // The tip is about to change, so a block on it would only compete with a heavier branch.
         if is_switching || self.is_syncing() {
             return;
         }
@@ -107,6 +108,8 @@ impl ProofOfWork {
     }
 
     pub(super) fn on_assembled(&mut self, template: &Body, cx: &mut Cx<'_>) {
+        // The tip may have moved while the ledger built the template, and work on the old tip is wasted
+        // (POW-11).
         let is_current = self.mining.parent == Some(template.header().parent());
         if is_current {
             cx.effect(Effect::Start(Job::Search { template: template.bytes().clone() }));

@@ -183,6 +183,8 @@ impl Settlement {
 
     /// Adds the next block of the best chain. `now` and `wall` are the node's monotonic and wall clocks.
     pub fn append(&mut self, header: &Header, now: Time, wall: UnixMillis) {
+        // Without this condition, the time spent on downloading old blocks would count as watched mining, and
+        // could settle a branch on which nobody mines.
         let is_fresh = u64::from(header.time) + FRESH_SECONDS >= wall.seconds();
         if let Some(previous) = self.last_block_at.replace(now)
             && is_fresh

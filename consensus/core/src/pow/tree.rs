@@ -323,6 +323,8 @@ impl HeaderTree {
             let Some(node) = self.nodes.get(&hash) else { continue };
             let is_parent_complete =
                 self.parent_context(node.header.parent()).is_some_and(|parent| parent.complete);
+            // If a branch with a missing body counted as complete, a miner could withhold that body and make
+            // this node revert its chain for a branch that it cannot execute.
             if node.complete || !is_parent_complete || !(node.held || node.logged) {
                 continue;
             }

@@ -71,6 +71,8 @@ impl LedgerWorker for MiningExecutor {
             MiningTask::Rewind { to } => rewind(to, &self.reorganisations, context),
             MiningTask::Load { block_hash } => load(block_hash, context),
             MiningTask::Job(job) => {
+                // The mempool follows the chain only at a commit. Without one, the template's transactions
+                // would be selected for an earlier tip.
                 context.commit()?;
                 self.start_job(job, context);
                 Ok(())
@@ -127,6 +129,7 @@ fn rewind(
     reorganisations: &ReorganisationLog,
     context: &mut MiningContext,
 ) -> Result<(), ExecutionError> {
+    // A rewind lowers the settled height. Reading it afterwards would hide a reversal of settled blocks.
     let settled = context.chain.settled_height();
     context.chain.abandon_above(to);
     let rewound = context.ledger.rewind(&to)?;
@@ -199,9 +202,12 @@ fn build_block(
     reward_to: Address,
     context: &mut MiningContext,
 ) -> Option<(Block, Vec<synod_types::Receipt>)> {
+    // The ledger builds on its head. The target and the earliest time of `base` hold only for `base.parent`,
+    // so a block on another parent could be invalid.
     if context.ledger.head().hash != base.parent {
         return None;
     }
+    // The block would be dated in the future, and even this node might postpone it (POW-3).
     if mining_resumes_at(&context.chain, context.clock.wall()).is_some() {
         return None;
     }
@@ -209,6 +215,7 @@ fn build_block(
     let parent_time = context.ledger.head().time();
     let lowest_time =
         if context.ledger.rules().pow.monotonic_time { earliest.max(parent_time) } else { earliest };
+    // A block that is dated before `lowest_time` is invalid (POW-3), so the work on it would be wasted.
     let time = context.clock.wall().max(lowest_time);
     let capacity = BlockCapacity::of(context.ledger.genesis());
     let transactions = context.intake.demand.select(capacity, context.ledger.base_fee_at(time));
@@ -216,6 +223,7 @@ fn build_block(
     let built = context.ledger.build(proposal, base.bits);
     for (transaction, reason) in &built.left_out {
         tracing::debug!(id = %transaction.id(), %reason, "transaction left out of a template");
+        // A transaction that no block can include would otherwise take up space in every selection.
         if !reason.may_pass_later() {
             context.intake.pool.lock().remove(transaction.id());
         }

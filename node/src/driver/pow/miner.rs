@@ -195,7 +195,7 @@ pub(super) fn difficulty(bits: u32) -> U256 {
 fn submit_solution(current: &CurrentJob, solution: &Solution, ordering: &Sender<Input<ProofOfWork>>) {
     let template = match &*current.lock().unwrap_or_else(PoisonError::into_inner) {
         Some((id, template)) if *id == solution.job => template.clone(),
-        // The tip moved before this solution was found.
+        // The job was cancelled or replaced, and its nonces do not solve any other template.
         _ => return,
     };
     let block = template.solved(solution.extra_nonce, solution.time_s(), solution.nonce());

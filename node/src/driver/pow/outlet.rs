@@ -44,6 +44,8 @@ impl PowOutlet {
     ) -> Result<(), Box<Effect<ProofOfWork>>> {
         match self.commands.try_send(LedgerCommand::Task(task)) {
             Ok(()) => Ok(()),
+            // If an append or a rewind were dropped, the ledger would not have the chain that the protocol
+            // assumes.
             Err(TrySendError::Full(_)) => Err(Box::new(effect())),
             // The ledger's thread has ended, so the node is stopping, and the effect no longer matters.
             Err(TrySendError::Disconnected(_)) => Ok(()),
@@ -83,7 +85,8 @@ impl Outlet<ProofOfWork> for PowOutlet {
                     self.tip_bits.set(*bits);
                     self.mining_pause.take_if(|pause| pause.is_over(*height, Instant::now()));
                     if self.mining_pause.is_some() {
-                        // Drop the job. The protocol requests a template again every few seconds.
+                        // Mining now would start a branch that competes with the lost blocks. The job can be
+                        // dropped, because the protocol requests a template again every few seconds.
                         return Ok(());
                     }
                 }

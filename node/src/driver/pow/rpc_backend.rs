@@ -121,6 +121,7 @@ impl MiningBackend {
         let hash = body.hash();
         let stale = |reason| Ok(rejected_solution(SolveOutcome::Stale, Some((hash, height)), reason));
         let future_limit_seconds = chain.reader().genesis().pow.future_limit_seconds;
+        // The protocol would postpone this block (POW-3), and the miner would wait for it in vain.
         if u64::from(solution.time) > now.seconds() + u64::from(future_limit_seconds) {
             self.templates().undo_solution(template_id, solution);
             return stale("the node's clock was set back, so the template's time is in the future");
@@ -140,6 +141,8 @@ impl MiningBackend {
             return Err(Refusal::new(ErrorCode::Busy, "the block has not been added to the chain yet")
                 .hint("run `synod doctor` to find out why"));
         }
+        // A peer's block may have taken this height. The miner must not count a reward that the chain does
+        // not pay.
         if chain.is_best(height, hash) { Ok(view) } else { stale("another block on this tip came first") }
     }
 

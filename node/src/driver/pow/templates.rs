@@ -93,6 +93,7 @@ impl IssuedTemplates {
         let SubmittedSolution { extra_nonce, time, nonce } = solution;
         let header = Header { time, nonce, ..issued.template.header(extra_nonce) };
         let block = Some((header.hash(), issued.template.block().height()));
+        // A block on an earlier tip would only start a competing branch.
         if header.parent != tip {
             return (rejected_solution(SolveOutcome::Stale, block, "the tip has moved"), None);
         }
@@ -102,16 +103,22 @@ impl IssuedTemplates {
                 None,
             );
         }
+        // The accepted block may not be the tip yet. A second block on its parent would compete with it, and
+        // only one of them can earn a reward.
         if self.solved_parent.is_some_and(|(parent, until)| parent == tip && now < until) {
             return (
                 rejected_solution(SolveOutcome::Stale, block, "another block on this tip came first"),
                 None,
             );
         }
+        // The state root was computed for the template's time, so the ledger could reject a block with
+        // another time.
         if time != issued.template.block().header.time {
             return (rejected_solution(SolveOutcome::Wrong, block, "the time must be the template's"), None);
         }
         let target = Target::from_compact(header.bits).expect("templates carry canonical bits");
+        // Without this check, any client could reserve the tip with a false solution, and so lock out the
+        // real ones.
         if !target.is_met_by(header.hash()) {
             return (rejected_solution(SolveOutcome::Wrong, block, "the hash is above the target"), None);
         }

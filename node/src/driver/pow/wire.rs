@@ -160,10 +160,14 @@ impl<D: TransactionHandler> PowReader<D> {
         if self.check_and_forward(number, message).is_err() {
             return Verdict::Reject;
         }
+        // The work was checked only against the header's own target, which may be very easy. Relaying every
+        // such block would let one peer flood the network.
         if self.tip_bits.is_worth_relaying(bits) { Verdict::Accept } else { Verdict::Ignore }
     }
 
     fn check_and_forward(&self, from: Peer, message: Message) -> Result<(), Fault> {
+        // This is the only check of the proof of work in a peer's headers. Without it, a peer could claim the
+        // heaviest branch at no cost.
         let message = ProofOfWork::check(&self.config, from, message)?;
         self.send_to_consensus(Input::Message { from, message });
         Ok(())

@@ -44,6 +44,8 @@ pub(in crate::driver) fn start(
     let ConsensusParts { config, genesis, shared, stores, headers, events } = parts;
     // Ignore unreadable reverted blocks, which are fetched from peers if they are needed.
     let mut undone = stores.blocks.undone().unwrap_or_default();
+    // The protocol returns to reverted blocks if they have the most work, which would undo `synod chain
+    // set-aside`.
     set_aside::remove_from(&config.folder, &mut undone);
     let history = History { chain: headers, undone };
     let RecoveredPow { rules, replica, journal } = recover(config, genesis, history, shared.clock)?;
@@ -141,6 +143,7 @@ fn recover(
     let rules = pow::Config {
         rules: Rules::new(&genesis.pow, &block.header)?,
         limits: Limits::default(),
+        // External miners need templates even if the built-in miner is off.
         mines: true,
     };
     let durable = Durable::proven_by(&journal);
