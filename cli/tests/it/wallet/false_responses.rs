@@ -562,6 +562,12 @@ fn the_proof_of_a_token_payment_is_judged_by_its_events() {
         }
         let block = synod_client::TrustAnchor::Block(sent["block_hash"].as_str().unwrap().parse().unwrap());
         let by_library = synod_client::verify_payment(&std::fs::read_to_string(&file).unwrap(), block);
+        if let Ok(payment) = &by_library {
+            let [transfer] = payment.token_transfers() else { panic!("the token emits one event") };
+            assert_eq!((transfer.token, transfer.to, transfer.amount.to::<u64>()), (contract, SHOP, 9));
+            assert_eq!(sent["height"], payment.height().0);
+            assert_eq!(payment.assumption(), None, "a trusted block needs no certificate");
+        }
         let received = by_library.map(|payment| payment.received_tokens(contract, SHOP).to::<u64>());
         assert_eq!(
             received.map_err(|failure| failure.exit() as i32),
@@ -586,6 +592,8 @@ mod offline_shop {
         let genesis =
             Genesis::from_json(&std::fs::read_to_string(world.file("testnet/genesis.json")).unwrap())
                 .unwrap();
+        let payment = verify_payment(&proof, TrustAnchor::Genesis(&genesis)).unwrap();
+        assert_eq!(payment.assumption(), Some("members crash but do not lie"));
         let mut shop = Shop { genesis, account: super::SHOP, redeemed: BTreeSet::new() };
         for (price, is_accepted) in [(2, false), (1, true), (1, false)] {
             assert_eq!(shop.accept(&proof, customer, U256::from(price)), Ok(is_accepted));

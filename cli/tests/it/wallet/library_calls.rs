@@ -40,6 +40,14 @@ fn lose_invoice(office: &Office) -> Failure {
     failure
 }
 
+/// Makes the office's proxy falsify the result of every executed transaction.
+fn report_transactions_as_failed(office: &Office) {
+    office.proxy.answers(|call| match call.method {
+        "synod_transaction" => call.with("/receipt/succeeded", json!(false)),
+        _ => call.truth(),
+    });
+}
+
 #[test]
 fn a_payment_carries_the_chosen_tip_fee_cap_and_gas_limit() {
     let office = Office::open(false);
@@ -109,6 +117,41 @@ fn a_wallet_returns_each_warning_once() {
     let warnings = restored.take_warnings();
     assert!(warnings.iter().any(|warning| warning.contains("this wallet has not recorded")), "{warnings:?}");
     assert!(restored.take_warnings().is_empty());
+}
+
+#[test]
+fn a_client_warns_once_about_a_node_that_gave_a_false_response() {
+    let office = Office::open(false);
+    let receipt = pay_invoice(&open_wallet(&office, office.home.folder())).unwrap();
+    let nodes = [Endpoint::new(&office.proxy.url).unwrap(), Endpoint::new(&office.rpc).unwrap()];
+    let client = Client::connect(&nodes, genesis_hash(&office)).unwrap();
+    assert!(client.take_warnings().is_empty());
+
+    report_transactions_as_failed(&office);
+    let transaction = client.transaction(receipt.id).unwrap();
+    transaction.check.demand().unwrap();
+    assert!(transaction.value.receipt.unwrap().succeeded);
+
+    let warnings = client.take_warnings();
+    assert_eq!(warnings.len(), 1, "{warnings:?}");
+    assert!(warnings[0].contains(&format!("{} gave a false answer", office.proxy.url)), "{warnings:?}");
+    assert!(client.take_warnings().is_empty());
+
+    client.transaction(receipt.id).unwrap();
+    assert!(client.take_warnings().is_empty(), "later calls skip the faulty node");
+}
+
+#[test]
+fn a_false_response_of_the_only_node_fails_with_a_hint_for_programs() {
+    let office = Office::open(false);
+    let receipt = pay_invoice(&open_wallet(&office, office.home.folder())).unwrap();
+    let client =
+        Client::connect(&[Endpoint::new(&office.proxy.url).unwrap()], genesis_hash(&office)).unwrap();
+
+    report_transactions_as_failed(&office);
+    let failure = client.transaction(receipt.id).unwrap_err();
+    assert_eq!(failure.kind(), ErrorKind::FalseResponse);
+    assert_eq!(failure.next_step(), Some("try again, or use another node"));
 }
 
 #[test]
