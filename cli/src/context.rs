@@ -73,7 +73,7 @@ impl Answering {
 
     /// Returns an error if this node uses an address of the local test network but belongs to a different
     /// network.
-    pub(crate) fn stranger(&self) -> Option<Failure> {
+    pub(crate) fn foreign_network_error(&self) -> Option<Failure> {
         let own = self.own_genesis.as_ref()?;
         let url = self.node.url();
         let network = Network::from(&self.status);
@@ -230,7 +230,7 @@ impl Context {
     pub(crate) fn session(&self) -> Outcome<Session> {
         let home = self.home()?;
         let answering = self.answering()?;
-        let stranger = answering.stranger();
+        let foreign_network = answering.foreign_network_error();
         let pin = Pin::new(&home.wallet());
         let Answering { node, mut status, .. } = self.prefer_pinned(answering)?;
         let mut node = self.start_checks(node, &mut status)?;
@@ -239,8 +239,10 @@ impl Context {
         }
         let network = Network::from(&status);
         // Allow the other network if the user has explicitly accepted its genesis hash.
-        if let Some(stranger) = stranger.filter(|_| pin.read().ok().flatten().as_ref() != Some(&network)) {
-            return Err(stranger);
+        if let Some(error) = foreign_network
+            && pin.read().ok().flatten().as_ref() != Some(&network)
+        {
+            return Err(error);
         }
         let local = endpoints(&home)?.map(|endpoints| endpoints.genesis_hash);
         // Without the genesis document, the chain id is an unverified claim, so it must not become the first

@@ -196,8 +196,8 @@ fn other_network_warning(context: &Context, answering: &Answering) -> Option<Str
     if pinned.as_ref() == Some(&network) {
         return None;
     }
-    if let Some(stranger) = answering.stranger() {
-        return Some(format!("{stranger}; {}", stranger.next_step().unwrap_or_default()));
+    if let Some(error) = answering.foreign_network_error() {
+        return Some(format!("{error}; {}", error.next_step().unwrap_or_default()));
     }
     let pinned = pinned?;
     // No warning is needed after a reset of the local test network, because the wallet switches

@@ -44,8 +44,8 @@ pub(in crate::driver) fn start(
     let ConsensusParts { config, genesis, shared, stores, headers, events } = parts;
     // Ignore unreadable reverted blocks, which are fetched from peers if they are needed.
     let mut undone = stores.blocks.undone().unwrap_or_default();
-    // The protocol returns to reverted blocks if they have the most work, which would undo `synod chain
-    // set-aside`.
+    // The protocol returns to reverted blocks if they have the most work, which would undo
+    // `synod chain set-aside`.
     set_aside::remove_from(&config.folder, &mut undone);
     let history = History { chain: headers, undone };
     let RecoveredPow { rules, replica, journal } = recover(config, genesis, history, shared.clock)?;

@@ -132,10 +132,10 @@ pub(super) fn contradictions(sources: &[Source], parted: Option<Height>) -> Outc
             }
         }
     }
-    judge(sources, places)
+    findings_of(sources, places)
 }
 
-fn judge(sources: &[Source], places: BTreeMap<Position, Vec<Claim>>) -> Outcome<Findings> {
+fn findings_of(sources: &[Source], places: BTreeMap<Position, Vec<Claim>>) -> Outcome<Findings> {
     let mut found = Findings::default();
     let mut committees = None;
     for (position, mut claims) in places.into_iter().filter(|(_, claims)| claims.len() > 1) {
