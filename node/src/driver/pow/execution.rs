@@ -71,8 +71,10 @@ impl LedgerWorker for MiningExecutor {
             MiningTask::Rewind { to } => rewind(to, &self.reorganisations, context),
             MiningTask::Load { block_hash } => load(block_hash, context),
             MiningTask::Job(job) => {
+                // The mempool follows the chain only at a commit. Without one, the template's transactions
+                // would be selected for an earlier tip.
                 context.commit()?;
-                self.start(job, context);
+                self.start_job(job, context);
                 Ok(())
             }
             MiningTask::Template { reward_to, reply } => {
@@ -93,8 +95,8 @@ fn append(
     context: &mut MiningContext,
 ) -> Result<(), ExecutionError> {
     let block = Block::from_bytes(body).map_err(ExecutionError::InvalidBlock)?;
-    let checked = context.verify_signatures(block.transactions.clone());
-    match context.ledger.append(&block, &checked) {
+    let signatures = context.verify_signatures(block.transactions.clone());
+    match context.ledger.append(&block, &signatures) {
         Ok(executed) => {
             context.note_appended(&executed, Some(position));
             if own_account == Some(block.commitment.fee_recipient) {
@@ -127,6 +129,7 @@ fn rewind(
     reorganisations: &ReorganisationLog,
     context: &mut MiningContext,
 ) -> Result<(), ExecutionError> {
+    // A rewind lowers the settled height. Reading it afterwards would hide a reversal of settled blocks.
     let settled = context.chain.settled_height();
     context.chain.abandon_above(to);
     let rewound = context.ledger.rewind(&to)?;
@@ -141,8 +144,8 @@ fn rewind(
     // Collect the reverted transactions, oldest block first, so that they can return to the mempool.
     let mut reverted = Vec::new();
     for block in rewound.blocks.into_iter().rev() {
-        let verdicts = context.intake.signatures.verify(block.transactions);
-        reverted.extend(verdicts.into_iter().filter_map(Result::ok));
+        let verified = context.intake.signatures.verify(block.transactions);
+        reverted.extend(verified.into_iter().filter_map(Result::ok));
     }
     context.note_rewound(height, reverted);
     Ok(())
@@ -169,11 +172,11 @@ impl MiningExecutor {
         if parent == context.ledger.head().hash { self.reward_to } else { None }
     }
 
-    fn start(&mut self, job: Job, context: &mut MiningContext) {
+    fn start_job(&mut self, job: Job, context: &mut MiningContext) {
         let Job::Assemble { parent, height, bits, earliest } = job else { return };
         let base = TemplateBase { parent, height, bits, earliest };
         if let Some(reward_to) = self.reward_to
-            && let Some((block, _)) = build(&base, reward_to, context)
+            && let Some((block, _)) = build_block(&base, reward_to, context)
         {
             self.reorganisations.note_miner(reward_to);
             context.send_result(Input::Done(Outcome::Assembled(Body::from_block(&block))));
@@ -183,37 +186,44 @@ impl MiningExecutor {
 
     fn template_for(&mut self, reward_to: Address, context: &mut MiningContext) -> Option<TemplateView> {
         let base = self.base.borrow().clone()?;
-        let (block, receipts) = build(&base, reward_to, context)?;
+        let (block, receipts) = build_block(&base, reward_to, context)?;
         self.reorganisations.note_miner(reward_to);
         let reward = context.ledger.rules().pow.reward_at(base.height.0);
-        let pays = miner_payout(reward, block.commitment.base_fee, &receipts);
+        let payout = miner_payout(reward, block.commitment.base_fee, &receipts);
         let mut templates = self.templates.lock().unwrap_or_else(PoisonError::into_inner);
-        Some(templates.issue(&base, block, pays, context.clock.wall()))
+        Some(templates.issue(&base, block, payout, context.clock.wall()))
     }
 }
 
 /// Builds an unsolved block on `base`. Returns `None` if `base` is no longer the tip, or if the local clock
 /// is too far behind the chain.
-fn build(
+fn build_block(
     base: &TemplateBase,
     reward_to: Address,
     context: &mut MiningContext,
 ) -> Option<(Block, Vec<synod_types::Receipt>)> {
-    if context.ledger.head().hash != base.parent
-        || mining_resumes_at(&context.chain, context.clock.wall()).is_some()
-    {
+    // The ledger builds on its head. The target and the earliest time of `base` hold only for `base.parent`,
+    // so a block on another parent could be invalid.
+    if context.ledger.head().hash != base.parent {
+        return None;
+    }
+    // The block would be dated in the future, and even this node might postpone it (POW-3).
+    if mining_resumes_at(&context.chain, context.clock.wall()).is_some() {
         return None;
     }
     let earliest = UnixMillis(u64::from(base.earliest) * 1000);
     let parent_time = context.ledger.head().time();
-    let lowest = if context.ledger.rules().pow.monotonic_time { earliest.max(parent_time) } else { earliest };
-    let time = context.clock.wall().max(lowest);
-    let room = BlockCapacity::of(context.ledger.genesis());
-    let transactions = context.intake.demand.select(room, context.ledger.base_fee_at(time));
+    let lowest_time =
+        if context.ledger.rules().pow.monotonic_time { earliest.max(parent_time) } else { earliest };
+    // A block that is dated before `lowest_time` is invalid (POW-3), so the work on it would be wasted.
+    let time = context.clock.wall().max(lowest_time);
+    let capacity = BlockCapacity::of(context.ledger.genesis());
+    let transactions = context.intake.demand.select(capacity, context.ledger.base_fee_at(time));
     let proposal = Proposal { time, proposer: reward_to, fee_recipient: reward_to, transactions };
     let built = context.ledger.build(proposal, base.bits);
     for (transaction, reason) in &built.left_out {
         tracing::debug!(id = %transaction.id(), %reason, "transaction left out of a template");
+        // A transaction that no block can include would otherwise take up space in every selection.
         if !reason.may_pass_later() {
             context.intake.pool.lock().remove(transaction.id());
         }

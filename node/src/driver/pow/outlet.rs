@@ -31,7 +31,7 @@ pub(in crate::driver) struct PowOutlet {
     pub(in crate::driver) tip_bits: TipBits,
     /// Set while the node is waiting to recover blocks that it lost from its disk. Mining is paused in the
     /// meantime.
-    pub(in crate::driver) lost_work: Option<MiningPause>,
+    pub(in crate::driver) mining_pause: Option<MiningPause>,
 }
 
 impl PowOutlet {
@@ -44,6 +44,8 @@ impl PowOutlet {
     ) -> Result<(), Box<Effect<ProofOfWork>>> {
         match self.commands.try_send(LedgerCommand::Task(task)) {
             Ok(()) => Ok(()),
+            // If an append or a rewind were dropped, the ledger would not have the chain that the protocol
+            // assumes.
             Err(TrySendError::Full(_)) => Err(Box::new(effect())),
             // The ledger's thread has ended, so the node is stopping, and the effect no longer matters.
             Err(TrySendError::Disconnected(_)) => Ok(()),
@@ -81,9 +83,10 @@ impl Outlet<ProofOfWork> for PowOutlet {
             Effect::Start(job) => {
                 if let Job::Assemble { bits, height, .. } = &job {
                     self.tip_bits.set(*bits);
-                    self.lost_work.take_if(|lost| lost.is_over(*height, Instant::now()));
-                    if self.lost_work.is_some() {
-                        // Drop the job. The protocol requests a template again every few seconds.
+                    self.mining_pause.take_if(|pause| pause.is_over(*height, Instant::now()));
+                    if self.mining_pause.is_some() {
+                        // Mining now would start a branch that competes with the lost blocks. The job can be
+                        // dropped, because the protocol requests a template again every few seconds.
                         return Ok(());
                     }
                 }
