@@ -1,5 +1,7 @@
 //! The `synod` CLI, a single binary for the node, the wallet and all tools. This file declares and dispatches
 //! the top-level commands, which are implemented in `commands`.
+//!
+//! This crate is internal to Synod. Other programs use `synod-client` or `synod-wallet`.
 
 mod amount;
 mod chart;

@@ -1,6 +1,8 @@
 //! The ledger stores accounts and their history. It turns the payloads decided by the ordering (consensus
 //! protocol) into durable blocks with a state root.
 //!
+//! This crate is internal to Synod. Other programs use `synod-client` or `synod-wallet`.
+//!
 //! - [`chain`] defines [`Ledger`], which appends, rewinds, builds and commits blocks. [`open`] starts it.
 //! - [`reader`] defines [`Reader`], through which other threads read blocks, receipts and the state at any
 //!   retained height. [`account_history`] provides account histories.

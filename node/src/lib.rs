@@ -1,5 +1,7 @@
 //! The Synod node, which runs the consensus protocols, the VM and the ledger as a process.
 //!
+//! This crate is internal to Synod. Other programs use `synod-client` or `synod-wallet`.
+//!
 //! - [`run`] runs a node as a process.
 //! - [`config`], [`home`], [`identity`], [`keyfile`] and [`logging`] handle the configuration, the data
 //!   directory, the keys and the log.

@@ -1,6 +1,8 @@
 //! Runs a test network of several nodes on one machine. This crate creates the genesis, keys, ports and data
 //! directories, starts and stops the processes, and tests the network with load, crashes and partitions.
 //!
+//! This crate is internal to Synod. Other programs use `synod-client` or `synod-wallet`.
+//!
 //! - [`plan`] plans a network before anything is written.
 //! - [`ports`] finds free ports, and replaces ports that other programs have taken.
 //! - [`folder`] reads and writes the network's files, such as `endpoints.json`.

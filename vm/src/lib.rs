@@ -1,5 +1,7 @@
 //! Synod's virtual machine (VM), a small EVM that supports the Cancun and Osaka forks.
 //!
+//! This crate is internal to Synod. Other programs use `synod-client` or `synod-wallet`.
+//!
 //! The VM is a pure function from a [`Host`], a block and a transaction to an [`Execution`]. It reads the
 //! state only through the host, and returns all changes as a [`StateDiff`] for the ledger to apply. It uses
 //! no clock, I/O, threads or randomly ordered hash maps.

@@ -25,9 +25,10 @@ pub mod observer;
 pub mod proof_file;
 #[doc(hidden)]
 pub mod token_transfer;
+pub mod types;
 mod verified_payment;
 
-pub use synod_api::{codes, types};
+pub use synod_api::codes;
 pub use synod_types::{Address, B256, BlockHash, Genesis, Height, Transaction, TransactionId, U256};
 
 #[doc(inline)]

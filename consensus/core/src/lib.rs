@@ -1,5 +1,7 @@
 //! Implements all of Synod's orderings (consensus protocols) as pure state machines.
 //!
+//! This crate is internal to Synod. Other programs use `synod-client` or `synod-wallet`.
+//!
 //! This crate performs no I/O, reads no clock and starts no thread. No result depends on hash map order or
 //! floating-point arithmetic, so equal inputs always give equal effects.
 //!

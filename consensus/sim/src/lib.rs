@@ -1,6 +1,8 @@
 //! A deterministic simulator that runs whole networks of replicas in one thread and in virtual time, under
 //! many kinds of faults. It follows the design of TigerBeetle's VOPR and FoundationDB's simulation.
 //!
+//! This crate is internal to Synod. Other programs use `synod-client` or `synod-wallet`.
+//!
 //! A seed selects a subset of the faults and their rates, and determines everything else that is random. In
 //! the first phase of a run, any of those faults may occur. Then the faults end, and the network must make
 //! progress (A6). An observer checks the invariants at every step. A failing run reports the command that

@@ -1,6 +1,8 @@
 //! Shared support for the hostile-input tests of all crates. It sets the number of inputs, checks that
 //! decoders round-trip, and measures the memory use of the process.
 //!
+//! This crate is internal to Synod. Other programs use `synod-client` or `synod-wallet`.
+//!
 //! A decoder under test either rejects an input, or decodes it and re-encodes the value. Binary encodings are
 //! canonical, so an accepted input must re-encode to the same bytes (CRY-4). A text may have several
 //! spellings, so only the re-encoded text must round-trip unchanged. No input may cause a panic, or use

@@ -1,5 +1,7 @@
 //! Durable logs for a node's votes and blocks. A node writes both to disk before it announces them.
 //!
+//! This crate is internal to Synod. Other programs use `synod-client` or `synod-wallet`.
+//!
 //! - [`FrameLog`] is a chain of checksummed frames in preallocated segment files. Each group commit is one
 //!   frame, stored with one in-place write and one `fdatasync`. At most one frame is unsynced at any time
 //!   (STO-1).

@@ -5,7 +5,7 @@
 //! re-encodes the value and compares the result with the input, so that each value has exactly one accepted
 //! encoding.
 //!
-//! Hashes, addresses and 256-bit numbers are encoded as raw bytes through [`fixed`], because serde's default
+//! Hashes, addresses and 256-bit numbers are encoded as raw bytes through `fixed`, because serde's default
 //! would add a length prefix. In JSON, the same adapters write `0x`-prefixed hex.
 
 use bincode::config::{BigEndian, Configuration, Fixint, Limit, NoLimit};
@@ -19,6 +19,7 @@ use serde::de::DeserializeOwned;
 pub const TRANSACTION_LIMIT: usize = 128 * 1024;
 /// The maximum encoded size of a block, in bytes: 4 MiB of transactions, plus space for the header and
 /// commitment.
+#[doc(hidden)]
 pub const BLOCK_LIMIT: usize = 4 * 1024 * 1024 + 64 * 1024;
 
 const ENCODE: Configuration<BigEndian, Fixint, NoLimit> =
@@ -52,6 +53,7 @@ pub enum DecodeError {
 ///
 /// # Panics
 /// Panics if the type's `Serialize` implementation fails, which never happens for this project's types.
+#[doc(hidden)]
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(USUAL_LENGTH);
     encode_into(&mut bytes, value);
@@ -62,6 +64,7 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
 ///
 /// # Panics
 /// Panics if the type's `Serialize` implementation fails, which never happens for this project's types.
+#[doc(hidden)]
 pub fn encode_into<T: Serialize + ?Sized>(bytes: &mut Vec<u8>, value: &T) {
     bincode::serde::encode_into_writer(value, Appending(bytes), ENCODE).expect("our types always serialize");
 }
@@ -70,6 +73,7 @@ pub fn encode_into<T: Serialize + ?Sized>(bytes: &mut Vec<u8>, value: &T) {
 ///
 /// # Panics
 /// Panics if the type's `Serialize` implementation fails, which never happens for this project's types.
+#[doc(hidden)]
 pub fn encoded_length<T: Serialize + ?Sized>(value: &T) -> usize {
     let mut counter = bincode::enc::write::SizeWriter::default();
     bincode::serde::encode_into_writer(value, &mut counter, ENCODE).expect("our types always serialize");
@@ -107,6 +111,7 @@ impl Writer for Comparing<'_> {
 ///
 /// # Errors
 /// Fails with a [`DecodeError`] if the input is too long, malformed or not canonical.
+#[doc(hidden)]
 pub fn decode<T: Serialize + DeserializeOwned, const LIMIT: usize>(bytes: &[u8]) -> Result<T, DecodeError> {
     if bytes.len() > LIMIT {
         return Err(DecodeError::TooLong { length: bytes.len(), limit: LIMIT });
@@ -137,6 +142,7 @@ fn told(error: &bincode::error::DecodeError) -> String {
 }
 
 /// Serde adapters (`#[serde(with = "codec::fixed")]`) for values that are a fixed number of bytes.
+#[doc(hidden)]
 pub mod fixed {
     use std::fmt;
     use std::marker::PhantomData;

@@ -63,6 +63,7 @@ impl Transaction {
     /// Fails with a [`TransactionError`], which is [`TransactionError::NativeOnly`] for an Ethereum
     /// transaction.
     #[deprecated(since = "0.3.0", note = "use `verify` or `verify_transactions`")]
+    #[doc(hidden)]
     pub fn check_form(self, chain_id: u64, genesis: B256) -> Result<UnverifiedTransaction, TransactionError> {
         self.check_fields(&Chain::native(chain_id, genesis))?;
         let Self::Native(signed) = self else { return Err(TransactionError::NativeOnly) };

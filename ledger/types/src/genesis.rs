@@ -93,6 +93,7 @@ pub struct Genesis {
     /// It holds the genesis hash, the total supply and a way to reload the data. This field is not
     /// serialised.
     #[serde(skip)]
+    #[doc(hidden)]
     pub left_out: Option<LeftOut>,
 }
 

@@ -1,4 +1,4 @@
-//! Defines ed25519 keys, with their text form and signing. Verification is in [`crate::signature`].
+//! Defines ed25519 keys, with their text form and signing. Verification is in `signature`.
 
 use std::fmt;
 

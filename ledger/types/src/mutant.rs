@@ -40,6 +40,7 @@ pub fn with<R>(id: &str, body: impl FnOnce() -> R) -> R {
 
 /// Evaluates to true if the named mutant (deliberate bug) is enabled. Without the calling crate's `mutants`
 /// feature, this is the constant `false`.
+#[doc(hidden)]
 #[macro_export]
 macro_rules! mutant {
     ($id:literal) => {{

@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use crate::address::{address_of, addresses_of};
 use crate::codec::{self, DecodeError, TRANSACTION_LIMIT, fixed};
 #[allow(deprecated)]
+#[doc(hidden)]
 pub use crate::deprecated::UnverifiedTransaction;
 use crate::ethereum::{Authorization, EthereumError, EthereumTransaction};
 use crate::genesis::Genesis;
@@ -28,6 +29,7 @@ use crate::number::{Gas, Height};
 use crate::signature::{self, Claim, KnownKeys, Signature};
 
 /// The domain tag in the signed bytes of a native transaction.
+#[doc(hidden)]
 pub const TRANSACTION_TAG: &[u8] = b"synod/transaction/v1";
 
 /// A transaction's id, printed as `0x` hex.

@@ -1,5 +1,7 @@
 //! File utilities shared by the node, the test network and the CLI.
 //!
+//! This crate is internal to Synod. Other programs use `synod-client` or `synod-wallet`.
+//!
 //! - [`read`] reads user-supplied files in any common text encoding.
 //! - `version` tells whether a file has changed.
 //! - `write` writes files atomically.

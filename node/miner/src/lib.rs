@@ -1,5 +1,7 @@
 //! The CPU miner, which searches for a nonce that makes a header's double SHA-256 meet the target.
 //!
+//! This crate is internal to Synod. Other programs use `synod-client` or `synod-wallet`.
+//!
 //! - A [`Puzzle`] holds the precomputed state for one header.
 //! - A [`Kernel`] tries nonces. One of three kernels is chosen at run time, and all find the same solutions.
 //! - A [`Job`] describes the headers to search.

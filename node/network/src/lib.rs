@@ -1,6 +1,8 @@
 //! The peer-to-peer network. This crate wraps libp2p in its own types, and no other crate uses libp2p
 //! directly.
 //!
+//! This crate is internal to Synod. Other programs use `synod-client` or `synod-wallet`.
+//!
 //! The crate transports bytes without interpreting them. There are three ways to reach other nodes:
 //!
 //! - **Gossip** ([`Network::gossip`]) carries batches of transactions and mined blocks to all nodes. The node

@@ -1,5 +1,7 @@
 //! The mempool, which holds verified transactions until they are included in a block.
 //!
+//! This crate is internal to Synod. Other programs use `synod-client` or `synod-wallet`.
+//!
 //! - Each sender has a queue ordered by nonce, which extends a limited number of nonces beyond the account's
 //!   nonce, by default 1,024 (CRY-5).
 //! - There is one transaction per sender and nonce (CRY-3). A replacement must raise both the fee and the tip

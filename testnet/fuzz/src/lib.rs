@@ -1,5 +1,7 @@
 //! The fuzz targets for Synod's parsers, with their seed inputs.
 //!
+//! This crate is internal to Synod. Other programs use `synod-client` or `synod-wallet`.
+//!
 //! A target is a list of decoders, which carry the oracles of `synod-hostile`: no panic, and a round trip
 //! where the format promises one. The first byte of an input selects the decoder. If a checksum, a hash or a
 //! signature guards a format, a decoder computes it for the fuzzer, so that mutations reach the code behind it.

@@ -88,7 +88,7 @@ impl Check {
     /// # Ok(())
     /// # }
     /// ```
-    pub fn demand(&self) -> Outcome<()> {
+    pub fn demand(&self) -> Result<(), Failure> {
         self.require().map_err(Failure::for_program)
     }
 

@@ -231,6 +231,7 @@ impl fmt::Display for Failure {
 impl std::error::Error for Failure {}
 
 /// Converts an error from reading a user's file into a failure.
+#[doc(hidden)]
 impl From<FileError> for Failure {
     fn from(error: FileError) -> Self {
         Self::failed(codes::FILE, error.to_string())

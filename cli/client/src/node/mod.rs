@@ -435,6 +435,7 @@ impl CallError {
     }
 }
 
+#[doc(hidden)]
 impl From<CallError> for Failure {
     fn from(error: CallError) -> Self {
         match error {

@@ -680,7 +680,7 @@ impl Status {
     }
 
     /// Returns true if a block holds the payment's transaction, and it did not fail. It may have moved no tokens.
-    pub fn has_succeeded(self) -> bool {
+    pub(crate) fn has_succeeded(self) -> bool {
         self.inclusion().is_some_and(|inclusion| inclusion.succeeded)
     }
 

@@ -1,9 +1,9 @@
 //! Defines the chain rules that a committee can amend on a running network.
 //!
-//! - [`Settings`] holds the single-valued rules, such as the block gas limit. The genesis sets their initial
+//! - `Settings` holds the single-valued rules, such as the block gas limit. The genesis sets their initial
 //!   values.
 //! - [`Consortium`] is the genesis section for allowlists, free transactions and minting.
-//! - [`Amendment`] is one rule change. It is part of a committee change, and takes effect in the next epoch.
+//! - `Amendment` is one rule change. It is part of a committee change, and takes effect in the next epoch.
 //!
 //! **Encoding.** A committee change names the next ordering (consensus protocol) as text, and amendments are
 //! appended to that name: `pbft; closed=true; fork=osaka`. Every release since 728a9f0 stops before a block
@@ -20,7 +20,11 @@ mod settings;
 #[allow(clippy::unwrap_used)]
 mod tests;
 
+#[doc(hidden)]
 pub use amendment::{Amendment, Terms};
-pub use consortium::{Consortium, NODES_LIMIT, Role, Who, is_node_name};
+pub use consortium::{Consortium, Role, Who};
+#[doc(hidden)]
+pub use consortium::{NODES_LIMIT, is_node_name};
 pub use node_id::{NodeId, NodeIdError};
+#[doc(hidden)]
 pub use settings::{RuleError, Setting, Settings};
