@@ -402,6 +402,7 @@ fn id_of(signed_bytes: &[u8]) -> TransactionId {
 
 /// Verifies many transactions, batching the ed25519 signatures (CRY-1). Returns one result per transaction,
 /// in order, equal to the result of [`Transaction::verify`].
+#[doc(hidden)]
 pub fn verify_transactions(
     transactions: &[&Transaction],
     chain: &Chain,
