@@ -47,7 +47,6 @@ binary() {
   }
 }
 require cc ip mkfs.ext4 python3 unshare
-[ -n "${SYNOD_0_4:-}" ] || require_commit 4b2b94d
 [ "$(id -u)" = 0 ] || skip "root, to mount disk images"
 [ -e /dev/loop-control ] || skip "Linux with loop devices"
 unshare --mount --net --pid --fork --mount-proc true || skip "the right to create namespaces"
@@ -56,16 +55,12 @@ unshare --mount --net --pid --fork --mount-proc true || skip "the right to creat
 SYNOD='' SYNOD_0_4='' python3 -B "$root/testnet/operators/power/main.py" --only-check-arguments "$@"
 case " $* " in *" -h "* | *" --help "*) exit 0 ;; esac
 
-if [ -n "${SYNOD:-}" ]; then synod="$(binary SYNOD "$SYNOD")"; else . "$root/testnet/build.sh"; fi
-if [ -z "${SYNOD_0_4:-}" ]; then
-  release="$root/target/4b2b94d"
-  mkdir -p "$release"
-  git -C "$root" archive 4b2b94d | tar -x -C "$release"
-  (cd "$release" && cargo build --locked --target-dir target --bin synod)
-  SYNOD_0_4="$release/target/debug/synod"
-else
+if [ -n "${SYNOD_0_4:-}" ]; then
   SYNOD_0_4="$(binary SYNOD_0_4 "$SYNOD_0_4")"
+else
+  SYNOD_0_4="$("$root/testnet/released/build.sh" 0.4.0)"
 fi
+if [ -n "${SYNOD:-}" ]; then synod="$(binary SYNOD "$SYNOD")"; else . "$root/testnet/build.sh"; fi
 SYNOD="$(realpath "$synod")"
 SYNOD_0_4="$(realpath "$SYNOD_0_4")"
 export SYNOD SYNOD_0_4
