@@ -87,7 +87,7 @@ def wait_until(what: str, condition: Callable[[], bool]) -> None:
 
 
 def payee(number: int) -> str:
-    return f"0x{number:040d}"
+    return f"0x{1000 + number:040d}"
 
 
 def create_accounts(home: Home, data_format: int) -> None:
@@ -150,6 +150,7 @@ def store_committee(home: Home, data_format: int) -> dict[str, Any]:
         home.run("testnet", "up", "--nodes", "5")
         endpoints = json.loads((home.directory / "testnet/endpoints.json").read_text())
         home.environment["SYNOD_RPC"] = endpoints["nodes"][0]["rpc"]
+        wait_until("all members", lambda: all(member["connected"] for member in home.call("synod_validators")["members"]))
         create_accounts(home, data_format)
         home.run("wallet", "send", "--from", "dev0", "--to", "alice", "100", "--yes")
         home.run("validator", "remove", "node4", "--yes")
