@@ -10,7 +10,9 @@ from load import Load
 from network import Network
 from node import Node
 
-LAG_BLOCKS = 10
+# A member gets a few missing blocks through the consensus protocol. Beyond 64, it downloads headers, and then blocks.
+MEMBER_LAG_BLOCKS = 80
+MINER_LAG_BLOCKS = 10
 MAX_ELECTIONS = 20
 
 
@@ -79,7 +81,8 @@ def catch_up_from_other_release(network: Network, load: Load, lagging: Node, sib
     source = next(node for node in network.nodes if node.release != lagging.release)
     lagging.await_probe("to-stop")
     lagging.stop()
-    height = source.height() + LAG_BLOCKS
+    lag = MINER_LAG_BLOCKS if network.ordering == "pow" else MEMBER_LAG_BLOCKS
+    height = source.height() + lag
     source.await_height(height)
 
     # With the sibling stopped, only the other release has the blocks, and a quorum needs the lagging node's vote.

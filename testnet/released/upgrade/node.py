@@ -66,11 +66,16 @@ class Node:
         return ["node", "--config", str(self.folder / "node.toml"), "--probe", probe, "--json"]
 
     def await_height(self, height: int) -> None:
-        def check() -> None:
-            reached = self.height()
-            require(reached >= height, f"its chain ends at block {reached}")
+        """Each new block renews the deadline."""
+        reached = -1
 
-        eventually(f"{self} reaches block {height}", check)
+        def check_progress() -> int:
+            current = self.height()
+            require(current > reached, f"its chain still ends at block {current}")
+            return current
+
+        while reached < height:
+            reached = eventually(f"{self} advances towards block {height}", check_progress)
 
     def check_no_penalties(self) -> None:
         metrics = eventually(f"{self} serves its metrics", lambda: self._fetch(f"{self.web}/metrics"))
