@@ -47,13 +47,16 @@ def upgrade(network: Network, member: Node) -> None:
     output = network.new.attempt(*member.probe_command("to-stop")).text()
     require("old_release" in output, f"the probe to-stop does not report the old release of {member}: {output}")
     eventually(f"{member} sees all members take part", lambda: check_all_take_part(network, member))
+    height = member.height()
+    for node in network.nodes:
+        node.await_height(height)
     member.restart(network.new)
 
 
 def check_all_take_part(network: Network, member: Node) -> None:
     status = json.loads(network.new.run("chain", "status", "--json", "--rpc", member.rpc).stdout)
     concerns = [concern["code"] for concern in status.get("concerns", [])]
-    require(status["ready"], f"it is not ready: {status.get('reason')}")
+    # The member need not be ready. After a timeout, it can wait alone for the next view while the others go on.
     require("member_missing" not in concerns, "it misses a member")
 
 
