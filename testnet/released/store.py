@@ -176,9 +176,11 @@ def store_committee(home: Home, data_format: int) -> dict[str, Any]:
             home.run("testnet", "stop", node)
         pending = ["wallet", "send", "--from", "dev3", "--to", payee(5), "5", "--yes"]
         home.run(*pending, "--timeout", "3", exit_code=TIMED_OUT)
-        repeatable.append(pending)
+        # The first two formats do not say whether the user has seen a result, so an executed payment counts as finished.
+        if data_format >= 3:
+            repeatable.append(pending)
         balances[payee(5)] = str(5 * SYN)
-        return {**values, "repeatable": repeatable, "balances": balances}
+        return {**values, "repeatable": repeatable, "balances": balances, "pending_payee": payee(5)}
     finally:
         home.run("testnet", "down")
 

@@ -25,6 +25,8 @@ struct Recording {
     /// The balances of those payments' recipients, if each is paid once.
     #[serde(default)]
     balances: BTreeMap<String, String>,
+    /// The recipient of the payment that was pending when the network stopped.
+    pending_payee: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -38,6 +40,12 @@ fn the_committee_and_wallet_of_each_format_open_and_pay_nothing_twice() {
     for format in formats() {
         let home = Home::new();
         let recording = unpack(format, "committee", &home);
+        let [unused_port, ..] = process::ports();
+        let unresolved = run(&home, &format!("http://{unused_port}"), &["wallet", "payments"]);
+        let mut payees = unresolved["payments"].as_array().unwrap().iter().map(|payment| &payment["to"]);
+        let pending_payee = recording.pending_payee.as_deref().unwrap();
+        assert!(payees.any(|payee| payee == pending_payee), "the wallet has lost a payment: {unresolved}");
+
         let _network = StopsTestnet(&home);
         let started = home.run(&[up(&[], &port_flags()), vec!["--json"]].concat()).json();
         let url = started["endpoints"]["nodes"][0]["rpc"].as_str().unwrap();
