@@ -100,8 +100,9 @@ fn the_mined_chain_and_wallet_of_each_format_open_and_grow() {
 
         assert_eq!(node.end(), 0);
         assert_nothing_was_repaired(&home, "node");
-        // Only this check reads the stored snapshot.
-        home.run(&["chain", "check", "node", "--json"]).json();
+        // The node does not need its snapshot, so it could overlook the files unnoticed. Format 3 is the first to have one.
+        let checked = home.run(&["chain", "check", "node", "--json"]).json();
+        assert_eq!(checked["snapshots"], u32::from(format >= 3), "{checked}");
     }
 }
 
