@@ -308,7 +308,7 @@ impl AccountReader<'_> {
             };
             self.report.observation.inclusions.insert(nonce, inclusion);
         }
-        let effects = effect::judge(self.node, self.sender, &token_transfers)?;
+        let effects = effect::of_transfers(self.node, self.sender, &token_transfers)?;
         for (nonce, effect) in token_nonces.into_iter().zip(effects) {
             self.report
                 .observation

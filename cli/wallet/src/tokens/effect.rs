@@ -36,7 +36,7 @@ pub type Included<'a> = (Transfer, Height, &'a ReceiptView);
 ///
 /// # Errors
 /// Fails if the node does not respond.
-pub fn judge(node: &Node, sender: Address, all: &[Included<'_>]) -> Result<Vec<Effect>, CallError> {
+pub fn of_transfers(node: &Node, sender: Address, all: &[Included<'_>]) -> Result<Vec<Effect>, CallError> {
     let mut effects: Vec<Option<Effect>> = all.iter().map(by_receipt).collect();
     let silent = Vec::from_iter((0..all.len()).filter(|index| effects[*index].is_none()));
     let questions = silent.iter().flat_map(|index| {
