@@ -26,7 +26,9 @@ tar --version | grep -q GNU || skip "GNU tar"
 
 if ! grep -qxF "$version $format $commit" releases.txt; then
   if awk '{ print $1 }' releases.txt | grep -qxF "$version"; then
-    fail "releases.txt already has $version, with another commit or format; raise the version in Cargo.toml"
+    fail "releases.txt already has $version, with another commit or format.
+  For a new release, raise the version in Cargo.toml. To correct an uncommitted recording, first run:
+  git restore testnet/released && git clean -d --force testnet/released/stored"
   fi
   [ -z "$(git status --porcelain)" ] || fail "the release is built from the last commit, so commit or remove your changes first"
   echo "$version $format $commit" >>releases.txt

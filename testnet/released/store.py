@@ -113,7 +113,7 @@ def without(fields: set[str], value: Any) -> Any:
     return value
 
 
-def read_values(home: Home, extra_calls: list[list[Any]], ignored_fields: set[str]) -> dict[str, Any]:
+def read_values(home: Home, data_format: int, extra_calls: list[list[Any]], ignored_fields: set[str]) -> dict[str, Any]:
     """Returns the results of RPC calls and commands that only read."""
     alice, bob = (account["address"] for account in home.run("wallet", "balance", "alice", "bob")["accounts"])
     contract = json.loads(next(home.directory.glob("contracts/*/gold.json")).read_text())["address"]
@@ -133,11 +133,14 @@ def read_values(home: Home, extra_calls: list[list[Any]], ignored_fields: set[st
     ]
     calls += [["synod_transaction", item["id"]] for item in home.call("synod_history", bob)["items"]]
     commands = [
+        ["wallet", "network"],
         ["wallet", "list"],
         ["contract", "list"],
         ["contract", "call", "gold", "balanceOf", "bob"],
         ["contract", "call", "gold", "name"],
     ]
+    if data_format >= 3:
+        commands.append(["wallet", "contact", "list"])
     return {
         "calls": [{"request": call, "result": without(ignored_fields, home.call(*call))} for call in calls],
         "commands": [{"request": line, "result": without(ignored_fields, home.run(*line))} for line in commands],
@@ -170,7 +173,7 @@ def store_committee(home: Home, data_format: int) -> dict[str, Any]:
             balances[payee(4)] = str(4 * SYN)
         for command in repeatable:
             home.run(*command)
-        values = read_values(home, [["synod_validators"], ["synod_certificate", home.height()]], CHANGING_FIELDS)
+        values = read_values(home, data_format, [["synod_validators"], ["synod_certificate", home.height()]], CHANGING_FIELDS)
 
         for node in ("2", "3"):
             home.run("testnet", "stop", node)
@@ -199,7 +202,7 @@ def store_mined(home: Home, data_format: int) -> dict[str, Any]:
         transact(home)
         wait_until("the chain to grow", lambda: home.height() >= MINED_BLOCKS)
     with home.node():
-        return read_values(home, [["synod_account", payee(6)]], set())
+        return read_values(home, data_format, [["synod_account", payee(6)]], set())
 
 
 def pack(home: Home, archive: Path) -> None:

@@ -3,6 +3,8 @@
 Halfway, two nodes run each release, so every quorum needs both. Each release must then lead the committee, or mine a
 block, and a lagging node of each release must catch up from the other release alone. At the end, all nodes have one
 chain, none has penalised another, and every payment has arrived exactly once.
+
+While the releases are mixed, the committee does not change, and no node downloads a snapshot.
 """
 
 from checks import Failure, eventually, require

@@ -1,9 +1,12 @@
 //! Opens the networks and wallets that a release of each data format has stored, and compares their values with those
 //! that the release itself reported. `testnet/released/store.py` says what they contain.
+//!
+//! A node may ignore an old index and derive it from the blocks again, because that loses nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -90,6 +93,11 @@ fn the_mined_chain_and_wallet_of_each_format_open_and_grow() {
         assert!(is_ready(), "format {format}: the node did not start:\n{}", log(&home, "node"));
         compare(&recording, &home, &url);
 
+        // Otherwise the miner would wait silently for the clock to reach the chain.
+        let tip_time = ask(&url, "synod_block", json!(["latest"])).unwrap()["time"].as_u64().unwrap();
+        let tip_time = UNIX_EPOCH + Duration::from_millis(tip_time);
+        assert!(SystemTime::now() > tip_time, "this machine's clock is behind the stored chain; correct it");
+
         let payment =
             ["wallet", "send", "--from", "bob", "--to", "alice", "1", "--yes", "--wait", "submitted"];
         let submitted = run(&home, &url, &payment);
@@ -110,7 +118,10 @@ fn the_mined_chain_and_wallet_of_each_format_open_and_grow() {
 fn the_stored_networks_take_at_most_two_megabytes() {
     let files = formats().into_iter().flat_map(|format| std::fs::read_dir(directory_of(format)).unwrap());
     let bytes: u64 = files.map(|file| file.unwrap().metadata().unwrap().len()).sum();
-    assert!(bytes <= 2_000_000, "{bytes} bytes");
+    assert!(
+        bytes <= 2_000_000,
+        "they take {bytes} bytes, which every clone keeps for ever; make store.py store less, and record the newest again"
+    );
 }
 
 /// Returns the data formats of all releases.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use clap::builder::PossibleValue;
 use clap::{Arg, Command};
 
 #[test]
@@ -18,22 +19,19 @@ fn collect(path: &str, command: &Command, offered: &mut BTreeSet<String>, hidden
     let mut position = 0;
     for argument in command.get_arguments() {
         // Renaming a positional argument breaks no script, but moving it does.
-        let name = if argument.is_positional() {
+        let names = if argument.is_positional() {
             position += 1;
-            format!("<argument {position}>")
+            vec![format!("<argument {position}>")]
         } else {
-            spellings(argument).remove(0)
+            spellings(argument)
         };
         let entries = if argument.is_hide_set() { &mut *hidden } else { &mut *offered };
-        entries.insert(format!("{path} {name}"));
-        entries.extend(spellings(argument).iter().map(|flag| format!("{path} {flag}")));
+        for name in names {
+            entries.insert(format!("{path} {name}"));
+            entries.extend(named_values(argument).iter().map(|value| format!("{path} {name} = {value}")));
+        }
         if let Some(variable) = argument.get_env() {
             entries.insert(format!("{path} ${}", variable.display()));
-        }
-        if argument.get_action().takes_values() {
-            for value in argument.get_possible_values() {
-                entries.extend(value.get_name_and_aliases().map(|value| format!("{path} {name} = {value}")));
-            }
         }
     }
     for subcommand in command.get_subcommands() {
@@ -55,4 +53,13 @@ fn spellings(argument: &Arg) -> Vec<String> {
     let long = argument.get_long().into_iter().chain(argument.get_all_aliases().unwrap_or_default());
     let short = argument.get_short().into_iter().chain(argument.get_all_short_aliases().unwrap_or_default());
     long.map(|name| format!("--{name}")).chain(short.map(|letter| format!("-{letter}"))).collect()
+}
+
+fn named_values(argument: &Arg) -> Vec<String> {
+    // For a switch, clap would return "true" and "false".
+    if !argument.get_action().takes_values() {
+        return Vec::new();
+    }
+    let values = argument.get_possible_values();
+    values.iter().flat_map(PossibleValue::get_name_and_aliases).map(str::to_owned).collect()
 }
