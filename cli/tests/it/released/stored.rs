@@ -83,6 +83,11 @@ fn the_mined_chain_and_wallet_of_each_format_open_and_grow() {
     for format in formats() {
         let home = Home::new();
         let recording = unpack(format, "mined", &home);
+        // A node that overlooks its snapshot silently writes a new one, so check before it starts. Format 3 is the first to
+        // have a snapshot.
+        let checked = home.run(&["chain", "check", "node", "--json"]).json();
+        assert_eq!(checked["snapshots"], u32::from(format >= 3), "{checked}");
+
         let [rpc, p2p, web] = process::ports();
         let files = ["node", "--config", "node/node.toml", "--log-file", "node/logs/node.log"];
         let addresses = ["--rpc-listen", &rpc, "--p2p-listen", &p2p, "--web-listen", &web];
@@ -108,9 +113,6 @@ fn the_mined_chain_and_wallet_of_each_format_open_and_grow() {
 
         assert_eq!(node.end(), 0);
         assert_nothing_was_repaired(&home, "node");
-        // The node does not need its snapshot, so it could overlook the files unnoticed. Format 3 is the first to have one.
-        let checked = home.run(&["chain", "check", "node", "--json"]).json();
-        assert_eq!(checked["snapshots"], u32::from(format >= 3), "{checked}");
     }
 }
 
