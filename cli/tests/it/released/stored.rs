@@ -141,6 +141,7 @@ fn directory_of(format: u32) -> PathBuf {
 }
 
 /// Unpacks a stored home directory into `home`.
+#[allow(clippy::print_stdout)]
 fn unpack(format: u32, network: &str, home: &Home) -> Recording {
     // The test runner shows this line with any failure that follows.
     println!("opening the {network} network of format {format}");
