@@ -19,8 +19,8 @@ from homes import SYNOD, Namespace, until
 
 SLOW_KBIT = 128
 REQUIRED_SHARE = 0.5
-# A returning member receives some payloads twice: as consensus messages, and in the fetched blocks.
-RETURNING_MEMBER_SHARE = 0.35
+# A returning member also receives the other members' votes and progress reports.
+RETURNING_MEMBER_SHARE = 0.4
 # Each payer sends 1,000 transfers, about as many as the mempool holds for one account.
 PAYERS = [f"payer{number}" for number in range(int(os.environ.get("PAYERS", "4")))]
 PAYMENTS = 1000 * len(PAYERS)

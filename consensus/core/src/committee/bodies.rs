@@ -7,6 +7,9 @@
 //! A member that lacks a proposed payload first waits for as long as the proposer's copy should take. Members
 //! that are all directly connected do not relay each other's large payloads. If they also have no peers
 //! outside the committee, they relay none.
+//!
+//! A request for the large payload of a certified block gets the certificate in response. The lagging member then
+//! fetches the block, and does not receive the same transactions twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -241,8 +244,9 @@ impl Common {
     fn awaits_block_fetch(&self, digest: B256) -> bool {
         let Some(wanted) = self.bodies.wanted.get(&digest) else { return false };
         let is_certified = wanted.slots.last().is_some_and(|slot| *slot <= self.certified());
-        let is_fetched = self.fetching.is_some() || is_certified && !self.retransmission.has_fetch_failed();
-        wanted.request_count > 0 && is_fetched
+        let will_fetch =
+            is_certified && self.fetches_certified_blocks && !self.retransmission.has_fetch_failed();
+        wanted.request_count > 0 && (self.fetching.is_some() || will_fetch)
     }
 
     /// Sends a transaction batch to the member that requested it, subject to a rate limit (PBFT-17).
@@ -264,16 +268,34 @@ impl Common {
         }
         let full = limits.batch_bytes.saturating_mul(limits.in_flight as usize);
         let Some(held) = self.bodies.held.get(&digest) else { return };
+        let is_left_to_fetch = self.is_left_to_block_fetch(held);
         let fresh = || ServedQuota { since: now, bytes: 0, bodies: BTreeSet::new() };
         let share = self.bodies.quotas.entry(to).or_insert_with(fresh);
         if share.since.plus_ms(limits.base_timeout_ms) <= now {
             *share = fresh();
         }
         let is_used_up = share.bytes >= full || share.bodies.contains(&digest);
-        if !is_used_up || mutant!("pbft-17-serve-all") {
+        if is_used_up && !mutant!("pbft-17-serve-all") {
+            return;
+        }
+        share.bodies.insert(digest);
+        if is_left_to_fetch {
+            self.send_newer_certificate(to, Slot(0), cx);
+        } else {
             share.bytes += held.payload.bytes().len();
-            share.bodies.insert(digest);
             cx.send(to, P::Message::body(held.payload.clone()));
         }
+    }
+
+    /// True if a member that lacks this payload must fetch its block instead.
+    ///
+    /// Such a member learns of the certificate, and begins a fetch unless the payload arrives at once. On a slow
+    /// link, sending the payload too would double the time that the member needs to catch up.
+    fn is_left_to_block_fetch(&self, held: &HeldPayload) -> bool {
+        let is_large = held.payload.bytes().len() > self.config.limits.final_payload_bytes;
+        // This member must be able to supply the block itself, because it may be the requester's only peer.
+        let has_block = held.slot <= self.executed_and_certified()
+            && self.decided(held.slot) == Some(Some(held.payload.digest()));
+        self.fetches_certified_blocks && is_large && has_block && !mutant!("gen-15-sends-final-payloads")
     }
 }

@@ -57,6 +57,9 @@ pub struct Common {
     pub(super) decided: BTreeMap<Slot, Option<B256>>,
     /// The last slot of the blocks that are being downloaded from peers, or `None` if no download is running.
     pub(crate) fetching: Option<Slot>,
+    /// True if a lagging member fetches all certified blocks that it lacks. A Zab follower instead needs their
+    /// payloads for its log.
+    pub(crate) fetches_certified_blocks: bool,
     /// The epoch's last slot, once it is known.
     pub(crate) ended_at: Option<Slot>,
     /// The last slot of each group of blocks, if the protocol decides several blocks at once (EPaxos).
@@ -89,6 +92,7 @@ impl Common {
             delivered: executed,
             decided: BTreeMap::new(),
             fetching: None,
+            fetches_certified_blocks: true,
             ended_at: history.has_ended.then_some(executed),
             group_ends: None,
             status_responded_at: BTreeMap::new(),

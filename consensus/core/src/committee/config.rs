@@ -74,6 +74,9 @@ pub struct Limits {
     pub retained_slots: u64,
     /// The maximum total size in bytes of the executed payloads that are retained for lagging members.
     pub retained_bytes: usize,
+    /// The size in bytes of the largest payload that is sent to a lagging member after its block has been
+    /// certified. The member must fetch a larger payload as a block (GEN-15).
+    pub final_payload_bytes: usize,
     /// The number of bytes written to the vote journal that triggers a compaction.
     pub journal_bytes: usize,
     /// The interval in milliseconds between a member's progress reports while it is idle.
@@ -133,6 +136,7 @@ impl Default for Limits {
             linger_after_bytes: 16 * 1024,
             retained_slots: 32,
             retained_bytes: 64 * 1024 * 1024,
+            final_payload_bytes: 16 * 1024,
             journal_bytes: 64 * 1024 * 1024,
             heartbeat_ms: 1_000,
             promise_part: 512,

@@ -6,9 +6,8 @@
 //! Both become rarer while a block fetch takes long. The other members respond to every report with decisions and
 //! a certificate, which on a slow link would leave no bandwidth for the fetch.
 //!
-//! A returning member receives some payloads twice, because it requests them as consensus messages before it
-//! fetches the certified blocks. During that fetch, it repeats no such request, and slows its other
-//! retransmissions down to one in 6.4 s.
+//! During a fetch, a member repeats no request for a payload, and slows its other retransmissions down to one in
+//! 6.4 s.
 
 use super::{Config, Limits};
 use crate::effects::Context;

@@ -51,8 +51,10 @@ impl Rules for Zab {
     }
 
     fn start(config: Config, records: Vec<Record>, history: &History, cx: &mut Cx<'_>) -> Self {
+        let mut common = Common::new(config, history, cx.now());
+        common.fetches_certified_blocks = mutant!("gen-8-follower-awaits-fetch");
         let mut machine = Self {
-            common: Common::new(config, history, cx.now()),
+            common,
             accepted: (ZabEpoch(0), MemberIndex(0)),
             current: ZabEpoch(0),
             log: TransactionLog::default(),

@@ -307,6 +307,7 @@ fn limits(timing: Timing, transaction_bytes: usize) -> Limits {
         eager_bytes: 3 * transaction_bytes as u64,
         retained_slots: 6,
         retained_bytes: 250 * transaction_bytes,
+        final_payload_bytes: 2 * transaction_bytes,
         journal_bytes: 1_250 * transaction_bytes,
         promise_part: 2,
         counter_limit: 40,

@@ -248,6 +248,12 @@ pub const MUTANTS: &[Mutant] = &[
         pace::a_payload_in_transit_is_not_asked_for
     ),
     caught_by!(
+        "gen-15-sends-final-payloads",
+        "a lagging member receives a large payload in addition to its block",
+        "GEN-15",
+        pace::a_large_final_payload_is_left_to_the_block_fetch
+    ),
+    caught_by!(
         "gen-15-one-small-payload",
         "a small payload waits for the instance before it",
         "GEN-15",

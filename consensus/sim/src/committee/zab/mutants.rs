@@ -166,6 +166,12 @@ pub const MUTANTS: &[Mutant] = &[
         zab::slots_after_the_last_are_void
     ),
     caught_by!(
+        "gen-8-follower-awaits-fetch",
+        "a follower that lacks a final payload waits for a block fetch that never begins",
+        "GEN-8",
+        zab::a_follower_gets_final_payloads
+    ),
+    caught_by!(
         "gen-18-alive-is-enough",
         "a leader that sends heartbeats need not make progress",
         "GEN-18",
