@@ -26,7 +26,7 @@ pub struct OpenReport {
 pub enum IndexFound {
     /// The ledger runs without an index.
     None,
-    /// The index was new, or had no checkpoint yet.
+    /// The index was new, had no checkpoint yet, or ended below the snapshot at which the block log begins.
     Empty,
     /// The index was usable, and the ledger resumed from its checkpoint.
     Used {

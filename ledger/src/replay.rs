@@ -132,6 +132,8 @@ impl<H: BlockHistory> Source<'_, H> {
         let (shared, found) = match index.shared_prefix(self.base(), log, |height| self.hash_at(height))? {
             SharedPrefix::UpTo(height) => (Some(height), IndexFound::Empty),
             SharedPrefix::Empty => (None, IndexFound::Empty),
+            // After a node has synced from a snapshot, its index ends below the log without being at fault.
+            SharedPrefix::Nothing(height) if height < self.base() => (None, IndexFound::Empty),
             SharedPrefix::Nothing(height) if height > log => {
                 (None, IndexFound::Rebuilt { reason: Unusable::Newer { height, log } })
             }

@@ -207,6 +207,23 @@ fn sto_4_an_index_above_a_snapshot_is_used_and_rebuilt_from_there() {
     assert_eq!(chain.view().entries(), story.chain.view().entries());
 }
 
+/// A node that joins from a snapshot has indexed only the genesis, which must not be reported as damage.
+#[test]
+fn an_index_below_the_snapshot_is_not_reported_as_unusable() {
+    let story = story(20);
+    let disk = SimDisk::new(0);
+    story.make(disk.clone(), 20).unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let options = || Options { index: Some(folder.path().join("index")), ..Options::new([2; 32]) };
+    let (empty, _) = Ledger::open(genesis(), MemoryHistory::default(), options()).unwrap();
+    empty.close();
+
+    let options = Options { base: Base::at(&opened(&disk), story.tip(20)), ..options() };
+    let (chain, report) = Ledger::open(genesis(), MemoryHistory::above(story.tip(20)), options).unwrap();
+    assert_eq!((report.index, report.height), (IndexFound::Empty, Height(20)));
+    assert_eq!(chain.view().entries(), story.chain.view().entries());
+}
+
 /// All members make the same snapshot of a block, whatever their height by then.
 #[test]
 fn whoever_makes_it_makes_the_same() {
