@@ -45,11 +45,18 @@ class Home:
 
     def run(self, *arguments: str, exit_code: int = 0) -> Any:
         """Runs a command, and returns its JSON result."""
+        return json.loads(self.output(*arguments, exit_code=exit_code) or "null")
+
+    def mine(self, blocks: int) -> None:
+        # The miner prints one JSON object for each event.
+        self.output("mine", "--to", payee(6), "--threads", "1", "--blocks", str(blocks))
+
+    def output(self, *arguments: str, exit_code: int = 0) -> str:
         command = [str(self.binary), *arguments, "--json"]
         result = subprocess.run(command, cwd=self.directory, env=self.environment, capture_output=True, text=True)
         if result.returncode != exit_code:
             sys.exit(f"synod {' '.join(arguments)} exited with {result.returncode}: {result.stderr}")
-        return json.loads(result.stdout or "null")
+        return result.stdout
 
     def call(self, method: str, *parameters: Any) -> Any:
         """Calls an RPC method of the first node."""
@@ -141,6 +148,8 @@ def read_values(home: Home, data_format: int, extra_calls: list[list[Any]], igno
     ]
     if data_format >= 3:
         commands.append(["wallet", "contact", "list"])
+    if data_format >= 7:
+        commands.append(["wallet", "payments"])
     return {
         "calls": [{"request": call, "result": without(ignored_fields, home.call(*call))} for call in calls],
         "commands": [{"request": line, "result": without(ignored_fields, home.run(*line))} for line in commands],
@@ -188,6 +197,17 @@ def store_committee(home: Home, data_format: int) -> dict[str, Any]:
         home.run("testnet", "down")
 
 
+def retry_cancelled_payment(home: Home) -> None:
+    """Leaves a payment in the journal that was retried before the block with its cancellation had settled."""
+    payment = ["wallet", "send", "--from", "alice", "--to", payee(7), "7", "--yes", "--reference", "invoice-8"]
+    home.run(*payment, "--wait", "submitted")
+    home.run("wallet", "cancel", "--run", "invoice-8", "--wait", "submitted")
+    home.mine(1)
+    home.run(*payment, "--retry-now", "--wait", "submitted")
+    home.mine(5)
+    home.run(*payment)
+
+
 def store_mined(home: Home, data_format: int) -> dict[str, Any]:
     """Mines a chain that is long enough for a checkpoint and a snapshot, on a node with an encrypted key."""
     home.environment["SYNOD_RPC"] = "http://127.0.0.1:18545"
@@ -202,6 +222,8 @@ def store_mined(home: Home, data_format: int) -> dict[str, Any]:
         transact(home)
         wait_until("the chain to grow", lambda: home.height() >= MINED_BLOCKS)
     with home.node():
+        if data_format >= 7:
+            retry_cancelled_payment(home)
         return read_values(home, data_format, [["synod_account", payee(6)]], set())
 
 
