@@ -9,7 +9,8 @@
 //! outside the committee, they relay none.
 //!
 //! A request for the large payload of a certified block gets the certificate in response. The lagging member then
-//! fetches the block, and does not receive the same transactions twice.
+//! fetches the block, and does not receive the same transactions twice. Zab is the exception, because its followers
+//! need the payloads for their logs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -244,9 +245,8 @@ impl Common {
     fn awaits_block_fetch(&self, digest: B256) -> bool {
         let Some(wanted) = self.bodies.wanted.get(&digest) else { return false };
         let is_certified = wanted.slots.last().is_some_and(|slot| *slot <= self.certified());
-        let will_fetch =
-            is_certified && self.fetches_certified_blocks && !self.retransmission.has_fetch_failed();
-        wanted.request_count > 0 && (self.fetching.is_some() || will_fetch)
+        let is_fetched = self.fetching.is_some() || is_certified && !self.retransmission.has_fetch_failed();
+        wanted.request_count > 0 && is_fetched
     }
 
     /// Sends a transaction batch to the member that requested it, subject to a rate limit (PBFT-17).
@@ -292,10 +292,14 @@ impl Common {
     /// Such a member learns of the certificate, and begins a fetch unless the payload arrives at once. On a slow
     /// link, sending the payload too would double the time that the member needs to catch up.
     fn is_left_to_block_fetch(&self, held: &HeldPayload) -> bool {
+        if !self.fetches_certified_blocks || mutant!("gen-15-sends-final-payloads") {
+            return false;
+        }
         let is_large = held.payload.bytes().len() > self.config.limits.final_payload_bytes;
-        // This member must be able to supply the block itself, because it may be the requester's only peer.
-        let has_block = held.slot <= self.executed_and_certified()
-            && self.decided(held.slot) == Some(Some(held.payload.digest()));
-        self.fetches_certified_blocks && is_large && has_block && !mutant!("gen-15-sends-final-payloads")
+        let is_final =
+            held.slot <= self.certified() && self.decided(held.slot) == Some(Some(held.payload.digest()));
+        // This member may be the requester's only peer, so it must have every block up to the certificate.
+        let can_serve_fetch = self.certified() <= self.executed;
+        is_large && is_final && can_serve_fetch
     }
 }

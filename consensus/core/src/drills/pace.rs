@@ -74,10 +74,10 @@ pub fn a_payload_in_transit_is_not_asked_for() -> bool {
     (asked_within(400), asked_within(400)) == (0, 1)
 }
 
-/// Checks that a request for a payload gets a certificate in response if, and only if, the payload is large and the
-/// member has its certified block.
+/// Checks that a request for a payload gets a certificate in response if, and only if, the payload is large and final,
+/// and the member has all blocks up to that certificate.
 pub fn a_large_final_payload_is_left_to_the_block_fetch() -> bool {
-    let respond = |text: &str, is_executed: bool, is_certified: bool| {
+    let respond = |text: &str, certified_slot: Option<u64>| {
         let payload = body(text);
         let first = choice(0, 1, &payload);
         let mut stage = Stage::with(1, Limits { final_payload_bytes: 16, ..Limits::default() });
@@ -85,21 +85,19 @@ pub fn a_large_final_payload_is_left_to_the_block_fetch() -> bool {
         for member in [0, 2, 3] {
             stage.hear(member, Message::Commit(stage.vote(member, Phase::Commit, first)));
         }
-        if is_executed {
-            stage.execute(1);
-        }
-        if is_certified {
-            stage.hear(2, Message::Certified(stage.certificate(1)));
+        stage.execute(1);
+        if let Some(slot) = certified_slot {
+            stage.hear(2, Message::Certified(stage.certificate(slot)));
         }
         stage.take_said();
         stage.hear(3, Message::AskBody { digest: payload.digest() });
         stage.take_said()
     };
     let large = "more than sixteen bytes";
-    matches!(respond(large, true, true)[..], [Message::Certified(_)])
-        && matches!(respond(large, true, false)[..], [Message::Body(_)])
-        && matches!(respond(large, false, true)[..], [Message::Body(_)])
-        && matches!(respond("small", true, true)[..], [Message::Body(_)])
+    matches!(respond(large, Some(1))[..], [Message::Certified(_)])
+        && matches!(respond(large, None)[..], [Message::Body(_)])
+        && matches!(respond(large, Some(2))[..], [Message::Body(_)])
+        && matches!(respond("small", Some(1))[..], [Message::Body(_)])
 }
 
 /// Checks that a new primary proposes no new transactions until the proposal that it inherited from the

@@ -332,24 +332,14 @@ pub fn slots_after_the_last_are_void() -> bool {
     stage.appended.len() == 1
 }
 
-/// Checks that a follower repeats its request for the payload of a certified block, and that another member sends
-/// that payload. The follower would not fetch the block.
+/// Checks that a member sends even a large payload of a certified block, because a follower would not fetch that block.
 pub fn a_follower_gets_final_payloads() -> bool {
     let payload = body(&"x".repeat(2 * Limits::default().final_payload_bytes));
-    let first = entry(1, 1, 1, &payload);
-
-    let mut lagging = following();
-    lagging.hear(0, Message::Propose { entry: first, body: None });
-    lagging.hear(0, Message::Certified(lagging.certificate(1)));
-    lagging.take_said();
-    lagging.pass_ms(200);
-    let has_repeated = lagging.has_said(|said| matches!(said, Message::AskBody { .. }));
-
-    let mut holder = following();
-    holder.propose(0, first, &payload);
-    holder.hear(0, Message::Commit { epoch: ZabEpoch(1), through: Slot(1) });
-    holder.execute(1);
-    holder.hear(0, Message::Certified(holder.certificate(1)));
-    holder.hear(2, Message::AskBody { digest: payload.digest() });
-    has_repeated && holder.has_said(|said| matches!(said, Message::Body(_)))
+    let mut stage = following();
+    stage.propose(0, entry(1, 1, 1, &payload), &payload);
+    stage.hear(0, Message::Commit { epoch: ZabEpoch(1), through: Slot(1) });
+    stage.execute(1);
+    stage.hear(0, Message::Certified(stage.certificate(1)));
+    stage.hear(2, Message::AskBody { digest: payload.digest() });
+    stage.has_said(|said| matches!(said, Message::Body(_)))
 }

@@ -52,7 +52,7 @@ impl Rules for Zab {
 
     fn start(config: Config, records: Vec<Record>, history: &History, cx: &mut Cx<'_>) -> Self {
         let mut common = Common::new(config, history, cx.now());
-        common.fetches_certified_blocks = mutant!("gen-8-follower-awaits-fetch");
+        common.fetches_certified_blocks = mutant!("gen-15-follower-gets-no-payload");
         let mut machine = Self {
             common,
             accepted: (ZabEpoch(0), MemberIndex(0)),

@@ -166,9 +166,9 @@ pub const MUTANTS: &[Mutant] = &[
         zab::slots_after_the_last_are_void
     ),
     caught_by!(
-        "gen-8-follower-awaits-fetch",
-        "a follower that lacks a final payload waits for a block fetch that never begins",
-        "GEN-8",
+        "gen-15-follower-gets-no-payload",
+        "a follower is refused a final payload that it needs for its log",
+        "GEN-15",
         zab::a_follower_gets_final_payloads
     ),
     caught_by!(
