@@ -148,8 +148,6 @@ def read_values(home: Home, data_format: int, extra_calls: list[list[Any]], igno
     ]
     if data_format >= 3:
         commands.append(["wallet", "contact", "list"])
-    if data_format >= 7:
-        commands.append(["wallet", "payments"])
     return {
         "calls": [{"request": call, "result": without(ignored_fields, home.call(*call))} for call in calls],
         "commands": [{"request": line, "result": without(ignored_fields, home.run(*line))} for line in commands],
@@ -224,7 +222,12 @@ def store_mined(home: Home, data_format: int) -> dict[str, Any]:
     with home.node():
         if data_format >= 7:
             retry_cancelled_payment(home)
-        return read_values(home, data_format, [["synod_account", payee(6)]], set())
+        values = read_values(home, data_format, [["synod_account", payee(6)]], set())
+        if data_format >= 7:
+            # No other recorded command reads the payment journals.
+            command = ["wallet", "payments"]
+            values["commands"].append({"request": command, "result": home.run(*command)})
+        return values
 
 
 def pack(home: Home, archive: Path) -> None:
