@@ -26,6 +26,9 @@ use crate::time::Time;
 /// The maximum number of proposed transaction batches that this member keeps in memory without having voted
 /// for them.
 const UNVOTED_LIMIT: usize = 64;
+/// The number of timeouts after which a Zab follower repeats its request for a certified block's payload. The wait
+/// doubles twice at most.
+const OVERDUE_TIMEOUTS: u64 = 16;
 
 #[derive(Debug, Clone)]
 struct HeldPayload {
@@ -44,6 +47,8 @@ struct MissingPayload {
     slots: BTreeSet<Slot>,
     /// The number of times that the payload has been requested.
     request_count: usize,
+    /// The number of those requests that were made because the payload of a certified block was overdue.
+    overdue_count: u32,
     /// When the payload was first found to be missing, or was last requested.
     since: Option<Time>,
 }
@@ -219,7 +224,7 @@ impl Common {
         let me = self.config.me();
         let now = cx.now();
         let transit_ms = self.transit_ms(cx.now());
-        if self.awaits_block_fetch(digest) {
+        if self.awaits_block_fetch(digest) && !self.take_overdue_request(digest, now) {
             return;
         }
         let Some(wanted) = self.bodies.wanted.get_mut(&digest) else { return };
@@ -247,6 +252,27 @@ impl Common {
         let is_certified = wanted.slots.last().is_some_and(|slot| *slot <= self.certified());
         let is_fetched = self.fetching.is_some() || is_certified && !self.retransmission.has_fetch_failed();
         wanted.request_count > 0 && is_fetched
+    }
+
+    /// Returns true, and extends the next wait, if a Zab follower must repeat its request for a certified block's
+    /// payload.
+    ///
+    /// A follower may never begin a fetch. Without a repetition, one lost message would stop it for ever, and with it
+    /// a committee that needs its acknowledgements. Only the earliest payload is requested again, and rarely, so that
+    /// the copies cannot fill a slow link.
+    fn take_overdue_request(&mut self, digest: B256, now: Time) -> bool {
+        if self.fetches_certified_blocks || self.fetching.is_some() || mutant!("gen-8-follower-asks-once") {
+            return false;
+        }
+        let first_wait_ms = self.limits().base_timeout_ms.saturating_mul(OVERDUE_TIMEOUTS);
+        let earliest = self.bodies.wanted.iter_mut().min_by_key(|(_, wanted)| wanted.slots.first().copied());
+        let Some((_, wanted)) = earliest.filter(|(earliest, _)| **earliest == digest) else { return false };
+        let wait_ms = first_wait_ms.saturating_mul(1 << wanted.overdue_count.min(2));
+        let is_overdue = wanted.since.is_some_and(|since| since.plus_ms(wait_ms) <= now);
+        if is_overdue {
+            wanted.overdue_count = wanted.overdue_count.saturating_add(1);
+        }
+        is_overdue
     }
 
     /// Sends a transaction batch to the member that requested it, subject to a rate limit (PBFT-17).

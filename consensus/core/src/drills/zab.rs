@@ -343,3 +343,20 @@ pub fn a_follower_gets_final_payloads() -> bool {
     stage.hear(2, Message::AskBody { digest: payload.digest() });
     stage.has_said(|said| matches!(said, Message::Body(_)))
 }
+
+/// Checks that a follower repeats its request for the earliest payload of a certified block, but only rarely.
+pub fn a_follower_repeats_a_lost_request() -> bool {
+    let one = body("one");
+    let mut stage = following();
+    stage.hear(0, Message::Propose { entry: entry(1, 1, 1, &one), body: None });
+    stage.hear(0, Message::Propose { entry: entry(1, 2, 2, &body("two")), body: None });
+    stage.hear(0, Message::Certified(stage.certificate(2)));
+    stage.take_said();
+    for _ in 0..100 {
+        stage.hear(0, Message::Ping { epoch: ZabEpoch(1), through: Some(Slot(2)) });
+        stage.pass_ms(100);
+    }
+    let mut requests = stage.take_said();
+    requests.retain(|said| matches!(said, Message::AskBody { .. }));
+    requests == [Message::AskBody { digest: one.digest() }]
+}

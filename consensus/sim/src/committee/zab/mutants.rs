@@ -172,6 +172,12 @@ pub const MUTANTS: &[Mutant] = &[
         zab::a_follower_gets_final_payloads
     ),
     caught_by!(
+        "gen-8-follower-asks-once",
+        "a follower never repeats a lost request for the payload of a certified block",
+        "GEN-8",
+        zab::a_follower_repeats_a_lost_request
+    ),
+    caught_by!(
         "gen-18-alive-is-enough",
         "a leader that sends heartbeats need not make progress",
         "GEN-18",
