@@ -360,3 +360,14 @@ pub fn a_follower_repeats_a_lost_request() -> bool {
     requests.retain(|said| matches!(said, Message::AskBody { .. }));
     requests == [Message::AskBody { digest: one.digest() }]
 }
+
+/// Checks that a leader steps down once it has used up its epoch's counter.
+pub fn a_used_up_counter_ends_the_epoch() -> bool {
+    let mut stage = Stage::of(3, 2, Limits { counter_limit: 1, ..Limits::default() });
+    let epoch = stage.lead(&[0, 1]);
+    let was_leading = stage.replica.protocol().is_leading();
+    stage.offer(&body("one"));
+    stage.hear(0, Message::Ack { epoch, through: Slot(1) });
+    stage.execute(1);
+    was_leading && !stage.replica.protocol().is_leading()
+}

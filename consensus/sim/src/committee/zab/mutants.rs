@@ -12,7 +12,12 @@ pub const MUTANTS: &[Mutant] = &[
     running("gen-4-retry-fsync", "a replica goes on after a failed sync, and believes the next one"),
     running("gen-8-no-retransmit", "lost messages are not repeated"),
     running("sto-1-ack-before-sync", "a block counts as executed before its sync"),
-    running("zab-1-epoch-without-end", "a leader continues although its counter is used up"),
+    caught_by!(
+        "zab-1-epoch-without-end",
+        "a leader continues although its counter is used up",
+        "ZAB-1",
+        zab::a_used_up_counter_ends_the_epoch
+    ),
     running("zab-2-worst-history", "the member with the worst history is elected"),
     caught_by!(
         "zab-2-lead-though-behind",
