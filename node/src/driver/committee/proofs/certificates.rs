@@ -47,6 +47,8 @@ const SIGNERS: &str = "signers";
 /// The persistent store of finality certificates. Clones share their state.
 pub(in crate::driver) struct CertificateStore<D: Disk> {
     shared: Arc<Mutex<IndexedLog<D>>>,
+    /// This lock is never held during a disk operation, so async tasks and the `wire` thread may take it.
+    latest: Arc<Mutex<LatestCertificates>>,
     /// A lock that a writer holds from appending a record until it is synced, because the log allows only one
     /// unsynced record. Readers do not take this lock.
     writing: Arc<Mutex<()>>,
@@ -60,6 +62,7 @@ impl<D: Disk> Clone for CertificateStore<D> {
     fn clone(&self) -> Self {
         Self {
             shared: Arc::clone(&self.shared),
+            latest: Arc::clone(&self.latest),
             writing: Arc::clone(&self.writing),
             sealed: Arc::clone(&self.sealed),
             disk: Arc::clone(&self.disk),
@@ -74,6 +77,11 @@ struct IndexedLog<D: Disk> {
     /// Maps a block height to the log record (frame) that holds its certificate. Only the newest log segments
     /// are covered, because older, sealed segments have an index on disk.
     frames: BTreeMap<Height, FrameNumber>,
+}
+
+/// The certificates that are kept in memory.
+#[derive(Default)]
+struct LatestCertificates {
     recent: VecDeque<Certificate>,
     newest: Option<Certificate>,
     /// The highest certificate signed by each member, keyed by the member's index in that certificate's
@@ -123,28 +131,31 @@ where
                 }
             }
         };
-        let mut store = IndexedLog {
-            log,
-            frames: BTreeMap::new(),
-            recent: VecDeque::new(),
-            newest: None,
-            by_signer: BTreeMap::new(),
-        };
-        read_signers(&disk).into_iter().for_each(|certificate| store.note(certificate));
+        let mut store = IndexedLog { log, frames: BTreeMap::new() };
+        let mut latest = LatestCertificates::default();
+        read_signers(&disk).into_iter().for_each(|certificate| latest.note(certificate));
         let mut number = store.log.floor();
         while number < store.log.next_frame() {
             for certificate in read(&store.log, number).unwrap_or_default() {
                 store.frames.insert(certificate.statement.height, number);
-                store.note(certificate);
+                latest.note(certificate);
             }
             number.0 += 1;
         }
         let (queue, waiting) = bounded(QUEUE);
         let shared = Arc::new(Mutex::new(store));
+        let latest = Arc::new(Mutex::new(latest));
         let sealed = Arc::new(sealed);
         let disk = Arc::new(disk);
-        let certificates =
-            Self { shared, writing: Arc::default(), sealed, disk, certificate_added: Arc::default(), queue };
+        let certificates = Self {
+            shared,
+            latest,
+            writing: Arc::default(),
+            sealed,
+            disk,
+            certificate_added: Arc::default(),
+            queue,
+        };
         saved.chunks(GROUP).try_for_each(|group| certificates.store_all_durably(group))?;
         Ok((certificates, waiting))
     }
@@ -167,7 +178,7 @@ where
 
     /// Stores a certificate. It is visible to readers immediately, and is written to disk in the background.
     pub(in crate::driver) fn store_in_background(&self, certificate: &Certificate) {
-        self.lock().note(certificate.clone());
+        self.latest().note(certificate.clone());
         self.certificate_added.notify_all();
         if self.queue.try_send(certificate.clone()).is_err() {
             tracing::debug!(height = %certificate.statement.height, "the queue is full: a certificate was \
@@ -186,7 +197,7 @@ where
     /// Stores up to [`GROUP`] certificates and waits until they are durable.
     pub(in crate::driver) fn store_all_durably(&self, group: &[Certificate]) -> Result<(), LogError> {
         append(&self.shared, &self.writing, group)?;
-        group.iter().for_each(|certificate| self.lock().note(certificate.clone()));
+        group.iter().for_each(|certificate| self.latest().note(certificate.clone()));
         self.certificate_added.notify_all();
         Ok(())
     }
@@ -221,14 +232,14 @@ where
 
     /// Returns the certificate with the greatest height.
     pub(in crate::driver) fn newest(&self) -> Option<Certificate> {
-        self.lock().newest.clone()
+        self.latest().newest.clone()
     }
 
     /// Returns, for each member, the highest certificate that contains its signature.
     pub(in crate::driver) fn newest_of_each_signer(&self) -> Vec<Certificate> {
-        let store = self.lock();
+        let latest = self.latest();
         let distinct: BTreeMap<Height, &Certificate> =
-            store.by_signer.values().map(|one| (one.statement.height, &**one)).collect();
+            latest.by_signer.values().map(|one| (one.statement.height, &**one)).collect();
         distinct.into_values().cloned().collect()
     }
 
@@ -236,13 +247,13 @@ where
     /// if the deadline `until` passes first.
     pub(in crate::driver) fn wait_for(&self, height: Height, until: Instant) -> Option<Certificate> {
         loop {
-            let store = self.lock();
-            if store.newest.as_ref().is_some_and(|newest| newest.statement.height >= height) {
-                drop(store);
+            let latest = self.latest();
+            if latest.newest.as_ref().is_some_and(|newest| newest.statement.height >= height) {
+                drop(latest);
                 return self.covering(height);
             }
             let left = until.checked_duration_since(Instant::now())?;
-            drop(self.certificate_added.wait_timeout(store, left).unwrap_or_else(PoisonError::into_inner));
+            drop(self.certificate_added.wait_timeout(latest, left).unwrap_or_else(PoisonError::into_inner));
         }
     }
 
@@ -256,9 +267,11 @@ where
 
     /// Returns the lowest certificate at or above `height`, ignoring sealed log segments.
     fn covering_in_memory(&self, height: Height) -> Option<Certificate> {
-        let store = self.lock();
-        let known = store.recent.iter().filter(|one| one.statement.height >= height);
+        let latest = self.latest();
+        let known = latest.recent.iter().filter(|one| one.statement.height >= height);
         let recent = known.min_by_key(|one| one.statement.height).cloned();
+        drop(latest);
+        let store = self.lock();
         let Some((at, frame)) = store.frames.range(height..).next() else { return recent };
         if recent.as_ref().is_some_and(|one| one.statement.height <= *at) {
             return recent;
@@ -267,12 +280,16 @@ where
         stored.into_iter().find(|one| one.statement.height == *at).or(recent)
     }
 
+    fn latest(&self) -> MutexGuard<'_, LatestCertificates> {
+        self.latest.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn lock(&self) -> MutexGuard<'_, IndexedLog<D>> {
         self.shared.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl<D: Disk> IndexedLog<D> {
+impl LatestCertificates {
     fn note(&mut self, certificate: Certificate) {
         let is_newer = |known: &Certificate| certificate.statement.height > known.statement.height;
         if self.newest.as_ref().is_none_or(is_newer) {
