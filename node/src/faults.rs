@@ -17,7 +17,7 @@ use synod_network::disorder;
 use synod_types::Genesis;
 
 use crate::config::Config;
-use crate::files;
+use crate::{blocking, files};
 
 /// The name of the fault injection file in the data directory. If the file is missing, no faults are
 /// injected.
@@ -75,7 +75,8 @@ fn read(folder: &Path) -> Option<Switches> {
 /// Polls the fault injection file until the future is dropped.
 pub(crate) async fn follow(folder: &Path) {
     loop {
-        refresh(folder);
+        let folder = folder.to_owned();
+        blocking::run(move || refresh(&folder)).await;
         tokio::time::sleep(PAUSE).await;
     }
 }

@@ -2,10 +2,17 @@
 
 use std::path::Path;
 
+use crate::blocking::Polled;
 use crate::faults;
 
 /// The minimum number of free inodes that a node needs to create its files at startup.
 const NEEDED_INODES: u64 = 64;
+
+/// Keeps measuring [`free_bytes`] in the background, for callers that must not wait for the disk.
+pub(crate) fn poll_free_bytes(folder: &Path) -> Polled<Option<u64>> {
+    let folder = folder.to_owned();
+    Polled::start(move || free_bytes(&folder))
+}
 
 /// Returns the free space on the directory's disk in bytes, or `None` if it cannot be determined. A disk with
 /// too few free inodes counts as having no space.

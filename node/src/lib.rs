@@ -10,6 +10,7 @@
 //! - [`network`] wraps libp2p, [`mempool`] holds pending transactions, and [`miner`] is the CPU miner.
 //! - [`rpc`], [`getwork`] and [`web`] serve clients, external miners and monitoring. `serving` holds the code
 //!   that these servers share.
+//! - `blocking` keeps file system calls away from tokio's workers.
 //! - `port_mapping` opens the peer port on a home router.
 //! - [`diagnosis`] identifies a node's problems and suggests commands to fix them.
 //! - [`files`] reads files that users supply, and [`password`] handles the equivalent forms of a typed
@@ -22,6 +23,7 @@
 
 mod address_text;
 pub mod attack;
+mod blocking;
 mod catalogue_file;
 pub mod config;
 pub mod discovery;

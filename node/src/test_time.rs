@@ -11,8 +11,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use synod_types::UnixMillis;
 
-use crate::files;
 use crate::rpc::types::TestTimeView;
+use crate::{blocking, files};
 
 /// The name of the clock offset file in the test network's directory. If the file is missing, the network
 /// uses the machine's time.
@@ -57,7 +57,8 @@ pub(crate) fn refresh(folder: &Path) {
 /// Polls the clock offset file until the future is dropped.
 pub(crate) async fn follow(folder: &Path) {
     loop {
-        refresh(folder);
+        let folder = folder.to_owned();
+        blocking::run(move || refresh(&folder)).await;
         tokio::time::sleep(PAUSE).await;
     }
 }

@@ -47,6 +47,7 @@ use tower::ServiceExt;
 pub use self::page::{NAMES_FILE, Page};
 use self::vitals::Vitals;
 use crate::config::{Config, web_port_advice};
+use crate::free_space::poll_free_bytes;
 use crate::rpc::server::{PageCalls, Visitor};
 use crate::rpc::stream::{GuardedStream, Outbox};
 use crate::rpc::tokens::{self, Pass, Tokens};
@@ -205,9 +206,9 @@ impl WebServer {
     ) -> Result<Self, WebError> {
         let tokens = config.rpc.tokens_file.clone().map(|path| Arc::new(Tokens::new(path)));
         let pages = watch::Sender::new(Pages { registry: Arc::default(), readiness, probes: None });
+        let free_bytes = poll_free_bytes(&config.folder);
         let mut vitals = Registry::default();
-        vitals
-            .register_collector(Box::new(Vitals { folder: config.folder.clone(), pages: pages.subscribe() }));
+        vitals.register_collector(Box::new(Vitals { free_bytes, pages: pages.subscribe() }));
         let limits = ConnectionLimits::new(shares.web, shares.web, shares.web_queue);
         let slots = Slots::with_limits("web", limits, config.rpc.proxies());
         let page = Page::of(config, testnet);
@@ -373,17 +374,18 @@ async fn serve(
     let slot = &visitor.slot;
     let service = hyper::service::service_fn(|mut request: hyper::Request<hyper::body::Incoming>| {
         let caller = slot.proxies().caller(visitor.address, request.headers());
-        // Handlers treat a request as authenticated only if its extensions contain a `Pass`.
-        if let Some(pass) = Pass::of(tokens.as_ref(), request.headers(), caller) {
-            // This port has no per-client limit, so the claim only protects the connection from eviction by
-            // unauthenticated clients.
-            visitor.slot.claim(&pass.client);
-            request.extensions_mut().insert(pass);
-        }
         let router = router.clone();
+        let tokens = tokens.clone();
         let visitor = Arc::clone(&visitor);
         async move {
             let _under_way = visitor.slot.request();
+            // Handlers treat a request as authenticated only if its extensions contain a `Pass`.
+            if let Some(pass) = Pass::of(tokens.as_ref(), request.headers(), caller).await {
+                // This port has no per-client limit, so the claim only protects the connection from eviction by
+                // unauthenticated clients.
+                visitor.slot.claim(&pass.client);
+                request.extensions_mut().insert(pass);
+            }
             request.extensions_mut().insert(Arc::clone(&visitor));
             let response = router.oneshot(request.map(axum::body::Body::new)).await;
             let mut response = response.unwrap_or_else(|never| match never {});

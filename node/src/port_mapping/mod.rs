@@ -33,6 +33,7 @@ use self::lease::{Lease, Target};
 pub use self::published::PUBLISHED_PORT_FILE;
 use self::published::PublishedPort;
 use self::route::Route;
+use crate::blocking;
 use crate::network::{Network, Scope};
 use crate::rpc::types::NatView;
 
@@ -131,18 +132,26 @@ impl Mapper {
                 _ = rechecks.tick() => {}
             }
             // Do not cancel a request on shutdown, because its mapping could then never be removed.
-            let view = if self.maps_port { self.recheck().await } else { observe(self.network.listening()) };
-            self.publish(view);
+            let view = if self.maps_port {
+                self.recheck().await
+            } else {
+                let listening = self.network.listening().to_vec();
+                blocking::run(move || observe(&listening)).await
+            };
+            self.publish(view).await;
         }
-        let route = self.forwarding.lease.as_ref().and_then(|_| Route::find());
-        if let Some(lease) = self.forwarding.lease.filter(|lease| Some(lease.target.route) == route) {
+        if let Some(lease) = self.forwarding.lease
+            && blocking::run(Route::find).await == Some(lease.target.route)
+        {
             lease.release().await;
         }
     }
 
     async fn recheck(&mut self) -> Option<NatView> {
         let failed = |reason: &str| Some(NatView::Failed { reason: reason.to_owned() });
-        let Some(route) = Route::find() else { return failed("this machine has no IPv4 default gateway") };
+        let Some(route) = blocking::run(Route::find).await else {
+            return failed("this machine has no IPv4 default gateway");
+        };
         // A machine with a public address needs no mapping.
         let unmapped = nat_of(route.local)?;
         let Some(port) = peer_port(self.network.listening(), route.local) else {
@@ -158,8 +167,9 @@ impl Mapper {
         })
     }
 
-    fn publish(&self, view: Option<NatView>) {
-        let lost_port = self.forwarding.lost_port().filter(|_| matches!(view, Some(NatView::Mapped { .. })));
+    async fn publish(&self, view: Option<NatView>) {
+        let lost_port =
+            self.forwarding.lost_port().await.filter(|_| matches!(view, Some(NatView::Mapped { .. })));
         let status = Status { view: view.clone(), lost_port };
         if self.status.0.send_replace(status.clone()) == status {
             return;
@@ -196,7 +206,7 @@ impl Forwarding {
     /// mapping is remembered, so that the next attempt asks for the same public port.
     async fn map(&mut self, target: Target) -> Result<NatView, MappingError> {
         self.lease.take_if(|lease| lease.target != target);
-        let published = self.published.read();
+        let published = self.published.read().await;
         let current = self.lease.as_ref().and_then(|lease| NonZeroU16::new(lease.public_port()));
         let wanted = published.or(current).unwrap_or(target.port);
         let lease = match &mut self.lease {
@@ -209,15 +219,15 @@ impl Forwarding {
             none => none.insert(Lease::acquire(target, wanted).await?),
         };
         if published.is_none() {
-            self.published.save(lease.public_port());
+            self.published.save(lease.public_port()).await;
         }
         Ok(lease.view())
     }
 
     /// Returns the published port if the mapping has a different one.
-    fn lost_port(&self) -> Option<u16> {
+    async fn lost_port(&self) -> Option<u16> {
         let current = self.lease.as_ref()?.public_port();
-        Some(self.published.read()?.get()).filter(|published| *published != current)
+        Some(self.published.read().await?.get()).filter(|published| *published != current)
     }
 }
 

@@ -11,7 +11,7 @@
 use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 
-use crate::files;
+use crate::{blocking, files};
 
 /// The name of the file in the data directory.
 pub const PUBLISHED_PORT_FILE: &str = "mapped.port";
@@ -30,13 +30,16 @@ impl PublishedPort {
     }
 
     /// Returns the port, or `None` if none has been saved or the file is damaged.
-    pub(super) fn read(&self) -> Option<NonZeroU16> {
-        let bytes = files::read_bytes(&self.path, FILE_LIMIT).ok();
+    pub(super) async fn read(&self) -> Option<NonZeroU16> {
+        let path = self.path.clone();
+        let bytes = blocking::run(move || files::read_bytes(&path, FILE_LIMIT).ok()).await;
         bytes.and_then(|bytes| str::from_utf8(&bytes).ok()?.trim().parse().ok()).or(self.unsaved)
     }
 
-    pub(super) fn save(&mut self, port: u16) {
-        if let Err(error) = synod_files::write::replace(&self.path, format!("{port}\n").as_bytes()) {
+    pub(super) async fn save(&mut self, port: u16) {
+        let path = self.path.clone();
+        let write = move || synod_files::write::replace(&path, format!("{port}\n").as_bytes());
+        if let Err(error) = blocking::run(write).await {
             tracing::warn!(%error, "{PUBLISHED_PORT_FILE} was not written: the public port may change at a restart");
             self.unsaved = NonZeroU16::new(port);
         }

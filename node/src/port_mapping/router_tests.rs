@@ -249,11 +249,11 @@ async fn a_lost_port_is_reported_and_regained_once_it_is_free() {
         let mut restarted = Forwarding::new(folder.path());
         let substitute = router.mapped_port(&mut restarted).await;
         assert_eq!(router.mapped_port(&mut restarted).await, substitute, "{kind:?}");
-        assert_eq!(restarted.lost_port(), Some(published));
+        assert_eq!(restarted.lost_port().await, Some(published));
 
         assert_eq!(router.table().owners.remove(&published), Some(NEIGHBOUR));
         assert_eq!(router.mapped_port(&mut restarted).await, published, "{kind:?}");
-        assert_eq!(restarted.lost_port(), None);
+        assert_eq!(restarted.lost_port().await, None);
     }
 }
 

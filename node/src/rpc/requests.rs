@@ -117,7 +117,7 @@ impl RequestChecks {
         connection: &Slot,
     ) -> Result<Pass, Box<HttpResponse>> {
         let address = connection.proxies().caller(address, headers);
-        let pass = Pass::of(self.config.tokens.as_ref(), headers, address).ok_or_else(unauthorized)?;
+        let pass = Pass::of(self.config.tokens.as_ref(), headers, address).await.ok_or_else(unauthorized)?;
         if connection.claim_or_wait(&pass.client).await {
             return Ok(pass);
         }

@@ -23,6 +23,7 @@ use axum::{Extension, Router};
 use jsonrpsee::server::HttpBody;
 use synod_types::Address;
 
+use crate::blocking::ThreadLimit;
 use crate::config::Config;
 use crate::rpc::hosts;
 use crate::rpc::server::{PageCalls, Visitor};
@@ -156,6 +157,7 @@ pub struct Page {
     rpc: Option<String>,
     /// The path of the file with the local test network's account names.
     names: PathBuf,
+    names_reader: ThreadLimit,
     /// The explorer's RPC endpoint, which is set once the RPC server has started.
     calls: Arc<OnceLock<PageCalls>>,
 }
@@ -168,7 +170,8 @@ impl Page {
         // Offer no RPC URL if tokens are required, because the explorer cannot pass its token to a wallet.
         let rpc = local_rpc(config.rpc.listen).filter(|_| config.rpc.tokens_file.is_none());
         let names = config.folder.join("..").join(NAMES_FILE);
-        let page = Self { hosts, sends, rpc, names, calls: Arc::default() };
+        let page =
+            Self { hosts, sends, rpc, names, names_reader: ThreadLimit::new(1), calls: Arc::default() };
         config.web.has_page().then_some(page)
     }
 
@@ -283,7 +286,7 @@ async fn names(State(page): State<Page>, headers: HeaderMap) -> Response {
         return StatusCode::NOT_FOUND.into_response();
     }
     let read = move || synod_files::read::read_json::<BTreeMap<String, Address>>(&page.names, NAMES_LIMIT);
-    let names = tokio::task::spawn_blocking(read).await.ok().and_then(Result::ok).unwrap_or_default();
+    let names = page.names_reader.run(read).await.unwrap_or_default();
     let names: BTreeMap<String, String> =
         names.into_iter().map(|(name, address)| (name, address.to_string())).collect();
     ([(header::CONTENT_TYPE, "application/json")], serde_json::json!(names).to_string()).into_response()

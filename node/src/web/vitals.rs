@@ -2,7 +2,6 @@
 //! log, or waiting for disk space.
 
 use std::fmt;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use prometheus_client::collector::Collector;
@@ -12,12 +11,12 @@ use tokio::sync::watch;
 
 use super::Pages;
 use super::openmetrics::{gauge, gauges};
-use crate::free_space::free_bytes;
+use crate::blocking::Polled;
 
 /// A collector that reads the build version, the free disk space and the readiness at every scrape.
 #[derive(Debug)]
 pub(super) struct Vitals {
-    pub(super) folder: PathBuf,
+    pub(super) free_bytes: Polled<Option<u64>>,
     pub(super) pages: watch::Receiver<Pages>,
 }
 
@@ -31,7 +30,7 @@ impl Collector for Vitals {
             "Always 1; the labels give the version and the commit",
             [(build, 1)],
         )?;
-        if let Some(free) = free_bytes(&self.folder) {
+        if let Some(free) = self.free_bytes.latest() {
             gauge(
                 &mut encoder,
                 "synod_disk_free_bytes",

@@ -21,6 +21,7 @@ use synod_vm::tracer::Tracer;
 use tokio::sync::{broadcast, watch};
 
 use super::peer_history::PeerHistory;
+use crate::blocking::Polled;
 use crate::catalogue_file::CatalogueFile;
 use crate::config::Config;
 use crate::driver::chain::SharedChain;
@@ -54,6 +55,8 @@ pub(in crate::driver) type RequestProof = Box<dyn Fn(Address, Sender<AccountProo
 pub(in crate::driver) struct NodeBackend {
     pub(in crate::driver) config: Config,
     pub(in crate::driver) catalogue: CatalogueFile,
+    /// The free space on the disk of the data directory.
+    pub(in crate::driver) free_bytes: Polled<Option<u64>>,
     pub(in crate::driver) chain: Arc<SharedChain>,
     pub(in crate::driver) intake: Intake,
     pub(in crate::driver) network: Network,

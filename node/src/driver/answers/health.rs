@@ -44,7 +44,7 @@ impl Collector for HealthFigures {
 
         let Some(rpc_backend) = node.rpc_backend.committee() else { return Ok(()) };
         members(encoder, &rpc_backend.view(&node.peers, &node.chain.reader().head()))?;
-        if let Ok(findings) = rpc_backend.evidence_count() {
+        if let Some(findings) = rpc_backend.evidence_count.latest() {
             gauge(
                 encoder,
                 "synod_evidence",

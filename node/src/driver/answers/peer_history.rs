@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use synod_types::B256;
 
+use crate::blocking;
 use crate::discovery::read_book;
 use crate::driver::peers::PeerTable;
 use crate::network::Network;
@@ -54,10 +55,11 @@ impl PeerHistory {
         while !self.has_had_peers() {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
-        while !self.marker.exists() {
+        loop {
             let marker = self.marker.clone();
-            let written = tokio::task::spawn_blocking(move || synod_files::write::replace(&marker, &[]));
-            let Ok(Err(error)) = written.await else { return };
+            let write =
+                move || if marker.exists() { Ok(()) } else { synod_files::write::replace(&marker, &[]) };
+            let Err(error) = blocking::run(write).await else { return };
             tracing::warn!(%error, "cannot write {MARKER_FILE}; retrying");
             tokio::time::sleep(RETRY_INTERVAL).await;
         }

@@ -1,6 +1,7 @@
 //! Implements `synod_status`.
 //!
-//! The status must be able to report a hung disk, so nothing here takes a lock that is held during a disk operation.
+//! The status must be able to report a hung disk, so nothing here uses the file system, or takes a lock that is held
+//! during a disk operation.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -18,7 +19,6 @@ use crate::driver::pow::time::chain_ahead_warning;
 use crate::driver::stall::Stall;
 use crate::driver::views;
 use crate::faults;
-use crate::free_space::free_bytes;
 use crate::network::LinkInfo;
 use crate::rpc::types::{CacheView, Concern, LinkView, MempoolSummary, StatusView, SyncView};
 
@@ -76,50 +76,51 @@ impl NodeBackend {
             reason = Some(stall.sentence.clone());
             concerns.insert(0, stall);
         }
-        let mut status =
-            StatusView {
-                version: env!("CARGO_PKG_VERSION").to_owned(),
-                commit: synod_types::version::commit().map(str::to_owned),
-                name: self.config.name.clone(),
-                chain_id: genesis.chain_id,
-                genesis_hash: self.chain.reader().rules().genesis,
-                // Report the running protocol, because the committee may have changed it since the genesis.
-                ordering: protocol.to_owned(),
-                facts,
-                waits_for,
-                testnet: genesis.testnet,
-                peer_id: self.network.name().to_string(),
-                head: views::executed_summary(&head),
-                safe_height: self.chain.safe_height(),
-                settled_height: self.chain.settled_height(),
-                settled_reversals: self.rpc_backend.mining().map_or(0, MiningBackend::settled_reversals),
-                base_height: self.chain.base(),
-                state_height: Some(self.chain.state_base()),
-                snapshot_height: self.rpc_backend.committee().and_then(CommitteeBackend::snapshot_height),
-                base_fee: head.commitment.base_fee,
-                work: self.chain.work_at(head.height()).unwrap_or_default(),
-                peers: peers.connected,
-                configured_peers: peers.configured,
-                isolated,
-                reorganisations: self.rpc_backend.mining().map_or_else(Vec::new, |rpc_backend| {
-                    rpc_backend.recent_reorganisations(&self.chain, clock)
-                }),
-                reach: Some(crate::discovery::reach(&self.config.p2p, &self.network, &self.nat)),
-                mempool,
-                mining: self.rpc_backend.mining().and_then(|rpc_backend| {
-                    rpc_backend.view(self.config.mining.reward_to.unwrap_or_default())
-                }),
-                ready: reason.is_none(),
-                reason,
-                concerns,
-                links: self.network.links().into_iter().map(link_view).collect(),
-                clock,
-                syncing,
-                started_at: self.started_at,
-                tokens: self.config.rpc.tokens_file.is_some(),
-                test_time: genesis.testnet.then(|| self.clock.test_time()),
-                cache: Some(self.cache_view()),
-            };
+        let mut status = StatusView {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            commit: synod_types::version::commit().map(str::to_owned),
+            name: self.config.name.clone(),
+            chain_id: genesis.chain_id,
+            genesis_hash: self.chain.reader().rules().genesis,
+            // Report the running protocol, because the committee may have changed it since the genesis.
+            ordering: protocol.to_owned(),
+            facts,
+            waits_for,
+            testnet: genesis.testnet,
+            peer_id: self.network.name().to_string(),
+            head: views::executed_summary(&head),
+            safe_height: self.chain.safe_height(),
+            settled_height: self.chain.settled_height(),
+            settled_reversals: self.rpc_backend.mining().map_or(0, MiningBackend::settled_reversals),
+            base_height: self.chain.base(),
+            state_height: Some(self.chain.state_base()),
+            snapshot_height: self.rpc_backend.committee().and_then(CommitteeBackend::snapshot_height),
+            base_fee: head.commitment.base_fee,
+            work: self.chain.work_at(head.height()).unwrap_or_default(),
+            peers: peers.connected,
+            configured_peers: peers.configured,
+            isolated,
+            reorganisations: self
+                .rpc_backend
+                .mining()
+                .map_or_else(Vec::new, |rpc_backend| rpc_backend.recent_reorganisations(clock)),
+            reach: Some(crate::discovery::reach(&self.config.p2p, &self.network, &self.nat)),
+            mempool,
+            mining: self
+                .rpc_backend
+                .mining()
+                .and_then(|rpc_backend| rpc_backend.view(self.config.mining.reward_to.unwrap_or_default())),
+            ready: reason.is_none(),
+            reason,
+            concerns,
+            links: self.network.links().into_iter().map(link_view).collect(),
+            clock,
+            syncing,
+            started_at: self.started_at,
+            tokens: self.config.rpc.tokens_file.is_some(),
+            test_time: genesis.testnet.then(|| self.clock.test_time()),
+            cache: Some(self.cache_view()),
+        };
         self.add_mining_facts(&mut status);
         status
     }
@@ -223,7 +224,7 @@ impl NodeBackend {
     /// Returns warnings about this node's own machine, such as low disk space or failing background jobs.
     fn own_concerns(&self) -> Vec<Concern> {
         let name = &self.config.name;
-        let disk = free_bytes(&self.config.folder).and_then(|free| diagnosis::of_disk(name, free));
+        let disk = self.free_bytes.latest().and_then(|free| diagnosis::of_disk(name, free));
         let disorder =
             (faults::disorder() != (0, 0)).then(|| diagnosis::of_disorder(name, faults::disordered()));
         // Responses must not reveal file paths (RPC-6).

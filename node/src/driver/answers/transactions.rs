@@ -25,7 +25,7 @@ impl NodeBackend {
         // mempool may already be included.
         if let Ok(AcceptedSubmission { id, is_new: false, .. }) | Err(SubmitError::Pool { id, .. }) =
             &submitted
-            && let Some(included) = self.response_if_included(*id)?
+            && let Some(included) = self.response_if_included(*id).await?
         {
             return Ok(included);
         }
@@ -160,8 +160,12 @@ impl NodeBackend {
     }
 
     /// Returns the submission response for a transaction that is already in a block, or `None` if it is not.
-    fn response_if_included(&self, id: TransactionId) -> Result<Option<SubmitView>, Refusal> {
-        let located = self.chain.reader().transaction(&id).map_err(refusals::internal)?;
+    async fn response_if_included(&self, id: TransactionId) -> Result<Option<SubmitView>, Refusal> {
+        let located = self
+            .chain
+            .look_up(move |chain| chain.reader().transaction(&id))
+            .await
+            .map_err(refusals::internal)?;
         let tip = self.chain.reader().head().height();
         Ok(located.map(|located| SubmitView {
             id,

@@ -5,8 +5,8 @@
 mod settling;
 
 use std::path::Path;
-use std::sync::Mutex;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex};
 
 use synod_ledger::Reader;
 use synod_ledger::block_log::HistoryError;
@@ -19,9 +19,13 @@ use super::recent::RecentChanges;
 use super::storage::block_log::SharedBlocks;
 use super::storage::disk::NodeDisk;
 use super::storage::jobs::JobTracker;
+use crate::blocking::ThreadLimit;
 use crate::rpc::backend::Tips;
 use crate::rpc::changes::BlockTree;
 use crate::rpc::types::Cursor;
+
+/// The maximum number of threads in [`SharedChain::look_up`].
+const LOOKUP_THREADS: usize = 4;
 
 /// Read access to the chain, shared between the node's threads.
 pub(super) struct SharedChain {
@@ -39,6 +43,7 @@ pub(super) struct SharedChain {
     pub(super) abandoned: AbandonedBranches,
     /// Tracks failures of the background storage jobs.
     pub(super) jobs: JobTracker,
+    lookups: ThreadLimit,
 }
 
 impl SharedChain {
@@ -66,7 +71,9 @@ impl SharedChain {
             recent: RecentChanges::default(),
             abandoned: AbandonedBranches::default(),
             jobs: JobTracker::default(),
+            lookups: ThreadLimit::new(LOOKUP_THREADS),
         };
+        chain.update_median_time();
         chain.publish();
         chain
     }
@@ -74,6 +81,15 @@ impl SharedChain {
     /// Returns the ledger's reader.
     pub(super) fn reader(&self) -> &Reader<SharedBlocks<NodeDisk>> {
         &self.reader
+    }
+
+    /// Runs a query that may read the disk, on behalf of an async task.
+    pub(super) async fn look_up<T: Send + 'static>(
+        self: &Arc<Self>,
+        query: impl FnOnce(&Self) -> T + Send + 'static,
+    ) -> T {
+        let chain = Arc::clone(self);
+        self.lookups.run(move || query(&chain)).await
     }
 
     /// Returns the block log.

@@ -21,6 +21,9 @@ use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::watched::WatchedFiles;
 use crate::rpc::backend::Tips;
 
+/// The number of ancestors whose median timestamp a block's timestamp must exceed (POW-3).
+const MEDIAN_SPAN: usize = 11;
+
 /// The rule that decides when a block counts as settled.
 pub(super) enum SettlementRule {
     /// Under proof of work, blocks settle by depth and work, which does not prevent a deeper reorganisation.
@@ -36,6 +39,8 @@ pub(super) struct PowSettlement {
     /// The heights as of the last commit.
     reported: Mutex<SettledHeights>,
     watched_files: Mutex<WatchedFiles>,
+    /// The median timestamp of the last blocks as of the last commit, in Unix seconds.
+    median_time: AtomicU64,
 }
 
 impl PowSettlement {
@@ -62,6 +67,7 @@ impl PowSettlement {
             reported: Mutex::new(settlement.heights()),
             settlement: RwLock::new(settlement),
             watched_files: Mutex::new(watched_files),
+            median_time: AtomicU64::new(0),
         }
     }
 }
@@ -97,7 +103,26 @@ impl SharedChain {
             mined.watched_files().store(&mined.settlement(), |height| self.hash_at(height));
             *mined.reported() = mined.settlement().heights();
         }
+        self.update_median_time();
         self.publish();
+    }
+
+    /// Recalculates [`Self::median_time`], for which older headers may have to be read from the disk.
+    pub(super) fn update_median_time(&self) {
+        let SettlementRule::Mined(mined) = &self.settling else { return };
+        let head = self.reader.head();
+        let heights = (0..=head.height().0).rev().take(MEDIAN_SPAN);
+        let mut times: Vec<u32> = heights.filter_map(|at| Some(self.header_at(Height(at))?.time)).collect();
+        times.sort_unstable();
+        let median = times.get(times.len() / 2).copied().unwrap_or(head.header.time);
+        mined.median_time.store(median.into(), Atomic::Release);
+    }
+
+    /// Returns the Unix time that the next mined block's timestamp must exceed, or `None` under a committee. Never
+    /// waits for the disk.
+    pub(in crate::driver) fn median_time(&self) -> Option<u64> {
+        let SettlementRule::Mined(mined) = &self.settling else { return None };
+        Some(mined.median_time.load(Atomic::Acquire))
     }
 
     /// Returns the height of the last block that would survive a power failure.
@@ -182,7 +207,9 @@ impl SharedChain {
         let below = settlement.work_at(recorded)?.0;
         drop(settlement);
         // Readers see new blocks a moment before their work is recorded.
-        let add = |sum: U256, height| Some(sum.saturating_add(work_of(&self.header_at(Height(height))?)));
+        let add = |sum: U256, height| {
+            Some(sum.saturating_add(work_of(&self.reader.recent_block_at(Height(height))?.header)))
+        };
         (recorded.0 + 1..=height.0).try_fold(below, add)
     }
 }

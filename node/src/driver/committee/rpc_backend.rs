@@ -20,6 +20,7 @@ use super::reads::LinearisableReads;
 use super::roll_call::RollCall;
 use super::seat::OwnSeat;
 use super::seat::inquiry::InquiryLatch;
+use crate::blocking::Polled;
 use crate::driver::peers::PeerTable;
 use crate::driver::storage::disk::NodeDisk;
 use crate::network::Network;
@@ -37,6 +38,8 @@ pub(in crate::driver) struct CommitteeBackend {
     pub(in crate::driver) certificates: CertificateStore<NodeDisk>,
     pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
     pub(in crate::driver) evidence_folder: EvidenceFolder,
+    /// The number of evidence files, unless their directory cannot be read.
+    pub(in crate::driver) evidence_count: Polled<Option<usize>>,
     pub(in crate::driver) reads: LinearisableReads,
     pub(in crate::driver) readiness: ReadinessSurvey,
     pub(in crate::driver) roll_call: RollCall,
@@ -99,11 +102,6 @@ impl CommitteeBackend {
     /// Returns the stored evidence of members' faults.
     pub(in crate::driver) fn evidence(&self) -> std::io::Result<Vec<EvidenceView>> {
         self.evidence_folder.all()
-    }
-
-    /// Returns the number of evidence files, without reading them.
-    pub(in crate::driver) fn evidence_count(&self) -> std::io::Result<usize> {
-        self.evidence_folder.names().map(|names| names.len())
     }
 
     /// Returns the service that provides read indexes for linearisable reads.

@@ -66,7 +66,10 @@ impl LedgerWorker for MiningExecutor {
         match task {
             MiningTask::Append { position, body } => {
                 self.reorganisations.save();
-                append(position, &body, self.own_reward_account(context), context)
+                append(position, &body, self.own_reward_account(context), context)?;
+                let tip = context.ledger.head().hash;
+                self.reorganisations.forget_undone(|_, block| block == tip);
+                Ok(())
             }
             MiningTask::Rewind { to } => rewind(to, &self.reorganisations, context),
             MiningTask::Load { block_hash } => load(block_hash, context),

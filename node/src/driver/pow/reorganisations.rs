@@ -12,7 +12,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
 use synod_types::genesis::ProofOfWork;
-use synod_types::{Address, Block, Height, U256, UnixMillis};
+use synod_types::{Address, Block, BlockHash, Height, U256, UnixMillis};
 
 use crate::files;
 use crate::rpc::types::{LostReward, ReorganisationView};
@@ -100,6 +100,16 @@ impl ReorganisationLog {
             state.insert(record.clone());
         }
         Some(record)
+    }
+
+    /// Forgets each reorganisation whose first reverted block has returned to the best chain, according to `is_best`.
+    pub(in crate::driver) fn forget_undone(&self, is_best: impl Fn(Height, BlockHash) -> bool) {
+        let mut state = self.state();
+        let count = state.records.len();
+        state
+            .records
+            .retain(|record| !is_best(Height(record.fork_height.0.saturating_add(1)), record.first_block));
+        state.is_unsaved |= state.records.len() != count;
     }
 
     /// Writes the reorganisation history and the miners' addresses to disk, if they have changed. Any

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::Sender;
 use synod_consensus_core::Input;
 use synod_consensus_core::pow::{Outcome, ProofOfWork};
-use synod_types::{Address, Height, U256, UnixMillis};
+use synod_types::{Address, U256, UnixMillis};
 use tokio::sync::{oneshot, watch};
 
 use super::execution::MiningTask;
@@ -111,7 +111,7 @@ impl MiningBackend {
     /// reported as accepted only once the block is on the best chain.
     pub(in crate::driver) async fn solve(
         &self,
-        chain: &SharedChain,
+        chain: &Arc<SharedChain>,
         template_id: &str,
         solution: SubmittedSolution,
         now: UnixMillis,
@@ -143,7 +143,8 @@ impl MiningBackend {
         }
         // A peer's block may have taken this height. The miner must not count a reward that the chain does
         // not pay.
-        if chain.is_best(height, hash) { Ok(view) } else { stale("another block on this tip came first") }
+        let is_best = chain.look_up(move |chain| chain.is_best(height, hash)).await;
+        if is_best { Ok(view) } else { stale("another block on this tip came first") }
     }
 
     /// Returns the built-in miner's statistics, or `None` if the node does not mine.
@@ -188,16 +189,8 @@ impl MiningBackend {
     }
 
     /// Returns the recent reorganisations, omitting those whose blocks have since returned to the best chain.
-    pub(in crate::driver) fn recent_reorganisations(
-        &self,
-        chain: &SharedChain,
-        now: UnixMillis,
-    ) -> Vec<ReorganisationView> {
-        let mut records = self.reorganisations.recent(now);
-        records.retain(|record| {
-            !chain.is_best(Height(record.fork_height.0.saturating_add(1)), record.first_block)
-        });
-        records
+    pub(in crate::driver) fn recent_reorganisations(&self, now: UnixMillis) -> Vec<ReorganisationView> {
+        self.reorganisations.recent(now)
     }
 
     /// Registers the built-in miner with the supervisor, so that the node stops if a mining thread dies.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use crossbeam_channel::Sender;
 use synod_consensus_core::Input;
 use synod_consensus_core::pow::ProofOfWork;
-use synod_types::{Height, UnixMillis};
+use synod_types::UnixMillis;
 
 use super::peer_clocks::PeerClocks;
 use crate::diagnosis;
@@ -17,8 +17,6 @@ use crate::driver::chain::SharedChain;
 use crate::driver::clock::Clock;
 use crate::rpc::types::Concern;
 
-/// The number of ancestors whose median timestamp a block's timestamp must exceed (POW-3).
-const MEDIAN_SPAN: usize = 11;
 /// How often the clock is checked for a jump.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// The smallest clock jump that triggers a new mining template, in milliseconds.
@@ -49,10 +47,7 @@ pub(super) fn mining_resumes_at(chain: &SharedChain, now: UnixMillis) -> Option<
     if tip_is_valid_at <= now.seconds() {
         return None;
     }
-    let heights = (0..=head.height().0).rev().take(MEDIAN_SPAN);
-    let mut times: Vec<u32> = heights.filter_map(|at| Some(chain.header_at(Height(at))?.time)).collect();
-    times.sort_unstable();
-    let median = times.get(times.len() / 2).map_or(tip_time, |time| u64::from(*time));
+    let median = chain.median_time()?;
     let resumes_at = (median + 1).max(if genesis.pow.monotonic_time { tip_is_valid_at } else { 0 });
     (resumes_at > now.seconds()).then_some(resumes_at)
 }

@@ -315,6 +315,7 @@ impl<'a> CommitteeWiring<'a> {
             epochs: self.epochs.clone(),
             certificates: self.certificates.clone(),
             snapshots: Arc::clone(&self.snapshots),
+            evidence_count: evidence_folder.poll_count(),
             evidence_folder,
         }
     }

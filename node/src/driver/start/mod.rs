@@ -21,7 +21,7 @@
 //! | `twin` | a Byzantine test member | runs a second node with the member's key |
 //!
 //! The network and the RPC, web and `getwork` servers run as tokio tasks. Further tasks synchronise the
-//! mempool, probe links, map ports, record the first peer, log warnings, and read a test network's fault
+//! mempool, probe links, map ports, record the first peer, log warnings, measure free space, and read a test network's fault
 //! switches. A committee adds tasks that exchange the members' addresses, poll peers for evidence, announce this node's
 //! height, measure latencies, look for lagging members and wrong clocks,
 //! watch for a replacement key, and check for a restored backup. [`crate::run`]
@@ -81,6 +81,7 @@ use super::supervisor::Supervisor;
 use crate::attack::Attack;
 use crate::catalogue_file::CatalogueFile;
 use crate::config::Config;
+use crate::free_space::poll_free_bytes;
 use crate::home::Home;
 use crate::identity::{KeyPaths, Password};
 use crate::mempool::Changed;
@@ -288,6 +289,7 @@ impl<'a> Startup<'a> {
                 &self.config.folder,
                 self.genesis.testnet,
             ),
+            free_bytes: poll_free_bytes(&self.config.folder),
             config: self.config.clone(),
             chain: Arc::clone(&shared.chain),
             intake: shared.intake.clone(),

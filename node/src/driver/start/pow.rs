@@ -52,6 +52,8 @@ pub(in crate::driver) fn start(
 
     let (commands, command_queue) = bounded(COMMAND_QUEUE);
     let (base, base_watch) = watch::channel(None);
+    let reorganisations = ReorganisationLog::open(&config.folder);
+    reorganisations.forget_undone(|height, block| shared.chain.is_best(height, block));
     let rpc_backend = MiningBackend {
         external_miners: Arc::default(),
         miner: own_miner(config, &inputs.answers)?,
@@ -59,7 +61,7 @@ pub(in crate::driver) fn start(
         commands,
         base: base_watch,
         templates: Arc::default(),
-        reorganisations: Arc::new(ReorganisationLog::open(&config.folder)),
+        reorganisations: Arc::new(reorganisations),
         peer_clocks: Arc::new(PeerClocks::open(&config.folder, shared.clock)),
         has_caught_up: AtomicBool::new(false),
     };

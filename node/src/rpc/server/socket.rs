@@ -103,7 +103,7 @@ async fn serve(
     }
 }
 
-/// Reads messages and spawns their calls, until the client disconnects, times out, or has its token revoked.
+/// Reads messages and spawns their calls, until the client disconnects or times out.
 async fn read(
     mut receiver: Receiver<Stream>,
     calls: &Arc<Calls>,
@@ -127,9 +127,6 @@ async fn read(
                 Ok(Ok(Incoming::Closed(_)) | Err(_)) | Err(_) => return,
             };
         let paced = calls.pace(caller).await;
-        if !caller.pass.holds() {
-            return;
-        }
         let parsed = shape::parsed_bytes(&message).min(limits.message_bytes as usize);
         let weight = u32::try_from(message.len().max(share).max(parsed)).unwrap_or(u32::MAX);
         let Ok(place) = Arc::clone(&room).acquire_many_owned(weight).await else { return };
@@ -139,6 +136,10 @@ async fn read(
         let ticket = start_order.ticket(&message);
         while running.try_join_next().is_some() {}
         running.spawn(async move {
+            // The token is checked here, so that a burst of messages shares one check of the tokens file.
+            if !caller.pass.holds().await {
+                return;
+            }
             let answer = match is_too_large {
                 true => ticket.run(async { Some(too_large(calls.limits.message_bytes)) }).await,
                 false => calls.answer(message.into(), caller, paced, ticket).await,

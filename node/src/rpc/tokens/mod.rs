@@ -2,7 +2,8 @@
 //! use the node, regardless of their address.
 //!
 //! Each request checks whether the file has changed, so adding or revoking a token takes effect immediately.
-//! If the file is missing or unreadable, all callers are rejected.
+//! If the file is missing or unreadable, all callers are rejected. One blocking thread makes the check for all
+//! waiting requests. While that thread is stuck on a hung disk, the last list of callers holds.
 //!
 //! Failed attempts are not rate-limited. Tokens cannot be guessed, and behind a proxy such a limit would let
 //! one attacker lock out all callers.
@@ -15,13 +16,14 @@ mod file;
 use std::net::IpAddr;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use hyper::header::{self, HeaderMap, HeaderValue};
 use synod_types::B256;
 
 pub use self::file::{LIMIT, TokensFile, is_name};
+use crate::blocking;
 use crate::serving::authorization;
 use crate::serving::client::Client;
 
@@ -30,18 +32,32 @@ use crate::serving::client::Client;
 const REREAD: Duration = Duration::from_secs(1);
 /// How often an idle WebSocket checks whether its access token has been revoked.
 const RECHECK: Duration = Duration::from_millis(250);
+/// How long a check of the tokens file may take before its disk counts as hung.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The authorised callers of a node, reloaded whenever the tokens file changes.
 #[derive(Debug)]
 pub struct Tokens {
     path: PathBuf,
-    last: Mutex<Reading>,
+    /// Locked during a check of the file, which limits the checks to one thread.
+    last: Arc<tokio::sync::Mutex<Reading>>,
+    in_force: Mutex<ListInForce>,
+}
+
+/// The state that requests can read without waiting for the disk.
+#[derive(Debug)]
+struct ListInForce {
+    file: Arc<TokensFile>,
+    /// When the check in progress began.
+    checking_since: Option<Instant>,
 }
 
 /// A cached copy of the tokens file, with the time and the file metadata at which it was read.
 #[derive(Debug)]
 struct Reading {
     at: Instant,
+    /// The copy reflects all changes made before this time.
+    checked_at: Instant,
     stamp: Option<Stamp>,
     file: Arc<TokensFile>,
     warning: Option<String>,
@@ -62,7 +78,9 @@ pub(crate) struct Pass {
 impl Tokens {
     /// Loads the authorised callers from the file at `path`, which need not exist yet.
     pub fn new(path: PathBuf) -> Self {
-        Self { last: Mutex::new(Reading::of(&path)), path }
+        let reading = Reading::of(&path);
+        let in_force = Mutex::new(ListInForce { file: Arc::clone(&reading.file), checking_since: None });
+        Self { path, last: Arc::new(tokio::sync::Mutex::new(reading)), in_force }
     }
 
     /// Returns a warning if the tokens file at `path` is unreadable, malformed or empty.
@@ -70,12 +88,30 @@ impl Tokens {
         Reading::of(path).warning
     }
 
-    fn caller_of(&self, hash: &B256) -> Option<Client> {
-        self.current().caller_of(hash).map(Client::Named)
+    async fn caller_of(self: &Arc<Self>, hash: &B256) -> Option<Client> {
+        let arrived = Instant::now();
+        let is_hung = self.in_force().checking_since.is_some_and(|since| since.elapsed() >= CHECK_TIMEOUT);
+        if !is_hung {
+            // After a timeout, the last list holds.
+            let _ = tokio::time::timeout(CHECK_TIMEOUT, self.check_after(arrived)).await;
+        }
+        let file = Arc::clone(&self.in_force().file);
+        file.caller_of(hash).map(Client::Named)
     }
 
-    fn current(&self) -> Arc<TokensFile> {
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+    /// Waits for a check of the file that began after `arrived`. An earlier check could miss a revocation.
+    async fn check_after(self: &Arc<Self>, arrived: Instant) {
+        let mut last = Arc::clone(&self.last).lock_owned().await;
+        if last.checked_at <= arrived {
+            let tokens = Arc::clone(self);
+            blocking::run(move || tokens.check(&mut last)).await;
+        }
+    }
+
+    /// Reads the file again if it may have changed.
+    fn check(&self, last: &mut Reading) {
+        last.checked_at = Instant::now();
+        self.in_force().checking_since = Some(last.checked_at);
         if last.at.elapsed() >= REREAD || last.stamp != stamp(&self.path) {
             let next = Reading::of(&self.path);
             if next.file != last.file {
@@ -86,13 +122,18 @@ impl Tokens {
             }
             *last = next;
         }
-        Arc::clone(&last.file)
+        *self.in_force() = ListInForce { file: Arc::clone(&last.file), checking_since: None };
+    }
+
+    fn in_force(&self) -> MutexGuard<'_, ListInForce> {
+        self.in_force.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Reading {
     fn of(path: &Path) -> Self {
         // Taken first, so that a change during the reading is noticed.
+        let checked_at = Instant::now();
         let stamp = stamp(path);
         let read = TokensFile::read(path);
         let warning = match &read {
@@ -100,7 +141,7 @@ impl Reading {
             Err(error) if path.exists() => Some(format!("rpc.tokens_file admits nobody: {error}")),
             Err(error) => Some(format!("rpc.tokens_file admits nobody: {error}; {}", file::MAKE_ONE)),
         };
-        Self { at: Instant::now(), stamp, file: Arc::new(read.unwrap_or_default()), warning }
+        Self { at: Instant::now(), checked_at, stamp, file: Arc::new(read.unwrap_or_default()), warning }
     }
 }
 
@@ -111,15 +152,20 @@ fn stamp(path: &Path) -> Option<Stamp> {
 impl Pass {
     /// Authenticates a request, and returns `None` if its token is missing or unknown. Without `tokens`,
     /// every request is accepted and identified by its IP address.
-    pub(crate) fn of(tokens: Option<&Arc<Tokens>>, headers: &HeaderMap, address: IpAddr) -> Option<Self> {
+    pub(crate) async fn of(
+        tokens: Option<&Arc<Tokens>>,
+        headers: &HeaderMap,
+        address: IpAddr,
+    ) -> Option<Self> {
         let Some(tokens) = tokens else { return Some(Self { client: address.into(), token: None }) };
         let hash = file::hash(&authorization::token(headers.get(header::AUTHORIZATION)?.as_bytes())?);
-        Some(Self { client: tokens.caller_of(&hash)?, token: Some((Arc::clone(tokens), hash)) })
+        Some(Self { client: tokens.caller_of(&hash).await?, token: Some((Arc::clone(tokens), hash)) })
     }
 
     /// Returns false if the caller's token has been revoked.
-    pub(crate) fn holds(&self) -> bool {
-        self.token.as_ref().is_none_or(|(tokens, hash)| tokens.caller_of(hash).is_some())
+    pub(crate) async fn holds(&self) -> bool {
+        let Some((tokens, hash)) = &self.token else { return true };
+        tokens.caller_of(hash).await.is_some()
     }
 
     /// Resolves when the caller's token is revoked. Never resolves if the node requires no tokens.
@@ -127,7 +173,7 @@ impl Pass {
         if self.token.is_none() {
             return std::future::pending().await;
         }
-        while self.holds() {
+        while self.holds().await {
             tokio::time::sleep(RECHECK).await;
         }
     }

@@ -22,6 +22,7 @@ use tokio::time::timeout;
 
 use super::candidates::{CandidateSeats, ask_seats};
 use super::capabilities::{CapabilityReport, CapabilityReporter, request_capabilities};
+use crate::blocking::ThreadLimit;
 use crate::driver::committee::epoch::{EpochHistory, EpochState, SharedEpoch, StoredEpochs};
 use crate::driver::committee::proofs::evidence::{EvidenceFolder, MisbehaviourProof, SHARED_PROOFS_LIMIT};
 use crate::driver::committee::reads::own_status;
@@ -85,6 +86,7 @@ pub(in crate::driver) struct ReadinessSurvey {
     capabilities: CapabilityReporter,
     /// Allows only one readiness query at a time, because each query fans out to every member.
     query_permit: Semaphore,
+    disk_reader: ThreadLimit,
 }
 
 impl ReadinessSurvey {
@@ -104,6 +106,7 @@ impl ReadinessSurvey {
             seat,
             capabilities,
             query_permit: Semaphore::new(1),
+            disk_reader: ThreadLimit::new(1),
         }
     }
 
@@ -141,7 +144,7 @@ impl ReadinessSurvey {
         // Include this node's own evidence, because a follower can also detect misbehaviour.
         let own = self.evidence_folder.proofs();
         let caught = response.values().flatten().flat_map(|response| &response.caught).chain(&own);
-        let caught = self.verify_evidence(caught);
+        let caught = self.verify_evidence(caught.collect()).await?;
         let record = current.committee().record();
         let member = |(index, response): (MemberIndex, Result<ReadinessResponse, MemberAnswer>)| {
             let member = &record.members[usize::from(index.0)];
@@ -219,20 +222,29 @@ impl ReadinessSurvey {
             let network = self.network.clone();
             answers.spawn(async move { Some((peer.name, ask_seats(&network, peer.name).await.ok()?)) });
         }
+        let seat = self.seat.clone();
+        let height = self.epochs.tip();
+        let own_seats = self.disk_reader.run(move || (own, CandidateSeats::own(&seat, genesis, own, height)));
+        // With a hung disk, this node is left out like a peer that does not respond.
+        let own_seats = timeout(TIMEOUT, own_seats).await.ok();
         let mut nodes: Vec<(PeerName, CandidateSeats)> =
             answers.join_all().await.into_iter().flatten().collect();
-        nodes.push((own, CandidateSeats::own(&self.seat, genesis, own, self.epochs.tip())));
+        nodes.extend(own_seats);
         nodes.iter().flat_map(|(name, node)| node.proven(genesis, *name)).collect()
     }
 
     /// Verifies the reported evidence, and returns the members that it proves to be Byzantine.
-    fn verify_evidence<'a>(&self, caught: impl Iterator<Item = &'a MisbehaviourProof>) -> Vec<CaughtView> {
-        let caught: Vec<&MisbehaviourProof> = caught.collect();
+    async fn verify_evidence(&self, caught: Vec<&MisbehaviourProof>) -> Result<Vec<CaughtView>, Refusal> {
         if caught.is_empty() {
-            return Vec::new();
+            return Ok(Vec::new());
         }
         let genesis = self.shared_epoch.current().committee().genesis();
-        let committees = self.epochs.committees(genesis, caught.iter().map(|caught| caught.epoch));
+        let stored = self.epochs.clone();
+        let epochs: Vec<_> = caught.iter().map(|caught| caught.epoch).collect();
+        let committees = self.disk_reader.run(move || stored.committees(genesis, epochs.into_iter()));
+        let committees = timeout(TIMEOUT, committees).await.map_err(|_| {
+            Refusal::new(ErrorCode::NotReady, "this node's disk does not respond").hint("query another node")
+        })?;
         let mut byzantine = BTreeMap::<PublicKey, CaughtView>::new();
         for MisbehaviourProof { epoch, evidence } in caught {
             let Some(committee) = committees.get(epoch) else { continue };
@@ -245,7 +257,7 @@ impl ReadinessSurvey {
                 byzantine.insert(member.key, view);
             }
         }
-        byzantine.into_values().collect()
+        Ok(byzantine.into_values().collect())
     }
 }
 

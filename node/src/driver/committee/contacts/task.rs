@@ -50,6 +50,7 @@ impl ContactExchange {
         let mut answers = JoinSet::new();
         let mut told = Vec::new();
         let mut missing = BTreeMap::new();
+        let mut saving = JoinSet::new();
         while !self.stop.is_stopping() {
             tokio::select! {
                 _ = ticks.tick() => self.poll_peers(&mut asked, &mut answers),
@@ -59,7 +60,7 @@ impl ContactExchange {
                 _ = self.stop.stopped() => return,
             }
             self.connect(&mut told, &mut missing);
-            self.save().await;
+            self.save(&mut saving);
         }
     }
 
@@ -106,13 +107,16 @@ impl ContactExchange {
         }
     }
 
-    async fn save(&self) {
-        if self.contacts.is_unsaved() {
+    /// Starts to save changed records, unless a write is in progress. The exchange must continue on a hung disk.
+    fn save(&self, saving: &mut JoinSet<()>) {
+        saving.try_join_next();
+        if saving.is_empty() && self.contacts.is_unsaved() {
             let contacts = self.contacts.clone();
-            let saved = tokio::task::spawn_blocking(move || contacts.save()).await;
-            if let Ok(Err(error)) = saved {
-                tracing::debug!(%error, "cannot save the members' addresses; retrying");
-            }
+            saving.spawn_blocking(move || {
+                if let Err(error) = contacts.save() {
+                    tracing::debug!(%error, "cannot save the members' addresses; retrying");
+                }
+            });
         }
     }
 

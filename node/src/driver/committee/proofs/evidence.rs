@@ -19,6 +19,7 @@ use synod_consensus_core::committee::{Committee, Evidence};
 use synod_files::listing;
 use synod_types::{Epoch, Height, Position, PublicKey, codec};
 
+use crate::blocking::Polled;
 use crate::driver::clock::Clock;
 use crate::rpc::types::{ContradictionView, DivergenceView, EvidenceView};
 
@@ -168,8 +169,14 @@ impl EvidenceFolder {
         Ok(serde_json::from_slice(&fs::read(path)?)?)
     }
 
+    /// Keeps counting the evidence files in the background. An operator may remove them at any time.
+    pub(in crate::driver) fn poll_count(&self) -> Polled<Option<usize>> {
+        let folder = self.clone();
+        Polled::start(move || folder.names().ok().map(|names| names.len()))
+    }
+
     /// Returns the names of the evidence files.
-    pub(in crate::driver) fn names(&self) -> io::Result<Vec<String>> {
+    fn names(&self) -> io::Result<Vec<String>> {
         let entries = match listing::read_dir(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             entries => entries?,

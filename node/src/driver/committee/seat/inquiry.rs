@@ -16,6 +16,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::OwnSeat;
+use crate::blocking;
 use crate::driver::committee::epoch::SharedEpoch;
 use crate::driver::committee::queries::request_latest_signatures;
 use crate::driver::stop::StopHandle;
@@ -86,7 +87,9 @@ impl BackupInquiry {
             until = until.min(Instant::now() + self.remaining_wait(&queries.answered));
         }
         if !self.stop.is_stopping() {
-            self.seat.end_inquiry();
+            // Other threads hold the seat's lock while they read its files.
+            let seat = self.seat.clone();
+            blocking::run(move || seat.end_inquiry()).await;
         }
         self.note_responses(&queries.answered);
         // The node may sign from here on. Keep querying, because a peer that connects later can still reveal
