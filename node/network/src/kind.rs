@@ -68,11 +68,13 @@ pub enum Subject {
     Genesis,
     /// Requests for a proof-of-work node's wall clock.
     Clock,
+    /// Notices that the sender has stalled or recovered. The network layer handles them without involving the node.
+    Stall,
 }
 
 impl Subject {
     /// All kinds of request.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Sync,
         Self::Pool,
         Self::Members,
@@ -83,6 +85,7 @@ impl Subject {
         Self::Peers,
         Self::Genesis,
         Self::Clock,
+        Self::Stall,
     ];
 
     /// Returns the libp2p protocol name for this kind of request.
@@ -98,6 +101,7 @@ impl Subject {
             Self::Peers => "peers",
             Self::Genesis => "genesis",
             Self::Clock => "clock",
+            Self::Stall => "stall",
         };
         wire_name(genesis, word)
     }
@@ -204,6 +208,7 @@ mod tests {
             "peers",
             "genesis",
             "clock",
+            "stall",
         ]
         .map(|word| format!("/synod/abababab/{word}/1"));
         assert_eq!(subjects, expected);

@@ -11,6 +11,7 @@ use super::name::PeerName;
 use super::outbox::{Outbox, SharedQuota};
 use super::pacing::Pacer;
 use super::policy::{AdmissionPolicy, Outcome, SYNC_ONLY_TIMEOUT};
+use super::stall_notice::StallNotice;
 use super::transfer::LongDownloads;
 use super::unsent_queries::UnsentQueries;
 use std::collections::BTreeMap;
@@ -101,6 +102,8 @@ struct Live {
     outcome: Outcome,
     /// The time when the peer last responded to a request.
     answered_at: Instant,
+    /// The peer's newest notice on this connection.
+    stall: StallNotice,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -160,8 +163,16 @@ impl Link {
     ) {
         let is_sync_only = outcome.sync_only_epoch.is_some();
         let since = Instant::now();
-        *lock(&self.live) =
-            Some(Live { address, outbound, agent, since, is_old, outcome, answered_at: since });
+        *lock(&self.live) = Some(Live {
+            address,
+            outbound,
+            agent,
+            since,
+            is_old,
+            outcome,
+            answered_at: since,
+            stall: StallNotice::default(),
+        });
         // Votes stay queued while a link is down. Discard them if the peer is no longer admitted.
         while is_sync_only && self.outbox.try_next().is_some() {}
         self.outbox.open();
@@ -172,6 +183,16 @@ impl Link {
     /// (see `handshake`).
     pub(super) fn is_sync_only(&self) -> bool {
         lock(&self.live).as_ref().is_some_and(|live| live.outcome.sync_only_epoch.is_some())
+    }
+
+    pub(super) fn record_stall_notice(&self, notice: StallNotice) {
+        if let Some(live) = &mut *lock(&self.live) {
+            live.stall.update(notice);
+        }
+    }
+
+    pub(super) fn is_stalled(&self) -> bool {
+        lock(&self.live).as_ref().is_some_and(|live| live.stall.is_stalled)
     }
 
     pub(super) fn answered(&self, now: Instant) {

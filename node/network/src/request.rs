@@ -15,10 +15,12 @@ use super::lock::lock;
 use super::metrics::{Carrier, Metrics};
 use super::name::PeerName;
 use super::sample;
+use super::stall_notice::StallNotice;
 use super::transfer::{stall_limit, unless_contended};
 use alloy_primitives::Bytes;
 use libp2p::futures::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -35,16 +37,20 @@ pub(super) struct Query {
     pub(super) reply: Reply,
 }
 
-/// The channels to this crate's own request handlers (peer exchange and genesis download), keyed by request
-/// kind.
+/// The state with which this crate responds to requests without involving the node.
 #[derive(Default)]
-pub(super) struct Services(Mutex<BTreeMap<Subject, mpsc::Sender<Query>>>);
+pub(super) struct Services {
+    /// The channels to the handlers of peer exchange and genesis download.
+    handlers: Mutex<BTreeMap<Subject, mpsc::Sender<Query>>>,
+    /// True while this node announces a stall.
+    pub(super) is_stalled: AtomicBool,
+}
 
 impl Services {
     /// Registers the handler for one kind of request, and returns the channel on which those requests arrive.
     pub(super) fn register(&self, subject: Subject) -> mpsc::Receiver<Query> {
         let (sender, queries) = mpsc::channel(1);
-        lock(&self.0).insert(subject, sender);
+        lock(&self.handlers).insert(subject, sender);
         queries
     }
 }
@@ -127,9 +133,19 @@ impl Serving {
             }
             return Some(sample::response(&data));
         }
+        if self.subject == Subject::Stall {
+            self.link.record_stall_notice(StallNotice::from_bytes(&data)?);
+            return Some(Bytes::new());
+        }
+        // Peers count the responses to these requests before a member stops or the committee changes. Release 0.7.0
+        // gets no stall notice, and would otherwise approve a step that halts the chain.
+        let is_roll_call = matches!(self.subject, Subject::Seats | Subject::Readiness);
+        if is_roll_call && self.services.is_stalled.load(Ordering::Relaxed) {
+            return None;
+        }
         let (reply, answer) = Reply::new();
         if matches!(self.subject, Subject::Peers | Subject::Genesis) {
-            let service = lock(&self.services.0).get(&self.subject)?.clone();
+            let service = lock(&self.services.handlers).get(&self.subject)?.clone();
             service.send(Query { from: self.link.name, data, reply }).await.ok()?;
             return answer.await.ok();
         }

@@ -161,7 +161,7 @@ where
     /// # Errors
     /// Fails if the thread cannot be spawned.
     pub(super) fn spawn(self) -> std::io::Result<JoinHandle<()>> {
-        std::thread::Builder::new().name("execution".to_owned()).spawn(move || self.run())
+        std::thread::Builder::new().name(stall::EXECUTION_THREAD.to_owned()).spawn(move || self.run())
     }
 
     fn run(mut self) {

@@ -208,7 +208,7 @@ where
         self,
         may_begin: impl FnOnce() -> bool + Send + 'static,
     ) -> std::io::Result<JoinHandle<()>> {
-        std::thread::Builder::new().name("ordering".to_owned()).spawn(move || {
+        std::thread::Builder::new().name(stall::ORDERING_THREAD.to_owned()).spawn(move || {
             if may_begin() {
                 stall::during(Activity::Step, || self.run());
             }

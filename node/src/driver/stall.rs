@@ -11,6 +11,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
+/// The name of the thread that runs consensus.
+pub(super) const ORDERING_THREAD: &str = "ordering";
+/// The name of the thread that owns the ledger.
+pub(super) const EXECUTION_THREAD: &str = "execution";
+
 /// What a thread is doing, which decides how long it may take.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum Activity {
@@ -69,23 +74,28 @@ pub(super) struct Stall {
 
 /// Finds the stalled threads of one node. Clones share their result.
 #[derive(Debug, Clone, Default)]
-pub(super) struct StallDetector(Arc<Mutex<Option<Stall>>>);
+pub(super) struct StallDetector(Arc<Mutex<Vec<Stall>>>);
 
 impl StallDetector {
-    /// Returns the stall that the last sample found.
+    /// Returns the worst stall that the last sample found.
     pub(super) fn current(&self) -> Option<Stall> {
-        lock(&self.0).clone()
+        // Other threads may only be waiting for the thread that waits for the disk.
+        lock(&self.0).iter().max_by_key(|stall| (stall.is_on_disk, stall.lasted)).cloned()
+    }
+
+    /// Returns true if a thread is stalled without which a member cannot vote or attest blocks.
+    pub(super) fn blocks_consensus(&self) -> bool {
+        lock(&self.0).iter().any(|stall| [ORDERING_THREAD, EXECUTION_THREAD].contains(&stall.thread.as_str()))
     }
 
     /// Examines `threads`. The caller must have slept for at least `interval` since the last sample.
     pub(super) fn sample(&self, threads: &[&Thread], interval: Duration) {
         let mut marks: Vec<_> = lock(&MARKS).iter().filter_map(Weak::upgrade).collect();
         marks.retain(|mark| threads.iter().any(|thread| thread.id() == mark.thread.id()));
-        // Other threads may only be waiting for the thread that waits for the disk.
-        let stalls = marks.iter().filter_map(|mark| mark.sample(interval));
-        let worst = stalls.max_by_key(|stall| (stall.is_on_disk, stall.lasted));
-        let previous = std::mem::replace(&mut *lock(&self.0), worst.clone());
-        match (previous, worst) {
+        let stalls = marks.iter().filter_map(|mark| mark.sample(interval)).collect();
+        let previous = self.current();
+        *lock(&self.0) = stalls;
+        match (previous, self.current()) {
             (None, Some(Stall { thread, is_on_disk: true, .. })) => {
                 tracing::error!(%thread, "the data directory's disk does not respond, so the node is not ready");
             }
@@ -199,6 +209,42 @@ mod tests {
     fn neither_waiting_for_work_nor_a_background_job_is_a_stall() {
         during(Activity::Step, || during(Activity::Idle, || assert_eq!(stall_after(3_600), None)));
         on_disk(|| assert_eq!(stall_after(3_600), None));
+    }
+
+    /// Runs `check` while a thread with this name is stuck in `activity`.
+    fn with_stuck_thread(name: &str, activity: Activity, check: impl FnOnce(&Thread)) {
+        let (sender, receiver) = crossbeam_channel::bounded::<()>(0);
+        let wait = move || during(activity, || receiver.iter().count());
+        let stuck = thread::Builder::new().name(name.to_owned()).spawn(wait).expect("a thread");
+        sender.send(()).expect("the thread has begun its activity");
+        check(stuck.thread());
+    }
+
+    #[test]
+    fn a_longer_stall_of_another_thread_neither_blocks_consensus_nor_hides_a_stall_that_does() {
+        for name in [ORDERING_THREAD, EXECUTION_THREAD] {
+            let detector = StallDetector::default();
+            with_stuck_thread("submissions", Activity::Disk, |first| {
+                detector.sample(&[first], Duration::from_secs(60));
+                assert!(!detector.blocks_consensus());
+                with_stuck_thread(name, Activity::Disk, |second| {
+                    detector.sample(&[first, second], Duration::from_secs(16));
+                });
+            });
+            assert!(detector.current().is_some_and(|stall| stall.thread == "submissions"));
+            assert!(detector.blocks_consensus());
+        }
+    }
+
+    #[test]
+    fn the_worst_block_does_not_block_consensus_but_an_endless_one_does() {
+        let detector = StallDetector::default();
+        with_stuck_thread(EXECUTION_THREAD, Activity::Execution, |thread| {
+            detector.sample(&[thread], Duration::from_secs(590));
+            assert!(!detector.blocks_consensus());
+            detector.sample(&[thread], Duration::from_secs(20));
+            assert!(detector.blocks_consensus());
+        });
     }
 
     #[test]

@@ -8,6 +8,7 @@ mod closed;
 mod discovery;
 mod honest_load;
 mod outages;
+mod stalls;
 
 use crate::config::Timeouts;
 use crate::lookup::Lookup;

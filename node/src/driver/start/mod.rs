@@ -23,7 +23,7 @@
 //! The network and the RPC, web and `getwork` servers run as tokio tasks. Further tasks synchronise the
 //! mempool, probe links, map ports, record the first peer, log warnings, measure free space, and read a test network's fault
 //! switches. A committee adds tasks that exchange the members' addresses, poll peers for evidence, announce this node's
-//! height, measure latencies, look for lagging members and wrong clocks,
+//! height and its stalls, measure latencies, check that this node keeps up, look for lagging members and wrong clocks,
 //! watch for a replacement key, and check for a restored backup. [`crate::run`]
 //! starts the process-level threads.
 //!
@@ -330,6 +330,11 @@ impl<'a> Startup<'a> {
         if faults::are_possible(self.config, &self.genesis) {
             let folder = self.config.folder.clone();
             spawn_until_stop(self.stop.clone(), async move { faults::follow(&folder).await });
+        }
+        if self.genesis.ordering.has_committee() {
+            let stalls = backend.stalls.clone();
+            let announcer = network.clone().announce_stalls(move || stalls.blocks_consensus());
+            spawn_until_stop(self.stop.clone(), announcer);
         }
         let network = network.clone();
         spawn_until_stop(self.stop.clone(), async move { network.probe_links().await });

@@ -196,7 +196,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
                 reply.send(peer_clock::response(self.clock));
             }
             NetworkEvent::Request {
-                subject: Subject::Probe | Subject::Peers | Subject::Genesis,
+                subject: Subject::Probe | Subject::Peers | Subject::Genesis | Subject::Stall,
                 reply,
                 ..
             } => reply.refuse(),
