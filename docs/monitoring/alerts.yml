@@ -31,8 +31,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.member }} is absent, lagging or does not vote, as {{ $labels.instance }} sees it"
-          description: "The committee tolerates fewer failures now. `synod doctor` says whether the member is down, cut off, lagging, or must rejoin."
+          summary: "{{ $labels.member }} is absent, stalled, lagging or does not vote, as {{ $labels.instance }} sees it"
+          description: "The committee tolerates fewer failures now. `synod doctor` says whether the member is down, cut off, stalled, lagging, or must rejoin."
 
       # Members report their own heights, so lagging ones still count here. Older releases lack that metric.
       - alert: SynodQuorumLost
@@ -41,7 +41,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} sees only {{ $value }} voting members: no payment becomes final there"
-          description: "Start the missing members, or mend the connections. `synod chain validators` names them."
+          description: "Start the missing members, or repair their disks or connections. `synod chain validators` names them."
 
       - alert: SynodHashSplit
         expr: synod_hash_split_height > 0

@@ -29,6 +29,8 @@ pub(crate) struct CurrentCommittee {
     pub(crate) session: Session,
     pub(crate) record: EpochRecord,
     pub(crate) quorum: usize,
+    /// The number of members that the node reaches, if the node is a follower.
+    pub(super) reached_by_follower: Option<usize>,
 }
 
 /// The hint shown when the password of a validator key is missing. It names `--member-password-file`, because
@@ -88,7 +90,10 @@ impl CurrentCommittee {
             )
         })?;
         let quorum = view.quorum as usize;
-        Ok(Self { session, record, quorum })
+        let is_follower = !view.members.iter().any(|member| member.this_node);
+        // A node knows whether a member votes only while they are connected.
+        let reached = view.members.iter().filter(|member| member.connected || member.votes.is_some()).count();
+        Ok(Self { session, record, quorum, reached_by_follower: is_follower.then_some(reached) })
     }
 
     /// Queries the current committee, and confirms with a quorum that it is up to date. A lagging member

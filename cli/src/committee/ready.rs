@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use synod_api::codes;
+use synod_api::diagnosis::follower_refusal;
 use synod_api::types::{CandidateView, ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView};
 use synod_node::driver::{MemberMemory, member_memory};
 use synod_node::identity::KeyPaths;
@@ -62,6 +63,7 @@ pub(crate) fn check(
     let change = &CommitteeChange { ordering: ordering_of(change), ..change.clone() };
     let model = Ordering::from_name(&change.ordering).and_then(fault_model).unwrap_or(FaultModel::Byzantine);
     let present = &current.record;
+    let can_count = check_reach(context, current, is_binding && !force.force)?;
     let until = Instant::now() + TIMEOUT;
     let is_switch = change.ordering != present.ordering;
     // Retry briefly, because a node that has just started or received a new key may be ready in a moment.
@@ -70,7 +72,7 @@ pub(crate) fn check(
         let next = Next { told: &told, present, change, model };
         let may_improve = next.joining().any(|member| next.absence(member).is_some())
             || (is_binding && next.no_quorum()?.is_some());
-        if !may_improve || Instant::now() >= until {
+        if !may_improve || !can_count || Instant::now() >= until {
             break told;
         }
         std::thread::sleep(PAUSE);
@@ -82,7 +84,7 @@ pub(crate) fn check(
     }
     amended.map_or(Ok(()), |amended| amended.check(context, &told, change))?;
     let liars = if present.model == FaultModel::Byzantine { next.liars() } else { None };
-    let stuck = next.no_quorum()?;
+    let stuck = next.no_quorum()?.filter(|_| can_count);
     next.doubts(stuck.is_none()).iter().for_each(|doubt| context.output.warning(doubt));
     let findings = [
         (
@@ -112,6 +114,21 @@ pub(crate) fn check(
         context.output.note(note);
     }
     Ok(())
+}
+
+/// Returns true if the node reaches enough members to count them. A follower that does not would blame healthy
+/// members, so it causes an error if `is_enforced`, and a warning otherwise.
+fn check_reach(context: &Context, current: &CurrentCommittee, is_enforced: bool) -> Outcome<bool> {
+    let members = current.record.members.len();
+    let refusal =
+        current.reached_by_follower.and_then(|reached| follower_refusal(reached, members, current.quorum));
+    let Some(refusal) = refusal else { return Ok(true) };
+    if is_enforced {
+        return Err(Failure::new(Exit::Refused, codes::NOT_READY, refusal.message)
+            .hint("pass a member's address in --rpc"));
+    }
+    context.output.warning(format_args!("the members' readiness is unknown, because {}", refusal.message));
+    Ok(false)
 }
 
 /// Builds the committee entry for a validator that joins with `key`. The entry's incarnation number must

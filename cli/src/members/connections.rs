@@ -39,11 +39,11 @@ pub(crate) fn members_that_stay_apart(
 }
 
 /// Returns a message for each pair of running members that are currently disconnected. The list is also empty
-/// if no member has reported its connections.
+/// if no member has reported its connections. Stalled members are skipped, because the reports omit them.
 pub(crate) fn members_apart(view: &CommitteeView) -> Vec<String> {
     let running = running(view);
     let members: Vec<&MemberView> =
-        view.members.iter().filter(|member| running.contains(&member.index)).collect();
+        view.members.iter().filter(|member| running.contains(&member.index) && !member.stalled).collect();
     let pairs = members
         .iter()
         .enumerate()

@@ -16,6 +16,7 @@ pub(crate) fn member(index: u8, name: &str, connected_to: Option<&[u8]>) -> Memb
         votes: None,
         peer_id: None,
         addresses: Vec::new(),
+        stalled: false,
         lagging: false,
         clock_ahead_seconds: None,
         no_vote: None,

@@ -6,6 +6,7 @@
 pub mod browser;
 pub mod contracts;
 pub mod deadline;
+pub mod disk;
 pub mod liar;
 pub mod majority;
 pub mod net;

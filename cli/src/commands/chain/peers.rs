@@ -61,6 +61,8 @@ enum State {
     ThisNode,
     /// The member is directly connected to the queried node.
     Connected,
+    /// The member is directly connected to the queried node, but announces a stall.
+    Stalled,
     /// The member is reachable only through other members.
     Elsewhere,
     /// The member appears to be offline: neither the queried node nor any member that it can reach reports a
@@ -92,6 +94,7 @@ impl Shown {
             name: member.name.clone(),
             state: match (member.this_node, member.connected, running.contains(&member.index)) {
                 (true, ..) => State::ThisNode,
+                _ if member.stalled => State::Stalled,
                 (_, true, _) => State::Connected,
                 (_, _, true) => State::Elsewhere,
                 _ => State::NotHeard,
@@ -135,6 +138,7 @@ impl fmt::Display for Shown {
             let state = match member.state {
                 State::ThisNode => "this node",
                 State::Connected => "connected",
+                State::Stalled => "stalled",
                 State::Elsewhere => "elsewhere",
                 State::NotHeard => "not heard",
             };

@@ -56,6 +56,7 @@ impl fmt::Display for Shown {
         for member in &view.members {
             let height = member.height.map_or("-".to_owned(), |height| format!("block {height}"));
             let state = match (member.this_node, member.connected) {
+                _ if member.stalled => "stalled",
                 (true, _) => "this node",
                 (false, true) if member.lagging => "lagging",
                 (false, true) => "connected",

@@ -144,7 +144,7 @@ fn are_missing_members_running(view: &CommitteeView, witnesses: &[Witness]) -> b
     let is_running = |member: &&MemberView| {
         let is_member_status =
             |witness: &Witness| witness.name == member.name && matches!(witness.answer, Answer::Status(_));
-        witnesses.iter().any(is_member_status)
+        !member.stalled && witnesses.iter().any(is_member_status)
     };
     let is_missing = |member: &&MemberView| !member.connected && member.votes != Some(false);
     let missing: Vec<&MemberView> = view.members.iter().filter(is_missing).collect();
@@ -179,8 +179,17 @@ fn concerns(view: &CommitteeView, status: &StatusView) -> Vec<Concern> {
     let is_superseded = concerns.iter().any(|concern| concern.stops && concern.code != codes::VIEW_CHANGE);
     if let Some(undecided) = status.concerns.iter().find(|own| own.code == codes::UNDECIDED && !is_superseded)
     {
-        concerns.retain(|concern| concern.code != codes::VIEW_CHANGE);
+        // The warning that was built above would claim that the committee continues.
+        concerns
+            .retain(|concern| ![codes::VIEW_CHANGE, codes::MEMBER_MISSING].contains(&concern.code.as_str()));
+        concerns.extend(status.concerns.iter().find(|own| own.code == codes::MEMBER_MISSING).cloned());
         concerns.insert(0, undecided.clone());
+    }
+    // Only the node knows whether any of its peers works.
+    let cut_off = diagnosis::of_cut_off_follower();
+    if status.concerns.contains(&cut_off) {
+        concerns.retain(|concern| concern.code != codes::MEMBERS_UNSEEN);
+        concerns.insert(0, cut_off);
     }
     concerns
 }

@@ -249,7 +249,9 @@ fn check_synced_and_ready(status: &StatusView) -> Outcome<()> {
             ),
         )
         .hint(match has_committee(status) {
-            true => wait.to_owned(),
+            true => format!(
+                "{wait}. If it makes no progress, check its peers, and the MTU of its link (`ping -M do -s 1472 HOST`)"
+            ),
             false => format!("{wait}. If it makes no progress, {}", crate::reach::ASK_FOR_BLOCKS),
         }));
     }

@@ -5,6 +5,7 @@ mod damage;
 mod ethereum_tools;
 mod explorer;
 mod fees;
+mod followers;
 mod hash_split;
 mod health;
 mod mounted_keys;
@@ -14,4 +15,6 @@ mod probes;
 mod process;
 mod recovery;
 pub(crate) mod snapshots;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+mod stalls;
 mod threads;

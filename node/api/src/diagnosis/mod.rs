@@ -4,6 +4,7 @@
 //! pure: they turn measurements into messages (*concerns*) and query no other part of the node.
 //! [`of_network`] compares the statuses of several nodes, and [`WarningTracker`] those of one node over time.
 
+mod follower;
 mod future_blocks;
 mod hash_split;
 mod isolation;
@@ -14,6 +15,9 @@ mod tracker;
 
 use std::collections::BTreeMap;
 
+use self::follower::of_unseen_members;
+#[doc(hidden)]
+pub use self::follower::{follower_refusal, of_cut_off_follower};
 #[doc(hidden)]
 pub use self::future_blocks::{PeersOnClock, of_future_blocks, with_data_directory};
 pub use self::hash_split::{HASH_SPLIT, hash_split_height, of_hash_split};
@@ -64,8 +68,11 @@ pub fn of_committee(facts: &CommitteeFacts<'_>) -> Vec<Concern> {
     let mut concerns = Vec::new();
     let stops = members.no_quorum_ever().or_else(|| members.no_quorum_now());
     if stops.is_none() {
-        concerns.extend(undecided(facts).or_else(|| no_leader(facts)));
-        concerns.extend(members.missing());
+        let halt = undecided(facts).or_else(|| no_leader(facts));
+        let missing = members.missing(halt.is_some());
+        concerns.extend(halt);
+        concerns.extend(missing);
+        concerns.extend(of_unseen_members(facts.view));
     }
     concerns.extend(members.behind());
     // If no quorum can ever form again, no member can rejoin.
@@ -76,11 +83,11 @@ pub fn of_committee(facts: &CommitteeFacts<'_>) -> Vec<Concern> {
     stops.into_iter().chain(concerns).collect()
 }
 
-/// Returns the indexes of the members that are connected, able to vote and not lagging, or `None` if this node
-/// cannot tell.
+/// Returns the indexes of the members that are connected, able to vote, and neither stalled nor lagging, or `None`
+/// if this node cannot tell.
 pub fn voters(view: &CommitteeView) -> Option<Vec<u8>> {
     let members = Members::of(view);
-    let absent = || members.silent.iter().chain(&members.lost).chain(&members.lagging);
+    let absent = || members.absent().chain(members.lagging.iter().copied());
     let is_missing = |index: &u8| absent().any(|one| one.index == *index);
     let indexes = view.members.iter().map(|member| member.index);
     members.is_sure().then(|| indexes.filter(|index| !is_missing(index)).collect())
@@ -238,6 +245,8 @@ struct Members<'a> {
     lost: Vec<&'a MemberView>,
     /// Members that are not connected.
     silent: Vec<&'a MemberView>,
+    /// The members that announce a stall.
+    stalled: Vec<&'a MemberView>,
     /// The members that stay behind the chain. They still count as `voting`, because one member's false height
     /// must not make the others report a lost quorum.
     lagging: Vec<&'a MemberView>,
@@ -247,20 +256,35 @@ impl<'a> Members<'a> {
     fn of(view: &'a CommitteeView) -> Self {
         let (lost, others): (Vec<_>, Vec<_>) =
             view.members.iter().partition(|member| member.votes == Some(false));
+        let (stalled, others): (Vec<_>, Vec<_>) = others.into_iter().partition(|member| member.stalled);
         let is_heard = |member: &&MemberView| member.connected || is_heard_of(view, member.index);
-        let (voting, silent): (Vec<_>, Vec<_>) = others.into_iter().partition(is_heard);
+        let (mut voting, mut silent): (Vec<_>, Vec<_>) = others.into_iter().partition(is_heard);
+        if !is_member(view) {
+            // A follower can reach both sides of a partition in which neither side has a quorum.
+            let group = largest_group(&voting);
+            if group.len() < view.quorum as usize {
+                silent.extend(voting.extract_if(.., |member| !group.contains(&member.index)));
+            }
+        }
         let lagging = voting.iter().copied().filter(|member| member.lagging).collect();
-        Self { view, voting: voting.len(), lost, silent, lagging }
+        Self { view, voting: voting.len(), lost, silent, stalled, lagging }
+    }
+
+    fn absent(&self) -> impl Iterator<Item = &'a MemberView> {
+        self.silent.iter().chain(&self.stalled).chain(&self.lost).copied()
     }
 
     /// Returns true if this node can tell which committee members are offline.
     ///
     /// A member can always tell, from its own connections. A follower (non-voting node) may be connected to
     /// only one member, so it needs the members to report their connections. Older releases do not send those
-    /// reports.
+    /// reports. Without them, a follower knows only that too many of its own peers are unable to vote.
     fn is_sure(&self) -> bool {
-        let mut heard = self.view.members.iter().filter(|member| member.connected);
-        is_member(self.view) || heard.all(|member| member.connected_to.is_some())
+        let members = &self.view.members;
+        let mut heard = members.iter().filter(|member| member.connected).peekable();
+        let has_reports = heard.peek().is_some() && heard.all(|member| member.connected_to.is_some());
+        let possible_voters = members.len() - self.stalled.len() - self.lost.len();
+        is_member(self.view) || has_reports || possible_voters < self.quorum()
     }
 
     fn quorum(&self) -> usize {
@@ -296,45 +320,71 @@ impl<'a> Members<'a> {
         let members = self.view.members.len();
         let quorum = self.quorum();
         (self.voting < quorum && self.is_sure()).then(|| {
+            let mut causes = Vec::new();
+            if !self.silent.is_empty() {
+                causes.push(format!("Not connected: {}", names(&self.silent)));
+            }
+            if !self.stalled.is_empty() {
+                causes.push(format!("Stalled: {}", names(&self.stalled)));
+            }
             let without = match self.lost.is_empty() {
                 true => String::new(),
                 false => format!("; {} cannot vote", names(&self.lost)),
             };
             let sentence = format!(
-                "{} of {members} members take part, but {quorum} are needed: no payment becomes final. Not \
-                 connected: {}{without}",
+                "{} of {members} members take part, but {quorum} are needed: no payment becomes final. {}{without}",
                 self.voting,
-                names(&self.silent),
+                causes.join(". "),
             );
-            Concern::new(
-                codes::NO_QUORUM,
-                true,
-                sentence,
+            let hint = self.hint(
                 "start the missing members (`synod testnet up` on a local network); `synod chain validators` \
                  shows which are connected, `synod chain peers` to whom",
-            )
+            );
+            Concern::new(codes::NO_QUORUM, true, sentence, hint)
         })
     }
 
-    /// Returns a health warning if some members are disconnected or cannot vote, so that the committee
-    /// tolerates fewer further failures.
-    fn missing(&self) -> Option<Concern> {
+    /// Returns a health warning if some members are disconnected, stalled or cannot vote, so that the committee
+    /// tolerates fewer further failures. `is_halted` is true if the committee currently decides nothing.
+    fn missing(&self, is_halted: bool) -> Option<Concern> {
         let members = self.view.members.len();
-        let missing: Vec<&MemberView> = self.silent.iter().chain(&self.lost).copied().collect();
+        let quorum = self.quorum();
+        let missing: Vec<&MemberView> = self.absent().collect();
         (!missing.is_empty() && self.is_sure()).then(|| {
-            let sentence = format!(
-                "{} of {members} members take part: the committee continues without {}, and {}",
-                self.voting - self.lagging.len(),
-                names(&missing),
-                self.margin(),
-            );
-            if self.silent.is_empty() {
+            let taking_part = self.voting - self.lagging.len();
+            let who = names(&missing);
+            let outlook = if taking_part < quorum {
+                format!(", but {quorum} are needed: without {who}, the committee depends on lagging members")
+            } else if is_halted {
+                format!(": the committee is without {who}")
+            } else {
+                format!(": the committee continues without {who}, and {}", self.margin())
+            };
+            let sentence = format!("{taking_part} of {members} members take part{outlook}");
+            if self.silent.is_empty() && self.stalled.is_empty() {
                 return with_remedy(codes::MEMBER_MISSING, sentence, missing[0]);
             }
-            let hint = "start it again, or remove it: `synod validator remove NAME`; `synod chain validators` \
-                        shows which members are connected";
+            let hint = self.hint(
+                "start it again, or remove it: `synod validator remove NAME`; `synod chain validators` shows which \
+                 members are connected",
+            );
             Concern::new(codes::MEMBER_MISSING, false, sentence, hint)
         })
+    }
+
+    /// Combines the advice for disconnected members with that for stalled members, which a restart does not help.
+    fn hint(&self, for_disconnected: &str) -> String {
+        let mut hints = Vec::new();
+        if !self.silent.is_empty() {
+            hints.push(for_disconnected.to_owned());
+        }
+        if !self.stalled.is_empty() {
+            hints.push(format!(
+                "check the disk of {}: a stalled member continues by itself when its disk responds",
+                names(&self.stalled)
+            ));
+        }
+        hints.join("; ")
     }
 
     /// Returns a health warning about members that are connected, but stay behind the chain.
@@ -412,6 +462,18 @@ fn is_member(view: &CommitteeView) -> bool {
 fn is_heard_of(view: &CommitteeView, index: u8) -> bool {
     let tells = |member: &MemberView| member.connected_to.as_ref().is_some_and(|told| told.contains(&index));
     !is_member(view) && view.members.iter().any(|member| member.connected && tells(member))
+}
+
+/// Returns the indexes of the best-connected of these members, and of those among them that it reaches. A member that
+/// has not reported its connections is assumed to reach all.
+fn largest_group(members: &[&MemberView]) -> Vec<u8> {
+    let group_of = |hub: &&MemberView| -> Vec<u8> {
+        let reaches = |index: &u8| {
+            *index == hub.index || hub.connected_to.as_ref().is_none_or(|links| links.contains(index))
+        };
+        members.iter().map(|member| member.index).filter(reaches).collect()
+    };
+    members.iter().map(group_of).max_by_key(Vec::len).unwrap_or_default()
 }
 
 /// Returns a health warning if the committee has a quorum and pending transactions, but produces no blocks.

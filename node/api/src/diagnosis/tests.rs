@@ -5,7 +5,7 @@ use synod_types::{Address, Height, PublicKey};
 use super::*;
 
 /// A member's state as a letter: `m` is this node, `v` votes, `s` is silent, `l` lost its memory, `L` is this
-/// node without its memory, `b` stays behind.
+/// node without its memory, `b` stays behind, `h` is stalled.
 fn view(quorum: u32, letters: &str) -> CommitteeView {
     let member = |(index, letter): (usize, char)| MemberView {
         index: u8::try_from(index).expect("few members"),
@@ -19,6 +19,7 @@ fn view(quorum: u32, letters: &str) -> CommitteeView {
         votes: matches!(letter, 'l' | 'L').then_some(false),
         peer_id: None,
         addresses: Vec::new(),
+        stalled: letter == 'h',
         lagging: letter == 'b',
         clock_ahead_seconds: None,
         no_vote: None,
@@ -67,7 +68,12 @@ fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
         Case {
             members: "mbbs",
             said: &[
-                ("member_missing", false, "without node3", "start it again"),
+                (
+                    "member_missing",
+                    false,
+                    "3 are needed: without node3, the committee depends on",
+                    "start it again",
+                ),
                 ("member_lagging", false, "node1 and node2 are connected, but lagging", "synod doctor"),
             ],
             ..CALM
@@ -86,6 +92,39 @@ fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
             members: "mvss",
             waited: Some(60),
             said: &[("no_quorum", true, "2 of 4 members take part, but 3 are needed", "start the missing")],
+            ..CALM
+        },
+        Case {
+            members: "mvvs",
+            waited: Some(60),
+            said: &[
+                ("undecided", true, "no block came", "synod chain peers"),
+                ("member_missing", false, "the committee is without node3", "start it again"),
+            ],
+            ..CALM
+        },
+        Case {
+            members: "mvvh",
+            said: &[("member_missing", false, "continues without node3", "check the disk of node3")],
+            ..CALM
+        },
+        Case {
+            members: "mvsh",
+            said: &[("no_quorum", true, "Not connected: node2. Stalled: node3", "check the disk of node3")],
+            ..CALM
+        },
+        Case {
+            members: "hhhh",
+            said: &[("no_quorum", true, "0 of 4 members take part", "check the disk")],
+            ..CALM
+        },
+        Case {
+            members: "ssss",
+            waited: Some(10),
+            said: &[
+                ("undecided", true, "no block came", "synod chain peers"),
+                ("members_unseen", false, "cannot see the members", "query a member"),
+            ],
             ..CALM
         },
         Case {
@@ -174,7 +213,26 @@ fn a_node_that_follows_blames_nobody_whom_it_does_not_know() {
     view.members[0].connected_to = Some(vec![1]);
     assert_eq!(codes(&view), ["no_quorum"]);
     view.members[0].connected = false;
-    assert_eq!(codes(&view), ["no_quorum"], "it is connected to no member");
+    assert_eq!(codes(&view), ["members_unseen"]);
+    assert_eq!(voters(&view), None);
+}
+
+#[test]
+fn a_follower_believes_a_stalled_member_rather_than_the_reports_about_it() {
+    let mut view = view(3, "vssh");
+    view.members[0].connected_to = Some(vec![1, 2, 3]);
+    assert_eq!(voters(&view), Some(vec![0, 1, 2]));
+}
+
+#[test]
+fn a_follower_counts_only_one_side_of_a_partition() {
+    let mut view = view(3, "vvvv");
+    for (member, neighbour) in view.members.iter_mut().zip([1, 0, 3, 2]) {
+        member.connected_to = Some(vec![neighbour]);
+    }
+    assert_eq!(voters(&view), Some(vec![2, 3]));
+    view.members[0].connected_to = Some(vec![1, 2]);
+    assert_eq!(voters(&view), Some(vec![0, 1, 2, 3]));
 }
 
 #[test]

@@ -130,7 +130,7 @@ pub enum MemberAnswer {
     Answered,
     /// The member's release does not support the request.
     OldRelease,
-    /// The member is not connected, or did not respond in time.
+    /// The member is not connected, is stalled, or did not respond in time.
     NotConnected,
 }
 
@@ -194,8 +194,12 @@ pub struct MemberView {
     /// The number of times that the member has rejoined with a new vote journal, such as after losing its
     /// disk.
     pub incarnation: u32,
-    /// True if the member is connected to this node, or is this node.
+    /// True if the member is this node, or is connected to this node and not `stalled`.
     pub connected: bool,
+    /// True if the member has told this node that its consensus or its execution makes no progress, usually because
+    /// its disk hangs. The member counts as absent until it recovers.
+    #[serde(default)]
+    pub stalled: bool,
     /// True if the member is this node.
     pub this_node: bool,
     /// The latest chain height that the member announced.
@@ -222,8 +226,8 @@ pub struct MemberView {
     /// it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub addresses: Vec<String>,
-    /// The indexes of the members that this member is connected to. `None` until the member announces them,
-    /// which older releases never do.
+    /// The indexes of the members that this member is connected to, without stalled members. `None` until the
+    /// member announces them, which older releases never do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connected_to: Option<Vec<u8>>,
 }

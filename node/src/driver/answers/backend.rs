@@ -169,7 +169,7 @@ impl Backend for NodeBackend {
 
     async fn read_index(&self) -> Result<ReadIndexView, Refusal> {
         let rpc_backend = self.committee()?;
-        rpc_backend.reads().index().await.map(|height| ReadIndexView { height })
+        rpc_backend.read_index().await.map(|height| ReadIndexView { height })
     }
 
     async fn readiness(&self) -> Result<ReadinessView, Refusal> {

@@ -43,7 +43,10 @@ impl Collector for HealthFigures {
         gauge(encoder, "synod_stalled_seconds", help, stalled_seconds)?;
 
         let Some(rpc_backend) = node.rpc_backend.committee() else { return Ok(()) };
-        members(encoder, &rpc_backend.view(&node.peers, &node.chain.reader().head()))?;
+        let view = rpc_backend.view(&node.peers, &node.chain.reader().head());
+        let voters =
+            if node.is_cut_off_follower(&view) { Some(Vec::new()) } else { diagnosis::voters(&view) };
+        members(encoder, &view, voters)?;
         if let Some(findings) = rpc_backend.evidence_count.latest() {
             gauge(
                 encoder,
@@ -62,11 +65,20 @@ impl Collector for HealthFigures {
     }
 }
 
-fn members(encoder: &mut DescriptorEncoder<'_>, view: &CommitteeView) -> fmt::Result {
+fn members(
+    encoder: &mut DescriptorEncoder<'_>,
+    view: &CommitteeView,
+    voters: Option<Vec<u8>>,
+) -> fmt::Result {
     let connected = view.members.iter().filter(|member| member.connected).count();
     gauge(encoder, "synod_members", "Members of the committee", view.members.len() as u64)?;
     gauge(encoder, "synod_members_quorum", "Members needed for a quorum", view.quorum.into())?;
-    gauge(encoder, "synod_members_connected", "Connected members, including this node", connected as u64)?;
+    gauge(
+        encoder,
+        "synod_members_connected",
+        "Connected members that are not stalled, and this node",
+        connected as u64,
+    )?;
     let lagging = view.members.iter().filter(|member| member.lagging).count();
     gauge(encoder, "synod_members_lagging", "Connected members that stay behind the chain", lagging as u64)?;
     let offsets = view.members.iter().filter_map(|member| {
@@ -74,14 +86,19 @@ fn members(encoder: &mut DescriptorEncoder<'_>, view: &CommitteeView) -> fmt::Re
     });
     let help = "How far the member's clock is from this node's, in either direction";
     gauges(encoder, "synod_member_clock_skew_seconds", help, offsets)?;
-    let Some(voters) = diagnosis::voters(view) else { return Ok(()) };
+    let Some(voters) = voters else { return Ok(()) };
     gauge(
         encoder,
         "synod_members_voting",
-        "Members that can vote, are not lagging, and are connected to this node or reported as connected",
+        "Members that can vote, are neither stalled nor lagging, and are connected to this node or reported as connected",
         voters.len() as u64,
     )?;
     let each = view.members.iter();
     let each = each.map(|one| ([("member", one.name.as_str())], voters.contains(&one.index).into()));
-    gauges(encoder, "synod_member_voting", "1 if the member is online, able to vote and not lagging", each)
+    gauges(
+        encoder,
+        "synod_member_voting",
+        "1 if the member is online, able to vote, and neither stalled nor lagging",
+        each,
+    )
 }

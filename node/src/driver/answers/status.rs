@@ -14,17 +14,16 @@ use synod_types::{Height, UnixMillis};
 use super::backend::NodeBackend;
 use crate::diagnosis::{self, CommitteeFacts, PeerFacts};
 use crate::driver::committee::CommitteeBackend;
+use crate::driver::committee::behind::is_far_behind;
 use crate::driver::pow::MiningBackend;
 use crate::driver::pow::time::chain_ahead_warning;
 use crate::driver::stall::Stall;
 use crate::driver::views;
 use crate::faults;
 use crate::network::LinkInfo;
-use crate::rpc::types::{CacheView, Concern, LinkView, MempoolSummary, StatusView, SyncView};
+use crate::rpc::types::{CacheView, CommitteeView, Concern, LinkView, MempoolSummary, StatusView, SyncView};
 
-/// A node that is further behind than this many blocks counts as synchronising.
-pub(super) const SYNC_LAG_BLOCKS: u64 = 6;
-/// A node that is only a few blocks behind counts as lagging only if its tip is older than this many
+/// Under proof of work, `eth_syncing` reports a few missing blocks only if the tip is older than this many
 /// milliseconds. On a busy chain, every node learns of a block shortly before it has executed it.
 const STALE_MS: u64 = 2_000;
 
@@ -57,10 +56,10 @@ impl NodeBackend {
         let oldest = pool.oldest_executable();
         drop(pool);
         let clock = self.clock.wall();
-        // Skip the diagnosis while syncing, because the node's view of the committee is out of date.
+        // Skip the diagnosis far behind the chain, because the node's view of the committee is out of date.
         let mut concerns = match &syncing {
-            Some(_) => Vec::new(),
-            None => self.concerns(&head, &facts, oldest, clock),
+            Some(sync) if is_far_behind(head.height(), sync.target_height) => Vec::new(),
+            _ => self.concerns(&head, &facts, oldest, clock),
         };
         let peers = self.peer_facts();
         let isolation = diagnosis::of_isolation(&peers);
@@ -69,7 +68,7 @@ impl NodeBackend {
         self.add_mining_concerns(&facts, &mut concerns);
         concerns.extend(self.own_concerns());
         let stops = concerns.iter().find(|concern| concern.stops).map(|concern| concern.sentence.clone());
-        let mut reason = syncing.as_ref().map(|sync| sync.waiting_for.clone()).or(stops);
+        let mut reason = syncing.as_ref().map(|sync| self.sync_reason(sync)).or(stops);
         // A stall comes first, because everything that the stalled thread has published is out of date.
         if let Some(Stall { thread, is_on_disk, lasted }) = self.stalls.current() {
             let stall = diagnosis::of_stall(&self.config.name, &thread, is_on_disk, lasted.as_secs());
@@ -198,8 +197,20 @@ impl NodeBackend {
             failed_leaders: diagnosis::failed_leaders(facts),
             waits_for: &waits_for,
         }));
+        if self.is_cut_off_follower(&view) {
+            concerns.retain(|concern| {
+                ![codes::MEMBERS_UNSEEN, codes::UNDECIDED].contains(&concern.code.as_str())
+            });
+            concerns.insert(0, diagnosis::of_cut_off_follower());
+        }
         concerns.extend(diagnosis::of_view(&self.config.name, facts));
         concerns
+    }
+
+    /// Returns true if this node can neither count the members nor receive blocks from any peer.
+    pub(super) fn is_cut_off_follower(&self, view: &CommitteeView) -> bool {
+        diagnosis::voters(view).is_none()
+            && self.network.peers().iter().all(|peer| self.network.is_stalled(peer.name))
     }
 
     /// Adds the warnings of a proof-of-work node about its clock, its branch, the work on that branch and its miner.
@@ -234,40 +245,45 @@ impl NodeBackend {
         disk.into_iter().chain(disorder).chain(jobs).collect()
     }
 
-    /// Returns the network's chain height if this node lags behind it. The height is the greater of two
-    /// estimates: the consensus protocol's, and the height that more than `f` validators have announced,
-    /// where `f` may be faulty. The second estimate is needed because the protocol instance cannot see blocks
-    /// after a change of the validator set.
+    /// Returns the network's chain height if this node lags behind it, for `eth_syncing`.
     pub(super) fn height_ahead(&self) -> Option<Height> {
-        let best = self.ordering.borrow().best_height;
         let head = self.chain.reader().head();
-        let announced = self.rpc_backend.committee().and_then(|rpc_backend| {
-            let view = rpc_backend.view(&self.peers, &head);
-            corroborated_height(view.members.iter().filter_map(|member| member.height).collect(), view.faults)
-        });
+        if self.rpc_backend.committee().is_some() {
+            return self.syncing(head.height()).map(|sync| sync.target_height);
+        }
+        let best = self.ordering.borrow().best_height;
         let age_ms = self.clock.wall().0.saturating_sub(head.time().0);
-        Some(best.max(announced.unwrap_or_default())).filter(|best| lags(head.height(), *best, age_ms))
+        lags(head.height(), best, age_ms).then_some(best)
     }
 
     fn syncing(&self, height: Height) -> Option<SyncView> {
         let status = self.ordering.borrow();
         let best = status.best_height;
-        (best.0 > height.0.saturating_add(SYNC_LAG_BLOCKS)).then(|| SyncView {
+        let is_behind = match self.rpc_backend.committee() {
+            Some(committee) => committee.progress.is_behind(height, best),
+            None => is_far_behind(height, best),
+        };
+        is_behind.then(|| SyncView {
             target_height: best,
             current_height: height,
             waiting_for: status.waits_for.clone(),
         })
     }
-}
 
-/// Returns the greatest height that more than `faults` members claim to have reached.
-pub(super) fn corroborated_height(mut heights: Vec<Height>, faults: u32) -> Option<Height> {
-    heights.sort_unstable();
-    heights.into_iter().nth_back(faults as usize)
+    /// Says why a syncing node is not ready.
+    fn sync_reason(&self, sync: &SyncView) -> String {
+        let SyncView { target_height, current_height, waiting_for } = sync;
+        match self.rpc_backend.committee() {
+            Some(_) => format!(
+                "the node is behind, at block {current_height} of {target_height}, and waits for {waiting_for}"
+            ),
+            None => waiting_for.clone(),
+        }
+    }
 }
 
 fn lags(tip: Height, best: Height, age_ms: u64) -> bool {
-    best.0.saturating_sub(tip.0) > if age_ms > STALE_MS { 0 } else { SYNC_LAG_BLOCKS }
+    is_far_behind(tip, best) || (best > tip && age_ms > STALE_MS)
 }
 
 fn link_view(link: LinkInfo) -> LinkView {
@@ -292,16 +308,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_lags_if_it_is_far_behind_or_stays_behind() {
+    fn a_proof_of_work_node_lags_if_it_is_far_behind_or_stays_behind() {
         let lags = |best, age_ms| lags(Height(10), Height(best), age_ms);
         assert!(lags(17, 0) && lags(11, 2_001));
         assert!(!lags(16, 5) && !lags(10, 60_000) && !lags(3, 60_000));
-        let heights = |heights: &[u64]| heights.iter().copied().map(Height).collect();
-        assert_eq!(
-            corroborated_height(heights(&[10, 999, 12, 11]), 1),
-            Some(Height(12)),
-            "one member may lie"
-        );
-        assert_eq!(corroborated_height(heights(&[999]), 1), None);
     }
 }

@@ -23,6 +23,7 @@ use super::outlet::BenchOutlet;
 use crate::config::Config;
 use crate::driver::clock::Clock;
 use crate::driver::committee::catch_up::serving::QUERIES;
+use crate::driver::committee::changes::candidates::SeatResponder;
 use crate::driver::committee::changes::capabilities::CapabilityReporter;
 use crate::driver::committee::contacts::Contacts;
 use crate::driver::committee::epoch::{EpochHistory, EpochState, SharedEpoch};
@@ -179,7 +180,7 @@ impl BenchWiring<'_> {
             contacts,
             evidence_folder: EvidenceFolder::of(folder),
             heights: PeerTable::default(),
-            seat: OwnSeat::default(),
+            seats: SeatResponder::new(OwnSeat::default(), self.genesis.hash(), self.network.name()),
             transactions: NoTransactions(self.network.clone()),
             // No thread serves blocks, so block requests are rejected.
             queries: bounded(QUERIES).0,

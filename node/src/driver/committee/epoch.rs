@@ -14,6 +14,7 @@ use synod_consensus_core::committee::{Certificate, Committee, Succession};
 use synod_types::committee::EpochRecord;
 use synod_types::{B256, Epoch, Height};
 
+use super::input_queue::InputQueue;
 use super::members::MemberPeers;
 use super::proofs::certificates::CertificateStore;
 use crate::driver::chain::SharedChain;
@@ -28,13 +29,13 @@ pub(in crate::driver) struct EpochState {
     /// The mapping between connected peers and committee members.
     pub(in crate::driver) members: MemberPeers,
     /// The input queue of this epoch's consensus replica.
-    pub(in crate::driver) ordering: Sender<Input<Agreement>>,
+    pub(in crate::driver) ordering: InputQueue,
 }
 
 impl EpochState {
     pub(in crate::driver) fn new(config: Config, ordering: Sender<Input<Agreement>>) -> Self {
         let members = MemberPeers::new(config.committee().clone());
-        Self { config, members, ordering }
+        Self { config, members, ordering: InputQueue::new(ordering) }
     }
 
     pub(in crate::driver) fn committee(&self) -> &Committee {
@@ -43,12 +44,6 @@ impl EpochState {
 
     pub(in crate::driver) fn epoch(&self) -> Epoch {
         self.config.committee().epoch()
-    }
-
-    pub(super) fn send_to_consensus(&self, input: Input<Agreement>) {
-        // The send fails only if the node is stopping or the epoch is over, in which case the message is
-        // irrelevant.
-        let _ = self.ordering.send(input);
     }
 }
 

@@ -8,17 +8,19 @@
 //!
 //! - [`begin`] starts an epoch, and [`epoch`] shares the current committee between threads.
 //! - [`members`] maps peers to members, and [`contacts`] distributes the members' addresses.
-//! - [`wire`] sends and verifies messages.
+//! - [`wire`] sends and verifies messages, and [`input_queue`] passes them to consensus.
 //! - [`payload`] encodes and validates payloads, and [`execution`] turns them into blocks.
 //! - [`seat`] manages this node's keys and vote journal, and [`queries`] queries peers about who may vote.
 //! - [`proofs`] stores certificates and evidence.
 //! - [`catch_up`] fetches and serves blocks and snapshots.
 //! - [`changes`] supports changes of the members, the protocol and the rules.
 //! - [`roll_call`] finds out which other members are able to vote right now.
+//! - [`behind`] decides whether this node is behind the chain.
 //! - [`lag`] finds the members that stay behind the chain, and [`clocks`] compares their clocks.
 //! - [`reads`] implements linearisable reads, and [`rpc_backend`] handles the other committee-related RPC requests.
 
 pub(super) mod begin;
+pub(super) mod behind;
 pub(super) mod catch_up;
 pub(super) mod changes;
 pub(super) mod clocks;
@@ -28,6 +30,7 @@ pub(super) mod execution;
 #[cfg(test)]
 pub(super) mod fixture;
 pub(super) mod fuzzing;
+mod input_queue;
 pub(super) mod lag;
 mod members;
 pub(super) mod payload;

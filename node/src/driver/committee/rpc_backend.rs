@@ -9,9 +9,10 @@ use synod_ledger::snapshot::Snapshots;
 use synod_types::address::address_of;
 use synod_types::{B256, Epoch, Height};
 
+use super::behind::OwnProgress;
 use super::changes::readiness::ReadinessSurvey;
 use super::clocks::MemberClocks;
-use super::contacts::Contacts;
+use super::contacts::{Contacts, peer_of};
 use super::epoch::{SharedEpoch, StoredEpochs};
 use super::lag::LagTracker;
 use super::proofs::certificates::CertificateStore;
@@ -21,6 +22,7 @@ use super::roll_call::RollCall;
 use super::seat::OwnSeat;
 use super::seat::inquiry::InquiryLatch;
 use crate::blocking::Polled;
+use crate::diagnosis::follower_refusal;
 use crate::driver::peers::PeerTable;
 use crate::driver::storage::disk::NodeDisk;
 use crate::network::Network;
@@ -43,6 +45,7 @@ pub(in crate::driver) struct CommitteeBackend {
     pub(in crate::driver) reads: LinearisableReads,
     pub(in crate::driver) readiness: ReadinessSurvey,
     pub(in crate::driver) roll_call: RollCall,
+    pub(in crate::driver) progress: OwnProgress,
     pub(in crate::driver) lag: LagTracker,
     pub(in crate::driver) clocks: MemberClocks,
     pub(in crate::driver) inquiry_latch: InquiryLatch,
@@ -104,9 +107,18 @@ impl CommitteeBackend {
         self.evidence_folder.all()
     }
 
-    /// Returns the service that provides read indexes for linearisable reads.
-    pub(in crate::driver) fn reads(&self) -> &LinearisableReads {
-        &self.reads
+    /// Returns the height for a linearisable read.
+    pub(in crate::driver) async fn read_index(&self) -> Result<Height, Refusal> {
+        let current = self.shared_epoch.current();
+        let committee = current.committee();
+        if !self.contacts.is_member(committee.record()) {
+            let peers = committee.indexes().filter_map(|index| peer_of(&current, &self.contacts, index));
+            let reached = peers.filter(|peer| self.network.is_connected(*peer)).count();
+            if let Some(refusal) = follower_refusal(reached, committee.len(), committee.quorum()) {
+                return Err(refusal);
+            }
+        }
+        self.reads.index().await
     }
 
     /// Returns the reason why this node does not vote, if any.
@@ -125,13 +137,18 @@ impl CommitteeBackend {
             let peer = current.members.peer(index);
             let this_node = self.contacts.is_own(&member.key);
             let contact = self.contacts.find(&member.key);
+            let node =
+                if this_node { Some(self.network.name()) } else { peer_of(&current, &self.contacts, index) };
+            let stalled = node.is_some_and(|node| self.network.is_stalled(node));
+            let is_present = peer.is_some() && !stalled;
             MemberView {
                 index: index.0,
                 name: member.name.clone(),
                 key: member.key,
                 address: address_of(&member.key),
                 incarnation: member.incarnation,
-                connected: this_node || peer.is_some(),
+                connected: this_node || is_present,
+                stalled,
                 this_node,
                 height: if this_node { Some(height) } else { peer.and_then(|peer| peers.height(peer)) },
                 votes: match (this_node, peer) {
@@ -144,7 +161,7 @@ impl CommitteeBackend {
                         .filter(|contact| self.network.is_connected(contact.peer()))
                         .map(|contact| contact.votes),
                 },
-                lagging: peer.is_some() && self.lag.is_lagging(&member.key),
+                lagging: is_present && self.lag.is_lagging(&member.key),
                 clock_ahead_seconds: peer.and_then(|peer| self.clocks.ahead_seconds(peer)),
                 no_vote: if this_node { self.no_vote() } else { None },
                 connected_to: contact.as_ref().and_then(|contact| contact.links.in_epoch(committee.epoch())),

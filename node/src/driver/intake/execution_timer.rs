@@ -31,6 +31,10 @@ impl ExecutionTimer {
         }
     }
 
+    pub(in crate::driver) fn is_running(&self) -> bool {
+        self.periods().running_since.is_some()
+    }
+
     /// Returns the total time for which the timer has run.
     pub(super) fn total(&self, now: Instant) -> Duration {
         let periods = self.periods();

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
-use synod_consensus_core::Input;
 use synod_consensus_core::agreement::Agreement;
 use synod_consensus_core::committee::{Certificate, EpochRecord};
+use synod_consensus_core::{Input, Status};
 use synod_ledger::Ledger;
 use synod_ledger::snapshot::Snapshots;
 use synod_types::{Genesis, Height};
@@ -19,9 +19,11 @@ use crate::config::Config;
 use crate::driver::answers::OrderingBackend;
 use crate::driver::chain::SharedChain;
 use crate::driver::committee::begin::{EpochStarter, StartedEpoch};
+use crate::driver::committee::behind::OwnProgress;
 use crate::driver::committee::catch_up::fetch::BlockFetcher;
 use crate::driver::committee::catch_up::queries::SyncRequest;
 use crate::driver::committee::catch_up::serving::{BlockServer, QUERIES};
+use crate::driver::committee::changes::candidates::SeatResponder;
 use crate::driver::committee::changes::capabilities::CapabilityReporter;
 use crate::driver::committee::changes::readiness::ReadinessSurvey;
 use crate::driver::committee::clocks::MemberClocks;
@@ -90,7 +92,7 @@ pub(in crate::driver) fn start(
     let status = ordering.status.subscribe();
     let rpc_backend = wiring.rpc_backend(shared_epoch, evidence_folder, inquiry_latch.clone());
 
-    let mut tasks = wiring.spawn_tasks(&rpc_backend);
+    let mut tasks = wiring.spawn_tasks(&rpc_backend, status.clone());
     let ordering = match config.p2p.attack {
         None => {
             let inquiry = wiring.inquiry(&rpc_backend.shared_epoch).run(waiting);
@@ -305,6 +307,7 @@ impl<'a> CommitteeWiring<'a> {
                 self.capabilities(&shared_epoch),
             ),
             roll_call: RollCall::default(),
+            progress: OwnProgress::default(),
             lag: LagTracker::default(),
             clocks: MemberClocks::default(),
             inquiry_latch,
@@ -329,7 +332,11 @@ impl<'a> CommitteeWiring<'a> {
         )
     }
 
-    fn spawn_tasks(&self, rpc_backend: &CommitteeBackend) -> Vec<(&'static str, AbortHandle)> {
+    fn spawn_tasks(
+        &self,
+        rpc_backend: &CommitteeBackend,
+        status: watch::Receiver<Status>,
+    ) -> Vec<(&'static str, AbortHandle)> {
         let NodeHandles { chain, network, stop, .. } = self.shared;
         let exchange = ContactExchange {
             contacts: rpc_backend.contacts.clone(),
@@ -363,7 +370,10 @@ impl<'a> CommitteeWiring<'a> {
         let lag =
             rpc_backend.lag.clone().run(shared_epoch.clone(), Arc::clone(chain), self.shared.peers.clone());
         let clocks = rpc_backend.clocks.clone().run(shared_epoch.clone(), network.clone(), self.shared.clock);
+        let progress =
+            rpc_backend.progress.clone().run(Arc::clone(chain), self.shared.intake.clone(), status);
         vec![
+            ("the task that checks whether this node keeps up", spawn_until_stop(stop.clone(), progress)),
             ("the task that reads the members' clocks", spawn_until_stop(stop.clone(), clocks)),
             ("the task that looks for lagging members", spawn_until_stop(stop.clone(), lag)),
             ("the task that exchanges the members' addresses", exchange),
@@ -390,7 +400,7 @@ impl<'a> CommitteeWiring<'a> {
             shared_epoch: rpc_backend.shared_epoch.clone(),
             epochs: self.epochs.clone(),
             catch_up_sent_at: BTreeMap::new(),
-            seat: self.seat.clone(),
+            seats: SeatResponder::new(self.seat.clone(), self.genesis.hash(), self.shared.network.name()),
             capabilities: self.capabilities(&rpc_backend.shared_epoch),
             contacts: rpc_backend.contacts.clone(),
             evidence_folder: rpc_backend.evidence_folder.clone(),

@@ -112,6 +112,8 @@ function notices() {
       "The explorer reconnects automatically.",
     ]);
   else {
+    if (chain.status?.syncing && chain.hasCommittee)
+      list.push(["stops", "This node is behind the committee.", "`synod doctor` says what it waits for."]);
     for (const { stops, sentence: text, hint } of chain.status?.concerns ?? [])
       list.push([stops ? "stops" : "warns", text, hint]);
   }

@@ -6,7 +6,7 @@ import { counted, grouped, orderingName } from "./format.js";
 import { chain, node } from "./live.js";
 import { mining } from "./mining.js";
 import { block } from "./names.js";
-import { STATE_LABELS, assembly, memberState } from "./seats.js";
+import { STATE_LABELS, assembly, isImpaired, memberState } from "./seats.js";
 import { plain } from "./text.js";
 import { since } from "./time.js";
 import { SHOWN, followVotes } from "./votes.js";
@@ -58,7 +58,7 @@ function rules() {
   const fault = ["pbft", "bpcon"].includes(ordering) ? "Byzantine member" : "crashed member";
   const state = members[leader] && memberState(members[leader], members);
   const term = `${name} ${round}`;
-  const role = state === "online" ? ` leads ${term}` : ` should lead ${term}, but is ${STATE_LABELS[state]}`;
+  const role = isImpaired(state) ? ` should lead ${term}, but is ${STATE_LABELS[state]}` : ` leads ${term}`;
   const leads = members[leader]
     ? [make("bdi", { class: "name" }, plain(members[leader].name, 40)), role]
     : ordering === "epaxos"
@@ -105,7 +105,7 @@ function memberTable(columns) {
       ),
       make(
         "td",
-        { class: state !== "online" ? "bad" : isLeading ? "leads" : null },
+        { class: isImpaired(state) ? "bad" : isLeading ? "leads" : null },
         isLeading ? "leader" : STATE_LABELS[state],
       ),
       make("td", { class: "wide number" }, height === null ? "" : block(height)),

@@ -6,7 +6,7 @@ import { chain } from "./live.js";
 import { leadership } from "./chain.js";
 import { latestBlocks, latestTransactions } from "./latest.js";
 import { account, block as blockLink } from "./names.js";
-import { STATE_LABELS, assembly, memberState } from "./seats.js";
+import { STATE_LABELS, assembly, isImpaired, memberState } from "./seats.js";
 import { finality } from "./states.js";
 import { plain } from "./text.js";
 import { since } from "./time.js";
@@ -126,7 +126,7 @@ function picture() {
     const member = committee.members[leader];
     const name = member?.name;
     const state = member && memberState(member, committee.members);
-    const role = state === "online" ? " leads" : ` should lead, but is ${STATE_LABELS[state]}`;
+    const role = isImpaired(state) ? ` should lead, but is ${STATE_LABELS[state]}` : " leads";
     return [
       make("a", { href: "#/ordering", "aria-label": "Ordering" }, assembly(committee, status, leader)),
       make(

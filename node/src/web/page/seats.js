@@ -31,20 +31,32 @@ function places(count) {
 }
 
 /**
- * A member's state: `online`, `lagging` (connected, but behind the chain), `idle` (running without a vote) or `away`.
- * A node outside the committee need not be connected to every member, so it also counts the connections that the
- * members report.
+ * A member's state: `online`, `lagging` (connected, but behind the chain), `stalled`, `idle` (running without a vote)
+ * or `away`. A node outside the committee need not be connected to every member, so it also counts the connections
+ * that the members report. If it reaches no member, they are `unseen`.
  */
 export function memberState(member, members) {
   if (member.votes === false) return "idle";
+  if (member.stalled) return "stalled";
   if (member.lagging) return "lagging";
   if (member.connected) return "online";
+  if (!members.some((other) => other.connected)) return "unseen";
   const isFollower = !members.some((other) => other.this_node);
   const isReported = members.some((other) => other.connected && other.connected_to?.includes(member.index));
   return isFollower && isReported ? "online" : "away";
 }
 
-export const STATE_LABELS = { online: "online", lagging: "lagging", idle: "not voting", away: "not connected" };
+export const STATE_LABELS = {
+  online: "online",
+  lagging: "lagging",
+  stalled: "stalled",
+  idle: "not voting",
+  away: "not connected",
+  unseen: "not visible",
+};
+
+/** Whether this node knows that a member in this state has a problem. */
+export const isImpaired = (state) => state !== "online" && state !== "unseen";
 
 /** Draws the committee. `leader` is the index of the leading member. */
 export function assembly({ members, quorum }, { concerns = [] }, leader) {
@@ -69,7 +81,8 @@ export function assembly({ members, quorum }, { concerns = [] }, leader) {
   });
   // A lost quorum is diagnosed without regard to lagging, so the count must then agree with the node's notice.
   const isCounted = (state) => state === "online" || (isStuck && state === "lagging");
-  const summary = `${states.filter(isCounted).length} of ${members.length}`;
+  const count = states.includes("unseen") ? "?" : states.filter(isCounted).length;
+  const summary = `${count} of ${members.length}`;
   const label = `${isStuck ? "can vote" : "online"}, ${quorum} needed`;
   return draw(
     "svg",

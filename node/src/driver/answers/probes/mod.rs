@@ -8,7 +8,7 @@
 //! is only a warning. A node without its key counts as a follower if both its name and its peer id differ
 //! from the member's.
 //!
-//! For `/ready/to-stop`, another member counts if it responds within 1 s, votes in this epoch, is at most six
+//! For `/ready/to-stop`, another member counts if it is not stalled, responds within 1 s, votes in this epoch, is at most six
 //! blocks behind the last final block, and is connected to enough of the other counted members. The probe
 //! also fails during a hash split, and between two epochs.
 
@@ -17,8 +17,8 @@ use synod_consensus_core::committee::MemberIndex;
 use synod_types::Height;
 
 use super::NodeBackend;
-use super::status::{SYNC_LAG_BLOCKS, corroborated_height};
 use crate::diagnosis::{HASH_SPLIT, ISOLATED};
+use crate::driver::committee::behind::is_far_behind;
 use crate::driver::committee::roll_call::{Presence, Presences};
 use crate::rpc::types::{CommitteeView, Concern, MemberView, NoVote};
 use crate::web::{Probe, ReadyView};
@@ -64,7 +64,7 @@ impl NodeBackend {
     /// Returns why the other members would have no voting quorum without this node.
     async fn reason_not_to_stop(&self) -> Option<String> {
         let committee = self.rpc_backend.committee()?;
-        // A follower is part of no quorum, and is connected to too few members to count them.
+        // A follower is part of no quorum.
         if committee.no_vote() == Some(NoVote::NoMember) {
             return None;
         }
@@ -89,19 +89,17 @@ impl NodeBackend {
 fn own_member<'a>(view: &'a CommitteeView, name: &str, peer_id: &str) -> Option<&'a MemberView> {
     let by_key = view.members.iter().find(|member| member.this_node);
     // A member that is connected to this node runs elsewhere.
-    let mut absent = view.members.iter().filter(|member| !member.connected);
+    let mut absent = view.members.iter().filter(|member| !member.connected && !member.stalled);
     by_key.or_else(|| absent.find(|member| member.name == name || member.peer_id.as_deref() == Some(peer_id)))
 }
 
 /// Returns the height that other members have reached, if this node is far behind it. One member's claim is
 /// never enough, even in a committee that tolerates no fault.
 fn sync_target(view: &CommitteeView) -> Option<Height> {
-    let heights = view.members.iter().filter_map(|member| member.height).collect();
-    corroborated_height(heights, view.faults.max(1)).filter(|target| is_far_behind(view.height, *target))
-}
-
-fn is_far_behind(height: Height, target: Height) -> bool {
-    target.0.saturating_sub(height.0) > SYNC_LAG_BLOCKS
+    let mut heights: Vec<Height> = view.members.iter().filter_map(|member| member.height).collect();
+    heights.sort_unstable();
+    let corroborated = heights.into_iter().nth_back(view.faults.max(1) as usize);
+    corroborated.filter(|target| is_far_behind(view.height, *target))
 }
 
 /// Describes why the other members form no voting quorum, or returns `None` if they form one.
@@ -129,6 +127,7 @@ fn missing_quorum(view: &CommitteeView, presences: &Presences, final_height: Hei
 
 fn problem_of(member: &MemberView, presence: Option<&Presence>, final_height: Height) -> Option<String> {
     match presence {
+        _ if member.stalled => Some("is stalled".to_owned()),
         Some(Presence::Voting(height)) => {
             is_far_behind(*height, final_height).then(|| format!("is at block {height} of {final_height}"))
         }

@@ -19,6 +19,7 @@ fn committee(size: u8, quorum: u32) -> (CommitteeView, Presences) {
         this_node: index == 0,
         height: Some(TIP),
         votes: Some(true),
+        stalled: false,
         lagging: false,
         clock_ahead_seconds: None,
         no_vote: None,

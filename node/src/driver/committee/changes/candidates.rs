@@ -4,12 +4,12 @@
 use alloy_primitives::Bytes;
 use serde::{Deserialize, Serialize};
 use synod_types::{B256, Height, PublicKey, SecretKey, codec};
+use tokio::runtime::Handle;
 
-use super::capabilities::CapabilityReporter;
-use crate::driver::committee::epoch::EpochHistory;
+use crate::blocking::ThreadLimit;
 use crate::driver::committee::queries::{MembershipRequest, TIMEOUT, ask};
 use crate::driver::committee::seat::{OwnSeat, SeatOffer};
-use crate::network::{KeyProof, Network, PeerName, RequestError};
+use crate::network::{KeyProof, Network, PeerName, Reply, RequestError};
 use crate::rpc::types::CandidateView;
 
 /// The domain separation tag for proofs of key possession.
@@ -70,27 +70,49 @@ impl CandidateSeats {
     }
 }
 
-/// Responds to a peer's request for this node's validator keys, known signatures or supported rules. Returns
-/// `None` if the request is malformed.
-pub(in crate::driver) fn answer(
-    query: &[u8],
-    seat: &OwnSeat,
+/// Responds to peers' requests for this node's validator keys. The responses depend on files, so they are built
+/// outside the `wire` thread, which must keep serving peers while the disk hangs.
+pub(in crate::driver) struct SeatResponder {
+    seat: OwnSeat,
     genesis: B256,
     name: PeerName,
-    epochs: &impl EpochHistory,
-    capabilities: &CapabilityReporter,
-) -> Option<Bytes> {
-    let answer = match codec::decode::<MembershipRequest, 16>(query).ok()? {
-        MembershipRequest::Keys => {
+    disk_reader: ThreadLimit,
+    runtime: Handle,
+}
+
+impl SeatResponder {
+    /// Creates a responder on the current runtime. `name` is this node's peer ID.
+    pub(in crate::driver) fn new(seat: OwnSeat, genesis: B256, name: PeerName) -> Self {
+        Self { seat, genesis, name, disk_reader: ThreadLimit::new(1), runtime: Handle::current() }
+    }
+
+    /// Responds to [`MembershipRequest::Seats`].
+    pub(in crate::driver::committee) fn send_seats(&self, tip: Height, reply: Reply) {
+        let Self { genesis, name, .. } = *self;
+        self.respond(reply, move |seat| codec::encode(&CandidateSeats::own(seat, genesis, name, tip)).into());
+    }
+
+    /// Responds to [`MembershipRequest::Keys`].
+    pub(in crate::driver::committee) fn send_keys(&self, tip: Height, reply: Reply) {
+        let Self { genesis, name, .. } = *self;
+        self.respond(reply, move |seat| {
             let usable = seat.offers().into_iter().filter(|(_, offer)| *offer != SeatOffer::None);
             let keys: Vec<SecretKey> = usable.map(|(key, _)| key).collect();
-            codec::encode(&CandidateNode::own(&keys, genesis, name, epochs.tip()))
-        }
-        MembershipRequest::Seats => codec::encode(&CandidateSeats::own(seat, genesis, name, epochs.tip())),
-        MembershipRequest::Signed => codec::encode(&epochs.newest_of_each_signer()),
-        MembershipRequest::Outlook => codec::encode(&capabilities.report()),
-    };
-    Some(answer.into())
+            codec::encode(&CandidateNode::own(&keys, genesis, name, tip)).into()
+        });
+    }
+
+    fn respond(&self, reply: Reply, build: impl FnOnce(&OwnSeat) -> Bytes + Send + 'static) {
+        let seat = self.seat.clone();
+        let disk_reader = self.disk_reader.clone();
+        // The timeout and the peers' request slots bound the number of these tasks.
+        self.runtime.spawn(async move {
+            match tokio::time::timeout(TIMEOUT, disk_reader.run(move || build(&seat))).await {
+                Ok(response) => reply.send(response),
+                Err(_) => reply.refuse(),
+            }
+        });
+    }
 }
 
 /// Requests a peer's validator keys, falling back to the request format of older releases.

@@ -53,7 +53,7 @@ impl CapabilityReporter {
         Self { shared_epoch, network, rules: Amendment::known_names(&Settings::of(genesis)), has_tokens }
     }
 
-    pub(super) fn report(&self) -> CapabilityReport {
+    pub(in crate::driver::committee) fn report(&self) -> CapabilityReport {
         let current = self.shared_epoch.current();
         let links = self.network.links();
         let is_member = |peer: &PeerInfo| {

@@ -6,6 +6,6 @@
 //! - [`allowlist`] determines which peers a closed network admits in an epoch.
 
 pub(in crate::driver) mod allowlist;
-pub(super) mod candidates;
+pub(in crate::driver) mod candidates;
 pub(in crate::driver) mod capabilities;
 pub(in crate::driver) mod readiness;

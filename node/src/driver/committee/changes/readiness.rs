@@ -124,7 +124,7 @@ impl ReadinessSurvey {
         for member in current.committee().indexes() {
             let network = self.network.clone();
             let current = Arc::clone(&current);
-            let own = (current.config.me() == Some(member))
+            let own = (current.config.me() == Some(member) && !self.is_stalled())
                 .then(|| own_readiness(&self.shared_epoch, &self.epochs, &self.evidence_folder));
             answers.spawn(async move {
                 let response = match own {
@@ -194,6 +194,11 @@ impl ReadinessSurvey {
         })
     }
 
+    /// Returns true if this node refuses its peers' requests, and must therefore not count itself either.
+    fn is_stalled(&self) -> bool {
+        self.network.is_stalled(self.network.name())
+    }
+
     /// Asks each validator which chain rules it supports and which non-voting nodes are connected to it.
     /// Validators that do not respond are omitted. A validator whose release does not support the request
     /// gets an empty report.
@@ -229,7 +234,9 @@ impl ReadinessSurvey {
         let own_seats = timeout(TIMEOUT, own_seats).await.ok();
         let mut nodes: Vec<(PeerName, CandidateSeats)> =
             answers.join_all().await.into_iter().flatten().collect();
-        nodes.extend(own_seats);
+        if !self.is_stalled() {
+            nodes.extend(own_seats);
+        }
         nodes.iter().flat_map(|(name, node)| node.proven(genesis, *name)).collect()
     }
 

@@ -16,7 +16,7 @@ use synod_types::{B256, PublicKey, codec};
 use super::statement::{ConnectedMembers, Contact, SignedContact};
 use super::{ContactVerifier, OwnContact};
 use crate::files;
-use crate::network::{LearntPeer, PeerName};
+use crate::network::LearntPeer;
 
 /// The name of the file in the data directory that stores the members' contact records.
 const FILE: &str = "members.json";
@@ -26,8 +26,6 @@ const FILE_LIMIT: usize = 512 * 1024;
 const QUERY_LIMIT: usize = 4 * 1024;
 /// The maximum size of a contacts response in bytes, which is enough for all members.
 const ANSWER_LIMIT: usize = 128 * 1024;
-/// The number of validators to which a non-voting node stays connected.
-const FOLLOWED: usize = 3;
 
 /// A stored contact record of a committee member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -197,33 +195,24 @@ impl Contacts {
     }
 
     /// Returns true if this node holds the validator key of a member in `record`.
-    pub(super) fn is_member(&self, record: &EpochRecord) -> bool {
+    pub(in crate::driver::committee) fn is_member(&self, record: &EpochRecord) -> bool {
         record.members.iter().any(|member| self.is_own(&member.key))
     }
 
-    /// Returns the validators that this node should stay connected to. A validator connects to all others. A
-    /// non-voting node picks a few, plus one more for each of its picks that is listed in `down` as
-    /// unreachable.
-    pub(super) fn peers(&self, own: PeerName, record: &EpochRecord, down: &[PeerName]) -> Vec<LearntPeer> {
+    /// Returns the members that this node should stay connected to.
+    pub(super) fn peers(&self) -> Vec<LearntPeer> {
         if !self.0.learns {
             return Vec::new();
         }
         let state = self.state();
         let others = state.known.values().filter(|known| !self.is_own(&known.signed.contact.member));
-        let mut peers: Vec<LearntPeer> = others
+        others
             .map(|Known { signed, is_near }| LearntPeer {
                 name: signed.contact.peer(),
                 endpoints: signed.contact.endpoints(),
                 is_near: *is_near,
             })
-            .collect();
-        if !self.is_member(record) {
-            // Each follower picks different members, so that no member has to serve all followers.
-            peers.sort_by_key(|peer| synod_types::hash::sha256(&[own.as_bytes(), peer.name.as_bytes()]));
-            let last = (0..peers.len()).filter(|at| !down.contains(&peers[*at].name)).nth(FOLLOWED - 1);
-            peers.truncate(last.map_or(peers.len(), |last| last + 1));
-        }
-        peers
+            .collect()
     }
 
     /// Returns true if any member's address has changed since the file was last written.

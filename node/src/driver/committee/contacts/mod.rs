@@ -23,8 +23,6 @@ mod task;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
-
 use synod_consensus_core::committee::MemberIndex;
 use synod_types::B256;
 use synod_types::committee::EpochRecord;
@@ -80,16 +78,21 @@ fn announced(config: &P2pConfig, network: &Network) -> Vec<Endpoint> {
     places
 }
 
-/// Returns the set of committee members that this node is connected to. A peer counts as a member if it has
-/// proved that it holds the member's key, or if the member's contact record names its peer ID.
-fn links(current: &EpochState, contacts: &Contacts, connected: &BTreeSet<PeerName>) -> ConnectedMembers {
+/// Returns a member's peer ID: the peer that has proved in this epoch that it holds the member's key, or else the peer
+/// that the member's contact record names.
+pub(super) fn peer_of(current: &EpochState, contacts: &Contacts, index: MemberIndex) -> Option<PeerName> {
+    let member = &current.committee().record().members[usize::from(index.0)];
+    current.members.peer(index).or_else(|| Some(contacts.find(&member.key)?.peer()))
+}
+
+/// Returns the set of committee members that are connected to this node, and are not stalled.
+fn links(current: &EpochState, contacts: &Contacts, network: &Network) -> ConnectedMembers {
     let committee = current.committee();
-    let is_connected = |index: &MemberIndex| {
-        let member = &committee.record().members[usize::from(index.0)];
-        current.members.peer(*index).is_some()
-            || contacts.find(&member.key).is_some_and(|contact| connected.contains(&contact.peer()))
+    let is_present = |index: &MemberIndex| {
+        peer_of(current, contacts, *index)
+            .is_some_and(|peer| network.is_connected(peer) && !network.is_stalled(peer))
     };
-    ConnectedMembers::new(committee.epoch(), committee.indexes().filter(is_connected))
+    ConnectedMembers::new(committee.epoch(), committee.indexes().filter(is_present))
 }
 
 /// The genesis hash and committee against which contact records are verified.

@@ -1,8 +1,8 @@
 //! Polls the connected peers in turn for members' contact records that this node lacks, and connects to the
 //! members.
 //!
-//! A follower connects to three members, and replaces one that fails. While all its peers are public, it
-//! dials no member's private address.
+//! A follower also connects to every member, because linearisable reads and the checks before a committee change need
+//! their responses. While all its peers are public, it dials no member's private address.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -25,9 +25,6 @@ const PEERS: usize = 4;
 /// How long to wait before asking a peer for contact records again if its release does not support the
 /// request. The request is retried because the peer may have been upgraded.
 const OLD_RELEASE: Duration = Duration::from_secs(60);
-/// How long a non-voting node waits for a disconnected validator to return before it connects to another
-/// validator instead.
-const DOWN: Duration = Duration::from_secs(3);
 
 /// A peer and the result of the contact request sent to it.
 type ContactResponse = (PeerName, Result<Bytes, RequestError>);
@@ -49,7 +46,6 @@ impl ContactExchange {
         let mut asked = BTreeMap::new();
         let mut answers = JoinSet::new();
         let mut told = Vec::new();
-        let mut missing = BTreeMap::new();
         let mut saving = JoinSet::new();
         while !self.stop.is_stopping() {
             tokio::select! {
@@ -59,7 +55,7 @@ impl ContactExchange {
                 },
                 _ = self.stop.stopped() => return,
             }
-            self.connect(&mut told, &mut missing);
+            self.connect(&mut told);
             self.save(&mut saving);
         }
     }
@@ -73,7 +69,7 @@ impl ContactExchange {
     ) {
         let connected: BTreeSet<PeerName> = self.network.peers().into_iter().map(|peer| peer.name).collect();
         let current = self.shared_epoch.current();
-        let links = links(&current, &self.contacts, &connected);
+        let links = links(&current, &self.contacts, &self.network);
         let votes = current.config.signer().is_some();
         self.contacts.update(current.committee().record(), votes, links, self.clock.wall().0);
 
@@ -120,18 +116,12 @@ impl ContactExchange {
         }
     }
 
-    /// Updates the set of members that the network stays connected to. `missing` records since when each of
-    /// those members has been disconnected.
-    fn connect(&self, told: &mut Vec<LearntPeer>, missing: &mut BTreeMap<PeerName, Instant>) {
+    /// Updates the set of members that the network stays connected to.
+    fn connect(&self, told: &mut Vec<LearntPeer>) {
         let current = self.shared_epoch.current();
         let record = current.committee().record();
         self.network.allow_discovery(!self.contacts.is_member(record));
-        let apart = told.iter().map(|peer| peer.name).filter(|name| !self.network.is_connected(*name));
-        *missing =
-            apart.map(|name| (name, missing.get(&name).copied().unwrap_or_else(Instant::now))).collect();
-        let down: Vec<_> =
-            missing.iter().filter(|(_, since)| since.elapsed() > DOWN).map(|(name, _)| *name).collect();
-        let peers = self.contacts.peers(self.network.name(), record, &down);
+        let peers = self.contacts.peers();
         if peers != *told {
             for peer in peers.iter().filter(|peer| !told.iter().any(|known| known.name == peer.name)) {
                 let addresses: Vec<String> = peer.endpoints.iter().map(ToString::to_string).collect();

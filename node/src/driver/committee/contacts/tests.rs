@@ -66,7 +66,7 @@ impl Node {
 
     /// The members to dial, by the first byte of their names, and whether they are on this machine.
     fn dials(&self) -> Vec<(u8, bool)> {
-        let peers = self.contacts.peers(peer(0), &record(), &[]);
+        let peers = self.contacts.peers();
         let mut dials: Vec<_> = peers.iter().map(|peer| (peer.name.as_bytes()[0], peer.is_near)).collect();
         dials.sort_unstable();
         dials
@@ -180,7 +180,7 @@ fn what_was_learnt_survives_a_restart_and_a_damaged_file_costs_nothing_else() {
 }
 
 #[test]
-fn a_follower_keeps_a_connection_to_some_members_and_one_behind_proxies_to_none() {
+fn a_follower_keeps_a_connection_to_all_members_and_one_behind_proxies_to_none() {
     let folder = tempfile::tempdir().unwrap();
     let members = [1, 2, 3, 4].map(|seed| Node::new(seed, "/ip4/192.0.2.1/tcp/1"));
     let hear = |contacts: &Contacts| {
@@ -188,18 +188,10 @@ fn a_follower_keeps_a_connection_to_some_members_and_one_behind_proxies_to_none(
             let answer = member.contacts.answer(&contacts.query(), false).unwrap();
             contacts.merge_response(&answer, false, &record()).unwrap();
         }
-        let followed = contacts.peers(peer(9), &record(), &[]);
-        if let Some(dead) = followed.first() {
-            assert_eq!(
-                contacts.peers(peer(9), &record(), &[dead.name]).len(),
-                4,
-                "a dead member is replaced"
-            );
-        }
-        followed.len()
+        contacts.peers().len()
     };
-    assert_eq!(hear(&Contacts::open(folder.path(), GENESIS, None, true, &record())), 3);
-    assert_eq!(hear(&book(folder.path(), 9, "")), 3, "its key belongs to no member");
+    assert_eq!(hear(&Contacts::open(folder.path(), GENESIS, None, true, &record())), 4);
+    assert_eq!(hear(&book(folder.path(), 9, "")), 4, "its key belongs to no member");
     assert_eq!(hear(&Contacts::open(folder.path(), GENESIS, None, false, &record())), 0);
 }
 

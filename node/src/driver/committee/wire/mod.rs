@@ -26,14 +26,15 @@ use synod_consensus_core::{Input, Peer, Protocol};
 use synod_types::{Epoch, Height, codec};
 
 use super::catch_up::queries::SyncRequest;
+use super::changes::candidates::SeatResponder;
 use super::changes::capabilities::CapabilityReporter;
-use super::changes::{candidates, readiness};
+use super::changes::readiness;
 use super::contacts::Contacts;
 use super::epoch::{EpochHistory, EpochState, SharedEpoch};
 use super::members::{Introduction, IntroductionError, MemberClaims};
 use super::proofs::evidence::EvidenceFolder;
+use super::queries::MembershipRequest;
 use super::reads::own_status;
-use super::seat::OwnSeat;
 use crate::driver::chain::SharedChain;
 use crate::driver::clock::Clock;
 use crate::driver::intake::TransactionHandler;
@@ -109,8 +110,8 @@ pub(in crate::driver) struct CommitteeReader<T, K> {
     pub(in crate::driver) catch_up_sent_at: BTreeMap<PeerName, (Epoch, Instant)>,
     /// The members' addresses.
     pub(in crate::driver) contacts: Contacts,
-    /// This node's validator keys, and whether it could vote with them.
-    pub(in crate::driver) seat: OwnSeat,
+    /// Reports this node's validator keys, and whether it could vote with them.
+    pub(in crate::driver) seats: SeatResponder,
     /// Builds the report that peers request before a change of the chain rules: the rules that this release
     /// supports, and the non-voting nodes connected to this node.
     pub(in crate::driver) capabilities: CapabilityReporter,
@@ -155,7 +156,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
                 self.heights.disconnected(peer);
                 let current = self.shared_epoch.current();
                 if let Some(member) = current.members.disconnected(peer) {
-                    current.send_to_consensus(Input::Disconnected(member.peer()));
+                    current.ordering.send(Input::Disconnected(member.peer()));
                 }
             }
             NetworkEvent::Message { from, data } if self.heights.intercept_reply(from, &data) => {}
@@ -183,11 +184,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
                 );
             }
             NetworkEvent::Request { from, subject: Subject::Membership | Subject::Seats, data, reply } => {
-                let genesis = self.shared_epoch.current().committee().genesis();
-                let name = self.network.name();
-                let answer =
-                    candidates::answer(&data, &self.seat, genesis, name, &self.epochs, &self.capabilities);
-                self.respond(from, reply, answer);
+                self.on_membership_request(from, &data, reply);
             }
             NetworkEvent::Request { from, subject: Subject::Pool, data, reply } => {
                 self.respond(from, reply, self.transactions.on_mempool_request(&data));
@@ -217,6 +214,18 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
                     None => self.respond(from, reply, None),
                 }
             }
+        }
+    }
+
+    fn on_membership_request(&self, from: PeerName, data: &[u8], reply: Reply) {
+        match codec::decode::<MembershipRequest, 16>(data) {
+            Ok(MembershipRequest::Keys) => self.seats.send_keys(self.epochs.tip(), reply),
+            Ok(MembershipRequest::Seats) => self.seats.send_seats(self.epochs.tip(), reply),
+            Ok(MembershipRequest::Signed) => {
+                reply.send(codec::encode(&self.epochs.newest_of_each_signer()).into())
+            }
+            Ok(MembershipRequest::Outlook) => reply.send(codec::encode(&self.capabilities.report()).into()),
+            Err(_) => self.respond(from, reply, None),
         }
     }
 
@@ -335,7 +344,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
         match current.members.register_introduction(from, introduction) {
             Ok(Some(member)) => {
                 tracing::info!(peer = %from, %member, "a member introduced itself");
-                current.send_to_consensus(Input::Connected(member.peer()));
+                current.ordering.send(Input::Connected(member.peer()));
                 // The peer may have reached this epoch only after it got our introduction.
                 self.introduce_to(from);
             }
@@ -426,7 +435,9 @@ fn try_fast_path(shared_epoch: &SharedEpoch, heights: &PeerTable, from: PeerName
     note_height(heights, &current, from, &message);
     if Agreement::awaits(&current.config, &message) {
         let message = Agreement::check(&current.config, member, message).ok()?;
-        current.ordering.try_send(Input::Message { from: member, message }).ok()?;
+        if !current.ordering.try_send(Input::Message { from: member, message }) {
+            return None;
+        }
     }
     Some(())
 }
@@ -444,7 +455,7 @@ fn check_and_forward(current: &EpochState, from: Peer, message: Message) -> Resu
         return Ok(());
     }
     let message = Agreement::check(&current.config, from, message)?;
-    current.send_to_consensus(Input::Message { from, message });
+    current.ordering.send(Input::Message { from, message });
     Ok(())
 }
 
@@ -539,12 +550,16 @@ impl CommitteeWriter {
     }
 
     /// Periodically announces this node's epoch and height (GEN-8). Without the repetition, a message that is
-    /// lost or arrives during an epoch change could leave a node behind.
+    /// lost or arrives during an epoch change could leave a node behind. Also delivers the connection events
+    /// that a hung consensus thread has missed, in case no further message arrives.
     pub(in crate::driver) async fn announce_periodically(self, chain: Arc<SharedChain>, stop: StopHandle) {
         let mut ticks = tokio::time::interval(ANNOUNCE_INTERVAL);
         while !stop.is_stopping() {
             tokio::select! {
-                _ = ticks.tick() => self.announce_position(chain.reader().head().height()),
+                _ = ticks.tick() => {
+                    self.announce_position(chain.reader().head().height());
+                    self.shared_epoch.current().ordering.flush();
+                }
                 _ = stop.stopped() => return,
             }
         }

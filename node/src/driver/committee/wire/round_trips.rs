@@ -67,7 +67,7 @@ impl RoundTripProbe {
         self.demand.set_round_trip(members.iter().map(|reach| reach.round_trip_ms).max().unwrap_or(0));
         self.route.set_delegate(delegate(&current, &members));
         // A full queue loses one measurement, and the next one follows soon.
-        let _ = current.ordering.try_send(Input::Done(Outcome::Measured(Measurements { sync_ms, members })));
+        current.ordering.try_send(Input::Done(Outcome::Measured(Measurements { sync_ms, members })));
     }
 }
 

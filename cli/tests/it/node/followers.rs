@@ -1,0 +1,97 @@
+//! Tests what followers report and serve, depending on the nodes that they reach.
+
+use serde_json::json;
+use synod_node::config::{Config, P2pConfig};
+
+use super::explorer::web;
+use super::health::doctor;
+use crate::support::browser::Browser;
+use crate::support::disk::FaultyDisk;
+use crate::support::net::{Net, PAY};
+use crate::support::{ask, ran};
+
+/// The node of [`behind_gateway`] that connects the other follower to the only member.
+const GATEWAY: usize = 1;
+const INNER: usize = 2;
+
+/// Adds the follower with the number `node`, and edits its settings.
+fn join(net: &Net, node: usize, edit: impl FnOnce(&mut P2pConfig)) {
+    net.json(&["testnet", "join"]);
+    net.json(&["testnet", "stop", &node.to_string()]);
+    let path = net.folder(node).join("node.toml");
+    let mut config = Config::load(&path).unwrap();
+    config.folder = ".".into();
+    edit(&mut config.p2p);
+    std::fs::write(&path, config.to_toml()).unwrap();
+    net.json(&["testnet", "start", &node.to_string()]);
+}
+
+fn behind_gateway() -> Net {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1"]);
+    net.json(&["testnet", "join"]);
+    join(&net, INNER, |p2p| {
+        p2p.learn = false;
+        p2p.peers.remove(0);
+    });
+    net
+}
+
+#[test]
+fn a_follower_behind_a_follower_is_ready_and_blames_no_member() {
+    let net = behind_gateway();
+    let rpc = net.rpc(INNER);
+    net.pay(INNER);
+    net.until_probe_passes(INNER, "");
+    net.until("the warning", || doctor(&net, INNER).stdout.contains("cannot see the members"));
+    assert_eq!(net.metric(INNER, "synod_members_voting"), None);
+    if let Some(mut browser) = Browser::open(&format!("{}/#/ordering", web(&net, INNER))) {
+        browser.until("document.querySelector('.seat.unseen')?.textContent.includes('node0: not visible')");
+    }
+
+    assert!(ask(&rpc, "synod_readIndex", json!([])).unwrap_err().message.contains("query a member"));
+    let file = net.0.path().join("change.json").display().to_string();
+    let made = ran(net.synod(&["validator", "set", "block_gas=50000000", "--out", &file, "--rpc", &rpc]));
+    assert!(made.code == 0 && !made.stderr.contains("does not respond"), "{made:?}");
+    net.refuses(&["validator", "submit", &file, "--rpc", &rpc], "query a member");
+
+    net.json(&["testnet", "stop", "0"]);
+    net.json(&[&PAY[..], &["--wait", "submitted", "--rpc", &rpc]].concat());
+    net.until_probe_fails(INNER, "", "a payment has waited");
+
+    net.json(&["testnet", "stop", &GATEWAY.to_string()]);
+    net.until_probe_fails(INNER, "", "its peers are disconnected");
+    let examined = doctor(&net, INNER);
+    assert!(examined.code == 1 && examined.stderr.contains("cannot see the members"), "{examined:?}");
+    assert_eq!(net.metric(INNER, "synod_members_voting"), Some(0));
+}
+
+/// The gateway relays the block's certificate, but cannot store or serve the block.
+#[test]
+#[cfg_attr(not(all(target_os = "linux", target_env = "gnu")), ignore = "needs glibc")]
+fn a_follower_that_cannot_fetch_one_block_is_behind_in_every_report() {
+    let net = behind_gateway();
+    let disk = FaultyDisk::attach(&net, GATEWAY);
+    net.pay(INNER);
+    disk.hang("/blocks/");
+    net.pay(0);
+    let syncing = || ask(&net.rpc(INNER), "eth_syncing", json!([])).unwrap();
+    net.until("eth_syncing", || syncing() != false);
+    assert!(net.probe(INNER, "").stderr.contains("the node is behind"));
+    let examined = doctor(&net, INNER);
+    assert!(examined.code == 1 && examined.stderr.contains("catching up"), "{examined:?}");
+
+    disk.recover();
+    net.until_probe_passes(INNER, "");
+    assert_eq!(syncing(), false);
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn a_follower_of_seven_members_serves_reads_and_changes() {
+    let (net, _) = Net::up(&["--nodes", "7"]);
+    join(&net, 7, |p2p| p2p.peers.truncate(1));
+    let rpc = net.rpc(7);
+    net.until("all members", || net.metric(7, "synod_members_connected") == Some(7));
+    net.until("a read", || ask(&rpc, "synod_readIndex", json!([])).is_ok());
+    net.json(&["validator", "set", "block_gas=50000000", "--rpc", &rpc]);
+}
