@@ -13,6 +13,7 @@ from pathlib import Path
 
 import network_scenario
 import rules_scenario
+import stall_scenario
 import wallet_scenario
 from checks import Failure
 from network import Network
@@ -41,6 +42,12 @@ SCENARIOS = {
         "finishes the payments of the previous release's wallet with the new wallet",
         wallet_scenario.run,
         orderings=["pbft"],
+        default_orderings=["pbft"],
+    ),
+    "stall": Scenario(
+        "hangs the disk of an upgraded member among members of the previous release; needs glibc and cc",
+        stall_scenario.run,
+        orderings=COMMITTEE_ORDERINGS,
         default_orderings=["pbft"],
     ),
     "rules": Scenario(

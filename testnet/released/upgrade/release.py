@@ -3,7 +3,7 @@
 import os
 import subprocess
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from checks import DEADLINE_SECONDS, Failure, require
@@ -25,6 +25,7 @@ class Release:
     name: str
     binary: Path
     folder: Path
+    environment: dict[str, str] = field(default_factory=dict)
 
     def run(self, *words: str) -> Outcome:
         """Requires the command to succeed."""
@@ -56,7 +57,7 @@ class Release:
         return subprocess.Popen(
             [self.binary, *words],
             cwd=self.folder,
-            env=environment,
+            env=environment | self.environment,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
