@@ -5,6 +5,7 @@ use std::io::{BufRead, IsTerminal, Write};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use synod_api::client::{Credentials, Url};
 use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_client::Check;
@@ -102,6 +103,18 @@ impl Context {
     /// chooses a default.
     pub(crate) fn new(output: Output, rpc: Vec<String>, access: Access, checking: Checking) -> Self {
         Self { output, access, checking, rpc }
+    }
+
+    /// Returns the token for the node whose URLs `is_node` accepts. A token in `--rpc` precedes the token file.
+    ///
+    /// # Errors
+    /// Fails if the token file is unreadable or invalid.
+    pub(crate) fn token_for(&self, is_node: impl Fn(&Url) -> bool) -> Outcome<Option<Credentials>> {
+        let urls = self.rpc.iter().filter_map(|text| Url::parse(text).ok());
+        match urls.filter(&is_node).find_map(|url| url.credentials().cloned()) {
+            Some(token) => Ok(Some(token)),
+            None => self.access.token_for(is_node),
+        }
     }
 
     /// Returns a context with muted output, for running a nested command against the node at `rpc`.

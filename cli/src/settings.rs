@@ -23,7 +23,7 @@ pub(crate) struct SettingsOptions {
     pub(crate) name: Option<String>,
     /// Address to serve JSON-RPC on
     #[arg(long, value_name = "IP:PORT")]
-    rpc_listen: Option<SocketAddr>,
+    pub(crate) rpc_listen: Option<SocketAddr>,
     /// Web origin that may call the RPC (CORS); can be repeated
     #[arg(long, value_name = "ORIGIN")]
     rpc_cors: Vec<String>,

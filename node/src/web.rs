@@ -71,6 +71,10 @@ const UNREAD_OF_ALL: usize = 4 * UNREAD;
 /// The response header with the random id that the running node has stored in its data directory's lock file.
 pub const INSTANCE_HEADER: &str = "synod-instance";
 
+/// The body of a failed probe for a caller without a valid token.
+#[doc(hidden)]
+pub const WITHHELD_REASON: &str = "not ready";
+
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 /// The response of the `/ready` endpoint.
@@ -333,7 +337,7 @@ async fn ready(
     };
     let view = match view {
         view if pass.is_some() => view,
-        view => ReadyView { reason: view.reason.map(|_| "not ready".to_owned()), warnings: Vec::new() },
+        view => ReadyView { reason: view.reason.map(|_| WITHHELD_REASON.to_owned()), warnings: Vec::new() },
     };
     let status = if view.reason.is_none() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     (status, instance_id.map(|id| [(INSTANCE_HEADER, id)]), view.to_string()).into_response()

@@ -58,15 +58,24 @@ impl Access {
         if let Some(path) = given(self.rpc_ca.as_ref()).filter(|_| url.is_secure()) {
             url = url.with_roots(self.roots.get_or_init(|| read_roots(&path)).clone()?);
         }
-        if let Some(path) = given(self.rpc_token_file.as_ref()).filter(|_| !url.has_credentials()) {
-            let lines = self.tokens.get_or_init(|| read_tokens(&path)).as_ref().map_err(Failure::clone)?;
-            let own =
-                lines.iter().find(|(node, _)| node.as_ref().is_some_and(|node| node.is_same_place(&url)));
-            if let Some((_, token)) = own.or_else(|| lines.iter().find(|(node, _)| node.is_none())) {
-                url = url.with_credentials(token.clone());
-            }
+        if !url.has_credentials()
+            && let Some(token) = self.token_for(|node| node.is_same_place(&url))?
+        {
+            url = url.with_credentials(token);
         }
         if url.would_expose_credentials() { Err(exposed(&url)) } else { Ok(url) }
+    }
+
+    /// Returns the token file's token for the node whose URLs `is_node` accepts, or else its token for every node.
+    ///
+    /// # Errors
+    /// Fails if the file is unreadable or invalid.
+    pub(crate) fn token_for(&self, is_node: impl Fn(&Url) -> bool) -> Outcome<Option<Credentials>> {
+        let Some(path) = self.token_file() else { return Ok(None) };
+        let lines = self.tokens.get_or_init(|| read_tokens(&path)).as_ref().map_err(Failure::clone)?;
+        let own = lines.iter().find(|(node, _)| node.as_ref().is_some_and(&is_node));
+        let line = own.or_else(|| lines.iter().find(|(node, _)| node.is_none()));
+        Ok(line.map(|(_, token)| token.clone()))
     }
 }
 

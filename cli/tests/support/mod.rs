@@ -4,6 +4,7 @@
 #![allow(dead_code, missing_docs, unreachable_pub)]
 
 pub mod browser;
+pub mod consortium;
 pub mod contracts;
 pub mod deadline;
 pub mod disk;

@@ -204,9 +204,14 @@ impl Drop for Net {
 
 /// The ends of the nodes' logs, for a failure's message.
 pub fn logs(home: &Path) -> String {
+    logs_in(&home.join("testnet"))
+}
+
+/// Like [`logs`], for the data directories in `network`.
+pub fn logs_in(network: &Path) -> String {
     let mut text = String::new();
     for node in 0..16 {
-        let path = home.join(format!("testnet/node{node}/logs/node.log"));
+        let path = network.join(format!("node{node}/logs/node.log"));
         if let Ok(log) = std::fs::read_to_string(path) {
             let lines: Vec<&str> = log.lines().collect();
             text += &format!("\n== node{node}\n{}", lines[lines.len().saturating_sub(15)..].join("\n"));

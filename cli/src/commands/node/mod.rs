@@ -111,13 +111,10 @@ impl NodeCommand {
             None => {}
         }
         if let Some(kind) = self.probe {
-            let config = Config::read(&self.config).map_err(|error| failure(&error.into()))?;
-            return probe(
-                context,
-                &config.folder,
-                self.settings.web_listen.unwrap_or(config.web.listen),
-                kind,
-            );
+            let mut config = Config::read(&self.config).map_err(|error| failure(&error.into()))?;
+            config.web.listen = self.settings.web_listen.unwrap_or(config.web.listen);
+            config.rpc.listen = self.settings.rpc_listen.unwrap_or(config.rpc.listen);
+            return probe(context, &config, kind);
         }
         let check = self.check;
         let failure = |error: &RunError| {

@@ -3,15 +3,20 @@
 //! Another node or another program may listen at the configured address. A response therefore counts only if the
 //! directory is locked, and if the response states the instance id in the lock file, or none. Releases up to 0.6.0
 //! state none. The check needs neither a password nor a token.
+//!
+//! A node with tokens gives its reason only to a caller that has one. The token never changes the verdict, so a token that
+//! cannot be read or sent safely causes only a warning.
 
 use std::net::SocketAddr;
 use std::path::Path;
 
 use clap::ValueEnum;
+use synod_api::client::{Credentials, RequestTimeout, Url, http};
 use synod_api::codes;
+use synod_node::config::Config;
 use synod_node::home;
-use synod_node::web::{INSTANCE_HEADER, Probe};
-use synod_testnet::process::http_get;
+use synod_node::web::{INSTANCE_HEADER, Probe, WITHHELD_REASON};
+use synod_testnet::process::ANSWER;
 
 use crate::client::local_address::{local, local_url};
 use crate::context::Context;
@@ -29,27 +34,37 @@ pub(super) enum ProbeKind {
     ToStop,
 }
 
-/// Queries `/ready`, or one of the probes below it, of the node whose data directory is `folder`.
-pub(super) fn probe(
-    context: &Context,
-    folder: &Path,
-    web: SocketAddr,
-    kind: Option<ProbeKind>,
-) -> Outcome<()> {
+/// Queries `/ready`, or one of the probes below it, of the node with this configuration.
+pub(super) fn probe(context: &Context, config: &Config, kind: Option<ProbeKind>) -> Outcome<()> {
     let (path, state) = match kind {
         None => ("/ready", "ready"),
         Some(ProbeKind::Started) => (Probe::Started.path(), "started"),
         Some(ProbeKind::Voting) => (Probe::Voting.path(), "ready"),
         Some(ProbeKind::ToStop) => (Probe::ToStop.path(), "ready to stop"),
     };
-    let response = http_get(local(web), path)
-        .map_err(|error| unreachable(format!("no node answers at {}: {error}", local_url(web))))?;
-    let (head, body) = response.split_once("\r\n\r\n").unwrap_or((&response, ""));
-    check_responder(context, folder, web, stated_instance(head))?;
+    let web = config.web.listen;
+    let url = Url::at(local(web), path);
+    let checked_get = |url: &Url| {
+        let (head, body) = get(url, web)?;
+        check_responder(context, &config.folder, web, stated_instance(&head)).map(|()| (head, body))
+    };
+    let (head, body) = match token(context, config) {
+        Some(token) => {
+            // Identify the responder first, so that another node at this address does not get the token.
+            checked_get(&Url::at(local(web), Probe::Started.path()))?;
+            get(&url.with_credentials(token), web)?
+        }
+        None => checked_get(&url)?,
+    };
     if kind.is_some() && head.starts_with("HTTP/1.1 404") {
         let message = format!("the running node's release does not serve {path}");
         return Err(Failure::failed(codes::OLD_RELEASE, message)
             .hint("check with `synod doctor` that all members take part"));
+    }
+    if body.trim() == WITHHELD_REASON {
+        return Err(Failure::failed(codes::NOT_READY, format!("the node is not {state}")).hint(
+            "to see the reason, set --rpc-token-file or SYNOD_RPC_TOKEN_FILE to a file with a valid token",
+        ));
     }
     if !head.starts_with("HTTP/1.1 200") {
         let message = format!("the node is not {state}: {}", shown(body.trim()));
@@ -58,6 +73,35 @@ pub(super) fn probe(
     let passed = format!("✓ {state}");
     context.output.text(if context.output.is_json() { r#"{"ready":true}"# } else { &passed });
     Ok(())
+}
+
+/// Returns the token to send, if the node requires tokens and the user has one for its RPC or its web address.
+fn token(context: &Context, config: &Config) -> Option<Credentials> {
+    config.rpc.tokens_file.as_ref()?;
+    let web = local(config.web.listen);
+    let own_urls = [local(config.rpc.listen), web].map(|address| Url::at(address, "/"));
+    let token = match context.token_for(|url| own_urls.iter().any(|own| own.is_same_place(url))) {
+        Ok(token) => token?,
+        Err(failure) => {
+            context.output.warning(format_args!("the probe sends no token: {failure}"));
+            return None;
+        }
+    };
+    if !web.ip().is_loopback() {
+        context
+            .output
+            .warning(format_args!("the probe sends no token, because {web} is not a loopback address"));
+        return None;
+    }
+    Some(token)
+}
+
+/// Returns the head and the body of the response from `url`, which belongs to the listener `web`.
+fn get(url: &Url, web: SocketAddr) -> Outcome<(String, String)> {
+    let response = http::get(url, RequestTimeout::of(ANSWER))
+        .map_err(|error| unreachable(format!("no node answers at {}: {error}", local_url(web))))?;
+    let (head, body) = response.split_once("\r\n\r\n").unwrap_or((&response, ""));
+    Ok((head.to_owned(), body.to_owned()))
 }
 
 /// Returns the instance id in the head of an HTTP response.

@@ -4,6 +4,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::path::Path;
 
+use crate::support::consortium::Consortium;
 use crate::support::net::Net;
 use crate::support::{Ran, ran};
 
@@ -131,4 +132,30 @@ fn a_responder_without_an_identity_passes_only_while_the_directory_is_locked() {
     let lock = std::fs::File::open(folder.join("lock")).unwrap();
     lock.lock().unwrap();
     assert_eq!(probe_at(&net, folder, &web, &[]).code, 0);
+}
+
+#[test]
+fn a_node_with_tokens_gives_its_reason_only_to_a_probe_with_a_token() {
+    let mut net = Consortium::found("paxos", 3);
+    let token = net.token(0, &["alice"])["token"].take();
+    let token = token.as_str().unwrap();
+    net.start(0);
+    net.until("the start", || net.passes(0, "/ready/started"));
+    let probe = |kind: &str, token_file: &str| {
+        std::fs::write(net.home.folder().join("token"), token_file).unwrap();
+        net.probe(0, &[kind, "--rpc-token-file", "token"])
+    };
+    let has_reason = |probed: Ran| {
+        assert!(probed.code == 1 && !probed.stderr.contains(token), "{probed:?}");
+        probed.stderr.contains("node1 is not connected")
+    };
+    assert!(has_reason(probe("to-stop", token)));
+    assert!(has_reason(probe("to-stop", &format!("http://{} {token}", net.rpc(0)))));
+    assert!(has_reason(net.probe(0, &["to-stop", "--rpc", &format!("http://{token}@{}", net.rpc(0))])));
+
+    assert!(!has_reason(net.probe(0, &["to-stop"])));
+    assert!(!has_reason(probe("to-stop", &format!("http://{} {token}", net.rpc(1)))));
+    net.token(0, &["alice", "--withdraw"]);
+    assert!(!has_reason(probe("to-stop", token)));
+    assert_eq!(probe("started", "").code, 0, "an unusable token file does not change the verdict");
 }
