@@ -89,7 +89,12 @@ impl Network {
     }
 }
 
-fn answer(path: &Path, offset: u64, height: Height) -> io::Result<Vec<u8>> {
+/// Encodes the request for the part of the genesis file that begins at `offset`.
+pub(super) fn request(offset: u64) -> [u8; 8] {
+    offset.to_be_bytes()
+}
+
+pub(super) fn answer(path: &Path, offset: u64, height: Height) -> io::Result<Vec<u8>> {
     let mut file = File::open(path)?;
     let mut answer = height.0.to_be_bytes().to_vec();
     file.seek(SeekFrom::Start(offset))?;
@@ -198,7 +203,7 @@ impl Fetch {
         peers.sort_by_cached_key(|peer| !self.network.is_connected(*peer));
         let offsets: BTreeMap<_, _> =
             self.files.iter().map(|(peer, file)| (*peer, file.len() as u64)).collect();
-        let query = move |peer| offsets.get(&peer).unwrap_or(&0).to_be_bytes().into();
+        let query = move |peer| request(offsets.get(&peer).copied().unwrap_or(0)).into();
         let mut download = self.network.download(peers, Subject::Genesis, query);
         while let Some((peer, response)) = download.next().await {
             let response = match response {

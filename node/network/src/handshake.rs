@@ -35,13 +35,13 @@ use super::session_end::End;
 const LIMIT: usize = 256;
 
 #[derive(Serialize, Deserialize)]
-struct Credentials {
-    is_closed: bool,
-    proof: KeyProof,
+pub(super) struct Credentials {
+    pub(super) is_closed: bool,
+    pub(super) proof: KeyProof,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-enum Verdict {
+pub(super) enum Verdict {
     /// The sender admits the peer, according to the allowlist of the given epoch.
     Admitted(Epoch),
     /// The receiver of this message is not on the sender's allowlist. The sender may follow up with its final

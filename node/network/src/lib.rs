@@ -65,6 +65,8 @@ mod frame;
 pub mod fuzzing;
 mod gate;
 mod genesis;
+#[cfg(test)]
+mod golden;
 mod gossip;
 mod gossip_streams;
 mod handle;

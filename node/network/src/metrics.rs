@@ -174,3 +174,34 @@ const fn topic_label(topic: Topic) -> &'static str {
         Topic::Blocks => "gossip_blocks",
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn released_metrics_keep_their_names_and_labels() {
+        let mut registry = Registry::default();
+        let metrics = Metrics::register(&mut registry);
+        metrics.peer(true, 1);
+        metrics.sent(Carrier::Direct, 1);
+        metrics.dropped.get_or_create(&Dropped { class: "a", reason: "b" }).inc();
+        metrics.verdicts.get_or_create(&Judged { topic: "a", verdict: "b" }).inc();
+        metrics.refused.get_or_create(&Why { reason: "a" }).inc();
+        metrics.demerits.get_or_create(&Why { reason: "a" }).inc();
+        let mut page = String::new();
+        prometheus_client::encoding::text::encode(&mut page, &registry).expect("a string takes any text");
+        for series in [
+            r#"synod_network_peers{direction="outbound"} 1"#,
+            r#"synod_network_bytes_total{direction="out",class="direct"} 1"#,
+            r#"synod_network_messages_total{direction="out",class="direct"} 1"#,
+            r#"synod_network_dropped_total{class="a",reason="b"} 1"#,
+            r#"synod_network_gossip_verdicts_total{topic="a",verdict="b"} 1"#,
+            r#"synod_network_refused_total{reason="a"} 1"#,
+            r#"synod_network_demerits_total{reason="a"} 1"#,
+            "synod_network_paused_total 0",
+        ] {
+            assert!(page.contains(series), "{series}: {page}");
+        }
+    }
+}

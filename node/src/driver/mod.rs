@@ -33,6 +33,8 @@ mod committee;
 mod error;
 mod execution;
 mod future_blocks;
+#[cfg(test)]
+mod golden;
 mod inspect;
 mod intake;
 mod liar;

@@ -18,5 +18,19 @@ pub(super) async fn read(network: &Network, peer: PeerName, clock: Clock) -> Opt
 
 /// Returns the response to a peer's request.
 pub(super) fn response(clock: Clock) -> Bytes {
-    clock.wall().0.to_be_bytes().into()
+    encode(clock.wall())
+}
+
+fn encode(time: UnixMillis) -> Bytes {
+    time.0.to_be_bytes().into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_response_keeps_its_encoding() {
+        assert_eq!(encode(UnixMillis(0x0102_0304_0506))[..], [0, 0, 1, 2, 3, 4, 5, 6]);
+    }
 }

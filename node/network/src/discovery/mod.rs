@@ -13,6 +13,8 @@ mod address;
 mod book;
 mod feeler;
 pub(crate) mod fuzzing;
+#[cfg(test)]
+mod golden;
 mod host_names;
 #[cfg(test)]
 mod model;

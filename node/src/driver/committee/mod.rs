@@ -30,6 +30,8 @@ pub(super) mod execution;
 #[cfg(test)]
 pub(super) mod fixture;
 pub(super) mod fuzzing;
+#[cfg(test)]
+mod golden;
 mod input_queue;
 pub(super) mod lag;
 mod members;

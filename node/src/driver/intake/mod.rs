@@ -27,6 +27,8 @@ mod demand;
 mod direct;
 mod execution_timer;
 pub(super) mod fuzzing;
+#[cfg(test)]
+mod golden;
 mod pipeline;
 mod pool_sync;
 mod shared_pool;

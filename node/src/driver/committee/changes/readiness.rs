@@ -34,7 +34,7 @@ use crate::rpc::types::{
 
 /// The body of the request that asks a validator whether it is ready for a committee change. The request has
 /// no parameters, so the body is a constant.
-const QUERY: &[u8] = &[0];
+pub(in crate::driver::committee) const QUERY: &[u8] = &[0];
 /// The maximum size of a readiness response, in bytes. Each proof of misbehaviour may take 64 KiB.
 pub(in crate::driver::committee) const ANSWER_LIMIT: usize = 5 * 1024 * 1024;
 /// The maximum number of consensus protocols listed in a response.

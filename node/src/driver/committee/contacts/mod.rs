@@ -18,6 +18,8 @@
 //!   entirely over loopback ([`book`]).
 
 mod book;
+#[cfg(test)]
+mod golden;
 mod statement;
 mod task;
 #[cfg(test)]
