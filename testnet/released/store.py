@@ -25,8 +25,11 @@ TIMED_OUT = 5
 SYN = 10**18
 # The ledger first writes its accounts to disk after 512 blocks. A shorter chain would store only the genesis accounts.
 MINED_BLOCKS = 530
-# A committee makes further blocks when it starts again, and gets new ports. The mined chain stays as it is.
-CHANGING_FIELDS = {"height", "block_hash", "depth", "tip_height", "addresses", "connected", "connected_to", "peer_id", "votes"}
+# A committee makes further blocks when it starts again. The mined chain stays as it is.
+CHANGING_FIELDS = {"height", "block_hash", "depth", "tip_height"}
+# The fields of a committee member that come from stored data. All others are live measurements, such as its clock or its
+# connections. Listing the stored fields keeps a later release's new measurements out of the recording.
+STORED_MEMBER_FIELDS = ("index", "name", "key", "address", "incarnation", "this_node")
 
 
 class Home:
@@ -154,6 +157,19 @@ def read_values(home: Home, data_format: int, extra_calls: list[list[Any]], igno
     }
 
 
+def read_committee(home: Home) -> dict[str, Any]:
+    """Returns the call `synod_validators` with the part of its result that outlasts a restart."""
+    committee = without(CHANGING_FIELDS, home.call("synod_validators"))
+    committee["members"] = [{name: member[name] for name in STORED_MEMBER_FIELDS if name in member} for member in committee["members"]]
+    return {"request": ["synod_validators"], "result": committee}
+
+
+def is_idle(home: Home) -> bool:
+    """Returns True if the first node has no pending transaction, and all its blocks are final."""
+    status = home.call("synod_status")
+    return bool(status["mempool"]["transactions"] == 0 and status["settled_height"] == status["head"]["height"])
+
+
 def store_committee(home: Home, data_format: int) -> dict[str, Any]:
     """Runs a PBFT test network through a change of its committee, and stops it while a payment is pending."""
     try:
@@ -180,7 +196,9 @@ def store_committee(home: Home, data_format: int) -> dict[str, Any]:
             balances[payee(4)] = str(4 * SYN)
         for command in repeatable:
             home.run(*command)
-        values = read_values(home, data_format, [["synod_validators"], ["synod_certificate", home.height()]], CHANGING_FIELDS)
+        wait_until("the last block to become final", lambda: is_idle(home))
+        values = read_values(home, data_format, [["synod_certificate", home.height()]], CHANGING_FIELDS)
+        values["calls"].append(read_committee(home))
 
         for node in ("2", "3"):
             home.run("testnet", "stop", node)
