@@ -1,8 +1,9 @@
 """Upgrades a network of the previous release one node at a time, as docs/upgrade.md says, while the old wallet pays.
 
 Halfway, two nodes run each release, so every quorum needs both. Each release must then lead the committee, or mine a
-block, and a lagging node of each release must catch up from the other release alone. At the end, all nodes have one
-chain, none has penalised another, and every payment has arrived exactly once.
+block, and a lagging node of each release must catch up from the other release alone. Once all are upgraded, they go back
+to the previous release. At the end, all nodes have one chain, none has penalised another, and every payment has arrived
+exactly once.
 
 While the releases are mixed, the committee does not change, and no node downloads a snapshot.
 """
@@ -35,6 +36,8 @@ def run(network: Network) -> None:
 
         for node in network.nodes[0::2]:
             upgrade(network, load, node)
+        for node in network.nodes:
+            downgrade(network, load, node)
         load.finish()
     network.check_harmony()
 
@@ -43,6 +46,12 @@ def upgrade(network: Network, load: Load, node: Node) -> None:
     node.await_probe("to-stop")
     node.restart(network.new)
     load.await_progress(f"after the upgrade of {node.name}")
+
+
+def downgrade(network: Network, load: Load, node: Node) -> None:
+    node.await_probe("to-stop")
+    node.restart(network.old)
+    load.await_progress(f"after the downgrade of {node.name}")
 
 
 def let_both_releases_lead(network: Network, load: Load) -> None:
