@@ -1,6 +1,7 @@
 //! Tests `synod node`: the process, its servers and its data.
 
 mod access;
+mod backup;
 mod damage;
 mod ethereum_tools;
 mod explorer;
