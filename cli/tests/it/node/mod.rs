@@ -9,6 +9,7 @@ mod fees;
 mod followers;
 mod hash_split;
 mod health;
+mod hung_volume;
 mod mounted_keys;
 mod orderings;
 mod peers;
