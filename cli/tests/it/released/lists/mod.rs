@@ -4,6 +4,7 @@
 //! `testnet/released/record.sh` removes that mark. Rewriting a list never removes a released entry.
 
 mod commands;
+mod outputs;
 mod rust;
 
 use std::collections::BTreeSet;
