@@ -27,36 +27,6 @@ fn lose_disk(net: &Net, node: usize) {
 }
 
 #[test]
-fn doctor_tells_a_committee_that_bears_no_loss_from_one_that_cannot_decide() {
-    let (net, _) = Net::up(&[]);
-    net.pay(0);
-    net.json(&["testnet", "join"]);
-    net.until("a healthy committee", || {
-        let (code, text) = said(&net, &["doctor"]);
-        code == 0 && !text.contains('!')
-    });
-    net.json(&["testnet", "stop", "3"]);
-    net.until("a warning", || {
-        let (code, text) = said(&net, &["doctor"]);
-        code == 0 && text.contains("without node3, and stops if one more fails")
-    });
-    // The follower is not a member, and does not count towards the quorum.
-    net.json(&["testnet", "stop", "2"]);
-    net.until("no quorum", || {
-        let (code, text) = said(&net, &["doctor"]);
-        code == 1 && text.contains("2 of 4 members take part, but 3 are needed")
-    });
-    net.until("the node's own concern", || {
-        let status = net.json(&["chain", "status"]);
-        status["ready"] == false && status["concerns"][0]["code"] == "no_quorum"
-    });
-
-    // Starting a single member does not wait for the others.
-    net.json(&["testnet", "start", "2"]);
-    net.pay(0);
-}
-
-#[test]
 fn after_a_quorum_lost_its_memory_a_new_network_begins_with_the_certified_balances() {
     let (net, _) = Net::up(&[]);
     net.json(&[

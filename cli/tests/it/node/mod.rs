@@ -20,3 +20,5 @@ pub(crate) mod snapshots;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 mod stalls;
 mod threads;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+mod verdicts;

@@ -59,12 +59,9 @@ fn a_frozen_member_stops_counting_before_its_connection_ends() {
 }
 
 #[test]
-fn a_follower_and_a_proof_of_work_node_pass_every_probe() {
-    let (committee, _) = Net::up(&["--ordering", "paxos", "--nodes", "1"]);
-    committee.json(&["testnet", "join"]);
+fn a_proof_of_work_node_passes_every_probe() {
     let (mined, _) = Net::up(&["--ordering", "pow", "--nodes", "1", "--mine", "0"]);
     for kind in ["started", "voting", "to-stop"] {
-        committee.until_probe_passes(1, kind);
         mined.until_probe_passes(0, kind);
     }
 }
