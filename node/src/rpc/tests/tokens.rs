@@ -3,13 +3,14 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use hyper::header::{AUTHORIZATION, HeaderMap};
 use serde_json::json;
 
 use super::client::{Http, Reply, Socket, refusal, request};
 use super::mock::Mock;
 use super::serve_with;
 use crate::rpc::limits::{Rate, TrustedProxies};
-use crate::rpc::tokens::{Tokens, TokensFile};
+use crate::rpc::tokens::{Pass, Tokens, TokensFile};
 use crate::rpc::types::ErrorCode;
 use crate::rpc::{RpcConfig, RpcServer};
 
@@ -160,4 +161,22 @@ async fn without_tokens_each_caller_behind_a_trusted_proxy_has_its_own_limits() 
     let _socket = node.socket(&from("192.0.2.1")).await.unwrap();
     assert_eq!(node.call(&from("192.0.2.2, 192.0.2.1")).await.status, 429);
     assert_eq!(node.call(&from("192.0.2.2")).await.status, 200);
+}
+
+#[tokio::test]
+async fn a_pass_stays_revoked_when_its_token_returns() {
+    let saved = tempfile::NamedTempFile::new().unwrap();
+    let mut file = TokensFile::default();
+    let mut headers = HeaderMap::new();
+    headers.insert(AUTHORIZATION, format!("Bearer {}", *file.add("alice").unwrap()).parse().unwrap());
+    std::fs::write(&saved, file.text()).unwrap();
+    let tokens = Arc::new(Tokens::new(saved.path().to_owned()));
+    let admit = async || Pass::of(Some(&tokens), &headers, [127, 0, 0, 1].into()).await.unwrap();
+    let pass = admit().await;
+
+    std::fs::write(&saved, "").unwrap();
+    assert!(!pass.holds().await);
+    std::fs::write(&saved, file.text()).unwrap();
+    assert!(!pass.holds().await);
+    assert!(admit().await.holds().await);
 }

@@ -16,6 +16,7 @@ mod file;
 use std::net::IpAddr;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -71,8 +72,15 @@ type Stamp = (u64, u64, i64, i64);
 pub(crate) struct Pass {
     /// The client whose limits the request counts against.
     pub(crate) client: Client,
-    /// The token list and the hash of the caller's token, if the node requires tokens.
-    token: Option<(Arc<Tokens>, B256)>,
+    /// The caller's token, if the node requires tokens.
+    token: Option<Arc<AcceptedToken>>,
+}
+
+#[derive(Debug)]
+struct AcceptedToken {
+    list: Arc<Tokens>,
+    hash: B256,
+    was_revoked: AtomicBool,
 }
 
 impl Tokens {
@@ -159,13 +167,19 @@ impl Pass {
     ) -> Option<Self> {
         let Some(tokens) = tokens else { return Some(Self { client: address.into(), token: None }) };
         let hash = file::hash(&authorization::token(headers.get(header::AUTHORIZATION)?.as_bytes())?);
-        Some(Self { client: tokens.caller_of(&hash).await?, token: Some((Arc::clone(tokens), hash)) })
+        let client = tokens.caller_of(&hash).await?;
+        let token = AcceptedToken { list: Arc::clone(tokens), hash, was_revoked: AtomicBool::new(false) };
+        Some(Self { client, token: Some(Arc::new(token)) })
     }
 
-    /// Returns false if the caller's token has been revoked.
+    /// Returns false once the caller's token has been found revoked, even if the file lists it again. A WebSocket
+    /// that has dropped a call must close, or its client would wait for the response for ever.
     pub(crate) async fn holds(&self) -> bool {
-        let Some((tokens, hash)) = &self.token else { return true };
-        tokens.caller_of(hash).await.is_some()
+        let Some(token) = &self.token else { return true };
+        if token.list.caller_of(&token.hash).await.is_none() {
+            token.was_revoked.store(true, Ordering::Relaxed);
+        }
+        !token.was_revoked.load(Ordering::Relaxed)
     }
 
     /// Resolves when the caller's token is revoked. Never resolves if the node requires no tokens.
