@@ -62,9 +62,12 @@ pub(super) fn probe(context: &Context, config: &Config, kind: Option<ProbeKind>)
             .hint("check with `synod doctor` that all members take part"));
     }
     if body.trim() == WITHHELD_REASON {
-        return Err(Failure::failed(codes::NOT_READY, format!("the node is not {state}")).hint(
-            "to see the reason, set --rpc-token-file or SYNOD_RPC_TOKEN_FILE to a file with a valid token",
-        ));
+        let hint = if local(web).ip().is_loopback() {
+            "to see the reason, set --rpc-token-file or SYNOD_RPC_TOKEN_FILE to a file with a valid token"
+        } else {
+            "the reason needs a token, which is sent only over loopback: run `synod doctor` instead"
+        };
+        return Err(Failure::failed(codes::NOT_READY, format!("the node is not {state}")).hint(hint));
     }
     if !head.starts_with("HTTP/1.1 200") {
         let message = format!("the node is not {state}: {}", shown(body.trim()));
