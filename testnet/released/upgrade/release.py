@@ -25,7 +25,7 @@ class Release:
     name: str
     binary: Path
     folder: Path
-    environment: dict[str, str] = field(default_factory=dict)
+    environment: dict[str, str] = field(default_factory=dict, hash=False)
 
     def run(self, *words: str) -> Outcome:
         """Requires the command to succeed."""
