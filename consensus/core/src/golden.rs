@@ -1,20 +1,20 @@
-//! Golden tests for the encoding of every committee message and journal record. Old and new releases must
+//! Golden tests for the encoding of every consensus message and journal record. Old and new releases must
 //! work together in one committee, and a new release must be able to read an old release's journal.
 //!
 //! `golden.txt` holds the encoded samples. A changed line means that compatibility is broken. Add new
 //! variants at the end of their enum, because the encoding uses the variant index.
 #![allow(clippy::unwrap_used)]
 
-use alloy_primitives::{B256, hex};
+use alloy_primitives::{Address, B256, Bloom, U256, hex};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use synod_types::codec::{self, BLOCK_LIMIT};
 use synod_types::hash::sha256;
-use synod_types::{BlockHash, Epoch, Height, Position, Signature, Slot};
+use synod_types::{Block, BlockHash, Commitment, Epoch, Gas, Header, Height, Position, Signature, Slot};
 
 use crate::agreement::{self, MESSAGE_LIMIT};
 use crate::committee::{Attestation, Attested, Certificate, MemberIndex, Payload, Signatures, SyncStatus};
-use crate::{bpcon, epaxos, fast_paxos, paxos, pbft, zab};
+use crate::{bpcon, epaxos, fast_paxos, paxos, pbft, pow, zab};
 
 /// The maximum length of an encoding that is printed in full. Longer encodings are printed as a hash.
 const SHOWN: usize = 100;
@@ -347,10 +347,63 @@ fn of_bpcon() -> Vec<String> {
     [messages, lines("record of bpcon", records, agreement::Record::Bpcon)].concat()
 }
 
+fn mined_block() -> Block {
+    let header = Header {
+        version: 1,
+        parent: statement().block_hash,
+        commitment: digest(),
+        time: 2,
+        bits: 3,
+        nonce: 4,
+    };
+    let commitment = Commitment {
+        format: 1,
+        position: statement().position,
+        height: Height(4),
+        millis: 5,
+        transactions_root: B256::repeat_byte(6),
+        state_root: B256::repeat_byte(7),
+        receipts_root: B256::repeat_byte(8),
+        logs_bloom: Bloom::repeat_byte(9),
+        gas_used: Gas(10),
+        gas_limit: Gas(11),
+        base_fee: 12,
+        proposer: Address::repeat_byte(13),
+        fee_recipient: Address::repeat_byte(14),
+        next_committee: B256::repeat_byte(15),
+        extra_nonce: 16,
+    };
+    Block { header, commitment, transactions: Vec::new() }
+}
+
+fn of_pow() -> Vec<String> {
+    use pow::{Body, Message, Record, Work};
+
+    let block_hash = statement().block_hash;
+    let body = Body::from_block(&mined_block());
+    let messages = samples! { Message:
+        AskTip {}
+        Tip { block_hash, height: Height(4), work: Work(U256::from(5)) }
+        AskHeaders { locator: vec![block_hash] }
+        Headers { headers: vec![*body.header()] }
+        AskBody { block_hash }
+        Body(body.clone())
+        NoBody { block_hash }
+        NewBlock(body.clone())
+        NewHeader(*body.header())
+    };
+    let records = samples! { Record:
+        Condemned { block_hash }
+    };
+    let messages = lines("message of pow", messages, std::convert::identity);
+    [messages, lines("record of pow", records, std::convert::identity)].concat()
+}
+
 #[test]
 fn what_members_say_and_keep_has_the_bytes_that_it_had() {
-    let found =
-        [of_pbft(), of_paxos(), of_zab(), of_fast_paxos(), of_bpcon(), of_epaxos()].concat().join("\n")
-            + "\n";
+    let found = [of_pbft(), of_paxos(), of_zab(), of_fast_paxos(), of_bpcon(), of_epaxos(), of_pow()]
+        .concat()
+        .join("\n")
+        + "\n";
     assert!(found == include_str!("golden.txt"), "the bytes are now:\n{found}");
 }
