@@ -39,6 +39,8 @@ pub struct Network {
     is_exact: bool,
     /// How long each byte of a payload keeps a link busy, in microseconds.
     us_per_byte: u64,
+    /// The capacity of each link's send queue, in bytes of payloads.
+    send_queue_bytes: usize,
 }
 
 /// The arrival times of a sent message: none if it is lost, normally one, and two if it is duplicated.
@@ -67,6 +69,7 @@ impl Network {
             silent_until: Time(0),
             is_exact: false,
             us_per_byte: 0,
+            send_queue_bytes: usize::MAX,
             capacity: if swarm.has(Fault::Capacity) { random.between(2, 20) as u32 } else { u32::MAX },
         }
     }
@@ -125,9 +128,21 @@ impl Network {
     }
 
     /// Limits the bandwidth of all links: each byte of a transaction batch takes `us_per_byte` microseconds
-    /// to transmit. Takes effect only if fixed delays were set with `take_exactly` or `take_each`.
+    /// to transmit.
     pub fn narrow(&mut self, us_per_byte: u64) {
         self.us_per_byte = us_per_byte;
+    }
+
+    /// Limits the bytes that may wait for transmission on a link whose bandwidth `narrow` has limited.
+    pub(crate) fn bound_send_queues(&mut self, bytes: usize) {
+        self.send_queue_bytes = bytes;
+    }
+
+    /// True if a payload of this size does not fit into the link's send queue. An empty queue accepts any payload.
+    pub(crate) fn overflows(&self, from: usize, to: usize, bytes: usize, now: Time) -> bool {
+        let busy_us = self.links[from * self.nodes + to].busy_until.0.saturating_sub(now.0);
+        let queued_bytes = (busy_us / self.us_per_byte.max(1)) as usize;
+        queued_bytes > 0 && queued_bytes + bytes > self.send_queue_bytes
     }
 
     /// Occupies a link for a payload's transmission time, which delays the payload's message and all later
@@ -194,7 +209,7 @@ fn arrival(link: &Link, now: Time, random: &mut Random) -> Time {
     // ⌊-log2 u⌋ of a uniform u is geometric; the fraction is drawn uniformly, which is close enough.
     let octaves = u64::from(random.next_u64().leading_zeros().min(15));
     let delay = link.mean_us * (octaves * 1000 + random.below(1000)) / 1443 + 1;
-    now.plus_us(delay).max(link.clogged_until)
+    now.max(link.busy_until).plus_us(delay).max(link.clogged_until)
 }
 
 /// Returns a roughly log-uniform random number from `low` to `high`.

@@ -26,9 +26,6 @@ use crate::time::Time;
 /// The maximum number of proposed transaction batches that this member keeps in memory without having voted
 /// for them.
 const UNVOTED_LIMIT: usize = 64;
-/// The number of timeouts after which a Zab follower repeats its request for a certified block's payload. The wait
-/// doubles twice at most.
-const OVERDUE_TIMEOUTS: u64 = 16;
 
 #[derive(Debug, Clone)]
 struct HeldPayload {
@@ -47,8 +44,6 @@ struct MissingPayload {
     slots: BTreeSet<Slot>,
     /// The number of times that the payload has been requested.
     request_count: usize,
-    /// The number of those requests that were made because the payload of a certified block was overdue.
-    overdue_count: u32,
     /// When the payload was first found to be missing, or was last requested.
     since: Option<Time>,
 }
@@ -68,6 +63,8 @@ pub(crate) struct Bodies {
     held: BTreeMap<B256, HeldPayload>,
     wanted: BTreeMap<B256, MissingPayload>,
     quotas: BTreeMap<Peer, ServedQuota>,
+    /// The digests of the payloads that are exempt from `UNVOTED_LIMIT`.
+    pinned: BTreeSet<B256>,
 }
 
 impl Bodies {
@@ -83,15 +80,35 @@ impl Bodies {
             held.slot = held.slot.max(slot);
             return unblocked;
         }
-        // Evicting a payload that this member has voted for could destroy the last copy of a decided value.
-        let unvoted = self.held.iter().filter(|(_, held)| !held.is_voted_for);
-        if unvoted.clone().count() >= UNVOTED_LIMIT
-            && let Some(last) = unvoted.max_by_key(|(_, held)| held.slot).map(|(digest, _)| *digest)
-        {
-            self.held.remove(&last);
+        if !self.pinned.contains(&digest) {
+            self.evict_down_to(UNVOTED_LIMIT - 1);
         }
         self.held.insert(digest, HeldPayload { payload, slot, is_voted_for: false, is_journalled: false });
         unblocked
+    }
+
+    /// Evicts the payloads of the highest slots until at most `count` evictable payloads remain.
+    fn evict_down_to(&mut self, count: usize) {
+        // Evicting a payload that this member has voted for could destroy the last copy of a decided value.
+        let mut evictable: Vec<(Slot, B256)> = self
+            .held
+            .iter()
+            .filter(|(digest, held)| !held.is_voted_for && !self.pinned.contains(*digest))
+            .map(|(digest, held)| (held.slot, *digest))
+            .collect();
+        evictable.sort_unstable();
+        for (_, digest) in evictable.iter().skip(count) {
+            self.held.remove(digest);
+        }
+    }
+
+    /// Protects exactly these payloads from eviction. A Zab follower must hold all payloads of its leader's history
+    /// before it may vote for any of them. The leader's window bounds their number.
+    pub(crate) fn pin(&mut self, digests: impl IntoIterator<Item = B256>) {
+        if !mutant!("gen-8-history-is-evicted") {
+            self.pinned = digests.into_iter().collect();
+        }
+        self.evict_down_to(UNVOTED_LIMIT);
     }
 
     /// Stores a requested payload, and returns the slots that were waiting for it. Drops an unsolicited
@@ -224,7 +241,7 @@ impl Common {
         let me = self.config.me();
         let now = cx.now();
         let transit_ms = self.transit_ms(cx.now());
-        if self.awaits_block_fetch(digest) && !self.take_overdue_request(digest, now) {
+        if self.awaits_block_fetch(digest) {
             return;
         }
         let Some(wanted) = self.bodies.wanted.get_mut(&digest) else { return };
@@ -252,27 +269,6 @@ impl Common {
         let is_certified = wanted.slots.last().is_some_and(|slot| *slot <= self.certified());
         let is_fetched = self.fetching.is_some() || is_certified && !self.retransmission.has_fetch_failed();
         wanted.request_count > 0 && is_fetched
-    }
-
-    /// Returns true, and extends the next wait, if a Zab follower must repeat its request for a certified block's
-    /// payload.
-    ///
-    /// A follower may never begin a fetch. Without a repetition, one lost message would stop it for ever, and with it
-    /// a committee that needs its acknowledgements. Only the earliest payload is requested again, and rarely, so that
-    /// the copies cannot fill a slow link.
-    fn take_overdue_request(&mut self, digest: B256, now: Time) -> bool {
-        if self.fetches_certified_blocks || self.fetching.is_some() || mutant!("gen-8-follower-asks-once") {
-            return false;
-        }
-        let first_wait_ms = self.limits().base_timeout_ms.saturating_mul(OVERDUE_TIMEOUTS);
-        let earliest = self.bodies.wanted.iter_mut().min_by_key(|(_, wanted)| wanted.slots.first().copied());
-        let Some((_, wanted)) = earliest.filter(|(earliest, _)| **earliest == digest) else { return false };
-        let wait_ms = first_wait_ms.saturating_mul(1 << wanted.overdue_count.min(2));
-        let is_overdue = wanted.since.is_some_and(|since| since.plus_ms(wait_ms) <= now);
-        if is_overdue {
-            wanted.overdue_count = wanted.overdue_count.saturating_add(1);
-        }
-        is_overdue
     }
 
     /// Sends a transaction batch to the member that requested it, subject to a rate limit (PBFT-17).

@@ -7,7 +7,7 @@ use synod_types::{Epoch, Position, Slot};
 use crate::committee::stage::body;
 use crate::committee::{Event, History, Job, MemberIndex, Outcome};
 use crate::protocol::{Input, Protocol};
-use crate::zab::messages::{Basis, Message, Record, State, Vote};
+use crate::zab::messages::{Basis, Entry, Message, Record, State, Vote};
 use crate::zab::stage::{Stage, entry, point};
 use crate::zab::{Limits, Point, Zab, ZabEpoch};
 
@@ -286,7 +286,7 @@ pub fn what_ends_early_doubles_nothing() -> bool {
 }
 
 /// Checks that when a former leader's proposal is truncated from its log, the transactions return to the
-/// mempool. The simulator reaches this case with seed 70006848 and three members.
+/// mempool.
 pub fn what_is_cut_off_is_free_again() -> bool {
     let mut stage = Stage::new(1);
     let epoch = stage.lead(&[0]);
@@ -344,21 +344,53 @@ pub fn a_follower_gets_final_payloads() -> bool {
     stage.has_said(|said| matches!(said, Message::Body(_)))
 }
 
-/// Checks that a follower repeats its request for the earliest payload of a certified block, but only rarely.
-pub fn a_follower_repeats_a_lost_request() -> bool {
-    let one = body("one");
-    let mut stage = following();
-    stage.hear(0, Message::Propose { entry: entry(1, 1, 1, &one), body: None });
-    stage.hear(0, Message::Propose { entry: entry(1, 2, 2, &body("two")), body: None });
-    stage.hear(0, Message::Certified(stage.certificate(2)));
-    stage.take_said();
-    for _ in 0..100 {
+/// Returns two entries whose payloads the member under test has not received.
+fn two_entries() -> Vec<Entry> {
+    vec![entry(1, 1, 1, &body("one")), entry(1, 2, 2, &body("two"))]
+}
+
+/// Delivers `count` heartbeats of member 0, each after a silence of `gap_ms`.
+fn hear_heartbeats(stage: &mut Stage, count: usize, gap_ms: u64) {
+    for _ in 0..count {
+        stage.pass_ms(gap_ms);
         stage.hear(0, Message::Ping { epoch: ZabEpoch(1), through: Some(Slot(2)) });
-        stage.pass_ms(100);
     }
-    let mut requests = stage.take_said();
-    requests.retain(|said| matches!(said, Message::AskBody { .. }));
-    requests == [Message::AskBody { digest: one.digest() }]
+}
+
+/// True if the member has requested exactly these payloads since the last call, all from member 0.
+fn has_requested(stage: &mut Stage, texts: &[&str]) -> bool {
+    let leader = Some(MemberIndex(0).peer());
+    let expected = texts.iter().map(|text| (leader, Message::AskBody { digest: body(text).digest() }));
+    stage.said.drain(..).filter(|(_, message)| matches!(message, Message::AskBody { .. })).eq(expected)
+}
+
+/// Checks that a follower repeats a lost request to its leader after one timeout, and the next one as soon as that
+/// payload arrives. The rule holds for certified blocks, in both the synchronisation and the broadcast phase.
+pub fn a_follower_repeats_a_lost_request() -> bool {
+    let mut synchronising = Stage::new(1);
+    synchronising.take(0, 1, Basis::Diff(Point::default()), two_entries());
+    let mut synchronised = following();
+    for entry in two_entries() {
+        synchronised.hear(0, Message::Propose { entry, body: None });
+    }
+    [synchronising, synchronised].into_iter().all(|mut stage| {
+        stage.hear(0, Message::Certified(stage.certificate(2)));
+        hear_heartbeats(&mut stage, 3, 100);
+        let requests_once = has_requested(&mut stage, &["one", "two"]);
+        hear_heartbeats(&mut stage, 2, 100);
+        let repeats_first = has_requested(&mut stage, &["one"]);
+        stage.hear(0, Message::Body(body("one")));
+        requests_once && repeats_first && has_requested(&mut stage, &["two"])
+    })
+}
+
+/// Checks that a follower does not repeat its requests merely because a busy link has delivered nothing for long.
+pub fn a_silent_link_causes_no_repeated_request() -> bool {
+    let mut stage = Stage::new(1);
+    stage.take(0, 1, Basis::Diff(Point::default()), two_entries());
+    hear_heartbeats(&mut stage, 1, 8_000);
+    stage.take(0, 1, Basis::Diff(Point::default()), two_entries());
+    has_requested(&mut stage, &["one", "two"])
 }
 
 /// Checks that a leader steps down once it has used up its epoch's counter.

@@ -7,7 +7,6 @@ use synod_types::{Slot, mutant};
 use super::messages::{Entry, Message, Record};
 use super::zxid::{ZabEpoch, Zxid};
 use super::{Cx, FollowerState, LeaderState, Zab, ZabRole};
-use crate::committee::rules::Rules as _;
 use crate::committee::{Event, MemberIndex, Payload};
 
 impl LeaderState {
@@ -79,7 +78,7 @@ impl Zab {
     }
 
     pub(super) fn on_propose(&mut self, entry: Entry, body: Option<Payload>, cx: &mut Cx<'_>) {
-        let Entry { slot, digest, zxid } = entry;
+        let Entry { slot, zxid, .. } = entry;
         let last_buffered_slot =
             self.common.executed.0.saturating_add(self.common.limits().window.saturating_mul(2));
         let ZabRole::Following(following) = &mut self.role else { return };
@@ -100,10 +99,8 @@ impl Zab {
         if !following.is_synced && mutant!("zab-4685-ack-before-ack-leader") {
             cx.send(following.leader.peer(), Message::Ack { epoch: zxid.epoch, through: slot });
         }
-        match body {
-            Some(body) => drop(self.common.bodies.hold(body, slot)),
-            None if self.common.bodies.get(digest).is_none() => self.want_body(digest, slot, cx),
-            None => {}
+        if let Some(body) = body {
+            drop(self.common.bodies.hold(body, slot));
         }
     }
 

@@ -97,8 +97,11 @@ impl Zab {
         };
         // The others may have gone on without a member that has looked for a leader for long.
         let time_limit = self.common.limits().base_timeout_ms.saturating_mul(4);
-        let is_left_behind =
+        let has_looked_for_long =
             matches!(&self.role, ZabRole::Looking(it) if now.ms_since(it.since) >= time_limit);
+        // On a slow link, a fetch would bring the transactions of the requested payloads a second time.
+        let is_left_behind =
+            has_looked_for_long && (!self.is_downloading(now) || mutant!("gen-15-fetch-beside-download"));
         let is_alone = !self.common.votes() || (is_left_behind && !mutant!("zab-left-behind"));
         let newest = if is_alone { self.common.attestations.newest() } else { None };
         snap.filter(is_missing).or(self.lost_blocks()).or(newest.filter(is_missing))

@@ -46,7 +46,9 @@ impl Zab {
         if let ZabRole::Following(left) = std::mem::replace(&mut self.role, role) {
             self.apply_role_change_mutants(left, cx);
         }
-        self.common.bodies.cancel_requests();
+        if matches!(self.role, ZabRole::Leading(_)) || mutant!("gen-15-election-ends-download") {
+            self.cancel_download();
+        }
         self.common.retransmission.reset_back_off();
         self.timers.attempt_began(self.common.limits(), cx);
     }

@@ -39,7 +39,7 @@
 //! - Links may lose and reorder messages. Requests are therefore repeated until they get a response, and a
 //!   proposal that arrives early is buffered.
 //! - NEWLEADER carries the leader's history, as in the paper, but as a difference from the follower's
-//!   history, as in ZooKeeper. It lists transactions by digest, and payloads are fetched separately.
+//!   history, as in ZooKeeper. It lists transactions by digest, and payloads are fetched separately (`download`).
 //! - A follower records the leader to which it promised an epoch, so it can safely repeat its response.
 //! - SNAP refers to the blocks up to a certificate, which any member can provide.
 //! - A leader sends PROPOSE before its own log is durable, because its epoch is durable and never reused.
@@ -53,6 +53,7 @@ mod broadcast;
 mod catch_up;
 mod check;
 mod discovery;
+mod download;
 mod election;
 mod log;
 pub mod messages;
@@ -74,6 +75,7 @@ pub use messages::{MESSAGE_LIMIT, Message, Record, State};
 pub use status::Promises;
 pub use zxid::{Point, ZabEpoch, Zxid};
 
+use self::download::PayloadDownload;
 use self::election::ElectionState;
 use self::log::TransactionLog;
 use self::messages::{Basis, Entry};
@@ -182,6 +184,8 @@ pub struct Zab {
     /// trimmed once that slot is committed.
     unsettled: Option<Certificate>,
     timers: ElectionTimers,
+    /// The requests for payloads that this member lacks for its log.
+    download: Option<PayloadDownload>,
     /// The epoch and leader that this member abandoned for lack of progress. The value is cleared when a
     /// leader is established.
     abandoned_leader: Option<(ZabEpoch, MemberIndex)>,

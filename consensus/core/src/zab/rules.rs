@@ -64,6 +64,7 @@ impl Rules for Zab {
             settled: None,
             unsettled: None,
             timers: ElectionTimers::new(cx.now()),
+            download: None,
             abandoned_leader: None,
             has_fetched_blocks: false,
         };
@@ -109,6 +110,7 @@ impl Rules for Zab {
     }
 
     fn handle_message(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
+        self.time_download(from, &message, cx.now());
         let is_shared = message.epoch().is_some_and(|epoch| self.shares_epoch(from, epoch, cx));
         match message {
             Message::Vote(vote) => self.on_vote(from, vote, cx),
@@ -163,13 +165,22 @@ impl Rules for Zab {
         }
         let done = self.common.executed.min(self.settled());
         let floor = Slot(done.0.saturating_sub(self.common.limits().retained_slots));
-        self.log.trim(floor);
+        if !mutant!("gen-9-log-never-trimmed") {
+            self.log.trim(floor);
+        }
         self.common.prune(done, floor);
+    }
+
+    fn on_link(&mut self, peer: Peer, is_there: bool, _: &mut Cx<'_>) {
+        if !is_there {
+            self.suspend_download_from(peer);
+        }
     }
 
     fn after_input(&mut self, cx: &mut Cx<'_>) {
         self.adopt_staged_history(cx);
         self.log_buffered_proposals(cx);
+        self.request_missing_payloads(cx);
         if self.common.deliver(cx) {
             self.timers.made_progress();
         }
@@ -254,10 +265,8 @@ impl Rules for Zab {
         vec![Message::Standing(self.common.sync_status())]
     }
 
-    /// Returns this follower's leader, which is queried first for a missing payload.
-    fn holders(&self, _: B256) -> Vec<MemberIndex> {
-        if let ZabRole::Following(following) = &self.role { vec![following.leader] } else { Vec::new() }
-    }
+    /// Does nothing, because `download` times a follower's requests independently of the other retransmissions.
+    fn ask_for_body(&mut self, _: B256, _: &mut Cx<'_>) {}
 }
 
 impl Zab {

@@ -51,7 +51,7 @@ impl Zab {
         Some(Basis::Snap { point, certificate })
     }
 
-    /// Handles NEWLEADER: stages the leader's history, and requests the missing payloads and blocks.
+    /// Handles NEWLEADER: stages the leader's history, and requests any missing blocks.
     pub(super) fn on_new_leader(&mut self, basis: Basis, entries: Vec<Entry>, cx: &mut Cx<'_>) {
         let last = self.log.last();
         let now = cx.now();
@@ -83,10 +83,11 @@ impl Zab {
         if mutant!("zab-4643-epoch-before-log") {
             self.persist(Record::Current(epoch), cx);
         }
+        // The leader may have dropped the payloads of an earlier NEWLEADER. Those of this one count as missing again
+        // at the end of this step.
+        self.common.bodies.cancel_requests();
+        self.common.bodies.pin(entries.iter().map(|entry| entry.digest));
         for entry in &entries {
-            if self.common.bodies.get(entry.digest).is_none() {
-                self.want_body(entry.digest, entry.slot, cx);
-            }
             self.common.bodies.retain_through(entry.digest, entry.slot);
         }
         if let ZabRole::Following(following) = &mut self.role {

@@ -8,8 +8,9 @@ use super::stage::{Stage, entry, point, zxid};
 use super::zxid::{Point, ZabEpoch};
 use super::*;
 use crate::committee::stage::body;
-use crate::committee::{Fault, History};
+use crate::committee::{Fault, History, Job};
 use crate::drills::zab as drills;
+use crate::protocol::Input;
 
 /// ZooKeeper's published defects that led to these rules. Each has a drill here, which also catches the
 /// mutant with its number.
@@ -188,4 +189,47 @@ fn messages_out_of_bounds_are_refused() {
     let statement = stage.certificate(1).statement;
     let theirs = crate::committee::Attestation::new(&stage.committee, &stage.signers[2], statement);
     assert_eq!(refused(Message::Attestation(theirs)), Fault::Impersonation(MemberIndex(2)));
+}
+
+fn payload_requests(stage: &mut Stage) -> usize {
+    stage.take_said().iter().filter(|message| matches!(message, Message::AskBody { .. })).count()
+}
+
+#[test]
+fn a_follower_repeats_its_request_as_soon_as_its_leader_has_reconnected() {
+    let mut stage = Stage::new(1);
+    stage.take(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &body("one"))]);
+    assert_eq!(payload_requests(&mut stage), 1);
+    stage.step(Input::Disconnected(MemberIndex(0).peer()));
+    assert_eq!(payload_requests(&mut stage), 0);
+    stage.hear(0, Message::Ping { epoch: ZabEpoch(1), through: None });
+    assert_eq!(payload_requests(&mut stage), 1);
+}
+
+#[test]
+fn a_synchronised_follower_keeps_a_payload_that_arrives_after_its_history_has_expired() {
+    let mut stage = Stage::new(1);
+    let history = vec![entry(1, 1, 1, &body("one"))];
+    stage.take(0, 1, Basis::Diff(Point::default()), Vec::new());
+    stage.take(0, 1, Basis::Diff(Point::default()), history.clone());
+    for _ in 0..5 {
+        stage.pass_ms(300);
+        stage.hear(0, Message::Ping { epoch: ZabEpoch(1), through: None });
+    }
+    stage.hear(0, Message::Body(body("one")));
+    stage.take(0, 1, Basis::Diff(Point::default()), history);
+    assert_eq!(stage.last(), point(1, 1, 1));
+}
+
+#[test]
+fn a_slow_download_postpones_the_block_fetch_for_as_long_as_it_has_taken() {
+    let mut stage = Stage::new(1);
+    stage.take(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &body("one"))]);
+    stage.hear(2, Message::Certified(stage.certificate(1)));
+    stage.pass_ms(10_000);
+    stage.hear(0, Message::Body(body("one")));
+    stage.pass_ms(9_000);
+    assert!(stage.jobs.is_empty());
+    stage.pass_ms(2_000);
+    assert!(matches!(stage.jobs[..], [Job::Fetch { .. }]));
 }

@@ -16,11 +16,15 @@ use synod_consensus_core::committee::{CommitteeMessage as _, Limits, Pickup};
 use synod_consensus_core::epaxos::EPaxos;
 use synod_consensus_core::fast_paxos::FastPaxos;
 use synod_consensus_core::protocol::{Input, Peer};
+use synod_consensus_core::zab::Zab;
 
 /// The warm-up time in milliseconds, within which a leader is elected and the links are measured.
 const WARM_UP_MS: u64 = 5_000;
 /// The virtual time after which a scenario is considered stuck.
 const LONGEST_MS: u64 = 120_000;
+
+/// The size of a payload with one transfer, in bytes.
+const SMALL_PAYLOAD: usize = 2 * TRANSFER;
 
 /// A running stress scenario.
 struct Scene<P: Simulated> {
@@ -178,6 +182,36 @@ impl<P: Simulated> Scene<P> {
         height(self) - before
     }
 
+    /// Stops a follower of three members while the others make `blocks` blocks, and returns its index.
+    fn miss_blocks(&mut self, blocks: usize) -> usize {
+        let absent = self.follower();
+        self.kill(absent);
+        self.make_blocks(blocks);
+        absent
+    }
+
+    fn make_blocks(&mut self, blocks: usize) {
+        for _ in 0..blocks {
+            let transfer = self.submit(1, self.leader());
+            self.wait_for(&[transfer]);
+        }
+        self.pass_ms(1_000);
+    }
+
+    /// Starts the absent one of three members, stops the other follower, and returns the milliseconds that the next
+    /// payment takes.
+    fn pay_after_return_of(&mut self, absent: usize) -> u64 {
+        let leader = self.leader();
+        for other in (0..3).filter(|at| ![leader, absent].contains(at)) {
+            self.kill(other);
+        }
+        self.world.start(absent);
+        self.running.push(absent);
+        let transfer = self.submit(2, leader);
+        self.world.arrive(absent, &transfer);
+        self.wait_for(&[transfer])
+    }
+
     fn follower(&self) -> usize {
         self.world.leader().map_or(1, |leader| (usize::from(leader.0) + 1) % self.running.len())
     }
@@ -224,6 +258,50 @@ pub fn narrow_links_carry_each_payload_once<P: Simulated>() -> bool {
         (0..BYTES / TRANSFER).map(|number| scene.submit((number % 8) as u8, member)).collect();
     let took_ms = scene.wait_for(&transfers[transfers.len() - 8..]);
     took_ms < 2 * BYTES as u64 * US_PER_BYTE / 1_000 && scene.carried < 3 * BYTES * 5 / 4 && scene.is_steady()
+}
+
+/// Checks that a committee that needs a returning member resumes promptly, although the member has missed more
+/// payloads than a send queue or a quota allows at once (GEN-8).
+pub(super) fn a_returning_member_restores_the_quorum<P: Simulated>() -> bool {
+    let small_queue = (8 * SMALL_PAYLOAD, Limits::default());
+    let small_quota = (usize::MAX, Limits { batch_bytes: SMALL_PAYLOAD, in_flight: 8, ..Limits::default() });
+    [small_queue, small_quota].into_iter().all(|(queue_bytes, limits)| {
+        let mut scene = Scene::<P>::new(3, 1, limits);
+        scene.world.network.narrow(100);
+        scene.world.network.bound_send_queues(queue_bytes);
+        let absent = scene.miss_blocks(30);
+        let is_prompt = scene.pay_after_return_of(absent) < 3_000;
+        let has_overflowed = scene.world.coverage.contains_key("send queue overflowed");
+        // The other protocols fetch the blocks of any payloads that they lose.
+        let has_lost_time = has_overflowed && P::SUBJECT == Zab::SUBJECT;
+        is_prompt && !has_lost_time && scene.world.violation.is_none()
+    })
+}
+
+/// Checks that a returning Zab follower receives each missed payload once, and no blocks, although each payload
+/// holds up the leader's heartbeats for many timeouts (GEN-15).
+pub(super) fn a_slow_link_carries_missed_payloads_once() -> bool {
+    const BLOCKS: usize = 10;
+    const PAYLOAD_MS: u64 = 4_000;
+    let mut scene = Scene::<Zab>::new(3, 10, Limits::default());
+    let absent = scene.miss_blocks(BLOCKS);
+    scene.world.network.narrow(PAYLOAD_MS * 1_000 / SMALL_PAYLOAD as u64);
+    scene.world.start(absent);
+    let took_ms = scene.run_until(|scene| {
+        let replica = scene.world.processes[absent].replica.as_ref();
+        replica.is_some_and(|replica| replica.protocol().committed().0 == BLOCKS as u64)
+    });
+    took_ms < (BLOCKS as u64 + 1) * PAYLOAD_MS && !scene.world.coverage.contains_key("blocks fetched")
+}
+
+/// Checks that a returning member catches up with a hundred blocks that have no certificate, because the other
+/// follower's ledger hung while it kept voting (GEN-8).
+pub(super) fn a_returning_member_adopts_a_long_uncertified_history<P: Simulated>() -> bool {
+    let mut scene = Scene::<P>::new(3, 1, Limits::default());
+    let absent = scene.miss_blocks(0);
+    scene.hang((absent + 1) % 3);
+    scene.make_blocks(100);
+    scene.pay_after_return_of(absent) < 5_000 && scene.world.violation.is_none()
 }
 
 /// Checks that on a high-latency network, a payment does not wait for the previous consensus instance
@@ -404,7 +482,6 @@ mod tests {
     use synod_consensus_core::bpcon::Bpcon;
     use synod_consensus_core::paxos::Paxos;
     use synod_consensus_core::pbft::Pbft;
-    use synod_consensus_core::zab::Zab;
 
     use super::*;
 
@@ -423,6 +500,8 @@ mod tests {
         slow_disks_depose_nobody: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
         heavy_blocks_depose_nobody: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
         narrow_links_carry_each_payload_once: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        a_returning_member_restores_the_quorum: Paxos FastPaxos Zab EPaxos;
+        a_returning_member_adopts_a_long_uncertified_history: Paxos FastPaxos Zab;
         small_payloads_overlap: Pbft Bpcon Paxos FastPaxos Zab;
         the_leader_is_urged: Pbft Bpcon Paxos Zab;
         an_idle_chain_has_its_heartbeat: Pbft Bpcon Paxos FastPaxos Zab EPaxos;

@@ -2,6 +2,7 @@
 
 use crate::committee::strain;
 use crate::mutants::{Caught, Mutant, caught_by, running};
+use crate::report::{Options, Subject};
 use synod_consensus_core::drills::zab;
 use synod_consensus_core::zab::Zab;
 
@@ -183,6 +184,42 @@ pub const MUTANTS: &[Mutant] = &[
         zab::a_follower_repeats_a_lost_request
     ),
     caught_by!(
+        "gen-8-all-requests-at-once",
+        "a follower requests more payloads at once than the leader's send queue holds",
+        "GEN-8",
+        strain::a_returning_member_restores_the_quorum::<Zab>
+    ),
+    caught_by!(
+        "gen-8-history-is-evicted",
+        "the payloads of a long history evict each other, so that it is never complete",
+        "GEN-8",
+        strain::a_returning_member_adopts_a_long_uncertified_history::<Zab>
+    ),
+    caught_by!(
+        "gen-15-silence-is-loss",
+        "a follower repeats its requests while a payload occupies the link",
+        "GEN-15",
+        zab::a_silent_link_causes_no_repeated_request
+    ),
+    caught_by!(
+        "gen-15-election-ends-download",
+        "a payload that takes longer than the leader timeout is discarded",
+        "GEN-15",
+        strain::a_slow_link_carries_missed_payloads_once
+    ),
+    caught_by!(
+        "gen-15-fetch-beside-download",
+        "a follower on a slow link fetches the blocks of the payloads that are on their way",
+        "GEN-15",
+        strain::a_slow_link_carries_missed_payloads_once
+    ),
+    caught_by!(
+        "gen-9-log-never-trimmed",
+        "the log keeps all certified entries",
+        "A7",
+        a_long_run_with_restarts_keeps_its_bounds
+    ),
+    caught_by!(
         "gen-18-alive-is-enough",
         "a leader that sends heartbeats need not make progress",
         "GEN-18",
@@ -195,3 +232,10 @@ pub const MUTANTS: &[Mutant] = &[
         strain::a_leader_whose_disk_hangs_makes_way::<Zab>
     ),
 ];
+
+/// Checks the bounds on memory in a run that has more blocks than a log may keep.
+fn a_long_run_with_restarts_keeps_its_bounds() -> bool {
+    let only = Some(vec![crate::Fault::Crash]);
+    let options = Options { nodes: Some(3), blocks: 200, only, ..Options::of(Subject::Zab, 0) };
+    crate::run(&options).violation.is_none()
+}
