@@ -9,6 +9,7 @@ use alloy_primitives::U256;
 use serde::{Deserialize, Serialize};
 use synod_types::mutant;
 
+use super::pow;
 use super::report::{Options, Report};
 use synod_consensus_core::pow::Work;
 
@@ -83,6 +84,12 @@ pub const MUTANTS: &[Mutant] = &[
     running("pow-3-time-goes-back", "a time before the parent's is accepted where the genesis forbids it"),
     running("pow-3-future-is-invalid", "a block from the future is condemned for ever"),
     running("pow-4-no-clamp", "the target is not clamped to the limit"),
+    caught_by!(
+        "pow-5-light-branches-kept",
+        "side branches with little work are kept without a limit",
+        "A7",
+        pow::light_branches_are_forgotten
+    ),
     running("pow-6-mismatch-condemns", "a wrong body condemns its header"),
     running("pow-8-unbounded-orphans", "orphans are kept without a limit"),
     running("pow-9-rewind-too-little", "a rewind stops one block early"),

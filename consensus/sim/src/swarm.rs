@@ -5,6 +5,9 @@ use serde::{Deserialize, Serialize};
 
 use synod_consensus_core::random::Random;
 
+/// The probability that a seed enables a kind of fault, in parts per million.
+pub(crate) const FAULT_PPM: u64 = 400_000;
+
 macro_rules! faults {
     ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {
         /// A kind of fault that the simulator can inject.
@@ -43,7 +46,8 @@ faults! {
     OneWay = "one-way",
     /// S-N6: a link stalls, and then delivers everything at once.
     Clog = "clog",
-    /// S-N7: a link has a small queue, and drops new messages when the queue is full.
+    /// S-N7: a link has a small queue, and drops new messages when the queue is full. A committee's queues are
+    /// also bounded in bytes.
     Capacity = "capacity",
     /// S-C1, S-D1, S-D2: a node loses power. Its unsynced writes are lost completely or in part.
     Crash = "crash",
@@ -51,8 +55,7 @@ faults! {
     PowerCut = "power-cut",
     /// S-C3: a node is paused for a while.
     Pause = "pause",
-    /// S-C6: disk syncs are slow. In committee simulations with a seed of 200 or more, a member's block
-    /// execution may also hang for a while.
+    /// S-C6: disk syncs are slow. A committee member's block execution may also hang for a while.
     SlowDisk = "slow-disk",
     /// S-D3: a sync fails; the node must stop, and starts again.
     SyncError = "sync-error",
@@ -116,6 +119,8 @@ faults! {
     /// S-C7: some members run an old release that does not support complaints (the pre-vote before a view
     /// change).
     OldRelease = "old-release",
+    /// S-N9: a member's download of certified blocks ends with only some of them, or none.
+    FailedFetch = "failed-fetch",
 }
 
 impl Fault {
@@ -132,12 +137,12 @@ impl Fault {
 
     /// True if the fault applies to committees that run a crash-fault-tolerant protocol.
     pub fn is_of_crashes(self) -> bool {
-        self.is_of_committees() && self <= Self::Clock
+        self.is_of_committees() && (self <= Self::Clock || self == Self::FailedFetch)
     }
 
     /// True if the fault requires a Byzantine committee member.
     pub fn is_lie(self) -> bool {
-        self >= Self::Equivocate && self != Self::OldRelease
+        (Self::Equivocate..=Self::Stuffing).contains(&self)
     }
 
     /// True if the fault can violate a bound on message delays.
@@ -156,15 +161,23 @@ pub struct Swarm(Vec<Fault>);
 impl Swarm {
     /// Selects the kinds of faults for one simulation at random. Each kind that `can_happen` allows is
     /// enabled with a probability of 40 %, unless it is listed in `without`.
+    ///
+    /// The random search draws `FailedFetch` itself. Another draw here would change every measurement in the manual.
     pub fn draw(random: &mut Random, without: &[Fault], can_happen: fn(Fault) -> bool) -> Self {
-        let classes = Fault::ALL.iter().copied().filter(|fault| can_happen(*fault));
-        let drawn: Vec<Fault> = classes.filter(|_| random.chance(400_000)).collect();
+        let classes =
+            Fault::ALL.iter().copied().filter(|fault| can_happen(*fault) && *fault != Fault::FailedFetch);
+        let drawn: Vec<Fault> = classes.filter(|_| random.chance(FAULT_PPM)).collect();
         Self(drawn.into_iter().filter(|fault| !without.contains(fault)).collect())
     }
 
     /// Creates a set of exactly the given faults.
     pub fn only(faults: &[Fault]) -> Self {
         Self(faults.to_vec())
+    }
+
+    /// Enables one more kind of fault.
+    pub(crate) fn add(&mut self, fault: Fault) {
+        self.0.push(fault);
     }
 
     /// Removes the given kinds of faults from the set.

@@ -68,10 +68,15 @@ fn a1_to_a15_whole_members_keep_every_rule_over_some_seeds() {
     }
 }
 
+#[test]
+fn a1_to_a15_whole_members_under_bpcon_keep_every_rule_over_some_seeds() {
+    whole_members_keep_every_rule(Subject::Bpcon, 32, 5);
+}
+
 /// The same with members that crash but do not lie.
 #[test]
 fn a1_to_a15_whole_members_under_paxos_keep_every_rule_over_some_seeds() {
-    whole_members_keep_every_rule(Subject::Paxos, 0, 5);
+    whole_members_keep_every_rule(Subject::Paxos, 17, 6);
 }
 
 #[test]
@@ -83,7 +88,7 @@ fn a1_to_a15_whole_members_under_zab_keep_every_rule_over_some_seeds() {
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn a1_to_a15_whole_members_under_fast_paxos_keep_every_rule_over_some_seeds() {
-    whole_members_keep_every_rule(Subject::FastPaxos, 3, 4);
+    whole_members_keep_every_rule(Subject::FastPaxos, 7, 5);
 }
 
 #[test]

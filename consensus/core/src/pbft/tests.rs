@@ -461,3 +461,18 @@ fn pbft_17_a_retransmitted_view_change_is_verified_once() {
     forged[0].prepares = forged[1].prepares.clone();
     assert!(stage.is_refused(2, Message::ViewChange(stage.change(2, 3, forged))));
 }
+
+/// Two Byzantine members of four can push the others into the last possible view, which has no successor.
+#[test]
+fn a9_a_member_signs_only_one_view_change_for_the_last_view() {
+    let mut stage = Stage::new(1);
+    for member in [0, 2] {
+        stage.hear(member, Message::ViewChange(stage.change(member, u64::MAX, Vec::new())));
+    }
+    for member in [0, 2, 3] {
+        stage.hear(member, Message::Complaint(View(u64::MAX)));
+    }
+    stage.pass_ms(60_000);
+    let view_changes = stage.records.iter().filter(|record| matches!(record, Record::ViewChange(_)));
+    assert_eq!(view_changes.count(), 1);
+}

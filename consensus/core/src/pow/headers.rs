@@ -184,7 +184,7 @@ impl ProofOfWork {
 
     fn forget_light_branches(&mut self) {
         let bound = self.config.limits.side_headers;
-        if self.tree.sizes().1 <= bound {
+        if self.tree.sizes().1 <= bound || mutant!("pow-5-light-branches-kept") {
             return;
         }
         let protected: Vec<_> = self.peers.values().filter_map(|peer| peer.session.as_ref()?.last).collect();

@@ -57,6 +57,13 @@ impl ProofOfWork {
         self.tree.complete_blocks()
     }
 
+    /// Returns the number of side-branch headers that `Limits::side_headers` does not limit, because their branches
+    /// have as much work as the tip.
+    #[doc(hidden)]
+    pub fn heavy_side_headers(&self) -> usize {
+        self.tree.heavy_side_count()
+    }
+
     /// Whether the block is remembered as invalid.
     pub fn is_condemned(&self, block_hash: BlockHash) -> bool {
         self.condemned.contains(block_hash)

@@ -457,18 +457,7 @@ impl HeaderTree {
         if off_spine <= self.forget_at.max(bound) {
             return Vec::new();
         }
-        let tip = self.tip().work;
-        let heavy = self.nodes.values().filter(|node| node.work >= tip).map(|node| node.header.hash());
-        let mut kept = BTreeSet::new();
-        for hash in heavy.chain(protected.iter().copied()) {
-            let mut at = hash;
-            while let Some(node) = self.nodes.get(&at) {
-                if !kept.insert(at) || self.is_on_chain(at) {
-                    break;
-                }
-                at = node.header.parent();
-            }
-        }
+        let kept = self.indispensable_blocks(protected);
         let mut light: Vec<ForkChoiceRank> = self
             .nodes
             .values()
@@ -488,6 +477,29 @@ impl HeaderTree {
         }
         self.forget_at = self.nodes.len() - self.spine.len() + bound / 2;
         forgotten
+    }
+
+    /// Returns the number of blocks on side branches that have as much work as the tip.
+    pub(super) fn heavy_side_count(&self) -> usize {
+        self.indispensable_blocks(&[]).into_iter().filter(|hash| !self.is_on_chain(*hash)).count()
+    }
+
+    /// Returns the blocks with as much work as the tip, the `protected` blocks, and their ancestors down to the
+    /// executed chain.
+    fn indispensable_blocks(&self, protected: &[BlockHash]) -> BTreeSet<BlockHash> {
+        let tip = self.tip().work;
+        let heavy = self.nodes.values().filter(|node| node.work >= tip).map(|node| node.header.hash());
+        let mut kept = BTreeSet::new();
+        for hash in heavy.chain(protected.iter().copied()) {
+            let mut at = hash;
+            while let Some(node) = self.nodes.get(&at) {
+                if !kept.insert(at) || self.is_on_chain(at) {
+                    break;
+                }
+                at = node.header.parent();
+            }
+        }
+        kept
     }
 
     /// Returns the number of tree nodes, and how many of them are on side branches.

@@ -12,9 +12,6 @@ use synod_consensus_core::committee::MemberIndex;
 const CHAOS_MS: (u64, u64) = (300, 3_000);
 /// The minimum and maximum duration of a network partition, in milliseconds.
 const CUT_MS: (u64, u64) = (500, 12_000);
-/// The lowest simulation seed for which block execution may be made to hang. Mutation tests use lower seeds,
-/// because hangs would make them several times slower.
-pub(super) const FIRST_SEED_WITH_HANGS: u64 = 200;
 /// How long a primary is cut off, so that the others replace it.
 const ISOLATED_MS: u64 = 3_000;
 /// The longest message delay in simulations where members do not know the delay bound. A delay is at most 16
@@ -48,7 +45,7 @@ impl<C: Chain> World<C> {
                 self.processes[at].paused_until = now.plus_ms(pause);
                 self.count("pause");
             }
-            Fault::SlowDisk if self.seed >= FIRST_SEED_WITH_HANGS => {
+            Fault::SlowDisk => {
                 let hang_ms = self.random.between(500, 12_000);
                 self.processes[at].hangs_until = now.plus_ms(hang_ms);
                 self.trace
@@ -111,10 +108,11 @@ impl<C: Chain> World<C> {
     /// Restores cut links. Each restored link is a new connection.
     pub(super) fn reconnect(&mut self, directions: &[(usize, usize)]) {
         self.trace.event(self.scheduler.now(), 11, 0, directions.len() as u64);
-        for (from, to) in directions {
+        let restored: Vec<_> = directions.iter().filter(|link| !self.lasting_cuts.contains(link)).collect();
+        for (from, to) in &restored {
             self.network.cut(*from, *to, false);
         }
-        for (from, to) in directions {
+        for (from, to) in restored {
             self.connect(*to, *from);
         }
     }
@@ -179,6 +177,7 @@ impl<C: Chain> World<C> {
         let fails = self.swarm.has(Fault::SyncError) && self.healed_at.is_none() && self.random.chance(3_000);
         if fails {
             self.count("sync error");
+            self.processes[at].has_failed_sync = true;
             if let Some(replica) = self.processes[at].replica.as_mut() {
                 replica.stop("the journal: sync failed: EIO".to_owned());
             }
@@ -248,10 +247,44 @@ impl<C: Chain> World<C> {
         }
     }
 
+    /// Returns the kind of partition that outlasts the other faults in this run, if any.
+    fn draw_lasting_partition(&mut self) -> Option<Fault> {
+        // The fault-model table and scripted runs specify their own endings.
+        if self.trial.is_some() || self.script.is_some() {
+            return None;
+        }
+        self.random.pick(&[Fault::Partition, Fault::OneWay]).copied().filter(|kind| self.swarm.has(*kind))
+    }
+
+    /// Cuts a running minority off for the rest of the run. After a one-way cut, the minority can either only send
+    /// or only receive.
+    fn partition_permanently(&mut self, minority: &[usize], kind: Fault) {
+        if minority.is_empty() {
+            return;
+        }
+        let can_send = kind == Fault::OneWay && self.random.chance(500_000);
+        let can_receive = kind == Fault::OneWay && !can_send;
+        for outside in (0..self.processes.len()).filter(|at| !minority.contains(at)) {
+            for inside in minority {
+                if !can_send {
+                    self.lasting_cuts.push((*inside, outside));
+                }
+                if !can_receive {
+                    self.lasting_cuts.push((outside, *inside));
+                }
+            }
+        }
+        for (from, to) in &self.lasting_cuts {
+            self.network.cut(*from, *to, true);
+        }
+        self.trace.cut(self.scheduler.now(), &self.lasting_cuts);
+        self.count("minority stays partitioned");
+    }
+
     /// Ends fault injection, so that the simulator can check that the chain makes progress again.
     ///
     /// Only a random quorum of honest voters is sure to keep running, or the number that a fault-model test
-    /// specifies. If the simulation allows crashes, the other honest members lose power permanently.
+    /// specifies. If the faults allow it, the other honest members stay partitioned or lose power permanently.
     /// Byzantine members continue their attacks.
     pub(super) fn heal(&mut self) {
         let now = self.scheduler.now();
@@ -263,20 +296,25 @@ impl<C: Chain> World<C> {
         };
         let mut voters: Vec<usize> = (0..self.committee.len()).filter(may_vote).collect();
         let quorum = if C::Ordering::SWITCHES { self.committee.len() - 1 } else { self.committee.quorum() };
+        let lasting_partition = self.draw_lasting_partition();
         let left = match self.trial {
             Some(trial) => self.committee.len().saturating_sub(self.liars() + trial.stopped),
-            None if self.ending.crashes || self.script.is_some() => quorum,
+            None if self.ending.crashes || self.script.is_some() || lasting_partition.is_some() => quorum,
             None => voters.len(),
         };
+        let mut minority = Vec::new();
         while voters.len() > left {
-            let at = voters.swap_remove(self.random.below(voters.len() as u64) as usize);
-            self.processes[at].power_cut(&mut self.random);
+            minority.push(voters.swap_remove(self.random.below(voters.len() as u64) as usize));
         }
         voters.sort_unstable();
         self.core = voters;
         self.healed_at = Some(now);
         self.healed_height = Some(self.observer.height());
         self.network.heal();
+        match lasting_partition {
+            Some(kind) => self.partition_permanently(&minority, kind),
+            None => minority.iter().for_each(|at| self.processes[*at].power_cut(&mut self.random)),
+        }
         if self.timing == Timing::UnknownBound {
             let mean_ms = self.random.between(5, SLOW_DELTA_MS / 16);
             self.network.slow_down(mean_ms * 1000);

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use synod_types::mutant;
 
 use super::application::{Chain, Node, Waiting, Wanted};
+use super::limits::backlog_limit;
 use super::ordering::{Lies, Simulated};
 use super::{BASE_TIMEOUT_MS, Envelope, Event, FaultOf, MessageOf, Packet, World};
 use crate::ledger::Complaint;
@@ -18,10 +19,6 @@ use synod_consensus_core::effects::Effect;
 use synod_consensus_core::protocol::{Input, Peer, Protocol};
 use synod_consensus_core::replica::Replica;
 use synod_consensus_core::time::Time;
-
-/// The number of pending transactions at which simulated clients stop submitting. Simulated blocks are small,
-/// so a longer backlog could fail the liveness check (A6) although consensus never stalled.
-const PENDING: usize = 48;
 
 impl<C: Chain> World<C> {
     /// Starts a simulated node from its disk, and connects it to the other running nodes.
@@ -169,6 +166,10 @@ impl<C: Chain> World<C> {
             replica.durable(&proof);
         }
         self.carry_out(at);
+        // A vote that a failed sync has lost is usually obsolete before the next periodic check.
+        if std::mem::take(&mut self.processes[at].has_failed_sync) {
+            self.imagine_power_cut(at);
+        }
         self.answer();
     }
 
@@ -266,7 +267,10 @@ impl<C: Chain> World<C> {
             Effect::Start(Job::Assemble { max_bytes, max_transactions }) => {
                 self.assemble(at, max_bytes, max_transactions);
             }
-            Effect::Start(Job::Heartbeat) => self.assemble(at, 0, 0),
+            Effect::Start(Job::Heartbeat) => {
+                self.count("heartbeat block");
+                self.assemble(at, 0, 0);
+            }
             Effect::Start(Job::Fetch { certificate }) => self.begin_fetch(at, certificate),
             Effect::Accuse { peer, fault } => self.accused(at, peer, &fault),
             Effect::Tell(event) => self.told(at, event),
@@ -366,6 +370,9 @@ impl<C: Chain> World<C> {
         if let Packet::Protocol(message) = &envelope.packet
             && let Some(payload) = message.payload()
         {
+            if self.network.overflows(at, to, payload.bytes().len(), now) {
+                return self.count("send queue overflowed");
+            }
             self.network.load(at, to, payload.bytes().len(), now);
         }
         for arrival in self.network.send(at, to, now, &mut self.random).into_iter().flatten() {
@@ -539,14 +546,16 @@ impl<C: Chain> World<C> {
         if !self.is_submitting() {
             return;
         }
-        let wishes = if self.pending() < PENDING { self.random.between(1, 3) } else { 0 };
+        let wishes = if self.pending() < backlog_limit(&self.limits) { self.random.between(1, 3) } else { 0 };
         for _ in 0..wishes {
             let running = self.processes.iter().filter(|process| process.replica.is_some());
             let nodes: Vec<&C::Node> = running.map(|process| &process.node).collect();
             let Some(transaction) = self.chain.wish(&nodes, now, &mut self.random) else { continue };
             self.hand_in(&transaction);
         }
-        let lull = if self.random.chance(30_000) { 1_500 } else { 0 };
+        // Heartbeat blocks appear only while the clients pause.
+        let lull_ppm = if self.limits.idle_block_ms.is_some() { 100_000 } else { 30_000 };
+        let lull = if self.random.chance(lull_ppm) { 1_500 } else { 0 };
         let wait = self.random.between(20, 150) + lull;
         self.scheduler.schedule(now.plus_ms(wait), Event::Submit);
     }

@@ -5,8 +5,8 @@
 //! on the real ledger and logs that the `testnet` crate provides ([`application`]).
 //!
 //! A run has three phases. First, all faults that the seed selects may occur. Then a random quorum of honest
-//! members is healed, and the other honest members lose power. Finally, every transaction must be executed
-//! and final within the liveness bound of A6, (f+1)·T_cap + 8Δ. If more members are Byzantine than the
+//! members is healed, and the other honest members lose power or stay partitioned. Finally, every transaction must
+//! be executed and final within the liveness bound of A6, (f+1)·T_cap + 8Δ. If more members are Byzantine than the
 //! committee tolerates, the members may disagree, but the auditor must then identify f + 1 Byzantine members.
 
 pub mod application;
@@ -19,6 +19,7 @@ mod epochs;
 mod fast_paxos;
 pub mod figures;
 mod ledger;
+mod limits;
 mod model;
 pub mod models;
 mod observer;
@@ -74,7 +75,7 @@ use super::fitting::{Ending, stretched};
 use super::network::Network;
 use super::report::{Options, Report, Subject, Timing, Violation};
 use super::scheduler::Scheduler;
-use super::swarm::{Fault, Swarm};
+use super::swarm::{FAULT_PPM, Fault, Swarm};
 use super::trace::Trace;
 use synod_consensus_core::agreement::Agreement;
 use synod_consensus_core::bpcon::Bpcon;
@@ -209,6 +210,8 @@ struct World<C: Chain> {
     isolated_until: Time,
     /// The honest members that keep running after fault injection ends, and that must then make progress.
     core: Vec<usize>,
+    /// The one-way links that stay cut after healing, because a minority stays partitioned.
+    lasting_cuts: Vec<(usize, usize)>,
     wiped: Option<usize>,
     is_over: bool,
     target_blocks: u64,
@@ -247,7 +250,7 @@ pub fn run_under<P: Simulated>(options: &Options) -> Report {
 
 /// Runs the simulation for one seed, using the node implementation of `C`.
 pub fn run_on<C: Chain>(options: &Options) -> Report {
-    let mut world = World::<C>::new(options);
+    let mut world = World::<C>::with_varied_limits(options);
     world.run_to_end();
     world.report(options)
 }
@@ -295,28 +298,28 @@ pub(super) fn known_committee_with_model(
     (committee, signers)
 }
 
-/// Returns limits that are small enough for simulation runs to reach them.
-fn limits(timing: Timing, transaction_bytes: usize) -> Limits {
-    let is_unbounded = matches!(timing, Timing::UnknownBound | Timing::Asynchronous);
-    Limits {
-        timeout_cap_ms: if is_unbounded { u64::MAX } else { TIMEOUT_CAP_MS },
-        in_flight: 6,
-        window: 12,
-        batch_bytes: 65 * transaction_bytes,
-        batch_transactions: 8,
-        eager_bytes: 3 * transaction_bytes as u64,
-        retained_slots: 6,
-        retained_bytes: 250 * transaction_bytes,
-        final_payload_bytes: 2 * transaction_bytes,
-        journal_bytes: 1_250 * transaction_bytes,
-        promise_part: 2,
-        counter_limit: 40,
-        ..Limits::default()
-    }
-}
-
 impl<C: Chain> World<C> {
+    /// Creates a run with fixed limits, for measurements and scripted scenarios.
     fn new(options: &Options) -> Self {
+        Self::prepared(options, |_| {})
+    }
+
+    /// Creates a run of the random search, whose seed also selects the members' limits.
+    fn with_varied_limits(options: &Options) -> Self {
+        Self::prepared(options, |world| {
+            if world.random.chance(FAULT_PPM) && options.only.is_none() && options.allows(Fault::FailedFetch)
+            {
+                world.swarm.add(Fault::FailedFetch);
+            }
+            limits::vary(&mut world.limits, C::TRANSACTION_BYTES, &mut world.random);
+            if world.swarm.has(Fault::Capacity) {
+                limits::bound_send_queues(&mut world.network, C::TRANSACTION_BYTES, &mut world.random);
+            }
+        })
+    }
+
+    /// Creates a run, and calls `prepare` before the members start.
+    fn prepared(options: &Options, prepare: impl FnOnce(&mut Self)) -> Self {
         let mut random = Random::new(options.seed);
         let is_lying = C::Ordering::MODEL == FaultModel::Byzantine;
         let (sizes, least): (&[usize], _) =
@@ -343,7 +346,7 @@ impl<C: Chain> World<C> {
         let liars = options.byzantine.unwrap_or(if is_lying { liars } else { 0 }).min(count);
         let network = Network::new(count + 1, &swarm, &mut random);
         let mut world = Self {
-            limits: limits(timing, C::TRANSACTION_BYTES),
+            limits: limits::fixed(timing, C::TRANSACTION_BYTES),
             chain,
             seed: options.seed,
             observer: Observer::default(),
@@ -368,6 +371,7 @@ impl<C: Chain> World<C> {
             entered_at: Time(0),
             isolated_until: Time(0),
             core: Vec::new(),
+            lasting_cuts: Vec::new(),
             wiped: None,
             is_over: false,
             target_blocks: options.blocks.max(1),
@@ -382,6 +386,7 @@ impl<C: Chain> World<C> {
         for at in (1..order.len()).rev() {
             order.swap(at, world.random.below(at as u64 + 1) as usize);
         }
+        prepare(&mut world);
         world.populate(&signers, &order[..liars]);
         world
     }

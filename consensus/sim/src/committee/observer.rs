@@ -43,12 +43,19 @@ pub(super) struct Observer {
     /// The time at which all submitted transactions had been executed, and the chain's height at that time.
     /// The deadline for their finality is counted from here.
     done_since: Option<(Time, u64)>,
+    /// On a chain with heartbeat blocks, the certified height at the time of `done_since`.
+    required_height: Option<u64>,
 }
 
 impl Observer {
     /// Returns the height of the longest honest chain.
     pub(super) fn height(&self) -> u64 {
         self.chain.len() as u64
+    }
+
+    /// Returns the hash of the honest members' block at `height`.
+    pub(super) fn hash_at(&self, height: u64) -> Option<BlockHash> {
+        self.chain.get(&height).copied()
     }
 }
 
@@ -149,7 +156,7 @@ impl<C: Chain> World<C> {
 
     /// Checks that the member would still remember all votes that it has sent if it lost power at this moment
     /// (A10).
-    fn imagine_power_cut(&mut self, at: usize) {
+    pub(super) fn imagine_power_cut(&mut self, at: usize) {
         let process = &self.processes[at];
         if process.replica.is_none() || !process.is_honest() || process.signer.is_none() {
             return;
@@ -310,7 +317,11 @@ impl<C: Chain> World<C> {
         let length = |at: &usize| self.processes[*at].node.length();
         let longest = self.core.iter().map(length).max().unwrap_or(0);
         let (since, executed) = *self.observer.done_since.get_or_insert((now, longest));
-        let last = self.observer.certified.last_key_value().map_or(0, |(height, _)| *height);
+        let mut last = self.observer.certified.last_key_value().map_or(0, |(height, _)| *height);
+        if self.limits.idle_block_ms.is_some() {
+            // Heartbeat blocks never end, so the members need not all have the newest one at the same moment.
+            last = *self.observer.required_height.get_or_insert(last);
+        }
         let lacking = self.core.iter().copied().find(|at| length(at) < last);
         let unsure = self.core.iter().copied().find(|at| self.processes[*at].certified_height() < executed);
         let is_late = now > since.plus_ms(bound);
@@ -339,14 +350,20 @@ impl<C: Chain> World<C> {
     }
 
     fn check_bounds(&mut self, at: usize) {
-        let Some(replica) = &self.processes[at].replica else { return };
+        let process = &mut self.processes[at];
+        let Some(replica) = &process.replica else { return };
         let machine = replica.protocol();
         let slots = machine.slots();
         let [bodies, wanted, attested] = machine.common().sizes();
         let limits = &self.limits;
         let all = (3 * limits.window + limits.retained_slots + 32) as usize;
+        // A restarted Zab member can trim its replayed log only once it has committed a certified slot. Until then,
+        // the journal's limit bounds that part of the log.
+        if slots < process.replayed_slots {
+            process.replayed_slots = 0;
+        }
         let bounds = [
-            ("slots", slots, all),
+            ("slots", slots, all + process.replayed_slots),
             ("bodies", bodies, 64 + 8 * all),
             ("missing bodies", wanted, all),
             ("slots with attestations", attested, all),

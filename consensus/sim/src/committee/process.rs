@@ -33,6 +33,10 @@ pub(super) struct Process<N, P: Simulated> {
     /// The size in bytes of the journal records written since the last compaction. After a restart, all
     /// records count.
     pub(super) journal_bytes: usize,
+    /// The number of slots that the process restored from its journal, until it first trims them.
+    pub(super) replayed_slots: usize,
+    /// True from an injected sync failure until the next successful sync of the journal.
+    pub(super) has_failed_sync: bool,
     /// True if the process has handled an input since it started.
     pub(super) has_stepped: bool,
     /// The durable certificates of the last blocks of past epochs.
@@ -85,6 +89,8 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
             memory: Some(Memory { incarnation: 0, epoch: Some(committee.epoch()) }),
             committee,
             journal_bytes: 0,
+            replayed_slots: 0,
+            has_failed_sync: false,
             has_stepped: false,
             ends: BTreeMap::new(),
             shown: BTreeMap::new(),
@@ -142,7 +148,9 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
         self.wake = None;
         let history = History { has_ended, ..self.node.history(&self.committee) };
         self.config = Some(config.clone());
-        self.replica = Some(Replica::recover(config, records, history, &proof, seed, now, wall));
+        let replica = Replica::<P>::recover(config, records, history, &proof, seed, now, wall);
+        self.replayed_slots = replica.protocol().slots();
+        self.replica = Some(replica);
     }
 
     /// Returns the size of the journal records as the protocol counts it towards compaction. Four bytes are

@@ -1,12 +1,15 @@
 //! Fetches blocks up to a certificate, as a simplified version of the node's catch-up. Members are queried
 //! one after another, and blocks are accepted only if they lead to the certified hash (PBFT-15, S-B9).
+//!
+//! As in the node, a fetch fails once every member has been queried. It may also break off part of the way (S-N9).
 
 use alloy_primitives::Bytes;
-use synod_types::Height;
+use synod_types::{Height, Position, Slot};
 
 use super::application::{Chain, Node};
 use super::ordering::Lies;
 use super::{Event, Packet, World};
+use crate::swarm::Fault;
 use synod_consensus_core::committee::{Certificate, Outcome};
 use synod_consensus_core::protocol::{Input, Peer};
 use synod_consensus_core::time::Time;
@@ -18,7 +21,8 @@ const ANSWER_MS: u64 = 400;
 #[derive(Debug)]
 pub(super) struct Fetching {
     goal: Certificate,
-    asked: u64,
+    /// The members that have not been queried yet.
+    remaining_peers: Vec<Peer>,
     /// When the current block request times out.
     pub(super) until: Time,
     /// True once the downloaded blocks are written and are waiting for a disk sync.
@@ -27,27 +31,31 @@ pub(super) struct Fetching {
 
 impl<C: Chain> World<C> {
     pub(super) fn begin_fetch(&mut self, at: usize, goal: Certificate) {
-        let asked = self.random.next_u64();
-        self.processes[at].fetching = Some(Fetching { goal, asked, until: Time(0), is_writing: false });
+        let others = self.committee.indexes().filter(|member| *member != self.processes[at].member);
+        let remaining_peers = others.map(|member| member.peer()).collect();
+        self.processes[at].fetching =
+            Some(Fetching { goal, remaining_peers, until: Time(0), is_writing: false });
         self.ask_next(at);
     }
 
     /// Requests the missing blocks from the next member, once the previous request has timed out.
     pub(super) fn ask_next(&mut self, at: usize) {
         let now = self.scheduler.now();
-        let members = self.committee.len() as u64;
         let process = &mut self.processes[at];
         let Some(fetching) = process.fetching.as_mut().filter(|known| !known.is_writing) else { return };
         if fetching.until > now {
             return;
         }
-        fetching.asked = fetching.asked.wrapping_add(1);
+        if fetching.remaining_peers.is_empty() {
+            return self.end_fetch(at, "fetch failed");
+        }
         fetching.until = now.plus_ms(ANSWER_MS);
-        let peer = fetching.asked % members;
+        let choice = self.random.below(fetching.remaining_peers.len() as u64) as usize;
+        let peer = fetching.remaining_peers.swap_remove(choice);
         let from = process.node.length() + 1;
         let event = Event::AskNext { process: at as u8, run: process.run };
         self.scheduler.schedule(now.plus_ms(ANSWER_MS), event);
-        self.transmit(at, Peer(peer), Packet::AskBlocks { from: Height(from) });
+        self.transmit(at, peer, Packet::AskBlocks { from: Height(from) });
     }
 
     /// Sends the durable blocks from height `from` onwards. A Byzantine member may corrupt them.
@@ -67,32 +75,53 @@ impl<C: Chain> World<C> {
         if from.0 != process.node.length() + 1 || bodies.len() < missing || missing == 0 {
             return;
         }
-        if !process.node.install(&bodies[..missing], goal.block_hash) {
+        let may_break_off = self.swarm.has(Fault::FailedFetch) && self.healed_at.is_none();
+        let mut count = missing;
+        let mut last_hash = goal.block_hash;
+        if may_break_off && self.random.chance(600_000) {
+            count = self.random.below(missing as u64) as usize;
+            // A real node knows this hash from the headers below the certificate.
+            match self.observer.hash_at(process.node.length() + count as u64) {
+                Some(hash) if count > 0 => last_hash = hash,
+                _ => return self.end_fetch(at, "fetch failed"),
+            }
+        }
+        if !process.node.install(&bodies[..count], last_hash) {
             return self.count("lying sync seen through");
         }
-        fetching.is_writing = true;
-        let event = Event::Installed { process: at as u8, run: process.run };
-        self.scheduler.schedule(self.scheduler.now().plus_us(process.sync_us), event);
-        self.count("blocks fetched");
+        self.end_fetch(at, if count < missing { "blocks partly fetched" } else { "blocks fetched" });
         self.ask_node(at);
     }
 
-    /// Completes a block fetch: syncs and checks the fetched blocks, and notifies the protocol.
+    /// Stops querying members, counts the outcome, and starts to sync any blocks that have arrived.
+    fn end_fetch(&mut self, at: usize, outcome: &'static str) {
+        let process = &mut self.processes[at];
+        let Some(fetching) = &mut process.fetching else { return };
+        fetching.is_writing = true;
+        let event = Event::Installed { process: at as u8, run: process.run };
+        self.scheduler.schedule(self.scheduler.now().plus_us(process.sync_us), event);
+        self.count(outcome);
+    }
+
+    /// Completes a block fetch: syncs and checks the fetched blocks, and reports the tip to the protocol.
     pub(super) fn installed(&mut self, at: usize, run: u32) {
         let process = &mut self.processes[at];
-        if process.run != run {
+        if process.run != run || process.fetching.take().is_none() {
             return;
         }
-        let Some(fetching) = process.fetching.take() else { return };
         process.node.sync_blocks();
-        let statement = fetching.goal.statement;
-        for height in 1..=statement.height.0 {
+        let tip = process.node.length();
+        let slot = Slot(tip - process.committee.record().base.0);
+        let position = Position { epoch: process.committee.epoch(), slot };
+        let block_hash = process.node.hash_at(tip).unwrap_or_default();
+        for height in 1..=tip {
             self.check_block(at, height);
         }
         self.pool_changed(at);
-        let position = statement.position;
-        let block_hash = statement.block_hash;
-        self.tell_of_end(at, position);
+        // Without a block of this epoch, the tip is the end of the previous epoch.
+        if slot > Slot(0) {
+            self.tell_of_end(at, position);
+        }
         self.feed(at, Input::Done(Outcome::Installed { position, block_hash }));
     }
 }

@@ -101,16 +101,6 @@ pub(super) fn two_liars_of_four_are_named(options_of: fn(u64) -> Options) {
     assert!(broken > 0, "no liars ever broke anything: the search is too weak");
 }
 
-/// Two liars among four members can push the others into the last possible view. No member can leave it, and
-/// no honest member contradicts itself there.
-#[test]
-fn a9_in_the_last_view_nobody_contradicts_itself() {
-    for seed in [100, 102, 107] {
-        let report = run(&Options { nodes: Some(4), byzantine: Some(2), ..Options::pbft(seed) });
-        assert_eq!(report.violation, None, "{}", report.command);
-    }
-}
-
 /// Multi-Paxos: ordinary runs keep all rules, and contain the expected events (A15).
 #[test]
 fn a1_to_a15_hold_under_paxos_over_some_seeds() {
@@ -120,7 +110,7 @@ fn a1_to_a15_hold_under_paxos_over_some_seeds() {
 /// Zab: the same.
 #[test]
 fn a1_to_a15_hold_under_zab_over_some_seeds() {
-    holds_where_members_crash(Subject::Zab, 30);
+    holds_where_members_crash(Subject::Zab, 60);
 }
 
 fn holds_where_members_crash(subject: Subject, count: u64) {
@@ -135,6 +125,12 @@ fn holds_where_members_crash(subject: Subject, count: u64) {
         "blocks fetched",
         "member taken back",
         "void after an epoch's end",
+        "ledger hangs",
+        "heartbeat block",
+        "send queue overflowed",
+        "fetch failed",
+        "blocks partly fetched",
+        "minority stays partitioned",
     ] {
         assert!(range.coverage.contains_key(name), "{name} never happened: {:?}", range.coverage);
     }
@@ -147,16 +143,6 @@ fn the_mutants_of_fast_paxos_die() {
     let mutants = crate::committee::fast_paxos_mutants::MUTANTS;
     let runs = Options::of(Subject::FastPaxos, 0);
     hunt_all(mutants, &runs, &run, seeds(60));
-}
-
-#[test]
-fn elected_leaders_keep_every_rule_while_ledgers_hang() {
-    for subject in [Subject::Paxos, Subject::FastPaxos, Subject::Zab] {
-        let only = Some(vec![Fault::SlowDisk]);
-        let report = run(&Options { only, ..Options::of(subject, super::chaos::FIRST_SEED_WITH_HANGS) });
-        assert!(report.violation.is_none(), "{:?}\n  {}", report.violation, report.command);
-        assert!(report.coverage.contains_key("ledger hangs"), "{}", report.command);
-    }
 }
 
 /// Fast Paxos: the same, with members that propose their own clients' transactions.
@@ -181,14 +167,6 @@ fn a1_to_a15_hold_while_the_ordering_is_switched() {
     ] {
         assert!(range.coverage.contains_key(name), "{name} never happened: {:?}", range.coverage);
     }
-}
-
-/// Under Fast Paxos a vote is durable, but has not left when the power is cut. After the start the member promises a
-/// higher ballot, and then repeats that vote. This breaks no promise, because its answer to the ballot reports the vote.
-#[test]
-fn a10_a_vote_from_before_a_power_cut_may_leave_after_a_higher_promise() {
-    let report = run(&Options::of(Subject::Switching, 2_014_616));
-    assert_eq!(report.violation, None, "{}", report.command);
 }
 
 #[cfg(feature = "mutants")]

@@ -49,18 +49,29 @@ impl<L: Ledger> World<'_, L> {
         }
     }
 
+    /// Counts the headers that a node must keep regardless of its limit: those of side branches with at least its
+    /// tip's work. In the middle of a deep reorganisation, the tip is low and most branches are such.
+    fn note_heavy_headers(&mut self, node: usize) {
+        let state = &mut self.nodes[node];
+        let Some(replica) = &state.replica else { return };
+        let machine = replica.protocol();
+        let [_, side_count, ..] = machine.sizes();
+        if side_count > self.config.limits.side_headers {
+            state.peak_heavy_headers = state.peak_heavy_headers.max(machine.heavy_side_headers());
+        }
+    }
+
     fn check_bounds(&mut self, node: usize) {
+        self.note_heavy_headers(node);
         let Some(replica) = &self.nodes[node].replica else { return };
         let [kept, side, orphans, condemned, requested] = replica.protocol().sizes();
         let limits = &self.config.limits;
-        // Surplus side branches are removed only now and then, so there may be twice as many as the limit.
+        // Surplus side branches are removed only now and then, so there may be twice as many as the limit. Branches
+        // with the tip's work are exempt, and stay until the next removal after they have fallen behind.
+        let side_bound = limits.side_headers * 2 + limits.requests + self.nodes[node].peak_heavy_headers;
         let bounds = [
-            ("side headers", side, limits.side_headers * 2 + limits.requests),
-            (
-                "headers in full",
-                kept,
-                limits.side_headers * 2 + limits.requests + limits.recent_blocks as usize + 1,
-            ),
+            ("side headers", side, side_bound),
+            ("headers in full", kept, side_bound + limits.recent_blocks as usize + 1),
             ("orphans", orphans, limits.orphans),
             ("condemned blocks", condemned, limits.condemned),
             ("requests", requested, limits.requests),
@@ -93,6 +104,7 @@ impl<L: Ledger> World<'_, L> {
             return self
                 .violate("A1", || format!("node {node} rewound to {to}, which is not below {before}"));
         }
+        self.note_heavy_headers(node);
         let height = self.facts.height(to);
         if height < self.nodes[node].settled {
             self.nodes[node].settled = height;
@@ -142,4 +154,24 @@ impl<L: Ledger> World<'_, L> {
             self.violate(complaint.oracle, || format!("node {node}: {}", complaint.message));
         }
     }
+}
+
+/// Checks the bound on side headers under a flood of light branches, with a limit that a short run exceeds.
+#[cfg(feature = "mutants")]
+pub(crate) fn light_branches_are_forgotten() -> bool {
+    use crate::{Fault, ModelLedger, Options};
+
+    let archive = crate::ledger::SharedArchive::default();
+    let open = |_| ModelLedger::new(super::genesis(), archive.clone());
+    let setting = super::Setting { parameters: super::parameters(), genesis: super::genesis(), open: &open };
+    let options = Options { nodes: Some(2), blocks: 200, only: Some(vec![Fault::Flood]), ..Options::seed(0) };
+    let mut world = World::new(&options, &setting, None);
+    world.config.limits.side_headers = 32;
+    world.config.limits.side_headers_per_peer = 10_000;
+    for node in 0..world.nodes.len() {
+        world.nodes[node].power_cut(&mut world.random);
+        world.start(node);
+    }
+    world.run_to_end();
+    world.violation.is_none()
 }

@@ -119,9 +119,14 @@ impl<L: Ledger> World<'_, L> {
         self.schedule_mining(node);
     }
 
+    /// Schedules the miner's next hash. Each miner hashes at fixed times, which are staggered among the miners. If a
+    /// new template restarted the wait, a miner that is slower than its templates would never finish a hash.
     fn schedule_mining(&mut self, node: u8) {
         let state = &self.nodes[usize::from(node)];
-        let at = self.scheduler.now().plus_us(HASHES * 1_000_000_000 / state.power.max(1));
+        let now = self.scheduler.now();
+        let period_us = HASHES * 1_000_000_000 / state.power.max(1);
+        let phase_us = period_us * u64::from(node) / self.nodes.len() as u64;
+        let at = now.plus_us(period_us - (now.0 + phase_us) % period_us);
         self.scheduler
             .schedule(at.max(state.paused_until), Event::Mine { node, search: state.search_number });
     }

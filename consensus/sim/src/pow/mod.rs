@@ -27,6 +27,8 @@ use synod_types::BlockHash;
 use synod_types::hash::sha256d;
 
 use self::attacker::Attacker;
+#[cfg(feature = "mutants")]
+pub(crate) use self::audit::light_branches_are_forgotten;
 use self::ending::Stage;
 use self::facts::Facts;
 use self::node::{Node, NodeInput};

@@ -85,6 +85,8 @@ pub(super) struct Node<L> {
     pub(super) owes_event: bool,
     /// The last block that the node reported as invalid.
     pub(super) condemned: Option<BlockHash>,
+    /// The most side headers that the node has needed at once, for branches with at least its tip's work.
+    pub(super) peak_heavy_headers: usize,
     /// True if the node's disk is full.
     pub(super) is_full: bool,
     /// True if a backup image of the node's disk exists, to be restored later.
@@ -117,6 +119,7 @@ impl<L: Ledger> Node<L> {
             settled: 0,
             owes_event: false,
             condemned: None,
+            peak_heavy_headers: 0,
             is_full: false,
             has_image: false,
             wiped_at: None,

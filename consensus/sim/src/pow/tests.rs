@@ -21,6 +21,13 @@ fn a1_to_a9_hold_over_some_seeds() {
 }
 
 #[test]
+fn miners_that_hash_more_slowly_than_their_templates_change_make_blocks() {
+    let report = run(&Options { nodes: Some(48), only: Some(Vec::new()), blocks: 2, ..Options::seed(1) });
+    assert_eq!(report.violation, None, "{}", report.command);
+    assert!(report.blocks >= 2, "{}", report.command);
+}
+
+#[test]
 fn a11_a_seed_run_twice_tells_one_story() {
     for seed in 0..5 {
         let first = run(&Options::seed(seed));

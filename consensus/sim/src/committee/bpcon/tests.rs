@@ -31,7 +31,7 @@ fn a1_to_a15_hold_under_bpcon_among_four() {
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn a1_to_a15_hold_under_bpcon_among_seven() {
-    holds_among(7, seeds(5), &["view change", "healed", "crash", "blocks fetched", "liar caught"]);
+    holds_among(7, seeds(12), &["view change", "healed", "crash", "blocks fetched", "liar caught"]);
 }
 
 #[test]

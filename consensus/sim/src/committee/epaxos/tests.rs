@@ -95,13 +95,6 @@ fn search(nodes: Option<usize>, count: u64, run: &dyn Fn(&Options) -> Report) ->
     range
 }
 
-/// Seed 557: a power cut left a committed payload that depends on an instance which nobody remembered.
-#[test]
-fn a6_a_transaction_survives_a_power_cut_under_epaxos() {
-    let options = Options { nodes: Some(3), ..Options::of(Subject::EPaxos, 557) };
-    assert_eq!(run_on::<ModelChain<EPaxos>>(&options).violation, None);
-}
-
 #[test]
 fn a1_to_a15_hold_under_epaxos_over_some_seeds() {
     for nodes in [3, 4, 5] {

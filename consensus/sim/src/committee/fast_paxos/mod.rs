@@ -232,3 +232,32 @@ impl Judge<FastPaxos> for Observed {
         0
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::committee::figures::undisturbed;
+
+    /// A vote is durable, but has not left when the power is cut. After the start the member promises a higher ballot,
+    /// and then repeats that vote. This breaks no promise, because its response to the ballot reports the vote.
+    #[test]
+    fn a10_a_vote_from_before_a_power_cut_may_leave_after_a_higher_promise() {
+        let mut world = undisturbed::<FastPaxos>(3);
+        let vote = loop {
+            let event = world.scheduler.take().expect("timers never end");
+            world.handle(event);
+            // Removing the record makes the vote count as unsent.
+            if let Some((_, vote)) = world.processes[1].sent.voted.pop_first() {
+                break vote;
+            }
+        };
+        world.crash(1);
+        // Without peers, the restarted member does not repeat the vote by itself.
+        world.crash(0);
+        world.crash(2);
+        world.start(1);
+        world.processes[1].sent.promised.round += 1;
+        world.note_sent(1, None, &Message::Voted(vote));
+        assert_eq!(world.violation, None);
+    }
+}
