@@ -94,10 +94,12 @@ def addresses(count: int) -> list[str]:
 
 
 class Network:
-    """Four PBFT members, and a machine for a new node."""
+    """Four PBFT members or five of another ordering, so that three are a quorum, and a machine for a new node."""
 
-    def __init__(self, accounts: int = 0, snapshot_every: int = 0) -> None:
+    def __init__(self, accounts: int = 0, snapshot_every: int = 0, ordering: str = "pbft") -> None:
         names = ["ann", "bob", "cat", "dan"]
+        if ordering != "pbft":
+            names.append("fay")
         self.members = [Machine(name, host, f"net/{name}", MEMBER_SYNOD) for host, name in enumerate(names, 1)]
         self.first = self.members[0]
         self.joiner = Machine("eve", 9, "eve/node", SYNOD)
@@ -105,7 +107,7 @@ class Network:
             self.first.synod(f"wallet new {payer} --json")
         Path("accounts").write_text("".join(f"{one}=10000\n" for one in PAYERS + addresses(accounts)))
         nodes = " ".join(f"--node {member.name}={member.address}" for member in self.members)
-        self.first.synod(f"init net --ordering pbft --alloc-file accounts {nodes} --json")
+        self.first.synod(f"init net --ordering {ordering} --alloc-file accounts {nodes} --json")
         for member in self.members:
             member.set("committee", "heartbeat", '"1s"' if snapshot_every else '"0s"')
             member.set("sync", "snapshot_every", str(snapshot_every))
@@ -197,8 +199,17 @@ def blocks() -> Network:
 
 
 def returning_member() -> Network:
-    """A member that has missed large blocks catches up over a slow link."""
-    network = Network()
+    """A member that has missed large blocks catches up over a slow link, under PBFT and under Zab."""
+    return_under("pbft").stop()
+    os.chdir("..")
+    return return_under("zab")
+
+
+def return_under(ordering: str) -> Network:
+    print(f"  {ordering}")
+    Path(ordering).mkdir()
+    os.chdir(ordering)
+    network = Network(ordering=ordering)
     size = network.make_large_blocks(running=3)
     height = network.first.height()
     member = network.members[3]
