@@ -222,7 +222,7 @@ impl<T: TransactionHandler, K: EpochHistory> CommitteeReader<T, K> {
             Ok(MembershipRequest::Keys) => self.seats.send_keys(self.epochs.tip(), reply),
             Ok(MembershipRequest::Seats) => self.seats.send_seats(self.epochs.tip(), reply),
             Ok(MembershipRequest::Signed) => {
-                reply.send(codec::encode(&self.epochs.newest_of_each_signer()).into())
+                reply.send(codec::encode(&self.epochs.newest_of_each_signer()).into());
             }
             Ok(MembershipRequest::Outlook) => reply.send(codec::encode(&self.capabilities.report()).into()),
             Err(_) => self.respond(from, reply, None),
