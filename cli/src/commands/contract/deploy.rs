@@ -146,7 +146,7 @@ impl Deploy {
             return Ok(());
         }
         let mut payer = Payer::reader(session, &context.wallet()?, sender, &context.output)?;
-        payer.store.load_from(0)?;
+        payer.store.whole_journal()?;
         payer.synchronise_for_listing()?;
         let journal = payer.journal();
         let is_abandoned = journal.find(id).is_some_and(|key| match journal.status(key) {

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use synod_api::codes;
 use synod_types::TransactionId;
+use synod_wallet::UnresolvedPayment;
 
 use crate::context::{Context, Session};
 use crate::failure::{Failure, Outcome};
 use crate::paying::hints::LIST_UNRESOLVED;
 use crate::wallet::names::as_meant;
-use crate::wallet::payments::journal::Journal;
 use crate::wallet::payments::store::Store;
 use crate::wallet::values::parse_id;
 
@@ -51,11 +51,8 @@ impl PaymentId {
         let mut recent = BTreeSet::new();
         for sender in Store::accounts(&wallet, &session.network)? {
             let mut store = Store::read(&wallet, &session.network, sender)?;
-            store.load_equal_to_ambiguous()?;
-            listed.extend(listed_ids(store.journal()).filter(fits));
-            store.load_recent()?;
-            let attempts = store.journal().slots().flat_map(|slot| &slot.attempts);
-            recent.extend(attempts.map(|attempt| attempt.id).filter(fits));
+            listed.extend(store.unresolved_payments()?.into_iter().flat_map(listed_ids).filter(fits));
+            recent.extend(store.recent_ids()?.filter(fits));
         }
         let failure = match Vec::from_iter(if listed.is_empty() { recent } else { listed })[..] {
             [id] => return Ok(id),
@@ -72,10 +69,8 @@ impl PaymentId {
     }
 }
 
-/// Returns every id that `wallet payments` shows.
-fn listed_ids(journal: &Journal) -> impl Iterator<Item = TransactionId> {
-    journal.unresolved_payments().into_iter().flat_map(|payment| {
-        let equal = payment.equal.into_iter().map(|transaction| transaction.id);
-        equal.chain(payment.other).chain([payment.id])
-    })
+/// Returns every id that `wallet payments` shows for a payment.
+fn listed_ids(payment: UnresolvedPayment) -> impl Iterator<Item = TransactionId> {
+    let equal = payment.equal.into_iter().map(|transaction| transaction.id);
+    equal.chain(payment.other).chain([payment.id])
 }

@@ -83,7 +83,7 @@ impl Payments {
         with_source(context, |source| {
             let mut payments = Vec::new();
             for sender in source.senders(context, self.from.as_deref())? {
-                let unresolved = source.read_journal(context, sender)?.journal().unresolved_payments();
+                let unresolved = source.read_journal(context, sender)?.unresolved_payments()?;
                 payments.extend(Row::all(source, sender, &unresolved)?);
             }
             let unchecked = source.is_unchecked();

@@ -18,7 +18,7 @@ use crate::output::{briefly, count, in_quotes, quoted};
 use crate::wallet::asset::{Assets, Sums, Total};
 use crate::wallet::payments::journal::Journal;
 use crate::wallet::payments::record::{Inclusion, PaymentRef, is_same_name};
-use crate::wallet::payments::store::{Key, RunSummary, Store};
+use crate::wallet::payments::store::{RunSummary, Store};
 
 /// List the runs of `wallet pay`, or show the rows of one run
 ///
@@ -105,12 +105,8 @@ impl Runs {
         let mut payments = Vec::new();
         if let Some(name) = &self.name {
             summaries.retain(|run, _| is_same_name(name, run));
-            store.load_matching(Key::run(name), |_| false)?;
-            let journal = store.journal();
-            payments.extend(journal.all().filter(|payment| {
-                let record = journal.record(*payment);
-                record.is_in_run(name) && !record.is_superseded
-            }));
+            payments = store.payments_of_run(name)?;
+            payments.retain(|payment| !store.journal().record(*payment).is_superseded);
         }
         let journal = store.journal();
         let paid_tokens = summaries.values().flat_map(|run| &run.paid).map(|(token, _)| *token);

@@ -68,11 +68,7 @@ impl<'a> Source<'a> {
     pub(super) fn read_journal(self, context: &Context, sender: Address) -> Outcome<Store> {
         let session = match self {
             Self::Node(session) => session,
-            Self::Journal(offline) => {
-                let mut store = Store::read(&offline.home.wallet(), &offline.network, sender)?;
-                store.load_equal_to_ambiguous()?;
-                return Ok(store);
-            }
+            Self::Journal(offline) => return Store::read(&offline.home.wallet(), &offline.network, sender),
         };
         let mut payer = Payer::reader(session, &context.wallet()?, sender, &context.output)?;
         if let Some(problem) = payer.synchronise_for_listing()? {

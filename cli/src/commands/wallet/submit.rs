@@ -53,12 +53,7 @@ impl Submit {
         // This wallet chooses no nonces for an account whose key it lacks, so it keeps no journal for that account.
         let has_key = session.names.signer(&format_address(&content.sender)).is_ok();
         let mut payer = if has_key { payment.payer()? } else { payment.reader()? };
-        payer.store.load_nonce(signed.nonce)?;
-        if payer
-            .journal()
-            .slot(signed.nonce)
-            .and_then(|slot| slot.inclusion)
-            .is_some_and(|known| known.settled)
+        if payer.store.slot(signed.nonce)?.and_then(|slot| slot.inclusion).is_some_and(|known| known.settled)
         {
             payment.framing = Framing::Past;
         }

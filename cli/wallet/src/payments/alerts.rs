@@ -17,7 +17,7 @@ use super::draft::Wei;
 use super::engine::{Query, Wanted};
 use super::journal::Journal;
 use super::observe::observe;
-use super::record::{PaymentKey, Reporting, Slot};
+use super::record::{PaymentKey, Reporting};
 use super::store::Store;
 use crate::home::network::Network;
 
@@ -57,7 +57,7 @@ pub fn dropped_payments(node: &Node, wallet: &Path, network: &Network) -> Outcom
         if status.syncing.is_some() {
             break;
         }
-        store.load_from(node.account(sender)?.nonce)?;
+        let mut keys = store.open_or_later_payments(node.account(sender)?.nonce)?;
         let journal = store.journal();
         let should_be_known = |key: &PaymentKey| {
             let inclusion = journal.status(*key).inclusion();
@@ -65,8 +65,9 @@ pub fn dropped_payments(node: &Node, wallet: &Path, network: &Network) -> Outcom
                 && inclusion
                     .is_some_and(|own| status.base_height < own.height && own.height <= status.head.height)
         };
-        let keys: Vec<_> =
-            journal.slots().rev().flat_map(Slot::keys).filter(should_be_known).take(MOST_CHECKED).collect();
+        keys.retain(should_be_known);
+        keys.reverse();
+        keys.truncate(MOST_CHECKED);
         let ids: Vec<_> = keys.iter().map(|key| journal.id(*key)).collect();
         let mut dropped = Vec::new();
         for (key, view) in keys.into_iter().zip(node.transactions(&ids)?).rev() {
@@ -84,13 +85,12 @@ pub fn dropped_payments(node: &Node, wallet: &Path, network: &Network) -> Outcom
 pub fn revived_payments(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
     let mut warnings = Vec::new();
     for (sender, mut store) in stores(wallet, network)? {
-        store.load_families()?;
+        let mut families = store.families()?;
         let journal = store.journal();
         let is_watched = |key: &PaymentKey| {
             let payment = journal.payment(*key);
             payment.may_be_revived() && payment.reporting != Reporting::Reported && journal.is_open(*key)
         };
-        let mut families = journal.families();
         families.retain(|family| family.iter().any(is_watched));
         families.truncate(MOST_CHECKED_RETRIES);
         let ids_of =

@@ -16,7 +16,7 @@ use super::record::{
 
 impl Journal {
     /// Returns all loaded payments, in nonce order and then those without a nonce.
-    pub fn all(&self) -> impl DoubleEndedIterator<Item = PaymentRef> {
+    pub(super) fn all(&self) -> impl DoubleEndedIterator<Item = PaymentRef> {
         self.slots().flat_map(Slot::keys).map(PaymentRef::Signed).chain(self.unsigned())
     }
 

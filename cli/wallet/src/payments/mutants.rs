@@ -65,6 +65,9 @@ pub(super) enum Mutant {
     PendingCancellationAllowsRetry,
     /// Goes on with an early retry although the first transaction has succeeded. Breaks engine rule 9.
     RevivalIsIgnored,
+    /// Does not load the finished rows of a stopped run that equal a plain request. Only a comparison with a whole
+    /// journal detects this mutant, so it is not in `ALL`.
+    UnseenRowsStayOnDisk,
 }
 
 #[cfg(test)]

@@ -17,16 +17,12 @@ use synod_client::node::{CallError, Node, Settle};
 use synod_types::Address;
 use synod_types::address::format_address;
 
-use super::list::RunPayment;
-use super::store::{Key, Store};
+use super::store::Store;
 use crate::session::pages::{PAGE, Pages};
 
 /// The sizes of the successive pages of account history that are searched for earlier recipients. The first
 /// page is small, because most recipients appear in the newest entries.
 const SEARCHED: [u32; 3] = [50, PAGE - 50, PAGE];
-/// The maximum number of earlier payments to load from the journal when checking one recipient for lookalike
-/// addresses.
-const NEWEST_ROWS: usize = 8;
 
 /// The addresses that an account has paid before. They are sorted by their first and last four hex digits, so
 /// that lookalike addresses can be found.
@@ -40,18 +36,7 @@ impl Recipients {
     /// # Errors
     /// Fails if the node cannot be reached.
     pub fn ask(node: &Node, sender: Address, store: &mut Store, wanted: &[Address]) -> Outcome<Self> {
-        if store.has_index() {
-            let keys: BTreeSet<_> = wanted.iter().map(|to| Key::recipient(*to)).collect();
-            for key in keys {
-                let mut loaded = 0;
-                store.load_matching(key, |_| {
-                    loaded += 1;
-                    loaded == NEWEST_ROWS
-                })?;
-            }
-        }
-        let mut known =
-            Self(RunPayment::all(store.journal()).map(|payment| key(payment.transfer.to)).collect());
+        let mut known = Self(store.recipients_like(wanted)?.map(key).collect());
         let mut pages = Pages::new(node, sender, HistoryKinds::All, None);
         let mut items = Vec::new();
         for size in SEARCHED {

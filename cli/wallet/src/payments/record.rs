@@ -383,6 +383,11 @@ impl Slot {
         !self.is_carried_over && self.inclusion.is_some_and(|inclusion| inclusion.settled)
     }
 
+    /// Returns true if a transaction that this wallet has not recorded has used the nonce.
+    pub(super) fn has_foreign_transaction(&self) -> bool {
+        self.inclusion.is_some_and(|inclusion| self.attempt_with_id(inclusion.id).is_none())
+    }
+
     /// Returns true if the last result that the user saw for the payment at `index` was a rejection by the
     /// nodes.
     pub fn is_rejected(&self, index: usize) -> bool {

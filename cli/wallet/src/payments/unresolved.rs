@@ -8,7 +8,7 @@ use synod_types::{Address, Height, TransactionId, U256, UnixMillis};
 use super::error::PaymentError;
 use super::journal::{Decision, Journal};
 use super::payer::Payer;
-use super::record::{Ending, Obligation, Payment, PaymentKey, PaymentRef, Slot, Status};
+use super::record::{Ending, Obligation, Payment, PaymentKey, PaymentRef, Status};
 use super::salvaged::{EqualTransaction, SalvagedPayments};
 use crate::text::in_quotes;
 
@@ -85,7 +85,7 @@ pub enum PaymentState {
 
 impl Journal {
     /// Returns the payments that need attention, in nonce order.
-    pub fn unresolved_payments(&self) -> Vec<UnresolvedPayment> {
+    pub(super) fn unresolved_payments(&self) -> Vec<UnresolvedPayment> {
         let salvaged = SalvagedPayments::of(self);
         let with_equal = |payment| match payment {
             PaymentRef::Signed(key) => {
@@ -110,18 +110,12 @@ impl Payer<'_> {
         decision: Decision,
     ) -> Result<Vec<UnresolvedPayment>, PaymentError> {
         self.synchronise()?;
-        let name = self.store.run_named(run)?.unwrap_or_default();
-        self.store.load_stopped_run(&name, None)?;
+        let rows = self.store.unfinished_rows(run)?;
         if decision == Decision::Paid && !self.journal().equals_one_sequence(run) {
             let message = "the rows must be decided one by one, because their equal transactions may come from different runs";
             return Err(Failure::failed(codes::MIXED_ROWS, message).into());
         }
         let resolved = self.store.update(|journal| {
-            let rows: Vec<_> = journal
-                .slots()
-                .flat_map(Slot::keys)
-                .filter(|key| journal.payment(*key).is_in_run(run))
-                .collect();
             let salvaged = SalvagedPayments::of(journal);
             let listed: Vec<_> = rows.iter().map(|key| salvaged.equal_to(journal, *key)).collect();
             let mut resolved = Vec::new();

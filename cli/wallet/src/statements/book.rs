@@ -132,9 +132,8 @@ fn is_empty(item: &HistoryItem) -> bool {
 
 /// Loads the notes of an account's payments from its journal, keyed by transaction id.
 fn notes(mut store: Store) -> Outcome<HashMap<TransactionId, String>> {
-    store.load_from(0)?;
     let mut notes = HashMap::new();
-    for slot in store.journal().slots() {
+    for slot in store.whole_journal()?.slots() {
         for attempt in &slot.attempts {
             let note = &slot.payments[attempt.payment].note;
             if !note.is_empty() {

@@ -131,8 +131,7 @@ impl Wallet {
         let mut store = Store::read(self.0.path(), &NETWORK, SENDER)?;
         store.run_named(RUN)?;
         store.run_summaries()?;
-        store.load_from(0)?;
-        let journal = store.journal();
+        let journal = store.whole_journal()?;
         for key in journal.slots().flat_map(Slot::keys) {
             black_box((journal.id(key), journal.is_displaced(key), journal.is_rejected(key)));
             black_box(journal.payment(key).call.committee_change());

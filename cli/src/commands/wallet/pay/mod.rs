@@ -296,7 +296,9 @@ impl Paying<'_> {
             self.payment.context.checking.admit(&results.check).map_err(|failure| failure.hint(hint))?;
         }
         self.payment.context.output.result_and_stay(&results)?;
-        list.payer.finish_list(&Vec::from_iter(list.entries.iter().filter_map(|entry| entry.payment)))?;
+        list.payer
+            .store
+            .finish_list(&Vec::from_iter(list.entries.iter().filter_map(|entry| entry.payment)))?;
         let verdict = results::verdict(list);
         // Keep the repeat open after a failure, so that rerunning with `--again` resumes it instead of paying
         // every row again.

@@ -48,7 +48,7 @@ use super::record::{Inclusion, PaymentKey, PaymentRef, Status};
 
 /// The maximum number of payments from a list that may be pending at once. It is just below the mempool's
 /// default limit of 1,024 transactions per sender.
-const WINDOW: u64 = 1_000;
+pub(super) const WINDOW: u64 = 1_000;
 
 /// The state machine that makes the payments of one wallet command. Its state is kept only in memory;
 /// anything that must outlive the command is in the payment journal.
@@ -178,6 +178,16 @@ impl Engine {
     /// Returns the payment request with the given index.
     pub fn request(&self, request: usize) -> Option<&Request> {
         self.jobs.get(request).map(|job| &job.request)
+    }
+
+    /// Returns all payment requests of the command.
+    pub(super) fn requests(&self) -> impl Iterator<Item = &Request> {
+        self.jobs.iter().map(|job| &job.request)
+    }
+
+    /// Returns true once the engine has matched its requests with the journal and the chain.
+    pub(super) fn has_observed(&self) -> bool {
+        self.has_observed
     }
 
     /// Returns the journal key of the payment for the request with the given index, or `None` if the request

@@ -9,7 +9,7 @@ use crate::payments::journal::Journal;
 use crate::payments::record::{Obligation, Payment, PaymentKey, PaymentRef, Status};
 use crate::tokens::asset::Transfer;
 
-/// Finds the payments that a list's rows already have. The candidates must be loaded in the journal.
+/// Finds the payments that a list's rows already have. The store loads the candidates.
 pub(crate) struct RowMatcher<'a> {
     pub(crate) journal: &'a Journal,
     pub(crate) run: &'a str,
@@ -49,7 +49,7 @@ impl RowProgress {
 
 impl RowMatcher<'_> {
     /// Returns true if `payment` may stand for an equal row of the list.
-    pub(super) fn counts(&self, payment: &Payment) -> bool {
+    pub(crate) fn counts(&self, payment: &Payment) -> bool {
         let Some(origin) = &payment.origin else { return false };
         match self.scope {
             Scope::Run(_) => origin.run == self.run,
@@ -61,7 +61,7 @@ impl RowMatcher<'_> {
 
     /// Returns an unfinished row that may have been deleted from the file, unless an equal row was deleted instead
     /// that is further along. In that case, matching would give the unfinished row the other's receipt.
-    pub(super) fn find_doubtful_row(&self, entries: &[Entry]) -> Option<PaymentRef> {
+    pub(crate) fn find_doubtful_row(&self, entries: &[Entry]) -> Option<PaymentRef> {
         let journal = self.journal;
         let mut row_counts: HashMap<Transfer, usize> = HashMap::new();
         for entry in entries {
@@ -89,7 +89,7 @@ impl RowMatcher<'_> {
     /// but whose receipt the list would show instead. `renamed` must come from [`renamed_payments`].
     ///
     /// The row cannot simply be paid, because the user may have cancelled it as a duplicate of that payment.
-    pub(super) fn find_cancelled_row<'e>(
+    pub(crate) fn find_cancelled_row<'e>(
         &self,
         entries: &'e [Entry],
         renamed: &[PaymentKey],
@@ -184,7 +184,7 @@ impl RowMatcher<'_> {
 }
 
 /// Returns the made or wanted payments that stand for a row, although no equal row has their note.
-pub(super) fn renamed_payments(journal: &Journal, entries: &[Entry]) -> Vec<PaymentKey> {
+pub(crate) fn renamed_payments(journal: &Journal, entries: &[Entry]) -> Vec<PaymentKey> {
     let is_renamed =
         |entry: &&Entry| entry.payment.is_some_and(|key| journal.payment(key).note != entry.note);
     let mut renamed: Vec<_> = entries.iter().filter(is_renamed).filter_map(|entry| entry.payment).collect();

@@ -82,7 +82,7 @@ impl<'a> RunPayment<'a> {
     }
 
     /// Returns the loaded transfers that were executed or still may be.
-    fn bound(journal: &'a Journal) -> impl DoubleEndedIterator<Item = Self> {
+    pub(super) fn bound(journal: &'a Journal) -> impl DoubleEndedIterator<Item = Self> {
         Self::all(journal).filter(|payment| {
             !payment.status.allows_retry()
                 && !payment.record.may_be_revived()

@@ -19,18 +19,16 @@
 //! that no node has their transactions. If such a row has executed, the command stops for the user's
 //! decision.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::HashSet;
 use std::path::Path;
 
 use synod_client::failure::Outcome;
 use synod_types::hash::sha256;
 
-use super::matching::{RowMatcher, renamed_payments};
 use super::{Entry, List, RunPayment};
 use crate::names::as_meant;
 use crate::payments::error::PaymentError;
-use crate::payments::record::{Call, Origin, Slot};
-use crate::payments::store::{Key, Store};
+use crate::payments::record::{Origin, Payment, PaymentRef};
 use crate::text::{date, shown};
 use crate::tokens::asset::Transfer;
 
@@ -118,7 +116,6 @@ impl List<'_> {
     pub fn recognise(&mut self, scope: Scope<'_>, file: &Path) -> Result<usize, PaymentError> {
         self.payer.synchronise()?;
         self.payer.check_list_against_earlier_networks(scope, &self.entries)?;
-        self.load_equal_payments(None)?;
         self.unused_name = self.find_unused_name(file)?;
         let name = match scope {
             Scope::Run(name) => name.to_owned(),
@@ -129,90 +126,8 @@ impl List<'_> {
         };
         let known = self.payer.store.run_named(&name)?;
         self.is_new_run = known.is_none();
-        if let Some(run) = &known {
-            self.load_equal_payments(Some(run))?;
-        }
         self.origin.run = known.unwrap_or(name);
-        self.demand_no_doubtful_row(scope)?;
-        let earlier = if scope == Scope::Again { self.assign_payments(Scope::All) } else { 0 };
-        let matched = self.assign_payments(scope);
-        self.demand_no_cancelled_row(scope)?;
-        Ok(earlier.saturating_sub(matched))
-    }
-
-    /// Fails if a cancelled row would get the receipt of an equal row that was deleted from the file.
-    fn demand_no_cancelled_row(&mut self, scope: Scope<'_>) -> Result<(), PaymentError> {
-        let renamed = renamed_payments(self.payer.journal(), &self.entries);
-        if renamed.is_empty() {
-            return Ok(());
-        }
-        let payments = renamed.iter().filter_map(|key| RunPayment::new(self.payer.journal(), *key));
-        let keys: BTreeSet<_> = payments
-            .map(|payment| Key::both(Key::run(&payment.origin.run), Key::call(&payment.record.call)))
-            .collect();
-        for key in keys {
-            self.payer.store.load_matching(key, |_| false)?;
-        }
-        match matcher(&self.payer.store, &self.origin.run, scope).find_cancelled_row(&self.entries, &renamed)
-        {
-            Some((entry, other)) => {
-                Err(PaymentError::of_cancelled_row(self.payer.journal(), entry.row, other))
-            }
-            None => Ok(()),
-        }
-    }
-
-    /// Fails if the wallet cannot tell which of several equal rows was deleted from the file.
-    fn demand_no_doubtful_row(&mut self, scope: Scope<'_>) -> Result<(), PaymentError> {
-        let journal = self.payer.journal();
-        let matching = matcher(&self.payer.store, &self.origin.run, scope);
-        let listed = journal.listed().map(|payment| journal.record(payment));
-        let origins = listed
-            .filter(|record| record.is_wanted() && matching.counts(record))
-            .flat_map(|record| &record.origin);
-        let unfinished: HashSet<_> = origins.map(|origin| origin.run.clone()).collect();
-        if unfinished.is_empty() {
-            return Ok(());
-        }
-        for run in &unfinished {
-            self.load_equal_payments(Some(run))?;
-        }
-        match matcher(&self.payer.store, &self.origin.run, scope).find_doubtful_row(&self.entries) {
-            Some(payment) => Err(PaymentError::of_trimmed_list(self.payer.journal(), payment)),
-            None => Ok(()),
-        }
-    }
-
-    /// Loads from disk the earlier payments with the same token, recipient and amount as a row of the list.
-    /// The search goes from newest to oldest, and stops at one successful payment per row. `run` limits it to
-    /// one named execution of a list.
-    fn load_equal_payments(&mut self, run: Option<&str>) -> Outcome<()> {
-        if !self.payer.store.has_index() {
-            return Ok(());
-        }
-        let mut row_counts: HashMap<Transfer, usize> = HashMap::new();
-        for entry in &self.entries {
-            *row_counts.entry(entry.transfer).or_default() += 1;
-        }
-        for (transfer, row_count) in row_counts {
-            let call = Call::from(transfer);
-            let key = run.map_or(Key::call(&call), |run| Key::both(Key::run(run), Key::call(&call)));
-            let mut found = 0;
-            self.payer.store.load_matching(key, |slot| {
-                for (index, payment) in slot.payments.iter().enumerate() {
-                    let counts = run.map_or(
-                        payment.origin.as_ref().is_some_and(|origin| !origin.is_single())
-                            && !payment.is_repeated,
-                        |run| payment.is_in_run(run),
-                    );
-                    if counts && payment.call == call && slot.status(index).is_paid() {
-                        found += 1;
-                    }
-                }
-                found >= row_count
-            })?;
-        }
-        Ok(())
+        self.payer.store.match_rows(&self.origin.run, scope, &mut self.entries)
     }
 
     /// Generates an unused name for a new run (execution) of this payment list. The name includes the list's
@@ -231,16 +146,9 @@ impl List<'_> {
     /// Returns the name of the latest run (execution) of this exact payment list, so that it can be resumed.
     /// Returns `None` if there is none, or if `scope` excludes any of its payments.
     fn run_of_file(&mut self, scope: Scope<'_>) -> Outcome<Option<String>> {
-        let digest = &self.origin.list;
-        let is_of_file = |slot: &Slot| {
-            slot.payments.iter().flat_map(|payment| &payment.origin).any(|origin| origin.list == *digest)
-        };
-        self.payer.store.load_matching(Key::list(digest), is_of_file)?;
-        let newest = RunPayment::all(self.payer.journal()).rfind(|payment| payment.origin.list == *digest);
-        let Some(run) = newest.map(|payment| payment.origin.run.clone()) else { return Ok(None) };
-        self.payer.store.load_matching(Key::run(&run), |_| false)?;
-        let all_count = RunPayment::all(self.payer.journal())
-            .all(|payment| payment.origin.run != run || self.counts(&payment, scope));
+        let Some(run) = self.payer.store.last_run_of_file(&self.origin.list)? else { return Ok(None) };
+        let records = self.signed_records_of(&run)?;
+        let all_count = records.iter().all(|record| self.counts(self.payer.journal().record(*record), scope));
         Ok(all_count.then_some(run))
     }
 
@@ -250,8 +158,9 @@ impl List<'_> {
     /// rows are skipped because older runs paid them. The user can pay those skipped rows by passing the
     /// run's name to `--run`. With a new run, that command would also repeat the rows paid before the edit.
     fn run_before_edit(&mut self, scope: Scope<'_>, file: &Path) -> Outcome<Option<String>> {
-        let listed: HashSet<Transfer> = self.entries.iter().map(|entry| entry.transfer).collect();
-        let equal: Vec<_> = self.bound().filter(|payment| listed.contains(&payment.transfer)).collect();
+        let keys = self.payer.store.payments_equal_to(&self.entries)?;
+        let journal = self.payer.journal();
+        let equal: Vec<_> = keys.into_iter().filter_map(|key| RunPayment::new(journal, key)).collect();
         let Some(run) = equal.last().map(|payment| payment.origin.run.clone()) else { return Ok(None) };
         let Some(digest) = run.strip_prefix(&name_prefix(file)).and_then(|rest| rest.get(..DIGEST_LENGTH))
         else {
@@ -259,26 +168,28 @@ impl List<'_> {
         };
         let (own, older): (Vec<_>, Vec<_>) = equal.into_iter().partition(|payment| payment.origin.run == run);
         let paid: HashSet<Transfer> = own.iter().map(|payment| payment.transfer).collect();
-        let has_skipped =
-            older.iter().any(|payment| self.counts(payment, scope) && !paid.contains(&payment.transfer));
-        if !has_skipped || scope != Scope::All || !own.iter().all(|payment| self.counts(payment, scope)) {
+        let has_skipped = older
+            .iter()
+            .any(|payment| self.counts(payment.record, scope) && !paid.contains(&payment.transfer));
+        if !has_skipped
+            || scope != Scope::All
+            || !own.iter().all(|payment| self.counts(payment.record, scope))
+        {
             return Ok(None);
         }
-        self.payer.store.load_matching(Key::run(&run), |_| false)?;
-        let is_automatic = RunPayment::all(self.payer.journal())
-            .any(|payment| payment.origin.run == run && payment.origin.list.starts_with(digest));
+        let records = self.signed_records_of(&run)?;
+        let mut origins = records.iter().flat_map(|record| &self.payer.journal().record(*record).origin);
+        let is_automatic = origins.any(|origin| origin.list.starts_with(digest));
         Ok(is_automatic.then_some(run))
     }
 
-    fn counts(&self, payment: &RunPayment<'_>, scope: Scope<'_>) -> bool {
-        matcher(&self.payer.store, &self.origin.run, scope).counts(payment.record)
+    fn signed_records_of(&mut self, run: &str) -> Outcome<Vec<PaymentRef>> {
+        let mut records = self.payer.store.payments_of_run(run)?;
+        records.retain(|record| matches!(record, PaymentRef::Signed(_)));
+        Ok(records)
     }
 
-    fn assign_payments(&mut self, scope: Scope<'_>) -> usize {
-        matcher(&self.payer.store, &self.origin.run, scope).assign_payments(&mut self.entries)
+    fn counts(&self, payment: &Payment, scope: Scope<'_>) -> bool {
+        self.payer.store.row_matcher(&self.origin.run, scope).counts(payment)
     }
-}
-
-fn matcher<'a>(store: &'a Store, run: &'a str, scope: Scope<'a>) -> RowMatcher<'a> {
-    RowMatcher { journal: store.journal(), run, scope, repeating: store.repeating() }
 }

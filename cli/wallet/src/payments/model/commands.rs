@@ -1,17 +1,16 @@
 //! Runs the wallet's commands as the CLI does, with the shipped engine and row matching.
 
-use std::collections::BTreeSet;
-
 use synod_types::amount::GWEI;
 use synod_types::{Gas, TransactionId, UnixMillis};
 
 use super::network::{EXPIRY, Key, Network, call};
+use super::records::Records;
 use crate::payments::engine::{
     Action, Engine, Input, Notice, Request, RequestKind, Settings, Sign, Stop, Wait,
 };
 use crate::payments::fees::Fees;
 use crate::payments::journal::Journal;
-use crate::payments::list::matching::{RowMatcher, pending_twins};
+use crate::payments::list::matching::pending_twins;
 use crate::payments::list::runs::Scope;
 use crate::payments::list::{Entry, RunPayment};
 use crate::payments::record::{Origin, Payment, PaymentKey, Reporting, Status};
@@ -51,10 +50,10 @@ pub(super) struct CommandLine {
 
 /// The memory of a running command, which is lost in a crash.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct Command {
+pub(super) struct Command<R = Journal> {
     pub(super) line: CommandLine,
     pub(super) engine: Engine,
-    pub(super) journal: Journal,
+    pub(super) journal: R,
     pub(super) action: Action,
     /// Everything that the command has printed so far.
     pub(super) notices: Vec<Notice>,
@@ -84,10 +83,10 @@ impl Form {
     }
 }
 
-impl Command {
+impl<R: Records> Command<R> {
     /// Starts the user's command with the given `number`. Fees rise from command to command, so that a retry
     /// is able to evict another transaction.
-    pub(super) fn start(line: CommandLine, journal: Journal, network: &Network, number: u8) -> Self {
+    pub(super) fn start(line: CommandLine, journal: R, network: &Network, number: u8) -> Self {
         let expires = matches!(line.form, Form::SendExpiring(_)) && !network.has_expired();
         let max_fee = u128::from(16 + number / 2) * GWEI;
         let fees = Fees { max_fee, valid_until: expires.then_some(EXPIRY), ..Fees::default() };
@@ -109,7 +108,8 @@ impl Command {
             has_key: false,
             started_at: UnixMillis(number.into()),
         };
-        command.begin(Vec::from_iter(command.single_request()));
+        let request = command.single_request();
+        command.begin(Vec::from_iter(request));
         command
     }
 
@@ -127,10 +127,11 @@ impl Command {
             // A single payment runs without a key, then with the key, and then waits without it.
             Action::Finish(Err(Stop::NeedsKey)) => {
                 self.has_key = true;
-                self.begin(Vec::from_iter(self.single_request()));
+                let request = self.single_request();
+                self.begin(Vec::from_iter(request));
             }
             Action::Finish(Ok(())) if self.engine.settings.wait < self.line.wait => {
-                let status = self.journal.status(self.payments()[0]);
+                let status = self.journal.loaded().status(self.payments()[0]);
                 if status == Status::Pending || status.inclusion().is_some() {
                     self.engine.watch(self.line.wait);
                     self.has_key = false;
@@ -153,13 +154,17 @@ impl Command {
         }
         let mut payments = self.payments();
         if self.line.form.list().is_some() {
-            self.journal.finish_list(&payments);
+            self.journal.report_list(&payments);
         } else if let [key] = payments[..]
-            && matches!(self.journal.status(key), Status::Pending | Status::Paid(_) | Status::Failed(_))
+            && matches!(
+                self.journal.loaded().status(key),
+                Status::Pending | Status::Paid(_) | Status::Failed(_)
+            )
         {
-            self.journal.mark_reported(key);
+            self.journal.report_payment(key);
         }
-        payments.retain(|key| matches!(self.journal.status(*key), Status::Pending | Status::Paid(_)));
+        payments
+            .retain(|key| matches!(self.journal.loaded().status(*key), Status::Pending | Status::Paid(_)));
         payments
     }
 
@@ -174,7 +179,7 @@ impl Command {
 
     fn advance(&mut self, input: Input) {
         let key = self.has_key.then_some(&Key as &dyn Sign);
-        self.action = self.engine.step(&mut self.journal, input, key);
+        self.action = self.journal.step(&mut self.engine, input, key);
         for notice in self.engine.take_notices() {
             if !self.notices.contains(&notice) {
                 self.notices.push(notice);
@@ -182,7 +187,7 @@ impl Command {
         }
     }
 
-    fn single_request(&self) -> Option<Request> {
+    fn single_request(&mut self) -> Option<Request> {
         let plain =
             |amount| Payment { call: call(amount), reporting: Reporting::Awaited, ..Payment::default() };
         Some(match self.line.form {
@@ -190,7 +195,8 @@ impl Command {
             Form::SendAgain(amount) => request(plain(amount), RequestKind::SendAgain),
             Form::Reference(name, amount) => request(named(name, "", amount), RequestKind::Reference),
             Form::Resume(id) => {
-                let call = self.journal.record(self.journal.locate_current(id)?).call.clone();
+                let current = self.journal.find_current(id)?;
+                let call = self.journal.loaded().record(current).call.clone();
                 request(Payment { call, ..Payment::default() }, RequestKind::Resume(id))
             }
             _ => return None,
@@ -218,9 +224,11 @@ impl Command {
             is_retried: false,
         };
         let mut entries: Vec<_> = amounts.iter().map(entry).collect();
-        let journal = &self.journal;
         let scope = if run == UNNAMED { Scope::All } else { Scope::Run(run) };
-        RowMatcher { journal, run, scope, repeating: &BTreeSet::new() }.assign_payments(&mut entries);
+        if self.journal.match_rows(run, scope, &mut entries).is_err() {
+            return Vec::new();
+        }
+        let journal = self.journal.loaded();
         let is_new_run = run != UNNAMED && RunPayment::all(journal).all(|payment| payment.origin.run != run);
         if is_new_run && !pending_twins(journal, &entries, network.pending_nonce(), is_forced).is_empty() {
             return Vec::new();
@@ -236,15 +244,17 @@ impl Command {
 
     fn cancellations(&mut self) -> Vec<Request> {
         let targets: Vec<_> = match self.line.form {
-            Form::Cancel(id) => Vec::from_iter(self.journal.locate(id)),
-            Form::CancelRuns(runs) => runs.iter().flat_map(|run| self.journal.unpaid_in_run(run)).collect(),
+            Form::Cancel(id) => Vec::from_iter(self.journal.loaded().locate(id)),
+            Form::CancelRuns(runs) => {
+                runs.iter().flat_map(|run| self.journal.loaded().unpaid_in_run(run)).collect()
+            }
             _ => unreachable!("the command cancels nothing"),
         };
-        if !self.engine.released_by_cancelling(&self.journal, &targets).is_empty() {
+        if !self.engine.released_by_cancelling(self.journal.loaded(), &targets).is_empty() {
             return Vec::new();
         }
         if let Form::Cancel(id) = self.line.form
-            && targets.iter().any(|target| self.engine.needs_cancellation(&self.journal, *target))
+            && targets.iter().any(|target| self.engine.needs_cancellation(self.journal.loaded(), *target))
         {
             return Vec::from_iter(self.replacement(id));
         }
@@ -255,8 +265,8 @@ impl Command {
 
     /// Signs the fee bump or the cancellation of one payment.
     fn replacement(&self, id: TransactionId) -> Option<Request> {
-        let key = self.journal.find(id)?;
-        let slot = self.journal.slot_of(key);
+        let key = self.journal.loaded().find(id)?;
+        let slot = self.journal.loaded().slot_of(key);
         let cancels = self.line.form.cancels();
         let is_displaced = slot.offer().is_some_and(|offer| offer.payment != key.index);
         if slot.inclusion.is_some() || is_displaced && !cancels {

@@ -5,6 +5,7 @@
 //! - [`advice`]: the commands that the wallet's hints offer.
 //! - [`world`] defines the events and faults, and [`invariants`] what must hold.
 //! - [`search`] explores small scenarios exhaustively, and large ones with random walks.
+//! - [`loading`] repeats the walks on a store that loads finished payments on demand, through [`records`].
 //!
 //! Two wallets share a key, under a committee or under proof of work. The commands are plain payments,
 //! references, lists, `--again`, `--force`, `--retry-now`, `bump`, `cancel`, `resume`, `resolve` and `reconcile`,
@@ -30,7 +31,7 @@
 //! | walks of up to 12 commands and 8 faults | 1,000 for each kind of network | 30,000 |
 //! | exhaustive, with two or three paying commands and the default `--wait` | 2 commands and 1 fault | 3 commands and 1 fault; 2 commands and 2 faults |
 //!
-//! The model leaves out concurrent commands, signatures, proofs, tokens, the journal's file, salvages, linked
+//! The model leaves out concurrent commands, signatures, proofs, tokens, damaged files, salvages, linked
 //! networks, `pay --again`, and equal rows within one list. After a rollback, no node prunes, and only
 //! transactions that had succeeded are replayed. A reported success is believed once every node has pruned
 //! its block. The model never sees the text of a hint, so `cli/tests/it/wallet/advice` runs the printed commands.
@@ -38,7 +39,9 @@
 mod advice;
 mod commands;
 mod invariants;
+mod loading;
 mod network;
+mod records;
 mod search;
 mod user;
 mod world;
@@ -101,12 +104,17 @@ fn describe((violation, events): &Counterexample) -> String {
     format!("{violation:?} after\n{}", events.join("\n"))
 }
 
-/// Takes `count` walks for each kind of network, and fails with the shortest counterexamples.
-fn check_walks(count: u64) {
+/// Returns the seeds of `count` walks, unless the environment chooses others.
+fn seeds(count: u64) -> std::ops::Range<u64> {
     let setting = |name| std::env::var(name).ok().map(|value| value.parse::<u64>().expect("a number"));
     let first = setting("SYNOD_SEED").unwrap_or(1);
+    first..first + setting("SYNOD_PAYMENT_WALKS").unwrap_or(count)
+}
+
+/// Takes `count` walks for each kind of network, and fails with the shortest counterexamples.
+fn check_walks(count: u64) {
     let mut failures = Vec::new();
-    for seed in first..first + setting("SYNOD_PAYMENT_WALKS").unwrap_or(count) {
+    for seed in seeds(count) {
         for has_committee in [true, false] {
             failures.extend(everything(has_committee).walk(seed).map(|found| (seed, has_committee, found)));
         }

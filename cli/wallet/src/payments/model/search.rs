@@ -38,8 +38,14 @@ impl Scenario {
         Some((self.violation_in(path.last_state())?, path.into_actions()))
     }
 
-    /// Takes one random path through the scenario.
+    /// Checks one random path through the scenario.
     pub(super) fn walk(&self, seed: u64) -> Option<Counterexample> {
+        let (world, events) = self.random_path(seed);
+        Some((self.violation_in(&world)?, events))
+    }
+
+    /// Takes one random path through the scenario, up to its first violation. Returns the last state and the events.
+    pub(super) fn random_path(&self, seed: u64) -> (World, Vec<Event>) {
         ACTIVE.set(self.mutant);
         let mut random = Random::new(seed);
         // A walk that keeps to a few commands repeats them more often.
@@ -58,7 +64,7 @@ impl Scenario {
                 break;
             }
         }
-        Some((self.violation_in(&world)?, events))
+        (world, events)
     }
 
     fn random_event(&self, world: &World, random: &mut Random) -> Event {

@@ -98,20 +98,22 @@ impl World {
         forms
     }
 
-    pub(super) fn apply(&mut self, event: Event) {
+    /// Applies an event, and returns the input that it has given to the running command, if any.
+    pub(super) fn apply(&mut self, event: Event) -> Option<Input> {
         self.fault_count += u8::from(event.is_fault());
         self.is_disturbed |= event.is_fault() && self.command.is_some();
         self.has_had_trouble |= event.is_fault() || event == Event::Timeout;
+        let mut input = None;
         match event {
             Event::Begin(line) => {
                 self.advice = None;
                 self.begin(line);
             }
             Event::Follow => self.begin(self.advice.expect("the wallet has given advice").line),
-            Event::Observe(source) => self.observe(source),
-            Event::Deliver(delivery) => self.deliver(delivery),
-            Event::Retry => self.step(Input::Retry),
-            Event::Timeout => self.step(Input::Timeout),
+            Event::Observe(source) => input = Some(self.observe(source)),
+            Event::Deliver(delivery) => input = Some(self.deliver(delivery)),
+            Event::Retry => input = Some(Input::Retry),
+            Event::Timeout => input = Some(Input::Timeout),
             Event::Report => self.report(),
             Event::Crash => {
                 self.command = None;
@@ -119,11 +121,15 @@ impl World {
             }
             Event::Chain(event) => self.change_chain(event),
         }
+        if let Some(input) = &input {
+            self.step(input.clone());
+        }
         if self.command.is_none() {
             self.is_disturbed = false;
             self.is_sheltered = false;
             self.has_unseen_change = false;
         }
+        input
     }
 
     fn begin(&mut self, line: CommandLine) {
@@ -134,17 +140,17 @@ impl World {
         self.command_count += 1;
     }
 
-    fn observe(&mut self, source: Source) {
+    fn observe(&mut self, source: Source) -> Input {
         let Some(Command { action: Action::Observe(query), .. }) = &self.command else {
             unreachable!("no command has a query")
         };
         self.has_unseen_change = false;
         self.has_lacked_blocks |= source == Source::Pruned;
         let observations = self.network.observe(query, source);
-        self.step(Input::Observed { observations, is_complete: source != Source::PrunedAndSlow });
+        Input::Observed { observations, is_complete: source != Source::PrunedAndSlow }
     }
 
-    fn deliver(&mut self, delivery: Delivery) {
+    fn deliver(&mut self, delivery: Delivery) -> Input {
         let Some(Command { action: Action::Submit(batch), .. }) = &self.command else {
             unreachable!("no command submits")
         };
@@ -154,7 +160,7 @@ impl World {
         let responses =
             batch.iter().map(|raw| self.network.deliver(Transaction::decode(raw), delivery)).collect();
         self.violation = self.violation.or(self.check_submission(&before)).or(self.check_batch());
-        self.step(Input::Submitted(responses));
+        Input::Submitted(responses)
     }
 
     fn step(&mut self, input: Input) {

@@ -103,13 +103,13 @@ impl Payer<'_> {
         if !self.journal().account.compares_salvaged {
             return Ok(BTreeSet::new());
         }
-        self.store.load_from(0)?;
-        let journal = self.journal();
-        let records = journal.all().map(|payment| journal.record(payment));
-        let salvaged: BTreeSet<_> =
-            records.filter(|record| record.is_salvaged).map(|record| &record.call).collect();
-        let debts = payments.iter().copied().filter(|payment| journal.is_debt(*payment));
-        Ok(debts.filter(|debt| salvaged.contains(&journal.record(*debt).call)).collect())
+        let journal = self.store.journal();
+        let mut debts = BTreeSet::from_iter(payments.iter().copied());
+        debts.retain(|payment| journal.is_debt(*payment));
+        let calls = debts.iter().map(|debt| journal.record(*debt).call.clone()).collect();
+        let salvaged = self.store.salvaged_calls(calls)?;
+        debts.retain(|debt| salvaged.contains(&self.journal().record(*debt).call));
+        Ok(debts)
     }
 }
 

@@ -11,7 +11,7 @@ use crate::payments::engine::Notice;
 use crate::payments::error::equal_payment;
 use crate::payments::list::List;
 use crate::payments::list::runs::Scope;
-use crate::payments::record::{Call, PaymentKey, PaymentRef, Slot, Status};
+use crate::payments::record::{Call, PaymentKey, PaymentRef, Status};
 use crate::tables::ranges;
 
 /// The number of explained nonces that are worth a new record in the journal.
@@ -22,16 +22,17 @@ impl Payer<'_> {
     /// lack the names of payments, for example because the key was restored without it.
     pub fn unexplained_nonce_warning(&mut self, account: &AccountView) -> Outcome<Option<String>> {
         // Another command may have sent a payment since the journal was opened.
-        self.store.update(|_| ())?;
+        self.store.read_other_commands()?;
         let checkpoint = self.journal().account.explained_below;
         let end = account.pending_nonce.max(account.nonce);
-        let mut nonce = self.first_unexplained(checkpoint, end)?;
+        let mut nonce = self.store.first_unexplained_nonce(checkpoint..end)?;
         if nonce < end && self.journal().slot(nonce).is_none() {
-            nonce = self.first_unexplained(nonce.max(self.genesis_nonce().unwrap_or_default()), end)?;
+            let first = nonce.max(self.genesis_nonce().unwrap_or_default());
+            nonce = self.store.first_unexplained_nonce(first..end)?;
         }
         // A pending payment can still lose its nonce to a transaction from elsewhere.
-        let first_open = self.journal().open_slots().next().map_or(u64::MAX, |slot| slot.nonce);
-        let explained = nonce.min(first_open);
+        let first_unsettled = self.journal().open_slots().find(|slot| !slot.has_settled_receipt());
+        let explained = first_unsettled.map_or(nonce, |slot| slot.nonce.min(nonce));
         if explained.saturating_sub(checkpoint) >= CHECKPOINT_NONCES {
             self.store.update(|journal| journal.account.explained_below = explained)?;
         }
@@ -41,18 +42,6 @@ impl Payer<'_> {
                  so a reference or run that was paid from another machine, or before a restore, is paid again"
             )
         }))
-    }
-
-    fn first_unexplained(&mut self, first: u64, end: u64) -> Outcome<u64> {
-        let is_foreign = |slot: &Slot| {
-            slot.inclusion.is_some_and(|inclusion| slot.attempt_with_id(inclusion.id).is_none())
-        };
-        for nonce in first..end {
-            if !self.store.has_nonce(nonce)? || self.journal().slot(nonce).is_some_and(is_foreign) {
-                return Ok(nonce);
-            }
-        }
-        Ok(end)
     }
 
     /// Warns if the single request retries a payment, and an equal one has succeeded since that was recorded.
@@ -75,12 +64,9 @@ impl Payer<'_> {
 
     /// Returns the payments that were recorded at or after `time`, and have succeeded.
     fn successes_since(&mut self, time: UnixMillis) -> Outcome<Vec<PaymentKey>> {
-        self.store.load_since(time)?;
-        let journal = self.journal();
-        let keys = journal.slots().flat_map(Slot::keys);
-        Ok(keys
-            .filter(|key| journal.payment(*key).created_at >= time && journal.status(*key).is_paid())
-            .collect())
+        let mut keys = self.store.payments_since(time)?;
+        keys.retain(|key| self.journal().status(*key).is_paid());
+        Ok(keys)
     }
 
     fn equal_success(&self, subject: &str, key: PaymentKey) -> String {

@@ -24,10 +24,8 @@ use crate::payments::error::{PaymentError, Remedy};
 use crate::payments::journal::Journal;
 use crate::payments::list::Entry;
 use crate::payments::list::runs::Scope;
-use crate::payments::record::{
-    Attempt, Call, Ending, Inclusion, Obligation, Payment, PaymentRef, Reporting, Slot,
-};
-use crate::payments::store::{Key, Store};
+use crate::payments::record::{Attempt, Ending, Inclusion, Obligation, Payment, PaymentRef, Reporting, Slot};
+use crate::payments::store::Store;
 
 impl Payer<'_> {
     /// Copies the account's payments from an earlier network. Returns false, and copies nothing, if this
@@ -38,7 +36,7 @@ impl Payer<'_> {
             return Ok(genesis_nonce > 0);
         }
         let earlier = Store::read_for_linking(&self.wallet, network, self.sender)?;
-        self.store.load_from(0)?;
+        self.store.whole_journal()?;
         self.store.update(|journal| {
             carry_over(journal, earlier.journal(), genesis_nonce);
             journal.account.earlier_networks.insert(network.to_owned(), true);
@@ -67,11 +65,11 @@ impl Payer<'_> {
         match (&request.kind, &request.payment.origin) {
             (RequestKind::Reference, Some(origin)) => self.check_name(&origin.run),
             (RequestKind::Send, _) => self.demand_decision(|earlier, genesis_nonce| {
-                earlier.load_unseen(&request.payment.call)?;
-                earlier.load_from(genesis_nonce)?;
-                let journal = earlier.journal();
+                let later = earlier.open_or_later_payments(genesis_nonce)?;
+                let journal = earlier.journal_for(request)?;
                 // A later link would list this payment as owed, although the request has made it.
-                let mut left_behind = journal.slots_from(genesis_nonce).flat_map(|slot| &slot.payments);
+                let mut left_behind =
+                    later.iter().filter(|key| key.nonce >= genesis_nonce).map(|key| journal.payment(*key));
                 if left_behind.any(|payment| payment.is_equal_to(&request.payment)) {
                     return Ok(true);
                 }
@@ -96,13 +94,7 @@ impl Payer<'_> {
             return self.check_name(name);
         }
         self.demand_decision(|earlier, _| {
-            let calls: BTreeSet<Call> = entries.iter().map(|entry| entry.transfer.into()).collect();
-            for call in &calls {
-                earlier.load_matching(Key::call(call), |_| true)?;
-            }
-            let journal = earlier.journal();
-            let mut payments = journal.all().map(|payment| journal.record(payment));
-            Ok(payments.any(|payment| payment.origin.is_some() && calls.contains(&payment.call)))
+            earlier.has_named_payment(&entries.iter().map(|entry| entry.transfer.into()).collect())
         })
     }
 

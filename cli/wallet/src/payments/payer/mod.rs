@@ -11,7 +11,7 @@ mod receipt;
 mod recovery;
 mod waiting;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -40,7 +40,7 @@ use super::nodes::{self, NodeConnection, ParallelRequests};
 use super::observe::{AccountReport, observe};
 use super::record::{PaymentKey, Reporting, Slot, Status};
 use super::signing::KeySigner;
-use super::store::{Key, Store};
+use super::store::Store;
 use crate::home::locks::{self, Claim, NonceLock};
 use crate::session::Session;
 
@@ -184,8 +184,7 @@ impl<'a> Payer<'a> {
     /// Brings the journal up to date with the chain. Nothing is submitted.
     pub fn synchronise(&mut self) -> Result<(), PaymentError> {
         self.begin(Settings::default(), Vec::new());
-        self.run(None)?;
-        Ok(self.store.load_equal_to_ambiguous()?)
+        self.run(None).map(drop)
     }
 
     /// Synchronises the journal for a listing. If the chain lacks a stored receipt, the journal stays as it is,
@@ -240,32 +239,13 @@ impl<'a> Payer<'a> {
         settings: Settings,
         key: &AccountKey,
     ) -> Result<(), PaymentError> {
-        if settings.replaces_abandoned_rows || self.journal().account.compares_salvaged {
-            for call in BTreeSet::from_iter(rows.iter().map(|row| &row.payment.call)) {
-                self.store.load_unseen(call)?;
-            }
-        }
         self.begin(Settings { is_persistent: true, ..settings }, rows);
         self.run(Some(key)).map(drop)
-    }
-
-    /// Records that a list has shown the results of these rows.
-    pub fn finish_list(&mut self, rows: &[PaymentKey]) -> Outcome<()> {
-        for run in self.journal().runs_of(rows) {
-            self.store.load_stopped_run(&run, None)?;
-        }
-        self.store.update(|journal| journal.finish_list(rows))
     }
 
     /// Records that the user has seen the results of these payments.
     pub fn mark_reported(&mut self, payments: impl IntoIterator<Item = PaymentKey>) -> Outcome<()> {
         self.store.update(|journal| payments.into_iter().for_each(|key| journal.mark_reported(key)))
-    }
-
-    /// Releases the account lock, so that other wallet commands can send from the account. [`Self::pay`]
-    /// takes the lock again.
-    pub fn unlock_account(&mut self) {
-        self.lock = None;
     }
 
     fn lock_account(&mut self) -> Outcome<()> {
@@ -276,42 +256,19 @@ impl<'a> Payer<'a> {
         Ok(())
     }
 
-    /// Loads from disk the earlier payments that `request` might resume, and notes in `settings` which of
-    /// them other running commands are working on. Returns false if the request certainly needs a newly
-    /// signed payment.
+    /// Spells the request's reference as the journal does, and notes in `settings` which equal payments other running
+    /// commands are working on. Returns false if the request certainly needs a newly signed payment.
     fn prepare(&mut self, request: &mut Request, settings: &mut Settings) -> Outcome<bool> {
-        self.store.update(|_| ())?;
-        if let RequestKind::Signed { transaction, .. } = &request.kind {
-            self.store.load_nonce(transaction.nonce)?;
+        if matches!(request.kind, RequestKind::Signed { .. }) {
             return Ok(true);
         }
-        if let RequestKind::Resume(id) = request.kind
-            && self.journal().locate(id).is_none()
-        {
-            self.store.load_recent()?;
-        }
+        self.store.journal_for(request)?;
         let mut is_known_reference = false;
         if let Some(origin) = &mut request.payment.origin
             && let Some(name) = self.store.run_named(&origin.run)?
         {
-            let is_bound = |slot: &Slot| {
-                slot.keys().any(|key| {
-                    slot.payments[key.index].is_in_run(&name) && !slot.status(key.index).allows_retry()
-                })
-            };
-            // A second payment shows that the name belongs to a list.
-            let mut found = 0;
-            self.store.load_matching(Key::run(&name), |slot| {
-                found += usize::from(is_bound(slot));
-                found > 1
-            })?;
             origin.run = name;
             is_known_reference = true;
-        }
-        self.store.load_unseen(&request.payment.call)?;
-        if request.payment.purpose.is_some() && self.journal().account.compares_salvaged {
-            // The index finds salvaged payments only by their calls.
-            self.store.load_from(0)?;
         }
         let journal = self.store.journal();
         let is_candidate = |key: &PaymentKey| {
@@ -373,8 +330,6 @@ impl<'a> Payer<'a> {
     /// Runs the payment engine until it finishes. Returns false if it stopped because it must sign a
     /// transaction and `key` is `None`.
     fn run(&mut self, key: Option<&AccountKey>) -> Result<bool, PaymentError> {
-        self.store.load_last_receipt(u64::MAX)?;
-        self.store.load_families()?;
         let network = &self.session.network;
         let signer = key.map(|key| KeySigner::new(key, network, &self.engine.settings.fees)).transpose()?;
         match self.drive(signer.as_ref().map(|signer| signer as &dyn Sign)) {
@@ -443,7 +398,7 @@ impl<'a> Payer<'a> {
     fn step(&mut self, input: Input, signer: Option<&dyn Sign>) -> Outcome<Action> {
         // A transaction is submitted only after its record is synced. Otherwise the wallet could forget it in
         // a crash, and the repeated command would pay again with another nonce.
-        let action = self.store.update(|journal| self.engine.step(journal, input, signer))?;
+        let action = self.store.step(&mut self.engine, input, signer)?;
         if self.lock.is_some()
             && !self.is_list()
             && let Some(key) = self.engine.payment(0).filter(|key| !self.claims.contains_key(key))
@@ -500,11 +455,6 @@ impl<'a> Payer<'a> {
                 self.latest.best_node = reply.node;
                 self.latest.height = observation.height;
                 self.latest.problem = unproven.as_deref().map(not_checked);
-                // The engine may reuse or reopen these slots.
-                self.store.load_from(observation.nonce)?;
-                if self.journal().slots_from(observation.nonce).any(Slot::has_settled_receipt) {
-                    self.store.load_last_receipt(observation.nonce)?;
-                }
             }
             self.latest.receipts.extend(receipts);
             observations.push(observation);

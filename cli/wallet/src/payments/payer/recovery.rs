@@ -62,7 +62,6 @@ impl<'a> Payer<'a> {
     pub fn reconcile(&mut self) -> Result<Vec<UnresolvedPayment>, PaymentError> {
         // A lagging node would make final payments look lost.
         demand_no_lag(&self.session.node, &self.session.status)?;
-        self.store.load_from(0)?;
         self.begin(Settings { confirms_rollback: true, ..Settings::default() }, Vec::new());
         self.run(None)?;
         let journal = self.journal();
@@ -106,7 +105,7 @@ impl<'a> Payer<'a> {
         let original = Store::rebuild(wallet, &session.network, sender, &lock)?;
         drop(lock);
         let mut payer = Self::open(session, wallet, sender, output)?;
-        payer.store.load_from(0)?;
+        payer.store.whole_journal()?;
         payer.synchronise()?;
         let salvaged = payer.fetch_unaccounted(gaps)?;
         Ok((payer, Salvaged { original, ..salvaged }))

@@ -32,7 +32,7 @@ const CACHED_PAGES: usize = 4_096;
 /// A lookup key in the payment journal's index: a nonce, or a hash of a payment attribute such as the
 /// recipient. Hashes can collide, so the caller must check each record that it finds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Key(u64);
+pub(super) struct Key(u64);
 
 /// A key-value pair in the payment journal's index. For [`Key::nonce`], the value is a record's byte offset
 /// in the journal file. For all other keys, it is the nonce of a matching payment.
@@ -74,23 +74,28 @@ impl Key {
 
     /// Returns the index key for finding payments by their batch (run) name or idempotency key, ignoring
     /// case.
-    pub fn run(name: &str) -> Self {
+    pub(super) fn run(name: &str) -> Self {
         Self::hashed(&[b"run", name.to_lowercase().as_bytes()])
     }
 
     /// Returns the index key for finding the payments made from the list file with this digest.
-    pub(crate) fn list(digest: &str) -> Self {
+    pub(super) fn list(digest: &str) -> Self {
         Self::hashed(&[b"list", digest.as_bytes()])
     }
 
     /// Returns the index key for finding list payments with the same recipient, value and data as `call`.
-    pub(crate) fn call(call: &Call) -> Self {
+    pub(super) fn call(call: &Call) -> Self {
         Self::hashed(&[b"call", call.digest().as_slice()])
     }
 
     /// Returns the index key for finding salvaged payments that equal `call`.
     pub(super) fn salvaged(call: &Call) -> Self {
         Self::hashed(&[b"salvaged", call.digest().as_slice()])
+    }
+
+    /// Returns the index key for finding the nonces whose transactions have no known name.
+    pub(super) fn nameless() -> Self {
+        Self::hashed(&[b"nameless"])
     }
 
     /// Returns the nonce that a key up to [`Self::LAST_NONCE`] stands for.
@@ -100,13 +105,13 @@ impl Key {
 
     /// Combines two index keys into one, which finds the payments that are in the given batch (`run`) and
     /// also have the given recipient, value and data (`call`).
-    pub(crate) fn both(run: Self, call: Self) -> Self {
+    pub(super) fn both(run: Self, call: Self) -> Self {
         Self((run.0 ^ call.0) | !Self::LAST_NONCE.0)
     }
 
     /// Returns the index key for finding list payments whose recipient has the same first and last four hex
     /// digits as `address`.
-    pub(crate) fn recipient(address: Address) -> Self {
+    pub(super) fn recipient(address: Address) -> Self {
         Self::hashed(&[b"recipient", &address[..2], &address[18..]])
     }
 
@@ -118,6 +123,9 @@ impl Key {
 /// Appends to `entries` all index entries for the journal record `slot`, which is stored at byte `offset`.
 pub(super) fn add_entries(entries: &mut Vec<IndexEntry>, slot: &Slot, offset: u64) {
     entries.push((Key::nonce(slot.nonce), offset));
+    if slot.has_foreign_transaction() {
+        entries.push((Key::nameless(), slot.nonce));
+    }
     for payment in &slot.payments {
         if payment.is_salvaged {
             entries.push((Key::salvaged(&payment.call), slot.nonce));

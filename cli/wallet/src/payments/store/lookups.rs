@@ -1,11 +1,14 @@
-//! Loads finished payments through the journal's index, when a command needs them.
+//! Loads finished payments through the journal's index. These functions are private to the store, whose `steps`,
+//! `rows` and `queries` call them.
 
 use std::collections::BTreeSet;
 
 use synod_client::failure::Outcome;
 use synod_types::UnixMillis;
 
-use super::{Key, Store};
+use super::Store;
+use super::index::Key;
+use crate::payments::engine::WINDOW;
 use crate::payments::record::{Call, Slot};
 
 /// The number of nonces, beyond the open ones, among which a payment is searched by its id.
@@ -14,7 +17,11 @@ const RECENT_SLOTS: usize = 2_000;
 impl Store {
     /// Loads the journal records that match the index key `key`, highest nonce first. Stops as soon as
     /// `is_enough` returns true for a record.
-    pub fn load_matching(&mut self, key: Key, mut is_enough: impl FnMut(&Slot) -> bool) -> Outcome<()> {
+    pub(super) fn load_matching(
+        &mut self,
+        key: Key,
+        mut is_enough: impl FnMut(&Slot) -> bool,
+    ) -> Outcome<()> {
         let mut bound = u64::MAX;
         while let Some(nonce) = self.value_before(key, bound)? {
             self.load_nonce(nonce)?;
@@ -27,7 +34,7 @@ impl Store {
     }
 
     /// Loads the journal's record for `nonce` from disk, if there is one.
-    pub fn load_nonce(&mut self, nonce: u64) -> Outcome<()> {
+    pub(super) fn load_nonce(&mut self, nonce: u64) -> Outcome<()> {
         if self.journal.slot(nonce).is_none()
             && let Some(offset) = self.value_before(Key::nonce(nonce), u64::MAX)?
         {
@@ -37,7 +44,7 @@ impl Store {
     }
 
     /// Loads the journal's records for `nonce` and all higher nonces from disk.
-    pub fn load_from(&mut self, nonce: u64) -> Outcome<()> {
+    pub(super) fn load_from(&mut self, nonce: u64) -> Outcome<()> {
         if self.loaded_from.is_some_and(|first| first <= nonce) {
             return Ok(());
         }
@@ -51,37 +58,13 @@ impl Store {
         Ok(())
     }
 
-    /// Returns true if the payment journal has an index. With an index, finished payments are loaded on
-    /// demand; without one, the whole journal is in memory.
-    pub(crate) fn has_index(&self) -> bool {
-        self.index.is_some()
-    }
-
-    /// Looks up a run (named execution of a payment list), ignoring case. Returns its name as spelt in the
-    /// journal, or `None` if there is no such run.
-    pub fn run_named(&mut self, name: &str) -> Outcome<Option<String>> {
-        self.load_matching(Key::run(name), |slot| {
-            slot.payments.iter().any(|payment| payment.is_in_run(name))
-        })?;
-        let mut payments = self.journal.slots().rev().flat_map(|slot| &slot.payments);
-        let origin =
-            payments.find(|payment| payment.is_in_run(name)).and_then(|payment| payment.origin.as_ref());
-        Ok(origin.map(|origin| origin.run.clone()))
-    }
-
-    /// Returns true if the journal has a record for `nonce`, without loading that record.
-    pub(crate) fn has_nonce(&mut self, nonce: u64) -> Outcome<bool> {
-        // The index is read first, because a damaged index loads all records.
-        Ok(self.value_before(Key::nonce(nonce), u64::MAX)?.is_some() || self.journal.slot(nonce).is_some())
-    }
-
     /// Loads the newest settled receipt below `nonce`.
-    pub(crate) fn load_last_receipt(&mut self, nonce: u64) -> Outcome<()> {
+    pub(super) fn load_last_receipt(&mut self, nonce: u64) -> Outcome<()> {
         self.load_below(nonce, |slot| slot.has_settled_receipt() || slot.is_carried_over)
     }
 
     /// Loads the newest finished payments, whose ids a hint may have named.
-    pub fn load_recent(&mut self) -> Outcome<()> {
+    pub(super) fn load_recent(&mut self) -> Outcome<()> {
         let mut count = 0;
         self.load_below(u64::MAX, |_| {
             count += 1;
@@ -90,16 +73,19 @@ impl Store {
     }
 
     /// Loads the payments that were recorded at or after `time`.
-    pub(crate) fn load_since(&mut self, time: UnixMillis) -> Outcome<()> {
+    pub(super) fn load_since(&mut self, time: UnixMillis) -> Outcome<()> {
+        let mut older_count = 0;
         self.load_below(u64::MAX, |slot| {
             // An empty transaction may have no time.
             let newest = slot.payments.iter().map(|payment| payment.created_at).max().unwrap_or_default();
-            newest.0 > 0 && newest < time
+            older_count += u64::from(newest.0 > 0 && newest < time);
+            // A new payment can take the nonce of a rejected row, below the older rows that followed that row.
+            older_count > WINDOW
         })
     }
 
     /// Loads all records of the payments that were retried early, and are not settled yet.
-    pub(crate) fn load_families(&mut self) -> Outcome<()> {
+    pub(super) fn load_families(&mut self) -> Outcome<()> {
         let retries = self
             .journal
             .open_slots()
@@ -112,7 +98,7 @@ impl Store {
     }
 
     /// Loads the salvaged payments that the user must compare with the ambiguous ones.
-    pub fn load_equal_to_ambiguous(&mut self) -> Outcome<()> {
+    pub(super) fn load_equal_to_ambiguous(&mut self) -> Outcome<()> {
         let journal = &self.journal;
         let ambiguous = journal.unresolved().filter(|key| journal.twin_that_executed(*key).is_some());
         let payments: Vec<_> = ambiguous.map(|key| journal.payment(key)).collect();
@@ -124,6 +110,24 @@ impl Store {
         calls.iter().try_for_each(|call| self.load_matching(Key::salvaged(call), |_| false))
     }
 
+    /// Loads the rows that a stopped run has worked on. If `call` is given, only equal rows are loaded.
+    pub(super) fn load_stopped_run(&mut self, run: &str, call: Option<&Call>) -> Outcome<()> {
+        let Some(first) = self.journal.account.stopped_runs.get(run).copied() else { return Ok(()) };
+        let key = call.map_or(Key::run(run), |call| Key::both(Key::run(run), Key::call(call)));
+        self.load_matching(key, |slot| slot.nonce < first)
+    }
+
+    /// Loads the finished payments that equal `call`, and whose result the user may not know.
+    pub(super) fn load_unseen(&mut self, call: &Call) -> Outcome<()> {
+        for run in Vec::from_iter(self.journal.account.stopped_runs.keys().cloned()) {
+            self.load_stopped_run(&run, Some(call))?;
+        }
+        if self.journal.account.compares_salvaged {
+            self.load_matching(Key::salvaged(call), |_| false)?;
+        }
+        Ok(())
+    }
+
     /// Loads the records below `nonce`, highest nonce first, until `is_enough` returns true for one of them.
     fn load_below(&mut self, nonce: u64, mut is_enough: impl FnMut(&Slot) -> bool) -> Outcome<()> {
         let mut bound = Key::nonce(nonce);
@@ -133,24 +137,6 @@ impl Store {
                 break;
             }
             bound = key;
-        }
-        Ok(())
-    }
-
-    /// Loads the rows that a stopped run has worked on. If `call` is given, only equal rows are loaded.
-    pub(crate) fn load_stopped_run(&mut self, run: &str, call: Option<&Call>) -> Outcome<()> {
-        let Some(first) = self.journal.account.stopped_runs.get(run).copied() else { return Ok(()) };
-        let key = call.map_or(Key::run(run), |call| Key::both(Key::run(run), Key::call(call)));
-        self.load_matching(key, |slot| slot.nonce < first)
-    }
-
-    /// Loads the finished payments that equal `call`, and whose result the user may not know.
-    pub(crate) fn load_unseen(&mut self, call: &Call) -> Outcome<()> {
-        for run in Vec::from_iter(self.journal.account.stopped_runs.keys().cloned()) {
-            self.load_stopped_run(&run, Some(call))?;
-        }
-        if self.journal.account.compares_salvaged {
-            self.load_matching(Key::salvaged(call), |_| false)?;
         }
         Ok(())
     }

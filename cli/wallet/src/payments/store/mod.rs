@@ -7,8 +7,9 @@
 //! ```
 //!
 //! Opening a store reads only the open slots and the lines after the index's checkpoint, so its cost does not grow with the
-//! journal. A command loads finished slots through the index when it needs them. Several commands may use one journal at once:
-//! [`Store::update`] locks the file, and reads the lines of the others before it changes anything.
+//! journal. Only the store loads finished slots: `steps` does so for the engine, `rows` for the matching of a list, and `queries`
+//! for everything else. Several commands may use one journal at once: [`Store::update`] locks the file, and reads the lines of
+//! the others before it changes anything.
 //!
 //! The journal is a checksummed log and not a database, because several processes write to it, and programs
 //! that use this library should not have to link SQLite or sled.
@@ -19,7 +20,10 @@ mod length;
 mod log;
 mod lookups;
 mod migration;
+mod queries;
 mod rebuild;
+mod rows;
+mod steps;
 mod summary;
 #[cfg(test)]
 mod tests;
@@ -33,8 +37,7 @@ use synod_client::failure::{Failure, Outcome};
 use synod_types::address::format_address;
 use synod_types::{Address, TransactionId};
 
-pub use self::index::Key;
-use self::index::{IndexCheckpoint, IndexEntry, JournalIndex};
+use self::index::{IndexCheckpoint, IndexEntry, JournalIndex, Key};
 use self::length::SyncedLength;
 use self::log::JournalFile;
 use self::migration::LegacyMigration;
@@ -137,8 +140,7 @@ impl Store {
         }
         for sender in Self::accounts(wallet, network)? {
             let Ok(mut store) = Self::read(wallet, network, sender) else { continue };
-            store.load_recent()?;
-            if store.journal.locate(id).is_some() {
+            if store.locate_current(id)?.is_some() {
                 return Ok(Some((sender, store)));
             }
         }
@@ -208,7 +210,8 @@ impl Store {
         })
     }
 
-    /// Returns the part of the payment journal that is loaded in memory.
+    /// Returns the journal's open payments, and the finished ones that a query or the engine has returned. Other
+    /// finished payments may be missing, so search for those with a query.
     pub fn journal(&self) -> &Journal {
         &self.journal
     }
@@ -217,6 +220,11 @@ impl Store {
     /// have appended, and syncs the result to disk before returning.
     pub fn update<T>(&mut self, change: impl FnOnce(&mut Journal) -> T) -> Outcome<T> {
         self.write(change, None)
+    }
+
+    /// Reads the records that other commands have appended since the journal was last read.
+    pub(super) fn read_other_commands(&mut self) -> Outcome<()> {
+        self.update(|_| ())
     }
 
     /// Returns the row counts and paid amounts of each run (named execution of a payment list). The totals
@@ -251,11 +259,6 @@ impl Store {
             summary::add(&mut runs, self.journal.payment(key), self.journal.status(key));
         }
         Ok(runs)
-    }
-
-    /// Returns the transfers that an unfinished `--again` command has started to pay again.
-    pub(super) fn repeating(&self) -> &BTreeSet<Transfer> {
-        &self.repeating
     }
 
     fn is_repeating(&self, transfer: &Transfer) -> bool {
@@ -497,6 +500,23 @@ impl Store {
             let _ = std::fs::remove_file(&self.index_path);
         }
         written.map_err(|error| Failure::file(&self.index_path, &error))
+    }
+}
+
+#[cfg(test)]
+impl Store {
+    /// Returns a store without a file, whose journal is wholly in memory.
+    pub(super) fn in_memory(journal: Journal) -> Self {
+        let mut store = Self::default();
+        store.journal = journal;
+        store
+    }
+
+    /// Writes `journal` and its index to a new file, and opens that read-only. Only the open payments are loaded.
+    pub(super) fn indexed(path: &Path, mut journal: Journal) -> Outcome<Self> {
+        JournalFile::open(path, true)?.append(&journal.all_records())?;
+        Self::load(path, false)?.write_index()?;
+        Self::load(path, false)
     }
 }
 

@@ -1,0 +1,150 @@
+//! Finds finished payments. Each query loads what it needs, so its result does not depend on earlier queries.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use synod_client::failure::Outcome;
+use synod_types::{Address, TransactionId, UnixMillis};
+
+use super::Store;
+use super::index::Key;
+use crate::payments::journal::Journal;
+use crate::payments::list::RunPayment;
+use crate::payments::record::{Call, PaymentKey, PaymentRef, Slot};
+use crate::payments::unresolved::UnresolvedPayment;
+
+/// The maximum number of earlier payments to load when checking one recipient for lookalike addresses.
+const NEWEST_ROWS: usize = 8;
+
+impl Store {
+    /// Returns the journal with all its slots. The cost grows with the journal, so a payment must not call this.
+    pub fn whole_journal(&mut self) -> Outcome<&Journal> {
+        self.load_from(0)?;
+        Ok(&self.journal)
+    }
+
+    /// Returns the payments that need attention, in nonce order.
+    pub fn unresolved_payments(&mut self) -> Outcome<Vec<UnresolvedPayment>> {
+        self.load_equal_to_ambiguous()?;
+        Ok(self.journal.unresolved_payments())
+    }
+
+    /// Returns the record of the payments that use `nonce`.
+    pub fn slot(&mut self, nonce: u64) -> Outcome<Option<&Slot>> {
+        self.load_nonce(nonce)?;
+        Ok(self.journal.slot(nonce))
+    }
+
+    /// Finds the current record of the payment `id`, which is open or has finished recently.
+    pub fn locate_current(&mut self, id: TransactionId) -> Outcome<Option<PaymentRef>> {
+        if self.journal.locate(id).is_none() {
+            self.load_recent()?;
+        }
+        self.load_families()?;
+        Ok(self.journal.locate_current(id))
+    }
+
+    /// Returns the transaction ids of the payments that are open or have finished recently.
+    pub fn recent_ids(&mut self) -> Outcome<impl Iterator<Item = TransactionId>> {
+        self.load_recent()?;
+        Ok(self.journal.slots().flat_map(|slot| &slot.attempts).map(|attempt| attempt.id))
+    }
+
+    /// Looks up a run or a reference, ignoring case. Returns its name as spelt in the journal.
+    pub fn run_named(&mut self, name: &str) -> Outcome<Option<String>> {
+        self.load_matching(Key::run(name), |slot| {
+            slot.payments.iter().any(|payment| payment.is_in_run(name))
+        })?;
+        let mut payments = self.journal.slots().rev().flat_map(|slot| &slot.payments);
+        let origin =
+            payments.find(|payment| payment.is_in_run(name)).and_then(|payment| payment.origin.as_ref());
+        Ok(origin.map(|origin| origin.run.clone()))
+    }
+
+    /// Returns all records of a run, including the superseded ones.
+    pub fn payments_of_run(&mut self, name: &str) -> Outcome<Vec<PaymentRef>> {
+        self.load_matching(Key::run(name), |_| false)?;
+        Ok(self.journal.all().filter(|payment| self.journal.record(*payment).is_in_run(name)).collect())
+    }
+
+    /// Returns the signed rows of a run that are open, or whose results its last command has not shown.
+    pub(crate) fn unfinished_rows(&mut self, run: &str) -> Outcome<Vec<PaymentKey>> {
+        let name = self.run_named(run)?.unwrap_or_default();
+        self.load_stopped_run(&name, None)?;
+        let journal = &self.journal;
+        let rows = journal.slots().flat_map(Slot::keys).filter(|key| journal.payment(*key).is_in_run(run));
+        Ok(rows.filter(|key| journal.is_open(*key) || journal.is_in_stopped_run(*key)).collect())
+    }
+
+    /// Returns, in nonce order, the signed payments that were recorded at or after `time`.
+    pub(crate) fn payments_since(&mut self, time: UnixMillis) -> Outcome<Vec<PaymentKey>> {
+        self.load_since(time)?;
+        let keys = self.journal.slots().flat_map(Slot::keys);
+        Ok(keys.filter(|key| self.journal.payment(*key).created_at >= time).collect())
+    }
+
+    /// Returns, in nonce order, the signed payments that are open or have at least the given nonce.
+    pub(crate) fn open_or_later_payments(&mut self, nonce: u64) -> Outcome<Vec<PaymentKey>> {
+        self.load_from(nonce)?;
+        let keys = self.journal.slots().flat_map(Slot::keys);
+        Ok(keys.filter(|key| key.nonce >= nonce || self.journal.is_open(*key)).collect())
+    }
+
+    /// Returns the records of each payment that was retried early and is not settled yet, in nonce order.
+    pub(crate) fn families(&mut self) -> Outcome<Vec<Vec<PaymentKey>>> {
+        self.load_families()?;
+        Ok(self.journal.families())
+    }
+
+    /// Returns true if a row or a payment with a reference has this call.
+    pub(crate) fn has_named_payment(&mut self, calls: &BTreeSet<Call>) -> Outcome<bool> {
+        for call in calls {
+            self.load_matching(Key::call(call), |_| true)?;
+        }
+        let mut records = self.journal.all().map(|payment| self.journal.record(payment));
+        Ok(records.any(|record| record.origin.is_some() && calls.contains(&record.call)))
+    }
+
+    /// Returns those of `calls` that a salvaged transaction has.
+    pub(crate) fn salvaged_calls(&mut self, calls: BTreeSet<Call>) -> Outcome<BTreeSet<Call>> {
+        for call in &calls {
+            self.load_matching(Key::salvaged(call), |_| false)?;
+        }
+        let records = self.journal.all().map(|payment| self.journal.record(payment));
+        let salvaged = records.filter(|record| record.is_salvaged && calls.contains(&record.call));
+        Ok(salvaged.map(|record| record.call.clone()).collect())
+    }
+
+    /// Returns recipients of rows and references, including the newest ones that resemble an address in `wanted`.
+    pub(crate) fn recipients_like(&mut self, wanted: &[Address]) -> Outcome<impl Iterator<Item = Address>> {
+        if self.index.is_some() {
+            for key in BTreeSet::from_iter(wanted.iter().map(|to| Key::recipient(*to))) {
+                let mut loaded = 0;
+                self.load_matching(key, |_| {
+                    loaded += 1;
+                    loaded == NEWEST_ROWS
+                })?;
+            }
+        }
+        Ok(RunPayment::all(&self.journal).map(|payment| payment.transfer.to))
+    }
+
+    /// Returns the first of `nonces` that a payment with an unknown name may have used, or else the range's end.
+    pub(crate) fn first_unexplained_nonce(&mut self, nonces: Range<u64>) -> Outcome<u64> {
+        for nonce in nonces.clone() {
+            if self.value_before(Key::nameless(), nonce + 1)? == Some(nonce) {
+                self.load_nonce(nonce)?;
+            }
+            // The index is read first, because a damaged index loads all records.
+            let is_indexed = self.value_before(Key::nonce(nonce), u64::MAX)?.is_some();
+            let is_explained = match self.journal.slot(nonce) {
+                Some(slot) => !slot.has_foreign_transaction(),
+                None => is_indexed,
+            };
+            if !is_explained {
+                return Ok(nonce);
+            }
+        }
+        Ok(nonces.end)
+    }
+}
