@@ -95,6 +95,18 @@ fn under_every_ordering_a_change_may_remove_a_stalled_member_but_not_rely_on_it(
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
+fn a_stalled_member_gets_a_new_key_and_votes_with_it_after_its_recovery() {
+    let (net, disk) = with_stalled_member("pbft", "/votes/");
+    net.json(&["validator", "replace", "3"]);
+    net.pay(0);
+    disk.recover();
+    until_voting(&net, 0, 4);
+    net.json(&["testnet", "stop", "2"]);
+    net.pay(0);
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
 fn a_pause_of_all_disks_is_a_lost_quorum_and_ends_without_penalties() {
     let (net, _) = Net::up(&[]);
     let disks = [0, 1, 2, 3].map(|node| FaultyDisk::attach(&net, node));
