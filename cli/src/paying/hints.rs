@@ -1,7 +1,8 @@
 //! Converts the remedy attached to a payment error into a hint with concrete commands and flags.
 //!
 //! Following a hint must never pay a debt twice. A hint therefore offers `--again` or a new name only "for a
-//! separate" or "for a second" payment. The tests in `cli/tests/it/wallet/advice` run the hints as they are printed.
+//! separate" or "for a second" payment. It shows a payment's result with `wallet resume`, which records that the user
+//! has seen it, and neither with `chain tx` nor by repeating a list, which may pay other rows. The tests in `cli/tests/it/wallet/advice` run the hints as they are printed.
 
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
@@ -9,11 +10,12 @@ use synod_types::{Address, TransactionId, U256};
 
 use crate::failure::Failure;
 use crate::output::{count, shell_word};
-
+use crate::table::ranges;
 use crate::wallet::payments::error::{PaymentError, Remedy};
 
 pub(crate) const CONTINUE_LIST: &str = "run the same command again to continue (no row is paid twice)";
 pub(crate) const LIST_UNRESOLVED: &str = "`synod wallet payments` lists what is still unresolved";
+const EARLY_RETRY_RISK: &str = "at the risk of paying twice if a reorganisation drops that block";
 
 /// What happens if the user repeats a payment command after a timeout or Ctrl-C. This determines the advice
 /// in error messages.
@@ -25,8 +27,10 @@ pub(crate) enum Rerun {
     ContinuesList,
     /// The command has `--again`, so repeating it would make a second payment.
     PaysAgain,
-    /// Repeating the command would replace the pending transaction again, as `bump` and `cancel` do.
-    Replaces,
+    /// Repeating the command would raise the payment's fee again.
+    Bumps,
+    /// Repeating the command would replace the pending cancellation again.
+    Cancels,
     /// The command resumes the payment with this id, which changes if the payment gets a new nonce.
     ResumesById(TransactionId),
     /// Repeating the command submits the same signed transaction, which cannot get another nonce.
@@ -44,18 +48,28 @@ impl Rerun {
             Self::PaysAgain => format!(
                 "run `synod wallet resume {id}` to wait for this payment (the same command would pay once more)"
             ),
-            Self::ResumesById(_) => format!("run `synod wallet resume {id}` to wait for this payment"),
-            Self::Replaces => format!("see its status with `synod chain tx {id}`"),
+            Self::ResumesById(_) | Self::Bumps => {
+                format!("run `synod wallet resume {id}` to wait for this payment")
+            }
+            Self::Cancels => format!("see the cancellation's status with `synod chain tx {id}`"),
         }
     }
 
     /// Returns advice on how to retry the payment `id` before its block is settled.
     pub(crate) fn early_retry(self, id: TransactionId) -> String {
-        let command = match self {
+        format!("to pay sooner, {}, {EARLY_RETRY_RISK}", self.early_retry_command(id))
+    }
+
+    /// Returns the advice of [`Self::early_retry`] for a command that is still waiting.
+    pub(crate) fn early_retry_while_waiting(self, id: TransactionId) -> String {
+        format!("to pay sooner, press Ctrl-C and {}, {EARLY_RETRY_RISK}", self.early_retry_command(id))
+    }
+
+    fn early_retry_command(self, id: TransactionId) -> String {
+        match self {
             Self::Resumes | Self::ContinuesList => "repeat the command with --retry-now".to_owned(),
             _ => format!("run `synod wallet resume {id} --retry-now`"),
-        };
-        format!("to pay sooner, {command}, at the risk of paying twice if a reorganisation drops that block")
+        }
     }
 
     /// Converts the error of a single payment into a user-facing error with a hint.
@@ -67,7 +81,9 @@ impl Rerun {
             (Some(step), Some(id), _) => format!("{step}; then {}", self.advice(id)),
             (None, Some(id), _) => self.advice(id),
             // The same command would make another payment, or has an outdated id.
-            (step, None, Some(id)) if matches!(self, Self::PaysAgain | Self::ResumesById(_)) => {
+            (step, None, Some(id))
+                if matches!(self, Self::PaysAgain | Self::ResumesById(_) | Self::Bumps) =>
+            {
                 let retry = format!("retry only with `synod wallet resume {id}`");
                 step.map_or_else(|| retry.clone(), |step| format!("{step}; but {retry}"))
             }
@@ -87,7 +103,8 @@ impl Rerun {
     /// Returns the hint for a remedy that must not simply be followed by the same command.
     pub(crate) fn whole_hint(self, error: &PaymentError) -> Option<String> {
         let Some(id) = error.pending else {
-            let has_nothing_to_repeat = *error.remedy == Remedy::SendAgain && self == Self::Replaces;
+            let has_nothing_to_repeat =
+                *error.remedy == Remedy::SendAgain && matches!(self, Self::Bumps | Self::Cancels);
             return has_nothing_to_repeat.then(|| LIST_UNRESOLVED.to_owned());
         };
         Some(match *error.remedy {
@@ -121,7 +138,7 @@ impl Rerun {
             // The rival may be this payment. Its fee bump shows the receipt, after which the same command pays anew.
             Remedy::AwaitRival(rival) => {
                 let last = match self {
-                    Self::Replaces | Self::Resubmits => Self::Replaces.advice(id),
+                    Self::Cancels | Self::Resubmits => self.advice(id),
                     _ => format!("finish this payment with `synod wallet resume {id}`"),
                 };
                 format!(
@@ -150,7 +167,16 @@ pub(crate) fn continue_list_after(step: &str) -> String {
 pub(crate) fn with_salvage_advice(warning: &str, sender: Address) -> String {
     format!(
         "{warning}; to compare new names with those transactions, first run `synod wallet salvage --from {}`; \
-         to end this warning instead, add --finish to that command",
+         only if no old command will be repeated, add --finish to that command, which ends this warning instead",
+        format_address(&sender)
+    )
+}
+
+/// Returns the advice that ends the stops of later runs after a salvage.
+pub(crate) fn finish_salvage_advice(sender: Address) -> String {
+    format!(
+        "only if no old command will be repeated, end these stops for later runs with `synod wallet salvage --from \
+         {} --finish`",
         format_address(&sender)
     )
 }
@@ -162,8 +188,8 @@ pub(crate) fn first_step(error: &PaymentError) -> Option<String> {
         // These arise only while a payment is pending, and have whole hints.
         Remedy::Bump | Remedy::Fund { .. } | Remedy::AwaitSettlement { .. } | Remedy::AwaitRival(_) => return None,
         Remedy::Wait => "wait a while".to_owned(),
-        Remedy::AwaitCommand(id) => {
-            format!("`synod chain tx {id}` shows its status; for a second payment, add --again")
+        Remedy::AwaitCommand(_) => {
+            "wait for that command, which shows the result; for a second payment, add --again".to_owned()
         }
         Remedy::SendAgain => "this transaction can never execute; if you still want to make the payment, \
                               send it again"
@@ -176,7 +202,7 @@ pub(crate) fn first_step(error: &PaymentError) -> Option<String> {
             "`synod chain tx {other}` shows that transaction; if it made this payment, run `synod wallet \
              resolve {id} --paid`; if it was a separate payment, run `synod wallet resolve {id} --not-paid`"
         ),
-        Remedy::ResolveShared { id, ref run, is_half_paid, newest } => {
+        Remedy::ResolveShared { id, ref run, is_half_paid, newest, ref salvaged_run } => {
             let subject =
                 run.as_ref().map_or_else(|| id.to_string(), |run| format!("--run {}", shell_word(run)));
             let paid = match (newest, run.is_some() && !is_half_paid) {
@@ -190,7 +216,17 @@ pub(crate) fn first_step(error: &PaymentError) -> Option<String> {
                      older ones have, name one for each row, as in `synod wallet resolve {id} --paid {newest}`"
                 ),
             };
-            format!("{paid}; if this payment is owed in addition, run `synod wallet resolve {subject} --not-paid`")
+            match salvaged_run {
+                None => format!(
+                    "{paid}; if this payment is owed in addition, run `synod wallet resolve {subject} --not-paid`"
+                ),
+                Some(run) => format!(
+                    "{paid}; if this payment is owed in addition, run `synod wallet resolve {id} --not-paid`; if \
+                     this run had paid none of these rows by then, run `synod wallet resolve --run {} --not-paid`; \
+                     `synod wallet payments` shows each row's dates",
+                    shell_word(run)
+                ),
+            }
         }
         Remedy::ResumeOrRepeat(id) => format!(
             "to finish that payment and see its receipt, run `synod wallet resume {id}`; for a separate \
@@ -203,6 +239,14 @@ pub(crate) fn first_step(error: &PaymentError) -> Option<String> {
             "if that row is still owed, pay it with `synod wallet resume {id}`; if it is not, give it up with \
              `synod wallet cancel {id}`"
         ),
+        Remedy::DeleteRows { ref rows, has_other_rows } => {
+            let next = if has_other_rows { "and run the same command again" } else { "which then has nothing to pay" };
+            format!(
+                "delete {} from the file, {next}; if such a row is owed too, pay it from a file of its own under a \
+                 new --run name",
+                ranges(rows.iter().copied())
+            )
+        }
         Remedy::FreeReference(id) => format!(
             "if this payment replaces that one, give that up with `synod wallet cancel {id}` and repeat the \
              command; for a separate payment, use a new reference"

@@ -73,6 +73,8 @@ pub(crate) enum Framing {
     Payment,
     /// The empty transaction cancels the payment with this description.
     Cancellation(String),
+    /// The empty transaction only uses up its nonce, and the wallet knows no payment that it cancels.
+    Filler,
     /// The transaction's nonce was already used when the command began.
     Past,
 }
@@ -142,6 +144,10 @@ impl<'a> Payment<'a> {
         let mut payer =
             Payer::open(self.session, &self.context.wallet()?, self.sender, &self.context.output)?;
         payer.set_timeout(self.options.timeout.map(Duration::from_secs));
+        let rerun = self.rerun;
+        if rerun != Rerun::Cancels {
+            payer.early_retry_advice = Some(Box::new(move |id| rerun.early_retry_while_waiting(id)));
+        }
         Ok(payer)
     }
 
@@ -406,6 +412,9 @@ impl Paid {
                 Some(_) => format!("cancelled the payment of {cancelled}"),
                 None => format!("cancellation of the payment of {cancelled}"),
             },
+            Framing::Filler if transaction.is_empty() => {
+                format!("an empty transaction with nonce {}", sent.key.nonce)
+            }
             _ => format!("{} SYN to {to_name}", format_syn(transaction.value)),
         };
         Ok(Self {

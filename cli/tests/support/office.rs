@@ -1,6 +1,8 @@
 //! A wallet that pays from dev1 through a proxy, and a real node that a test can roll back.
 
 use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde_json::{Value, json};
 use synod_api::types::{ErrorCode, Refusal};
@@ -14,6 +16,7 @@ use super::{Home, Ran, ask, ran};
 
 /// The depth at which a mined block is settled.
 const SETTLED_DEPTH: u64 = 8;
+const HOUR_MS: u64 = 60 * 60 * 1_000;
 
 /// The proxy's treatment of transactions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,6 +40,8 @@ pub struct Office {
     pub rpc: String,
     pub proxy: Liar,
     pub is_mined: bool,
+    /// The time that the proxy adds to the node's clock.
+    clock_offset_ms: Arc<AtomicU64>,
 }
 
 pub fn person(number: u8) -> Address {
@@ -51,7 +56,16 @@ impl Office {
         net.json(&["testnet", "down"]);
         let rpc = net.rpc(0);
         let proxy = Liar::before(rpc.clone());
-        let mut office = Self { node: None, server: Home::new(), home: Home::new(), rpc, proxy, is_mined };
+        let clock_offset_ms = Arc::default();
+        let mut office = Self {
+            node: None,
+            server: Home::new(),
+            home: Home::new(),
+            rpc,
+            proxy,
+            is_mined,
+            clock_offset_ms,
+        };
         std::fs::rename(net.folder(0), office.server.folder().join("node")).unwrap();
         if is_mined {
             office.begin_network(|genesis| {
@@ -87,7 +101,14 @@ impl Office {
     }
 
     pub fn handle(&self, handling: Handling) {
+        let clock_offset_ms = Arc::clone(&self.clock_offset_ms);
         self.proxy.answers(move |call| {
+            if call.method == "synod_status" {
+                let mut status = call.truth()?;
+                status["clock"] =
+                    (status["clock"].as_u64().unwrap() + clock_offset_ms.load(Ordering::SeqCst)).into();
+                return Ok(status);
+            }
             if call.method == "synod_history" && handling == Handling::HidesHistory {
                 return call.with("/items", json!([]));
             }
@@ -105,6 +126,11 @@ impl Office {
                 _ => call.truth(),
             }
         });
+    }
+
+    /// Makes all blocks look older, by moving the clock that the proxy reports. Applies after [`Self::handle`].
+    pub fn let_hours_pass(&self, hours: u64) {
+        self.clock_offset_ms.fetch_add(hours * HOUR_MS, Ordering::SeqCst);
     }
 
     /// Runs a command, and mines what it submits.

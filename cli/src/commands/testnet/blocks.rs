@@ -29,6 +29,7 @@ use crate::wallet::locks;
 use crate::wallet::payments::engine::Signed;
 use crate::wallet::payments::record::Call;
 use crate::wallet::payments::signing;
+use crate::wallet::payments::store::Store;
 use crate::wallet::text::bar;
 
 /// The maximum number of blocks that one command may request.
@@ -79,19 +80,36 @@ fn order(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
     let key = dev_key(payer(session, (0..DEV_ACCOUNTS).rev(), fits)?);
     let address = address_of(&key.public());
     let key = AccountKey::Native(key);
-    let _lock = locks::lock(&context.wallet()?, &session.network, address, &session.node, &context.output)?;
+    let wallet = context.wallet()?;
+    let lock = locks::lock(&wallet, &session.network, address, &session.node, &context.output)?;
     let account = session.node.account(address).settle()?;
+    let mut used = account.pending_nonce..account.pending_nonce;
+    let height = send_empty_payments(session, context, &key, &account, blocks, &mut used.end);
+    // A damaged journal must not keep the network from producing blocks. Its account's next payment reports it.
+    if let Ok(mut store) = Store::open(&wallet, &session.network, address, &lock) {
+        store.explain_nonces(used)?;
+    }
+    height
+}
+
+/// Sends the payments one by one, and advances `next_nonce` past each. Returns the new height.
+fn send_empty_payments(
+    session: &Session,
+    context: &Context,
+    key: &AccountKey,
+    account: &AccountView,
+    blocks: u64,
+    next_nonce: &mut u64,
+) -> Outcome<u64> {
     let begin = account.height.0;
-    let mut height = account.height.0;
+    let mut height = begin;
     let progress = context.output.progress(bar(0, blocks, "block"));
-    for nonce in account.pending_nonce.. {
-        if height >= begin + blocks {
-            break;
-        }
+    while height < begin + blocks {
         let fees = FeeOptions::default().decide(Some(&session.node.fees().settle()?), TRANSFER_GAS)?;
-        let payment = Unsigned::new(address, nonce, Call::empty(address), &fees);
-        let record = signing::sign(payment, &session.network, &key)?;
+        let payment = Unsigned::new(account.address, *next_nonce, Call::empty(account.address), &fees);
+        let record = signing::sign(payment, &session.network, key)?;
         session.node.submit(&record.raw).settle()?;
+        *next_nonce += 1;
         height = included(session, &record)?;
         progress.say(bar(height.saturating_sub(begin), blocks, "block"));
     }

@@ -28,7 +28,7 @@ use crate::wallet::fees::{TRANSFER_GAS, random_salt, suggested};
 use crate::wallet::list::runs::parse_name;
 use crate::wallet::payments::engine::{Settings, filler_recipient};
 use crate::wallet::payments::payer::Payer;
-use crate::wallet::payments::record::{PaymentRef, Status, is_same_name};
+use crate::wallet::payments::record::{PaymentRef, is_same_name};
 use crate::wallet::payments::store::Store;
 
 /// Cancel a payment, or the unpaid rows of a run
@@ -85,14 +85,14 @@ impl Cancel {
         let found =
             Store::find(&context.wallet()?, &session.network, |journal| journal.locate(id).is_some())?;
         if let Some((sender, _)) = found {
-            let payment = Payment::new(context, session, sender, &self.replacement.waiting, Rerun::Replaces)?;
+            let payment = Payment::new(context, session, sender, &self.replacement.waiting, Rerun::Cancels)?;
             let mut payer = payment.payer()?;
             payer.synchronise().map_err(explain)?;
             if let Some(target) = payer.journal().locate(id) {
                 self.demand_no_release(&payer, &[target])?;
+                payer.warn_of_revival(&[target]);
                 let journal = payer.journal();
-                let is_unpaid =
-                    matches!(journal.status_of(target), Status::Unpaid | Status::Pending | Status::Failed(_));
+                let is_unpaid = journal.status_of(target).may_be_given_up();
                 if is_unpaid && !payer.engine().needs_cancellation(journal, target) {
                     return self.cancel(&payment, payer, &[target], 0);
                 }
@@ -107,13 +107,14 @@ impl Cancel {
             return Err(Failure::usage(codes::USAGE, "these runs belong to different accounts")
                 .hint("cancel them one by one"));
         };
-        let payment = Payment::new(context, session, sender, &self.replacement.waiting, Rerun::Replaces)?;
+        let payment = Payment::new(context, session, sender, &self.replacement.waiting, Rerun::Cancels)?;
         let mut payer = payment.payer()?;
         payer.synchronise().map_err(explain)?;
         let targets: BTreeSet<_> =
             self.run.iter().flat_map(|run| payer.journal().unpaid_in_run(run)).collect();
         let targets = Vec::from_iter(targets);
         self.demand_no_release(&payer, &targets)?;
+        payer.warn_of_revival(&targets);
         let mut summaries = payer.store.run_summaries()?;
         summaries.retain(|name, _| self.run.iter().any(|run| is_same_name(run, name)));
         let paid_before = summaries.values().filter_map(|summary| summary.results.get("paid")).sum();

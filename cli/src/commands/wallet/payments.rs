@@ -161,12 +161,33 @@ fn describe(row: &Row) -> (&'static str, &'static str) {
     }
 }
 
+/// Returns the title and the text of the advice for a payment. The wallet cannot see whether a list's file still has an
+/// unpaid row, so the advice for a row covers both cases.
+fn advice(row: &Row) -> (&'static str, &'static str) {
+    if row.row.is_none() || row.circumstance.is_some() {
+        return describe(row);
+    }
+    match row.state {
+        PaymentState::Unpaid => (
+            "unpaid row",
+            "if its list still has this row, pay it with `synod wallet resume ID`, or repeat the list, which also \
+             pays its cancelled rows; if you have corrected or dropped the row, give it up with `synod wallet cancel ID`",
+        ),
+        PaymentState::Rejected => (
+            "rejected row",
+            "a node may have kept it; if its list still has this row, retry it with `synod wallet resume ID`, or \
+             repeat the list, which also pays its cancelled rows; if you have corrected or dropped the row, stop it \
+             with `synod wallet cancel ID`",
+        ),
+        _ => describe(row),
+    }
+}
+
 fn describe_state(state: PaymentState) -> (&'static str, &'static str) {
     match state {
         PaymentState::Rejected => (
             "rejected",
-            "a node may have kept it; retry it with `synod wallet resume ID` or by repeating its list, or stop it \
-             with `synod wallet cancel ID`",
+            "a node may have kept it; retry it with `synod wallet resume ID`, or stop it with `synod wallet cancel ID`",
         ),
         PaymentState::Ambiguous => (
             "ambiguous",
@@ -184,8 +205,7 @@ fn describe_state(state: PaymentState) -> (&'static str, &'static str) {
         ),
         PaymentState::Unpaid => (
             "unpaid",
-            "it is still owed; pay it with `synod wallet resume ID` or by repeating its list, or give it up \
-             with `synod wallet cancel ID`",
+            "it is still owed; pay it with `synod wallet resume ID`, or give it up with `synod wallet cancel ID`",
         ),
         PaymentState::Cancelling => (
             "cancelling",
@@ -194,8 +214,8 @@ fn describe_state(state: PaymentState) -> (&'static str, &'static str) {
         ),
         PaymentState::Lost => (
             "lost",
-            "a rollback has undone it; pay it with `synod wallet resume ID` or by repeating its list, or \
-             give it up with `synod wallet cancel ID`",
+            "a rollback has undone it; pay it with `synod wallet resume ID` or its list, or give it up \
+             with `synod wallet cancel ID`",
         ),
         _ => (
             "pending",
@@ -213,7 +233,7 @@ impl fmt::Display for Listing {
         for row in &self.payments {
             writeln!(formatter, "{:<10} {row}", describe(row).0)?;
         }
-        for (name, advice) in BTreeSet::from_iter(self.payments.iter().map(describe)) {
+        for (name, advice) in BTreeSet::from_iter(self.payments.iter().map(advice)) {
             write!(formatter, "\n{name}: {}", with_node_flags(advice))?;
         }
         for run in self.executed_runs() {

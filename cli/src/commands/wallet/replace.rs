@@ -14,7 +14,7 @@ use super::source::Source;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::paying::dry_run::renew_gas;
-use crate::paying::hints::{Rerun, explain};
+use crate::paying::hints::{LIST_UNRESOLVED, Rerun, explain};
 use crate::paying::payment::{Framing, Payment, Sent, WaitOptions, open};
 use crate::wallet::draft::{Unsigned, Wei};
 use crate::wallet::fees::{FeeOptions, Fees, TRANSFER_GAS, random_salt, suggested};
@@ -80,15 +80,11 @@ impl Replacement {
     ) -> Outcome<()> {
         let (original, content) = find(context, session, id)?;
         let signer = session.names.signer(&format_address(&content.sender))?;
-        let mut payment = Payment::new(context, session, content.sender, &self.waiting, Rerun::Replaces)?;
-        if change == Change::Cancel {
-            payment.framing = Framing::Cancellation(describe(session, &original.call)?);
-        }
+        let rerun = if change == Change::Cancel { Rerun::Cancels } else { Rerun::Bumps };
+        let mut payment = Payment::new(context, session, content.sender, &self.waiting, rerun)?;
         let account = session.node.checked_account(content.sender, false)?.value;
         if account.nonce > content.nonce {
-            let message = format!("{id} cannot be replaced, because a block has already used its nonce");
-            return Err(Failure::new(Exit::Refused, codes::ALREADY_INCLUDED, message)
-                .hint(format!("`synod chain tx {id}` shows its status")));
+            return Err(already_included(&payment, id, content.nonce, change)?);
         }
         let key = open(context, &signer, &self.password)?;
         let mut payer = payment.payer()?;
@@ -97,6 +93,10 @@ impl Replacement {
         let seen = suggested(&session.node)?;
         let offer = self.fees.decide(Some(&seen), TRANSFER_GAS)?;
         let current = current_transaction(session, &payer, content)?;
+        if change == Change::Cancel || is_cancellation(&payer, &current) {
+            payment.rerun = Rerun::Cancels;
+            payment.framing = cancellation_framing(session, &payer, &original)?;
+        }
         let mut fees = Fees { valid_until: offer.valid_until.or(current.valid_until), ..current.fees() };
         // If `valid_until` carries no random salt, salt the fee. Otherwise two wallets with the same key
         // could bump equal payments into identical transactions.
@@ -134,6 +134,62 @@ impl Replacement {
         let mut sent = Sent { payer, key };
         let finished = submitted.and_then(|_| payment.finish(&mut sent));
         finished.or_else(|failure| explain_loss(&payment, id, sent, failure))
+    }
+}
+
+/// Builds the error for a transaction whose nonce is used. If the wallet has recorded the payment, the hint leads to
+/// `wallet resume`. After `chain tx`, the wallet would not know that the user has seen the payment succeed.
+fn already_included(
+    payment: &Payment<'_>,
+    id: TransactionId,
+    nonce: u64,
+    change: Change,
+) -> Outcome<Failure> {
+    let message = format!("{id} cannot be replaced, because a block has already used its nonce");
+    let failure = |message| Failure::new(Exit::Refused, codes::ALREADY_INCLUDED, message);
+    let look_up = format!("`synod chain tx {id}` shows its status");
+    let mut payer = payment.reader()?;
+    payer.synchronise_for_listing()?;
+    let is_recorded = payer.store.slot(nonce)?.is_some_and(|slot| slot.attempt_with_id(id).is_some());
+    let Some(current) = payer.store.locate_current(id)?.filter(|_| is_recorded) else {
+        return Ok(failure(message).hint(look_up));
+    };
+    let record = payer.journal().record(current);
+    let status = payer.journal().status_of(current);
+    if record.is_filler() {
+        return Ok(failure(message).hint(look_up));
+    }
+    if status.is_paid() || status.has_succeeded() {
+        let hint = format!("`synod wallet resume {id}` shows its receipt");
+        return Ok(failure(format!("{message}; the payment was made")).hint(hint));
+    }
+    if change != Change::Cancel && record.is_wanted() {
+        let hint =
+            format!("`synod wallet resume {id}` finishes the payment, and pays it if it is still owed");
+        return Ok(failure(message).hint(hint));
+    }
+    let hint = if status.allows_retry() { &look_up } else { LIST_UNRESOLVED };
+    Ok(failure(message).hint(hint))
+}
+
+/// Returns true if `transaction` only uses up its nonce, as opposed to a payment of 0 SYN that the user has asked for.
+fn is_cancellation(payer: &Payer<'_>, transaction: &Unsigned) -> bool {
+    let call = transaction.call();
+    let mut payments = payer.journal().slot(transaction.nonce).into_iter().flat_map(|slot| &slot.payments);
+    call.is_empty() && !payments.any(|payment| payment.call == call && !payment.is_filler())
+}
+
+/// Describes the empty transaction that replaces `original`, which may itself be a cancellation.
+fn cancellation_framing(session: &Session, payer: &Payer<'_>, original: &Signed) -> Outcome<Framing> {
+    let mut payments = payer.journal().slot(original.nonce).into_iter().flat_map(|slot| &slot.payments);
+    let cancelled = if original.call.is_empty() {
+        payments.rfind(|payment| !payment.is_filler()).map(|payment| &payment.call)
+    } else {
+        Some(&original.call)
+    };
+    match cancelled {
+        Some(call) => Ok(Framing::Cancellation(describe(session, call)?)),
+        None => Ok(Framing::Filler),
     }
 }
 
@@ -191,7 +247,7 @@ fn explain_loss(
     }
     let needs_decision = matches!(status, Status::Ambiguous(_) | Status::Unknown);
     let error = PaymentError::of_status(journal, original).filter(|_| needs_decision);
-    Err(error.map_or(failure, |error| Rerun::Replaces.explain(error)))
+    Err(error.map_or(failure, |error| Rerun::Cancels.explain(error)))
 }
 
 /// Looks up the transaction `id` in the wallet's payment journals, and then on the nodes.

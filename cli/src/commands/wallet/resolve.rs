@@ -1,23 +1,26 @@
 //! `synod wallet resolve` records the user's decision about a payment whose outcome the wallet cannot
 //! determine.
 //!
-//! After `--paid` for a payment in a pruned block, repeating the original command closes the payment's
-//! record. That command pays nothing, and cannot show a receipt.
+//! After `--paid`, a plain payment stays listed until it is resumed, so that a script that still repeats its
+//! command gets the receipt instead of paying again.
 
 use std::fmt;
 
 use clap::{ArgGroup, Args};
 use serde::Serialize;
-use synod_wallet::{Decision, PaymentState};
+use synod_types::TransactionId;
+use synod_wallet::Decision;
 
 use super::payment_id::PaymentId;
 use super::runs::payer_of_run;
 use crate::context::Context;
 use crate::failure::Outcome;
+use crate::node_flags::with_node_flags;
 use crate::output::{count, quoted};
 use crate::paying::hints::explain;
 use crate::wallet::list::runs::parse_name;
 use crate::wallet::payments::payer::Payer;
+use crate::wallet::payments::record::PaymentRef;
 use crate::wallet::payments::store::Store;
 use crate::wallet::payments::unresolved::not_found;
 
@@ -59,9 +62,9 @@ struct Resolved {
     paid: bool,
     /// The id of the transaction that used the payment's nonce, if a node has it.
     other: Option<String>,
-    /// True if repeating the original command would make a second payment.
+    /// The id under which the payment is still listed after `--paid`.
     #[serde(skip)]
-    is_finished: bool,
+    listed_id: Option<TransactionId>,
 }
 
 #[derive(Serialize)]
@@ -114,11 +117,16 @@ impl Resolve {
         };
         let payment = resolved.map_err(explain)?;
         let journal = payer.journal();
-        let is_forgotten = journal.find(payment.id).is_some_and(|key| journal.payment(key).is_forgotten());
+        // A decision for an older salvaged transaction moves the payment to that transaction's nonce.
+        let is_decided = |listed: &PaymentRef| {
+            let assigned = journal.record(*listed).assigned;
+            journal.locate(payment.id) == Some(*listed) || assigned.is_some() && assigned == payment.other
+        };
+        let listed_id = journal.listed().find(is_decided).map(|listed| journal.id_of(listed));
         context.output.result(&Resolved {
             id: payment.id.to_string(),
             paid: self.paid,
-            is_finished: self.paid && (is_forgotten || payment.state == PaymentState::Unreported),
+            listed_id,
             other: payment.other.map(|id| id.to_string()),
         });
         Ok(())
@@ -127,20 +135,17 @@ impl Resolve {
 
 impl fmt::Display for Resolved {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.is_finished {
-            return formatter.write_str("✓ the payment counts as made");
+        if !self.paid {
+            writeln!(formatter, "✓ the payment counts as not made")?;
+            return write!(formatter, "  next     repeat the original command, without --again, to pay");
         }
-        let (outcome, next) = match &self.other {
-            _ if !self.paid => {
-                ("not made".to_owned(), "repeat the original command, without --again, to pay")
-            }
-            Some(other) => (
-                format!("made by {other}"),
-                "repeat the original command, without --again, to finish it and see the receipt",
-            ),
-            None => ("made".to_owned(), "repeat the original command, without --again, to finish it"),
-        };
-        write!(formatter, "✓ the payment counts as {outcome}\n  next     {next}")
+        write!(formatter, "✓ the payment counts as made")?;
+        if let Some(other) = &self.other {
+            write!(formatter, " by {other}")?;
+        }
+        let Some(id) = self.listed_id else { return Ok(()) };
+        let next = with_node_flags(&format!("finish it with `synod wallet resume {id}`, which pays nothing"));
+        write!(formatter, "\n  next     {next}")
     }
 }
 

@@ -8,6 +8,7 @@ use synod_api::codes;
 
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
+use crate::node_flags::with_node_flags;
 use crate::output::count;
 use crate::paying::hints::explain;
 use crate::wallet::payments::payer::{Payer, Salvaged};
@@ -37,6 +38,12 @@ struct Report {
     original: Option<String>,
     fetched: usize,
     missing: u64,
+    /// The number of payments that already wait for a decision.
+    #[serde(skip)]
+    undecided: usize,
+    /// True if new requests are compared with salvaged transactions.
+    #[serde(skip)]
+    compares: bool,
     #[serde(skip)]
     is_finished: bool,
 }
@@ -47,14 +54,16 @@ impl Salvage {
         let sender = session.names.account(&self.from)?.address;
         let progress = context.output.progress("comparing the journal with the chain");
         let salvage = if self.finish { Payer::finish_salvage } else { Payer::salvage };
-        let (mut payer, Salvaged { original, fetched, missing, is_incomplete }) =
+        let (mut payer, Salvaged { original, fetched, missing, undecided, is_incomplete }) =
             salvage(&session, &context.wallet()?, sender, &context.output).map_err(explain)?;
         drop(progress);
         if self.accept_risk {
             payer.accept_missing_payments(missing)?;
         }
         let original = original.map(|path| path.display().to_string());
-        context.output.result_and_stay(&Report { original, fetched, missing, is_finished: self.finish })?;
+        let compares = payer.journal().compares_salvaged();
+        let report = Report { original, fetched, missing, undecided, compares, is_finished: self.finish };
+        context.output.result_and_stay(&report)?;
         if !is_incomplete || self.accept_risk {
             return Ok(());
         }
@@ -85,10 +94,18 @@ impl fmt::Display for Report {
         }
         if self.is_finished {
             writeln!(formatter, "  new requests are no longer compared with the fetched transactions")?;
-        } else if self.fetched > 0 {
+        } else if self.compares {
             writeln!(
                 formatter,
                 "  next     repeat any unfinished command; it stops if it may have paid already"
+            )?;
+        }
+        if self.undecided > 0 {
+            let listing = with_node_flags("synod wallet payments");
+            writeln!(
+                formatter,
+                "  decide   {}, as `{listing}` shows",
+                count(self.undecided as u64, "payment")
             )?;
         }
         Ok(())

@@ -2,6 +2,7 @@
 
 mod advice;
 pub(crate) mod bookkeeping;
+mod cancelled_rows;
 mod contacts;
 mod early_retries;
 mod false_responses;
@@ -13,6 +14,7 @@ mod payment_lists;
 mod payment_warnings;
 mod payments;
 mod recovery;
+mod stale_receipts;
 mod tokens;
 mod treasurer;
 mod unruly_treasurer;

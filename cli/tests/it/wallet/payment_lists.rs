@@ -212,8 +212,8 @@ fn a_new_run_pays_every_row_but_waits_for_equal_rows_of_another() {
     pay(&home, &["--run", "june", "--force"]).json();
     node.mine(100);
     assert!(home.unresolved().is_empty(), "the replaced rows are given up");
-    pay(&home, &["--run", "may"]).json();
-    assert_eq!(paid(&node), [1, 1, 1, 1, 2, 3, 3, 3]);
+    assert_eq!(pay(&home, &["--run", "may"]).error_code(5), "equal_payment");
+    assert_eq!(paid(&node), [1, 1, 1, 2, 3, 3]);
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::support::Home;
+use crate::support::net::Net;
 use crate::support::node::FakeNode;
 use crate::support::office::{Handling, Office, advice, person};
 
@@ -41,7 +42,7 @@ fn finishing_a_salvage_does_not_accept_the_gaps_of_an_incomplete_journal() {
 }
 
 #[test]
-fn owed_and_cancelled_payments_warn_if_an_equal_one_has_succeeded_since() {
+fn a_cancelled_reference_and_an_owed_row_warn_if_an_equal_payment_has_succeeded_since() {
     let office = Office::open(false);
     let rent = office.send(0) + " --reference rent";
     let march = office.pay("march", &[1, 2]);
@@ -50,7 +51,7 @@ fn owed_and_cancelled_payments_warn_if_an_equal_one_has_succeeded_since() {
     office.json(&format!("{rent} --wait submitted"));
     office.json(&format!("{march} --wait submitted"));
     office.handle(Handling::Forwards);
-    office.json("wallet cancel --run rent --run march");
+    office.json("wallet cancel --run rent --release");
     office.json(&office.send(0));
     office.json(&(office.send(1) + " --reference by-hand"));
 
@@ -222,4 +223,90 @@ fn the_salvage_hint_does_not_repeat_the_pruned_node() {
     let send = format!("{} --reference rent --rpc {}", office.send(0), office.proxy.url);
     let hint = office.stops(&send, "journal_incomplete")["hint"].take();
     assert!(advice(hint.as_str().unwrap(), "salvage").unwrap().ends_with("--rpc URL"), "{hint}");
+}
+
+#[test]
+fn a_send_after_a_cancellation_offers_the_early_retry_while_it_waits() {
+    let office = Office::open(true);
+    office.handle(Handling::Loses);
+    let line = office.send(0) + " --timeout 1";
+    let lost = office.stops(&line, "still_pending");
+    office.handle(Handling::Forwards);
+    office.json(&format!("wallet cancel {}", id(&lost["details"])));
+    let waited = office.run(&line).stderr;
+    let (before_timeout, _) = waited.split_once("error:").unwrap();
+    assert!(before_timeout.contains("press Ctrl-C and repeat the command with --retry-now, at the risk"));
+    assert!(!before_timeout.contains("waiting for a block"), "{waited}");
+}
+
+#[test]
+fn a_changed_amount_warns_only_within_a_named_run_or_without_a_name() {
+    let office = Office::open(false);
+    office.json(&office.pay("march", &[0]));
+    std::fs::write(office.home.folder().join("raise.csv"), format!("to,amount\n{},2 wei\n", person(0)))
+        .unwrap();
+    let warns_with = |flags: &str| {
+        warns(&office.json(&format!("wallet pay raise.csv --from dev1 --dry-run {flags}")), "another amount")
+    };
+    assert_eq!(["--run april", "--run march", ""].map(warns_with), [false, true, true]);
+}
+
+#[test]
+fn the_listing_does_not_call_a_corrected_row_owed() {
+    let office = Office::open(false);
+    office.handle(Handling::Rejects(person(0)));
+    office.stops(&office.pay("march", &[0]), "insufficient_funds");
+    office.handle(Handling::Forwards);
+    assert!(warns(&office.json(&office.pay("march", &[1])), "if you have corrected or dropped"));
+    let listing = office.run("wallet payments").stdout;
+    assert!(
+        listing.contains("if you have corrected or dropped") && !listing.contains("still owed"),
+        "{listing}"
+    );
+}
+
+#[test]
+fn blocks_on_demand_cause_no_warning_about_a_restored_key() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
+    for reference in ["first", "second"] {
+        net.json(&["testnet", "mine", "2"]);
+        let paid =
+            net.json(&["wallet", "send", "--from", "dev9", "--to", "dev1", "1", "--reference", reference]);
+        assert!(!warns(&paid, "salvage"), "{paid}");
+    }
+}
+
+#[test]
+fn a_forced_list_that_stops_for_a_decision_claims_no_payment() {
+    let office = Office::open(false);
+    office.handle(Handling::Rejects(person(1)));
+    office.stops(&office.pay("march", &[0, 1, 2]), "insufficient_funds");
+    office.handle(Handling::Forwards);
+    office.received();
+    let forced = office.run(&(office.pay("april", &[0, 1, 2]) + " --force"));
+    assert!(forced.stdout.starts_with("nothing was paid now"), "{forced:?}");
+    assert!(forced.stderr.contains("rows 3-4 stayed unsent"), "{forced:?}");
+}
+
+#[test]
+fn a_bump_of_a_cancellation_names_the_cancelled_payment() {
+    let office = Office::open(true);
+    let unmined =
+        |line: &str| office.run_unmined(&office.home, &format!("{line} --wait submitted --json")).json();
+    let payment = unmined(&office.send(0));
+    let cancellation = unmined(&format!("wallet cancel {}", id(&payment)));
+    for bumped in [cancellation, payment] {
+        let shown =
+            office.run_unmined(&office.home, &format!("wallet bump {} --wait submitted", id(&bumped)));
+        assert!(shown.stdout.starts_with("✓ cancellation of the payment of"), "{shown:?}");
+    }
+}
+
+#[test]
+fn a_taken_reference_names_its_payment() {
+    let office = Office::open(false);
+    let paid = office.json(&(office.send(0) + " --reference rent"));
+    let refused = office.stops(&(office.send(1) + " --reference rent"), "reference_taken");
+    assert_eq!(refused["details"]["other"], paid["id"]);
+    assert!(refused["message"].to_string().contains(&person(0).to_string()), "{refused}");
 }

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::support::ask;
 use crate::support::office::{Handling, Office};
+use crate::support::{Home, ask};
 
 fn zero_the_journal(office: &Office) {
     let entries = |directory| std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
@@ -115,7 +115,9 @@ fn after_a_salvage_months_are_not_mixed() {
 
     let april = office.pay("april", &[0, 1]);
     let stopped = office.stops(&april, "outcome_ambiguous");
-    assert!(!stopped["hint"].to_string().contains("--run"), "{stopped}");
+    assert!(!stopped["hint"].to_string().contains("--run april --paid"), "{stopped}");
+    // Row 3 equals only a transaction of March, but the run has paid row 2.
+    assert!(stopped["message"].to_string().contains("row 2 has the newest equal transaction"), "{stopped}");
     office.stops("wallet resolve --run april --paid", "mixed_rows");
     office.stops(&office.send(1).replace("1wei", "all"), "outcome_ambiguous");
     office.follow(&stopped, "--paid");
@@ -186,4 +188,62 @@ fn a_lost_payment_that_has_executed_after_all_stops_an_equal_send() {
     office.json(&(office.send(0) + " --again"));
     assert_eq!(office.follow(&stopped, "resume")["id"], paid["id"]);
     assert_eq!(office.received(), [2, 0, 0]);
+}
+
+#[test]
+fn after_a_salvage_one_decision_frees_a_new_payroll() {
+    let office = Office::open(false);
+    office.json(&office.pay("february", &[0, 1, 2]));
+    zero_the_journal(&office);
+    office.json("wallet salvage --from dev1");
+
+    let march = office.pay("march", &[0, 2]);
+    let preview = office.run(&format!("{march} --dry-run")).stdout;
+    assert!(preview.contains("2 rows that may have been paid") && !preview.contains("to pay:"), "{preview}");
+    assert!(office.listed().is_empty());
+    let stopped = office.stops(&march, "outcome_ambiguous");
+    assert!(stopped["message"].to_string().contains("row 3 has the newest equal transaction"), "{stopped}");
+    assert!(stopped["hint"].to_string().contains("only if no old command will be repeated"), "{stopped}");
+    office.follow(&stopped, "--run march --not-paid");
+    office.json(&march);
+    assert_eq!(office.received(), [2, 1, 2]);
+
+    office.follow(&stopped, "--finish");
+    let april = office.pay("april", &[1]) + " --dry-run";
+    assert_eq!(office.json(&april)["rows"][0]["result"], "unpaid");
+    office.json("wallet salvage --from dev1");
+    assert_eq!(office.json(&april)["rows"][0]["result"], "ambiguous");
+}
+
+#[test]
+fn a_dry_run_stops_like_the_real_run_if_the_journal_is_incomplete() {
+    let office = Office::open(false);
+    office.run_in(&Home::new(), &office.send(1));
+    office.handle(Handling::HidesHistory);
+    office.stops("wallet salvage --from dev1", "journal_incomplete");
+    office.stops(&(office.pay("march", &[2]) + " --dry-run"), "journal_incomplete");
+}
+
+#[test]
+fn a_transaction_that_the_wallet_has_only_bumped_or_submitted_is_salvaged() {
+    for verb in ["bump", "submit"] {
+        let office = Office::open(true);
+        let rent = office.send(0) + " --reference rent";
+        let stuck = office.run_unmined(&Home::new(), &format!("{rent} --wait submitted --json")).json();
+        let id = stuck["id"].as_str().unwrap();
+        let lookup = office.run_unmined(&office.home, &format!("chain tx {id} --json")).json();
+        let argument = if verb == "bump" { id } else { lookup["transaction"]["raw"].as_str().unwrap() };
+        let line = format!("wallet {verb} {argument} --wait submitted");
+        assert_eq!(office.run_unmined(&office.home, &line).code, 0);
+        office.settle();
+        if verb == "bump" {
+            let preview = office.json(&(office.pay("march", &[0]) + " --dry-run"));
+            assert!(preview["warnings"].to_string().contains("wallet salvage"), "{preview}");
+        }
+
+        office.json("wallet salvage --from dev1");
+        office.follow(&office.stops(&rent, "outcome_ambiguous"), "--paid");
+        office.json(&rent);
+        assert_eq!(office.received(), [1, 0, 0]);
+    }
 }

@@ -10,11 +10,10 @@ use std::path::Path;
 use synod_api::types::TransactionStatus;
 use synod_client::failure::Outcome;
 use synod_client::node::Node;
-use synod_types::address::format_address;
 use synod_types::{Address, TransactionId};
 
-use super::draft::Wei;
 use super::engine::{Query, Wanted};
+use super::error::amount_and_recipient;
 use super::journal::Journal;
 use super::observe::observe;
 use super::record::{PaymentKey, Reporting};
@@ -43,7 +42,9 @@ pub fn executed_rejections(node: &Node, wallet: &Path, network: &Network) -> Out
     let executed = views.iter().filter(|view| view.check.is_proven()).map(|view| view.value.id);
     Ok(executed
         .map(|id| {
-            format!("a rejected transaction was executed anyway; repeat its command to see the receipt: {id}")
+            format!(
+                "a rejected transaction was executed anyway; `synod wallet resume {id}` shows its receipt"
+            )
         })
         .collect())
 }
@@ -155,9 +156,7 @@ fn revived_message(title: &str, executed: TransactionId, retries: &[TransactionI
 }
 
 fn payment_title(journal: &Journal, key: PaymentKey) -> String {
-    let sent = journal.payment(key).call.amount_sent();
-    let amount = if sent.token.is_some() { "tokens".to_owned() } else { Wei(sent.amount).to_string() };
-    format!("the payment of {amount} to {}", format_address(&sent.to))
+    format!("the payment of {}", amount_and_recipient(journal.payment(key)))
 }
 
 /// Opens the payment journals of all accounts, read-only. Damaged journals are skipped, so that they do not

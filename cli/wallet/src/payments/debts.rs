@@ -22,9 +22,7 @@ impl Journal {
 
     /// Returns the payments that need the user's attention.
     pub fn listed(&self) -> impl Iterator<Item = PaymentRef> {
-        let is_filler =
-            |payment: &Payment| payment.call.is_empty() && payment.is_forgotten() && !payment.is_wanted();
-        let signed = self.unresolved().filter(move |key| !is_filler(self.payment(*key)));
+        let signed = self.unresolved().filter(|key| !self.payment(*key).is_filler());
         signed.map(PaymentRef::Signed).chain(self.unsigned())
     }
 
@@ -173,10 +171,9 @@ impl Journal {
 
     /// Records that the user no longer wants a payment, unless it may have been made.
     pub(super) fn give_up(&mut self, payment: PaymentRef) {
-        if !matches!(self.status_of(payment), Status::Pending | Status::Unpaid | Status::Failed(_)) {
-            return;
+        if self.status_of(payment).may_be_given_up() {
+            self.edit_record(payment, Payment::give_up);
         }
-        self.edit_record(payment, Payment::give_up);
     }
 
     /// Records the user's decision on whether a payment was made. Returns false, and changes nothing, if the

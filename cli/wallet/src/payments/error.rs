@@ -5,13 +5,19 @@ use synod_api::codes;
 use synod_api::types::{ErrorCode, Refusal};
 use synod_client::failure::{Exit, Failure};
 use synod_client::node::refused;
+use synod_types::address::format_address;
 use synod_types::{Address, TransactionId, U256};
 
 use super::draft::Wei;
 use super::journal::Journal;
+use super::list::cancelled::ReplacedRow;
 use super::record::{Ending, Obligation, Origin, Payment, PaymentKey, PaymentRef, Status};
 use super::salvaged::SalvagedPayments;
+use crate::tables::ranges;
 use crate::text::{briefly, date, in_quotes};
+
+/// The maximum number of rows that an error describes one by one.
+const MOST_DESCRIBED_ROWS: usize = 20;
 
 /// An error that prevented a payment from completing, with a suggested remedy.
 #[derive(Debug, Clone)]
@@ -43,12 +49,14 @@ pub enum Remedy {
     Resolve { id: TransactionId, other: TransactionId },
     /// Tell the wallet whether an executed payment with another or an unknown name is the same debt as `id`.
     /// A list's rows can be decided together by their `run`, but not as paid if it `is_half_paid`. If several
-    /// transactions are equal, the user names one, such as the `newest`.
+    /// transactions are equal, the user names one, such as the `newest`. All undecided rows of `salvaged_run` can be
+    /// declared unpaid together, because the error names the newest transaction that equals any of them.
     ResolveShared {
         id: TransactionId,
         run: Option<String>,
         is_half_paid: bool,
         newest: Option<TransactionId>,
+        salvaged_run: Option<String>,
     },
     /// Either resume this equal payment, or ask for a separate one.
     ResumeOrRepeat(TransactionId),
@@ -56,6 +64,8 @@ pub enum Remedy {
     RepeatCancelled,
     /// Pay or give up this unfinished row, which a list may or may not still contain.
     ResumeOrCancel(TransactionId),
+    /// Delete these cancelled rows from the list, and pay them under a new name if they are still owed.
+    DeleteRows { rows: Vec<usize>, has_other_rows: bool },
     /// Use another reference, or give up this owed payment.
     FreeReference(TransactionId),
     /// Cancel these runs together, or allow their rows to be paid.
@@ -183,7 +193,7 @@ impl PaymentError {
         let height = journal.status(twin).inclusion().map(|inclusion| inclusion.height).unwrap_or_default();
         let equal = SalvagedPayments::of(journal).equal_to(journal, key);
         let newest = if equal.len() > 1 { Some(equal[0].id) } else { None };
-        let message = if newest.is_some() {
+        let mut message = if newest.is_some() {
             let lines: String = equal.iter().map(|transaction| format!("\n  {transaction}")).collect();
             format!("this payment may be the same debt as one of these equal transactions:{lines}")
         } else {
@@ -195,12 +205,45 @@ impl PaymentError {
         let details =
             json!({"id": id.to_string(), "other": other.to_string(), "height": height, "equal": equal});
         let origin = journal.payment(key).origin.as_ref().filter(|origin| !origin.is_reference());
+        let mut salvaged_run = None;
+        // This row's own transactions may all be old, although the run had paid other rows before the journal was lost.
+        if let Some(origin) = origin
+            && let Some((row, transaction)) = journal.newest_equal_in_run(&origin.run)
+        {
+            message += &format!(
+                "\nof all undecided rows, row {row} has the newest equal transaction: {transaction}"
+            );
+            salvaged_run = Some(origin.run.clone());
+        }
         let run = origin.map(|origin| origin.run.clone()).filter(|run| journal.equals_one_sequence(run));
         let is_half_paid = run.as_ref().is_some_and(|run| journal.is_half_paid(run));
         Self::new(
             Failure::new(Exit::Indeterminate, codes::OUTCOME_AMBIGUOUS, message).details(details),
-            Remedy::ResolveShared { id, run, is_half_paid, newest },
+            Remedy::ResolveShared { id, run, is_half_paid, newest, salvaged_run },
         )
+    }
+
+    /// Builds the error for a request whose reference belongs to the different `payment`.
+    pub(super) fn reference_taken(journal: &Journal, payment: PaymentRef) -> Self {
+        let id = journal.id_of(payment);
+        let record = journal.record(payment);
+        let is_owed = journal.is_debt(payment);
+        let owner = match &record.origin {
+            Some(origin) if record.is_row() => name_of(origin),
+            _ => "a different payment".to_owned(),
+        };
+        let status = if is_owed { "still owed" } else { journal.status_of(payment).word() };
+        let message = format!(
+            "nothing was sent, because this reference belongs to {owner} ({}, recorded on {} UTC, {status}): {id}",
+            amount_and_recipient(record),
+            date::brief(record.created_at)
+        );
+        let failure =
+            Failure::usage(codes::REFERENCE_TAKEN, message).details(json!({"other": id.to_string()}));
+        if is_owed {
+            return Self::new(failure, Remedy::FreeReference(id));
+        }
+        failure.hint("for a separate payment, use a new reference").into()
     }
 
     /// Builds the error for a plain request that may or may not be a repeat of `payment`.
@@ -212,6 +255,7 @@ impl PaymentError {
         let status = match journal.status_of(payment) {
             _ if is_cancelled => "is being cancelled, but can still be executed".to_owned(),
             Status::Paid(receipt) => format!("has meanwhile been paid, in block {}", receipt.height),
+            Status::AssumedPaid => "counts as paid by your decision".to_owned(),
             Status::Pending => "is in no block, but can still be executed".to_owned(),
             Status::Unpaid | Status::Failed(_) => "is still owed".to_owned(),
             _ => "may have been paid".to_owned(),
@@ -238,6 +282,30 @@ impl PaymentError {
         );
         let details = json!({"id": id.to_string(), "row": row});
         Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message).hint(hint).details(details).into()
+    }
+
+    /// Builds the error for a list whose cancelled rows may have been paid in another way.
+    pub(super) fn of_replaced_rows(journal: &Journal, replaced: &[ReplacedRow], row_count: usize) -> Self {
+        let rows: Vec<_> = replaced.iter().map(|replaced| replaced.row).collect();
+        let mut message = format!(
+            "nothing was sent, because the list would pay the cancelled {} after all, although an equal payment has \
+             been recorded since:",
+            ranges(rows.iter().copied())
+        );
+        for ReplacedRow { row, replacement } in replaced.iter().take(MOST_DESCRIBED_ROWS) {
+            let other = equal_payment(journal.payment(*replacement));
+            let status = journal.status(*replacement).word();
+            let sent = amount_and_recipient(journal.payment(*replacement));
+            let id = journal.id(*replacement);
+            message += &format!("\n  row {row} sends {sent}, as does {other} ({status}): {id}");
+        }
+        if replaced.len() > MOST_DESCRIBED_ROWS {
+            message += &format!("\n  and {}", ranges(rows[MOST_DESCRIBED_ROWS..].iter().copied()));
+        }
+        let others: Vec<_> = replaced.iter().map(|row| journal.id(row.replacement).to_string()).collect();
+        let failure = Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
+            .details(json!({"rows": rows, "others": others}));
+        Self::new(failure, Remedy::DeleteRows { has_other_rows: rows.len() < row_count, rows })
     }
 
     /// Builds the error for a list that has fewer equal rows than its run, of which `payment` is unfinished.
@@ -336,5 +404,16 @@ pub(super) fn name_of(origin: &Origin) -> String {
         _ if origin.is_reference() => format!("the payment with the reference {run}"),
         Some(row) => format!("row {row} of run {run}"),
         None => format!("a row of run {run}"),
+    }
+}
+
+/// Describes what a payment sends, such as `12.5 SYN to 0x…`. A token's amount is omitted, because only a node knows
+/// its decimals.
+pub(super) fn amount_and_recipient(payment: &Payment) -> String {
+    let sent = payment.call.amount_sent();
+    let amount = if sent.token.is_some() { "tokens".to_owned() } else { Wei(sent.amount).to_string() };
+    match payment.call.to {
+        Some(_) => format!("{amount} to {}", format_address(&sent.to)),
+        None => format!("{amount} to a new contract"),
     }
 }

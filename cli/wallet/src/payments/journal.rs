@@ -9,10 +9,14 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use synod_types::TransactionId;
+use synod_types::{TransactionId, UnixMillis};
 
 use super::record::{Attempt, Ending, Payment, PaymentKey, PaymentRef, Slot, Status};
 use crate::tokens::asset::Transfer;
+
+/// The serial number under which a row is stored that was cancelled before it got a nonce. The same write closes that
+/// number, so release 0.7.0 does not take the row for an owed one.
+pub(super) const CANCELLED_SERIAL: u64 = u64::MAX;
 
 /// The in-memory record of one account's payments, with one `Slot` for each nonce.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
@@ -29,11 +33,29 @@ pub struct Journal {
     /// The owed payments without a nonce, by serial number.
     unsigned: BTreeMap<u64, Payment>,
     changed_unsigned: BTreeSet<u64>,
+    /// The rows that were cancelled before they got a nonce. Like finished slots, they are loaded on demand.
+    cancelled_rows: BTreeMap<RowIdentity, Payment>,
+    /// The cancelled rows that have not been written to disk yet.
+    changed_cancelled_rows: BTreeSet<RowIdentity>,
     pub(super) account: AccountState,
     /// The account's state on disk, or `None` in a journal of release 0.5.0.
     stored_account: Option<AccountState>,
     /// True if [`JournalRecord::EarlyRetries`] is on disk.
     has_early_retry_marker: bool,
+}
+
+/// Tells a row's record from all others.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct RowIdentity {
+    created_at: UnixMillis,
+    run_and_row: Option<(String, Option<usize>)>,
+}
+
+impl RowIdentity {
+    fn of(row: &Payment) -> Self {
+        let run_and_row = row.origin.as_ref().map(|origin| (origin.run.clone(), origin.row));
+        Self { created_at: row.created_at, run_and_row }
+    }
 }
 
 /// The state of the account as a whole.
@@ -63,7 +85,7 @@ pub(super) struct AccountState {
 pub(super) enum JournalRecord<'a> {
     /// The complete new state of one nonce's payments, which replaces earlier lines for that nonce.
     Slot(Cow<'a, Slot>),
-    /// An owed payment without a nonce, and its serial number.
+    /// An owed payment without a nonce and its serial number, or a cancelled row and [`CANCELLED_SERIAL`].
     Unsigned(u64, Cow<'a, Payment>),
     /// These unsigned payments have got a nonce, or were given up.
     UnsignedClosed(Vec<u64>),
@@ -116,6 +138,16 @@ impl Journal {
     /// Returns the owed payments without a nonce.
     pub fn unsigned(&self) -> impl DoubleEndedIterator<Item = PaymentRef> {
         self.unsigned.keys().copied().map(PaymentRef::Unsigned)
+    }
+
+    /// Returns the loaded rows that were cancelled before they got a nonce.
+    pub(super) fn cancelled_unsigned_rows(&self) -> impl Iterator<Item = &Payment> {
+        self.cancelled_rows.values()
+    }
+
+    /// Returns true if new requests are compared with salvaged transactions.
+    pub fn compares_salvaged(&self) -> bool {
+        self.account.compares_salvaged
     }
 
     /// Returns the record of a payment with or without a nonce.
@@ -201,6 +233,12 @@ impl Journal {
                 self.slots.insert(nonce, slot.into_owned());
                 self.update_open(nonce);
             }
+            JournalRecord::Unsigned(CANCELLED_SERIAL, row) => {
+                // The index yields a row's records newest first, and the superseded one is the last to be written.
+                let known =
+                    self.cancelled_rows.entry(RowIdentity::of(&row)).or_insert_with(|| row.as_ref().clone());
+                known.is_superseded |= row.is_superseded;
+            }
             JournalRecord::Unsigned(serial, payment) => {
                 self.unsigned.insert(serial, payment.into_owned());
             }
@@ -224,6 +262,7 @@ impl Journal {
         self.has_early_retry_marker = false;
         self.changed.extend(self.slots.keys());
         self.changed_unsigned.extend(self.unsigned.keys());
+        self.changed_cancelled_rows.extend(self.cancelled_rows.keys().cloned());
         self.take_changes()
     }
 
@@ -239,7 +278,7 @@ impl Journal {
         PaymentRef::Unsigned(serial)
     }
 
-    /// Applies `change` to a payment. An unsigned payment is removed once it is no longer wanted.
+    /// Applies `change` to a payment. An unsigned payment is closed once it is no longer wanted.
     pub(super) fn edit_record(&mut self, payment: PaymentRef, change: impl FnOnce(&mut Payment)) {
         let serial = match payment {
             PaymentRef::Signed(key) => return self.edit_payment(key, change),
@@ -247,10 +286,21 @@ impl Journal {
         };
         let Some(record) = self.unsigned.get_mut(&serial) else { return };
         change(record);
+        // Without this record, a repeated list could not tell the cancelled row from a new one.
+        if record.is_cancelled_row() {
+            self.cancelled_rows.insert(RowIdentity::of(record), record.clone());
+            self.changed_cancelled_rows.insert(RowIdentity::of(record));
+        }
         if !record.is_wanted() {
             self.unsigned.remove(&serial);
         }
         self.changed_unsigned.insert(serial);
+    }
+
+    /// Records that a list has taken up this cancelled `row` without a nonce again.
+    pub(super) fn supersede_cancelled_row(&mut self, row: Payment) {
+        self.changed_cancelled_rows.insert(RowIdentity::of(&row));
+        self.cancelled_rows.insert(RowIdentity::of(&row), Payment { is_superseded: true, ..row });
     }
 
     /// Applies `change` to the record for `nonce`, creating the record if necessary. A modified record is
@@ -291,6 +341,15 @@ impl Journal {
             records.push(JournalRecord::Slot(Cow::Borrowed(&self.slots[&nonce])));
         }
         let mut closed = Vec::new();
+        if !self.changed_cancelled_rows.is_empty() {
+            closed.push(CANCELLED_SERIAL);
+        }
+        for identity in std::mem::take(&mut self.changed_cancelled_rows) {
+            records.push(JournalRecord::Unsigned(
+                CANCELLED_SERIAL,
+                Cow::Borrowed(&self.cancelled_rows[&identity]),
+            ));
+        }
         for serial in std::mem::take(&mut self.changed_unsigned) {
             match self.unsigned.get(&serial) {
                 Some(payment) => records.push(JournalRecord::Unsigned(serial, Cow::Borrowed(payment))),

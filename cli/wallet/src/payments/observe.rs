@@ -223,7 +223,7 @@ impl AccountReader<'_> {
             let limit = u32::try_from(nonces.len()).unwrap_or(PAGE).clamp(SEARCH_PAGE, PAGE);
             let Some(page) = pages.next(limit)? else { break };
             budget = budget.saturating_sub(limit.into());
-            for HistoryItem { id, height, index, to, value, fee, succeeded, .. } in page.items {
+            for HistoryItem { id, height, time, index, to, value, fee, succeeded, .. } in page.items {
                 let Some((id, nonce)) = id.and_then(|id| nonces.remove_entry(&id)) else { continue };
                 let settled = height <= settled_height.min(trusted_limit);
                 if self.node.checks_answers() && settled {
@@ -233,8 +233,17 @@ impl AccountReader<'_> {
                 self.missing.remove(&nonce);
                 if !self.node.checks_answers() {
                     let call = Call { to, value, data: Bytes::new() }.digest();
-                    let inclusion =
-                        Inclusion { id, call, height, fee, succeeded, settled, ..Inclusion::default() };
+                    let block_time = Some(time);
+                    let inclusion = Inclusion {
+                        id,
+                        call,
+                        height,
+                        block_time,
+                        fee,
+                        succeeded,
+                        settled,
+                        ..Inclusion::default()
+                    };
                     self.report.observation.inclusions.insert(nonce, inclusion);
                 }
             }
@@ -299,6 +308,7 @@ impl AccountReader<'_> {
                 call: call.digest(),
                 height,
                 block_hash: view.block_hash,
+                block_time: view.block_time,
                 fee: receipt.fee,
                 gas_used: Some(receipt.gas_used.0),
                 succeeded: receipt.succeeded,

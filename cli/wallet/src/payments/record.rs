@@ -73,6 +73,9 @@ pub struct Payment {
     #[serde(default, skip_serializing_if = "is_default")]
     pub purpose: Option<Purpose>,
     pub created_at: UnixMillis,
+    /// For a row, the time of its first record, if an earlier command made that record.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub first_created_at: Option<UnixMillis>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub reporting: Reporting,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -109,7 +112,8 @@ pub struct Payment {
     /// True if a rollback has removed the payment from the chain, and it has not been signed again.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_lost: bool,
-    /// True if the payment was fetched from a node after damage to the journal, so that its name is unknown.
+    /// True if the payment's name is unknown, because its transaction was fetched from a node for a salvage, a fee
+    /// bump or a cancellation.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_salvaged: bool,
     /// True if the payment has no name, and has superseded an equal one.
@@ -244,6 +248,9 @@ pub struct Inclusion {
     pub height: Height,
     #[serde(default, skip_serializing_if = "is_default")]
     pub block_hash: Option<BlockHash>,
+    /// The time of the block. Releases up to 0.7.0 do not record it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub block_time: Option<UnixMillis>,
     #[serde(with = "text")]
     pub fee: U256,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -388,6 +395,11 @@ impl Slot {
         self.inclusion.is_some_and(|inclusion| self.attempt_with_id(inclusion.id).is_none())
     }
 
+    /// Returns true if a payment whose name is unknown has used the nonce, or still may.
+    pub(super) fn has_nameless_payment(&self) -> bool {
+        self.keys().any(|key| self.payments[key.index].is_salvaged && !self.status(key.index).allows_retry())
+    }
+
     /// Returns true if the last result that the user saw for the payment at `index` was a rejection by the
     /// nodes.
     pub fn is_rejected(&self, index: usize) -> bool {
@@ -492,6 +504,21 @@ impl Payment {
     /// Returns true if the user wants the payment, and no later record has superseded this one.
     pub fn is_wanted(&self) -> bool {
         self.obligation == Obligation::Owed && !self.is_superseded
+    }
+
+    /// Returns the time at which the user first asked for the payment.
+    pub(super) fn requested_at(&self) -> UnixMillis {
+        self.first_created_at.unwrap_or(self.created_at)
+    }
+
+    /// Returns true for a row that the user has given up, and that no later record has continued.
+    pub(super) fn is_cancelled_row(&self) -> bool {
+        self.is_row() && self.obligation == Obligation::GivenUp && !self.is_superseded
+    }
+
+    /// Returns true for an empty transaction that only uses up a nonce, such as a cancellation.
+    pub fn is_filler(&self) -> bool {
+        self.call.is_empty() && self.is_forgotten() && !self.is_wanted()
     }
 
     /// Returns true for a superseded record whose transaction could still succeed when the payment was retried.
@@ -685,7 +712,7 @@ impl Status {
     }
 
     /// Returns true if a block holds the payment's transaction, and it did not fail. It may have moved no tokens.
-    pub(crate) fn has_succeeded(self) -> bool {
+    pub fn has_succeeded(self) -> bool {
         self.inclusion().is_some_and(|inclusion| inclusion.succeeded)
     }
 
@@ -699,6 +726,11 @@ impl Status {
             Self::Failed(inclusion) => inclusion.settled || is_broken(Mutant::UnsettledFailureFreesNonce),
             _ => false,
         }
+    }
+
+    /// Returns true if the user can still cancel the payment, because nothing suggests that it was made.
+    pub fn may_be_given_up(self) -> bool {
+        matches!(self, Self::Pending | Self::Unpaid | Self::Failed(_))
     }
 
     /// Returns the label for this status in a payment list's results, such as `paid` or `failed`.

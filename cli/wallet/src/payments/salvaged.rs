@@ -8,7 +8,7 @@ use serde::Serialize;
 use synod_types::{Height, TransactionId, UnixMillis};
 
 use super::journal::{Decision, Journal};
-use super::record::{Call, Ending, Payment, PaymentKey, Slot};
+use super::record::{Call, Ending, Payment, PaymentKey, Slot, Status};
 use crate::text::date;
 
 /// The maximum number of transactions that one decision covers. Older ones are offered afterwards.
@@ -100,6 +100,25 @@ impl Journal {
     /// If the run was paid only in part, its other rows equal the transactions of an earlier month.
     pub(super) fn equals_one_sequence(&self, run: &str) -> bool {
         self.is_sequence(run, |key| self.has_salvaged_twin(key))
+    }
+
+    /// Returns the newest transaction that equals any undecided row of `run`, and that row's number. Returns `None`
+    /// unless several rows are undecided, and all of them because of salvaged transactions.
+    pub(super) fn newest_equal_in_run(&self, run: &str) -> Option<(usize, EqualTransaction)> {
+        let is_undecided = |key: &PaymentKey| {
+            self.payment(*key).is_in_run(run)
+                && matches!(self.status(*key), Status::Ambiguous(_) | Status::Unknown)
+        };
+        let rows: Vec<_> = self.unresolved().filter(is_undecided).collect();
+        if rows.len() < 2 || !rows.iter().all(|key| self.has_salvaged_twin(*key)) {
+            return None;
+        }
+        let salvaged = SalvagedPayments::of(self);
+        let newest_of = |key: PaymentKey| {
+            let row = self.payment(key).origin.as_ref()?.row?;
+            Some((row, *salvaged.equal_to(self, key).first()?))
+        };
+        rows.into_iter().filter_map(newest_of).max_by_key(|(_, transaction)| transaction.key)
     }
 
     /// Returns true if the rows that the user has declared paid show that the run's undecided rows equal the

@@ -6,16 +6,18 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use serde_json::json;
 use synod_api::codes;
 use synod_api::types::AccountView;
+use synod_types::Address;
+use synod_types::address::format_address;
 
 use super::Paying;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{count, quoted, shell_word};
+use crate::output::{briefly, count, in_quotes, quoted, shell_word};
 use crate::paying::hints::Rerun;
 use crate::table::ranges;
 use crate::wallet::list::RunPayment;
-use crate::wallet::list::matching::{pending_twins, twins};
+use crate::wallet::list::matching::{pending_twins, renamed_payments, twins};
 use crate::wallet::list::{Entry, List};
-use crate::wallet::payments::record::Status;
+use crate::wallet::payments::record::{Obligation, Status};
 use crate::wallet::recipients::Recipients;
 
 /// The maximum number of earlier payment batches (runs) that one message lists by name.
@@ -71,6 +73,58 @@ impl Paying<'_> {
             .details(json!({"run": run, "rows": rows})))
     }
 
+    /// Refuses to continue a named run in other assets than it has paid so far, if a recipient recurs. The user has
+    /// probably forgotten or changed `--token`, and every row would be paid again.
+    pub(super) fn demand_same_assets(&self, list: &mut List<'_>) -> Outcome<()> {
+        if self.command.run.is_none() || list.is_new_run {
+            return Ok(());
+        }
+        let run = &list.origin.run;
+        let earlier = list.payer.store.rows_in_other_assets(run, &list.entries)?;
+        let recipients: HashSet<_> = earlier.iter().map(|row| row.transfer.to).collect();
+        let recurring: Vec<_> =
+            list.entries.iter().filter(|entry| recipients.contains(&entry.transfer.to)).collect();
+        if recurring.is_empty() {
+            return Ok(());
+        }
+        let assets: BTreeSet<_> = earlier.iter().map(|row| row.transfer.token).collect();
+        let names = assets.iter().map(|asset| self.asset_name(*asset)).collect::<Outcome<Vec<_>>>()?;
+        let message = format!(
+            "nothing was sent, because run {} has paid or pending rows in {}, and {} would pay such a row's \
+             recipient in another asset",
+            quoted(run),
+            names.join(" and "),
+            numbers(&recurring)
+        );
+        let earlier_form = match Vec::from_iter(&assets)[..] {
+            [None] => "without --token".to_owned(),
+            [Some(_)] => format!("with --token {}", shell_word(&names[0])),
+            _ => "with the run's own file and --token".to_owned(),
+        };
+        let mut hint = format!(
+            "to continue that run, repeat the command {earlier_form}; if these are separate payments, use a new \
+             --run name"
+        );
+        if earlier.iter().all(|row| row.status == Status::Pending) {
+            hint += &format!(
+                "; if the pending rows were a mistake, give them up with `synod wallet cancel --run {}`, and run the \
+                 same command again",
+                shell_word(run)
+            );
+        }
+        let tokens = Vec::from_iter(assets.iter().map(|asset| asset.as_ref().map(format_address)));
+        let rows = Vec::from_iter(recurring.iter().map(|entry| entry.row));
+        let details = json!({"run": run, "rows": rows, "tokens": tokens});
+        Err(Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message).hint(hint).details(details))
+    }
+
+    /// Returns `SYN`, or the name or address by which `--token` finds a token.
+    fn asset_name(&self, token: Option<Address>) -> Outcome<String> {
+        let Some(address) = token else { return Ok("SYN".to_owned()) };
+        let name = self.payment.session.names.title(address)?;
+        Ok(name.map_or_else(|| format_address(&address), |name| name.to_string()))
+    }
+
     /// Returns warnings about a payment list: suspicious recipients, amounts that differ from earlier
     /// payments to the same recipient, and rows that `--again` only resumes instead of paying anew.
     pub(super) fn doubts(&self, list: &mut List<'_>, account: &AccountView) -> Outcome<Vec<String>> {
@@ -87,7 +141,8 @@ impl Paying<'_> {
         }
         let mut warnings =
             Vec::from_iter(rows.into_iter().map(|(warning, rows)| format!("{}: {warning}", ranges(rows))));
-        warnings.extend(changed_amounts(list, &due));
+        warnings.extend(changed_amounts(list, &due, self.command.run.is_some()));
+        warnings.extend(changed_notes(list));
         warnings.extend(self.equal_debts(list, &due));
         let begun = list.that_are(|status| status != Status::Unpaid);
         if self.command.options.again && !begun.is_empty() {
@@ -132,12 +187,13 @@ impl Paying<'_> {
     pub(super) fn warn_of_left_out_rows(&self, list: &List<'_>) {
         let journal = list.payer.journal();
         let mut unpaid = journal.unpaid_in_run(&list.origin.run);
-        // Another record stands for the same row.
-        unpaid.retain(|payment| !journal.record(*payment).may_be_revived());
+        // Such a record is cancelled already, or another record stands for the same row.
+        unpaid.retain(|payment| journal.record(*payment).obligation != Obligation::GivenUp);
         let left_out = unpaid.len().saturating_sub(list.that_are(|status| !status.is_paid()).len());
         if left_out > 0 {
             self.payment.warn(format!(
-                "run {} has {} that this file lacks; `synod wallet payments` shows how to pay or cancel them",
+                "run {} has {} that this file lacks; if you have corrected or dropped such a row, cancel it, as \
+                 `synod wallet payments` shows",
                 quoted(&list.origin.run),
                 count(left_out as u64, "unpaid row")
             ));
@@ -179,9 +235,10 @@ impl Paying<'_> {
 /// batch of payments). Returns their row numbers, grouped by the most recent such run.
 pub(super) fn equal_payments(list: &List<'_>) -> BTreeMap<String, Vec<usize>> {
     let mut rows: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-    for (row, twin) in
-        twins(list.payer.journal(), &list.entries, |payment| payment.origin.run != list.origin.run)
-    {
+    let unpaid: HashSet<_> =
+        list.that_are(|status| status == Status::Unpaid).iter().map(|entry| entry.row).collect();
+    let twins = twins(list.payer.journal(), &list.entries, |payment| payment.origin.run != list.origin.run);
+    for (row, twin) in twins.into_iter().filter(|(row, _)| unpaid.contains(row)) {
         rows.entry(twin.origin.run.clone()).or_default().push(row);
     }
     rows
@@ -212,9 +269,9 @@ fn runs<'a>(payments: impl Iterator<Item = RunPayment<'a>>) -> String {
 /// a row in full, not just the difference.
 ///
 /// A row is flagged if its recipient has a recent payment that matches no row of the list. A payment is
-/// recent if it is pending, belongs to the current batch (run), or belongs to the last batch that paid this
-/// recipient.
-fn changed_amounts(list: &List<'_>, due: &[&Entry]) -> Option<String> {
+/// recent if it is pending or belongs to the current run. Unless the user has named the run, and has thereby set it
+/// apart from earlier ones, the last run that paid this recipient is recent, too.
+fn changed_amounts(list: &List<'_>, due: &[&Entry], has_run_name: bool) -> Option<String> {
     let payee = |payment: &RunPayment<'_>| (payment.transfer.token, payment.transfer.to);
     let claimed: HashSet<_> = list.entries.iter().map(|entry| (entry.transfer, entry.payment)).collect();
     let is_listed = |one: &RunPayment<'_>| {
@@ -222,7 +279,8 @@ fn changed_amounts(list: &List<'_>, due: &[&Entry]) -> Option<String> {
     };
     let last: HashMap<_, _> = list.bound().map(|one| (payee(&one), &one.origin.run)).collect();
     let is_recent = |one: &RunPayment<'_>| {
-        [last[&payee(one)], &list.origin.run].contains(&&one.origin.run) || one.status == Status::Pending
+        let is_of_last_run = !has_run_name && *last[&payee(one)] == one.origin.run;
+        is_of_last_run || one.origin.run == list.origin.run || one.status == Status::Pending
     };
     let unlisted: HashMap<_, _> =
         list.bound().filter(|one| !is_listed(one) && is_recent(one)).map(|one| (payee(&one), one)).collect();
@@ -240,6 +298,26 @@ fn changed_amounts(list: &List<'_>, due: &[&Entry]) -> Option<String> {
              is also paid in full"
         )
     })
+}
+
+/// Returns a warning about the rows that get the receipt of an equal payment with another note, such as an earlier
+/// invoice of the same supplier. The wallet cannot tell such a row from one whose note was only reworded.
+fn changed_notes(list: &List<'_>) -> Option<String> {
+    let renamed: HashSet<_> = renamed_payments(list.payer.journal(), &list.entries).into_iter().collect();
+    let has_other_note = |entry: &&Entry| {
+        let is_renamed = entry.payment.is_some_and(|key| renamed.contains(&key));
+        is_renamed && !entry.note.is_empty() && list.other_run(entry).is_none()
+    };
+    let rows: Vec<_> = list.entries.iter().filter(has_other_note).collect();
+    let first = rows.first()?;
+    Some(format!(
+        "{}: counted as an equal payment of this run that has another note (row {} says {}, and its payment {}); if \
+         such a row is owed in addition, put the earlier row back into the file, and run the same command again",
+        numbers(&rows),
+        first.row,
+        in_quotes(&briefly(&first.note)),
+        in_quotes(&briefly(list.earlier_note(first)?))
+    ))
 }
 
 /// Rebuilds the user's command line with a different `--run` name. Omits `--out`, so that the results file is

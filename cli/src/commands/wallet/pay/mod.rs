@@ -176,6 +176,9 @@ impl Paying<'_> {
         if command.options.retry_now {
             list.plan_early_retries();
         }
+        if command.dry_run {
+            list.foresee_stops(self.matching_settings()).map_err(explain)?;
+        }
         let mut summary = Summary::new(self, &list, &account, repeated, ignored)?;
         summary.warnings.extend(doubt.into_iter().chain(self.doubts(&mut list, &account)?));
         drop(progress);
@@ -185,6 +188,7 @@ impl Paying<'_> {
         }
         faults.demand_none(&command.file.display().to_string())?;
         self.demand_no_pending_twin(&list, &account)?;
+        self.demand_same_assets(&mut list)?;
         self.demand_admission(&list, &account)?;
         summary.add_fees(&list, &account);
         let kept = self.out.as_ref().map(|out| out.write_preview(self, &list)).transpose()?.flatten();
@@ -227,16 +231,7 @@ impl Paying<'_> {
     }
 
     fn entry(&self, Row { number, to, token, amount, note }: Row) -> Entry {
-        let transfer = Transfer { token, to, amount };
-        Entry {
-            row: number,
-            transfer,
-            note,
-            gas: self.fees.gas_limit.0,
-            payment: None,
-            is_skipped: false,
-            is_retried: false,
-        }
+        Entry::new(number, Transfer { token, to, amount }, note, self.fees.gas_limit.0)
     }
 
     fn warn_before_consent(&self, list: &mut List<'_>, account: &AccountView) -> Outcome<()> {
@@ -277,12 +272,19 @@ impl Paying<'_> {
             fees: self.fees.salted(random_salt()?, !self.signer.signs_as_ethereum(), self.base_fee),
             filler_recipient: filler_recipient(account),
             raise_below: if has_fee_flag { self.fees.max_fee } else { self.base_fee },
-            replaces_abandoned_rows: self.command.force,
-            retries_now: options.retry_now,
-            continues_other_lists: self.command.run.is_none(),
-            ..Settings::default()
+            ..self.matching_settings()
         };
         list.pay(settings, key).map_err(|error| unfinished(error, list))
+    }
+
+    /// Returns the settings that decide which earlier payments the rows continue or replace.
+    fn matching_settings(&self) -> Settings {
+        Settings {
+            replaces_abandoned_rows: self.command.force,
+            retries_now: self.command.options.retry_now,
+            continues_other_lists: self.command.run.is_none(),
+            ..Settings::default()
+        }
     }
 
     fn report(&self, list: &mut List<'_>, summary: &Summary<'_>) -> Outcome<()> {

@@ -16,10 +16,10 @@ use crate::table::write::{Cell, file, line};
 use crate::wallet::list::{Entry, List};
 use crate::wallet::payments::record::Inclusion;
 
-/// The first column titles of the `--out` results file; `MORE_TITLES` holds the rest. Files from release
-/// 0.3.0 have only these columns, and are also recognised as results files.
-const FIRST_TITLES: &str = "row,to,name,amount,note,result,transaction,block,fee";
-const MORE_TITLES: &str = ",asset,arrived,run,skipped";
+/// The column titles of the `--out` results file, in the groups that releases have appended. A file that lacks the
+/// last groups is also recognised as a results file.
+const TITLES: [&str; 3] =
+    ["row,to,name,amount,note,result,transaction,block,fee", ",asset,arrived,run,skipped", ",earlier_note"];
 /// The zero-based index of the `transaction` column in the `--out` results file.
 const TRANSACTION: usize = 6;
 
@@ -34,8 +34,9 @@ impl ResultsFile {
         let mut first = String::new();
         let mut read = || BufReader::new(File::open(&existing)?.take(200)).read_line(&mut first);
         let is_readable = existing.is_file() && read().is_ok();
-        let more = first.trim_start_matches('\u{feff}').trim_end_matches('\n').strip_prefix(FIRST_TITLES);
-        let is_results = is_readable && (first.is_empty() || matches!(more, Some("" | MORE_TITLES)));
+        let titles = first.trim_start_matches('\u{feff}').trim_end_matches('\n');
+        let has_titles = (1..=TITLES.len()).any(|groups| titles == TITLES[..groups].concat());
+        let is_results = is_readable && (first.is_empty() || has_titles);
         if is_results && input.canonicalize().ok().as_ref() != Some(&existing) {
             return Ok(Self(existing));
         }
@@ -58,7 +59,7 @@ impl ResultsFile {
 
     /// Writes every row of the list with its current status.
     pub(super) fn write(&self, paying: &Paying<'_>, list: &List<'_>) -> Outcome<()> {
-        let mut text = format!("{FIRST_TITLES}{MORE_TITLES}\n");
+        let mut text = TITLES.concat() + "\n";
         text.extend(list.entries.iter().map(|entry| row(paying, list, entry)));
         write_private(&self.0, file(text).as_bytes(), Existing::Replace)
             .map_err(|error| Failure::file(&self.0, &error))
@@ -92,6 +93,7 @@ fn row(paying: &Paying<'_>, list: &List<'_>, entry: &Entry) -> String {
         ),
         Cell::Text(other_run.unwrap_or(&list.origin.run)),
         Cell::Own(if entry.is_skipped { "yes" } else { "no" }),
+        Cell::Text(list.earlier_note(entry).unwrap_or_default()),
     ];
     line(cells, Mark::Point)
 }

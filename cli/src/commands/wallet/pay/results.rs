@@ -20,7 +20,7 @@ use crate::client::checks::remark;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::formats::finality_words;
 use crate::output::{count, shell_word};
-use crate::paying::hints::{Rerun, first_step};
+use crate::paying::hints::{Rerun, finish_salvage_advice, first_step};
 use crate::table::ranges;
 use crate::wallet::asset::Transfer;
 use crate::wallet::asset::{Total, sums};
@@ -52,6 +52,10 @@ struct Line<'a> {
     id: Option<String>,
     height: Option<u64>,
     fee: Option<Wei>,
+    /// The note of the row's payment, if an earlier command has recorded that payment with another note.
+    earlier_note: Option<&'a str>,
+    /// True if the row was cancelled earlier, and this command pays it after all.
+    was_cancelled: bool,
 }
 
 /// The output fields that a dry run and a real run of `wallet pay` have in common.
@@ -122,6 +126,8 @@ impl<'a> Line<'a> {
             id: payment.map(|payment| payment.id.to_string()),
             height: inclusion.map(|inclusion| inclusion.height.0),
             fee: inclusion.map(|inclusion| Wei(inclusion.fee)),
+            earlier_note: list.earlier_note(entry),
+            was_cancelled: entry.was_cancelled,
         }
     }
 }
@@ -149,7 +155,7 @@ impl<'a> Overview<'a> {
 impl<'a> Results<'a> {
     pub(super) fn new(paying: &Paying<'_>, list: &'a List<'_>, summary: &'a Summary<'_>) -> Self {
         let mut sent = list.that_are(|status| matches!(status, Status::Paid(_) | Status::Pending));
-        sent.retain(|entry| !entry.is_skipped);
+        sent.retain(|entry| !entry.is_skipped && !is_rejected(list, entry));
         let own = || list.entries.iter().filter(|entry| !entry.is_skipped).map(|entry| list.status(entry));
         let Skipped { lines, remedy } = paying.skipped(list);
         Self {
@@ -186,11 +192,11 @@ pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
     let (exit, code, hint) = match [&unknown, &unclear, &unmoved, &failed].map(|rows| rows.first()) {
         _ if first_ambiguous.is_some() => {
             let step = first_ambiguous.as_ref().and_then(first_step).unwrap_or_default();
-            (
-                Exit::Indeterminate,
-                codes::OUTCOME_AMBIGUOUS,
-                format!("{step}; then run the same command again"),
-            )
+            let mut hint = format!("{step}; then run the same command again");
+            if list.payer.journal().compares_salvaged() {
+                hint += &format!("; {}", finish_salvage_advice(list.payer.sender()));
+            }
+            (Exit::Indeterminate, codes::OUTCOME_AMBIGUOUS, hint)
         }
         [Some(first), ..] if first.payment.is_some_and(|key| list.payer.journal().slot_of(key).is_carried_over) => {
             let run = shell_word(list.other_run(first).unwrap_or(&list.origin.run));
@@ -244,9 +250,15 @@ pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
     let details = serde_json::json!({"failed": rows("failed"), "unknown": rows("unknown"), "unclear": rows("unclear"), "ambiguous": rows("ambiguous")});
     let mut message = Vec::from_iter(parts).join("; ");
     if let Some(error) = first_ambiguous {
-        message += &format!(" (row {}: {})", rows("ambiguous")[0], error.failure);
+        message += &format!("\nrow {}: {}", rows("ambiguous")[0], error.failure);
     }
     Err(Failure::new(exit, code, message).hint(hint).details(details))
+}
+
+/// Returns true for a pending row whose transaction the nodes have rejected, and that was not submitted again.
+fn is_rejected(list: &List<'_>, entry: &Entry) -> bool {
+    let is_pending = list.status(entry) == Status::Pending;
+    is_pending && entry.payment.is_some_and(|key| list.payer.journal().latest_attempt(key).is_rejected)
 }
 
 /// Describes the rows whose recipients received a different amount than was sent, such as `9 GLD of 10 GLD,

@@ -11,10 +11,10 @@ use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 
 use super::Paying;
-use super::earlier::{equal_payments, runs_of};
+use super::earlier::{equal_payments, numbers, runs_of};
 use super::results::Overview;
 use crate::failure::{Failure, Outcome};
-use crate::output::{briefly, count, quoted};
+use crate::output::{briefly, count, in_quotes, quoted};
 use crate::paying::intent::lack_of_funds;
 use crate::table::ranges;
 use crate::wallet::asset::{Sums, sums};
@@ -28,7 +28,7 @@ const SHOWN: usize = 20;
 /// The sections of the summary, each with its title and a filter on the row status.
 const SECTIONS: [(&str, Fits); 6] = [
     ("paid before, and skipped", Status::is_paid),
-    ("perhaps paid before, and skipped", |status| {
+    ("that may have been paid", |status| {
         matches!(status, Status::Unknown | Status::Ambiguous(_) | Status::Unclear(_))
     }),
     ("sent before without moving tokens, and skipped", |status| matches!(status, Status::Unmoved(_))),
@@ -175,7 +175,13 @@ impl<'a> Summary<'a> {
         let for_fees = || format!("with the fees, the account lacks {} SYN", format_syn(lacking));
         let shortfall = self.shortfall().map(|failure| failure.to_string());
         let shortfall = shortfall.or_else(|| (!lacking.is_zero()).then(for_fees));
-        let next = if shortfall.is_some() {
+        let undecided = list.that_are(|status| matches!(status, Status::Ambiguous(_) | Status::Unknown));
+        if !undecided.is_empty() {
+            self.warnings.push(format!("{} may have been paid already", numbers(&undecided)));
+        }
+        let next = if !undecided.is_empty() {
+            "without --dry-run, the command stops for your decision about the rows that may have been paid"
+        } else if shortfall.is_some() {
             "the account cannot pay this yet"
         } else if self.due.0 == 0 {
             "no row is left to pay"
@@ -202,7 +208,7 @@ impl<'a> Summary<'a> {
             let entries = list.that_are(fits);
             let has_runs = entries.iter().any(|entry| entry.payment.is_some());
             let runs = if has_runs { format!(" ({})", runs_of(list, &entries)) } else { String::new() };
-            text += &self.rows(&format!("{title}{runs}"), &entries)?;
+            text += &self.rows(list, &format!("{title}{runs}"), &entries)?;
         }
         let mut line = |title: &str, value: String| text += &format!("  {title:<8} {value}\n");
         let age = if list.is_new_run { "new" } else { "started earlier" };
@@ -233,6 +239,13 @@ impl<'a> Summary<'a> {
         if self.repeated > 0 {
             line("again", format!("{} paid before, and will be paid once more", were(self.repeated)));
         }
+        let revived: Vec<_> = list.entries.iter().filter(|entry| entry.was_cancelled).collect();
+        if !revived.is_empty() {
+            line(
+                "revived",
+                format!("{}: cancelled earlier, but still in the file, so paid now", numbers(&revived)),
+            );
+        }
         for (run, rows) in &self.equal {
             let rows = rows.iter().copied();
             line(
@@ -258,7 +271,7 @@ impl<'a> Summary<'a> {
     /// Formats a group of payment rows under `title`, for the summary shown before paying. The first `SHOWN`
     /// rows appear in full. For the others, only the row numbers and the addresses of named recipients are
     /// listed.
-    fn rows(&self, title: &str, entries: &[&Entry]) -> Outcome<String> {
+    fn rows(&self, list: &List<'_>, title: &str, entries: &[&Entry]) -> Outcome<String> {
         let names = &self.paying.payment.session.names;
         let mut text = String::new();
         let account = |entry: &Entry| {
@@ -274,7 +287,7 @@ impl<'a> Summary<'a> {
         for (entry, amount) in first.iter().zip(amounts) {
             let to = account(entry)?.with_address();
             let line = format!("  row {:<4} {amount:>width$} to {to}  {}", entry.row, briefly(&entry.note));
-            let _ = writeln!(text, "{}", line.trim_end());
+            let _ = writeln!(text, "{}{}", line.trim_end(), remark(list, entry));
         }
         if !others.is_empty() {
             let _ = writeln!(text, "  and {}", ranges(others.iter().map(|entry| entry.row)));
@@ -288,6 +301,18 @@ impl<'a> Summary<'a> {
         }
         Ok(text + "\n")
     }
+}
+
+/// Returns what a row's line adds about the row's earlier record.
+fn remark(list: &List<'_>, entry: &Entry) -> String {
+    let mut remark = String::new();
+    if let Some(note) = list.earlier_note(entry) {
+        remark += &format!("  (its payment has the note {})", in_quotes(&briefly(note)));
+    }
+    if entry.was_cancelled {
+        remark += "  (cancelled earlier)";
+    }
+    remark
 }
 
 fn is_due(list: &List<'_>, entry: &Entry) -> bool {

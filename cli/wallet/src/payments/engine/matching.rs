@@ -10,8 +10,9 @@
 //! A transaction that was signed offline with a nonce more than 1,000 above the account's cannot be
 //! cancelled. Equal requests are refused until the user gives it up with `wallet resolve --not-paid`.
 //!
-//! A repeated command resumes its payment until the outcome has been shown, however old the payment is. The
-//! result is marked as shown only after it is printed, so a crash in between prints the receipt again.
+//! A repeated command resumes its payment until the outcome has been shown. If the payment succeeded more than a
+//! day ago, it is *stale*: the user may have learnt of it elsewhere and mean the next one, so a plain request stops.
+//! The result is marked as shown only after it is printed, so a crash in between prints the receipt again.
 //! `wallet resolve --paid` does not mark it, so a script that is still retrying gets the receipt. Under proof
 //! of work, a shown failure stays resumable until its block is settled or it is retried early, because a
 //! reorganisation can turn it into a success.
@@ -29,6 +30,9 @@ use super::{Engine, Notice, RequestKind, Stop};
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
 use crate::payments::record::{Obligation, Payment, PaymentKey, PaymentRef, Reporting, Slot, Status};
+
+/// The age of a block, in milliseconds, after which a plain request no longer resumes its payment.
+const STALE_AFTER_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// How closely a row must resemble an equal owed row in order to stand for it.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -102,6 +106,9 @@ impl Engine {
                 payment.reporting = owed.reporting;
                 payment.expect_report();
             }
+            if payment.is_row() && owed.requested_at() < payment.created_at {
+                payment.first_created_at = Some(owed.requested_at());
+            }
             payment.is_plain_retry = payment.origin.is_none();
             // A transaction whose rejection was believed might execute after all.
             payment.shares_nonce = matches!(debt, PaymentRef::Signed(key) if key.nonce == nonce);
@@ -136,7 +143,11 @@ impl Engine {
             debt => {
                 self.jobs[index].debt = debt;
                 self.share_nonces(journal, has_key)?;
-                if self.jobs[index].payment.is_none() {
+                let has_joined = self.jobs[index].payment.is_some();
+                if self.jobs[index].request.kind == RequestKind::SendAgain && (has_key || has_joined) {
+                    self.acknowledge_stale_payments(journal, index);
+                }
+                if !has_joined {
                     self.handle_equal_unresolved(journal, index, has_key);
                 }
             }
@@ -183,9 +194,36 @@ impl Engine {
                 .first_abandoned(awaited.into_iter())?
                 .or_else(|| self.find_retried_now(journal, wanted))
             {
+                // Resuming would give next month's rent the receipt of last month's.
+                Some(key) if self.is_stale(journal, key) => {
+                    Err(Stop::EqualsUnfinished(PaymentRef::Signed(key)))
+                }
                 Some(key) => Ok(Some(PaymentRef::Signed(key))),
                 None => self.find_for_plain_request(journal, index),
             },
+        }
+    }
+
+    /// Returns true if a plain payment succeeded more than a day ago, and the wallet has never shown that.
+    fn is_stale(&self, journal: &Journal, key: PaymentKey) -> bool {
+        let payment = journal.payment(key);
+        let status = journal.status(key);
+        // Without the block's time, the payment counts as old as it can be.
+        let made_at =
+            status.inclusion().and_then(|inclusion| inclusion.block_time).unwrap_or(payment.created_at);
+        payment.reporting == Reporting::Awaited
+            && (status.has_succeeded() || status.is_paid())
+            && self.settings.now.0.saturating_sub(made_at.0) > STALE_AFTER_MS
+    }
+
+    /// Counts the stale payments that equal a deliberate second payment as seen, so that they stop no further request.
+    fn acknowledge_stale_payments(&mut self, journal: &mut Journal, index: usize) {
+        let wanted = &self.jobs[index].request.payment;
+        let equal = journal.unresolved().filter(|key| journal.payment(*key).is_equal_to(wanted));
+        let stale: Vec<_> = equal.filter(|key| self.is_stale(journal, *key)).collect();
+        for key in stale {
+            journal.mark_reported(key);
+            self.notices.push(Notice::MadeEarlier(key));
         }
     }
 
@@ -321,12 +359,9 @@ impl Engine {
     }
 
     fn match_rows(&mut self, journal: &mut Journal) -> Result<(), Stop> {
-        self.match_debts(journal, RowMatchLevel::SameRunAndNote);
-        self.match_debts(journal, RowMatchLevel::SameRun);
-        if self.settings.continues_other_lists {
-            self.match_debts(journal, RowMatchLevel::AnyList);
-        }
+        self.match_owed_rows(journal);
         self.share_nonces(journal, true)?;
+        self.continue_cancelled_rows(journal);
         // Without these records, the rows after a rejected one would be neither paid nor listed.
         for index in &self.awaiting_nonce {
             let job = &mut self.jobs[*index];
@@ -347,7 +382,51 @@ impl Engine {
         Ok(())
     }
 
-    /// Assigns owed rows without a live nonce to the equal rows of the list.
+    /// Lets each row that is about to get its first record supersede an equal, cancelled row of its run, wherever that
+    /// stood in the file. Otherwise an equal row that is added later would count as the cancelled one.
+    fn continue_cancelled_rows(&mut self, journal: &mut Journal) {
+        // A row with another note may be another invoice, whose payment must not erase the cancellation.
+        let identity = |row: &Payment| {
+            (row.origin.as_ref().map(|origin| origin.run.to_lowercase()), row.call.clone(), row.note.clone())
+        };
+        let claimed: BTreeSet<_> = self.jobs.iter().flat_map(|job| &job.failed).copied().collect();
+        let mut signed: BTreeMap<_, Vec<PaymentKey>> = BTreeMap::new();
+        for key in journal.slots().flat_map(Slot::keys).filter(|key| !claimed.contains(key)) {
+            if journal.payment(key).is_cancelled_row() && journal.status(key).allows_retry() {
+                signed.entry(identity(journal.payment(key))).or_default().push(key);
+            }
+        }
+        let mut unsigned: BTreeMap<_, Vec<Payment>> = BTreeMap::new();
+        for row in journal.cancelled_unsigned_rows().filter(|row| row.is_cancelled_row()) {
+            unsigned.entry(identity(row)).or_default().push(row.clone());
+        }
+        if signed.is_empty() && unsigned.is_empty() {
+            return;
+        }
+        for index in &self.awaiting_nonce {
+            let job = &mut self.jobs[*index];
+            let has_cancelled_record = job.failed.iter().any(|key| journal.payment(*key).is_cancelled_row());
+            if job.debt.is_some() || has_cancelled_record {
+                continue;
+            }
+            let row = identity(&job.request.payment);
+            if let Some(key) = signed.get_mut(&row).and_then(Vec::pop) {
+                job.failed.push(key);
+            } else if let Some(cancelled) = unsigned.get_mut(&row).and_then(Vec::pop) {
+                journal.supersede_cancelled_row(cancelled);
+            }
+        }
+    }
+
+    /// Assigns owed rows without a live nonce to the equal rows of the list, the most similar ones first.
+    pub(super) fn match_owed_rows(&mut self, journal: &Journal) {
+        self.match_debts(journal, RowMatchLevel::SameRunAndNote);
+        self.match_debts(journal, RowMatchLevel::SameRun);
+        if self.settings.continues_other_lists {
+            self.match_debts(journal, RowMatchLevel::AnyList);
+        }
+    }
+
     fn match_debts(&mut self, journal: &Journal, likeness: RowMatchLevel) {
         let traits = |payment: &Payment| {
             let origin = if likeness == RowMatchLevel::AnyList { None } else { payment.origin.as_ref() };
@@ -375,13 +454,15 @@ impl Engine {
     }
 
     /// Finds the closed, unsuccessful payments for each list row that still needs a nonce. They are marked
-    /// as superseded when the row is signed again, so that the results show each row once.
+    /// as superseded when the row is signed again, so that the results show each row once. Cancelled rows
+    /// are left to [`Self::continue_cancelled_rows`], unless they belong to the family of an early retry.
     fn find_failed_payments(&mut self, journal: &Journal) {
         let mut failed: BTreeMap<_, Vec<PaymentKey>> = BTreeMap::new();
         for key in journal.slots().flat_map(Slot::keys).filter(|key| journal.status(*key).allows_retry()) {
             let payment = journal.payment(key);
             if let Some(origin) = &payment.origin
                 && !payment.is_wanted()
+                && (!payment.is_cancelled_row() || payment.early_retry.is_some())
             {
                 failed.entry((origin.run.clone(), origin.row, payment.call.clone())).or_default().push(key);
             }
@@ -426,14 +507,14 @@ fn with_reference(journal: &Journal, wanted: &Payment) -> Result<Option<PaymentR
         let record = journal.record(payment);
         if journal.is_debt(payment) {
             if !record.is_equal_to(wanted) {
-                return Err(Stop::ReferenceOwed(payment));
+                return Err(Stop::ReferenceTaken(payment));
             }
             debt = Some(payment);
         } else if !journal.status_of(payment).allows_retry() && !record.may_be_revived() {
             // Resuming would show the receipt of a different payment, and paying would use the reference
             // twice.
             if !record.is_equal_to(wanted) || live.is_some() {
-                return Err(Stop::ReferenceTaken);
+                return Err(Stop::ReferenceTaken(payment));
             }
             live = Some(payment);
         }

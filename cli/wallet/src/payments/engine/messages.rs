@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use synod_api::types::{AccountView, ErrorCode};
-use synod_types::{Address, B256, Bytes, Gas, Height, TransactionId};
+use synod_types::{Address, B256, Bytes, Gas, Height, TransactionId, UnixMillis};
 
 use crate::payments::fees::Fees;
 use crate::payments::record::{Call, Inclusion, Origin, Payment, PaymentKey, PaymentRef};
@@ -86,6 +86,8 @@ pub enum Wait {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Settings {
     pub has_committee: bool,
+    /// The node's clock when the command began.
+    pub now: UnixMillis,
     pub wait: Wait,
     /// The fees for newly signed transactions, with a small random variation (salt) that makes their ids
     /// unique. The gas limit here is ignored, because each payment request has its own.
@@ -253,10 +255,9 @@ pub enum Stop {
     NeedsKey,
     /// Another running wallet command is already making an identical payment.
     InProgress(PaymentKey),
-    /// The request's reference (idempotency key) was already used for a different payment.
-    ReferenceTaken,
-    /// The request's reference belongs to this different payment, which is still owed.
-    ReferenceOwed(PaymentRef),
+    /// The request's reference (idempotency key) belongs to this different payment, which was made, may still be
+    /// made, or is owed.
+    ReferenceTaken(PaymentRef),
     /// The payment's transaction was rejected, and no node accepted it. `position` is its index in the last
     /// submitted batch.
     Rejected { payment: PaymentKey, id: TransactionId, position: usize },
@@ -301,6 +302,8 @@ pub enum Notice {
     /// The command creates a new payment although this earlier, identical payment is unresolved. Both may be
     /// executed.
     EqualPending(PaymentKey),
+    /// The command makes a second payment, and counts the result of this old, equal payment as seen.
+    MadeEarlier(PaymentKey),
     /// The wallet signed a zero-value transaction to fill a nonce gap that would block the payment.
     Filled,
     /// An earlier payment was submitted again.

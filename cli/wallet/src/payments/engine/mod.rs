@@ -13,7 +13,7 @@
 //! 4. Equality with a transaction from elsewhere, or with a payment of another name, may stop a command but
 //!    never completes it. A new request shares the nonce of an equal rejected payment.
 //! 5. A plain request resumes an equal payment whose result was not shown, or pays the one owed row that it
-//!    equals. If it may mean something else, it stops.
+//!    equals. If it may mean something else, for example because that payment was made over a day ago, it stops.
 //! 6. No row is released by accident.
 //! 7. The chain outranks the journal.
 //! 8. One node's rejection or lack of data decides nothing while another node may still accept or show the

@@ -83,10 +83,15 @@ pub(super) fn adopt(
     if let Some(original) = replaces.filter(|original| slot.attempt_with_id(original.id).is_none()) {
         let known_count = slot.payments.len();
         let key = adopt(slot, original, None, template);
-        // The cancelled transaction was signed by another wallet. Mark it as reported, so that a later
-        // request in this wallet does not resume it.
-        if key.index == known_count && original.call != transaction.call {
-            slot.payments[key.index].reporting = Reporting::Reported;
+        if key.index == known_count {
+            // Another wallet has signed the original, under a name that this wallet does not know. Without the
+            // mark, the record would explain its nonce, and that name could be paid again without a warning.
+            let payment = &mut slot.payments[key.index];
+            payment.is_salvaged = !original.call.is_empty();
+            // A later request in this wallet must not resume a cancelled transaction of that wallet.
+            if original.call != transaction.call {
+                payment.reporting = Reporting::Reported;
+            }
         }
     }
     let bumped = replaces.filter(|original| original.call == transaction.call);

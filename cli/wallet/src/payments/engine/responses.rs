@@ -1,7 +1,7 @@
 //! Handles the nodes' responses to submitted transactions. Implements rules 1 and 8 of the parent module.
 //!
 //! A rejected transaction is never resubmitted unless the user repeats the request. If it executes anyway,
-//! the next command warns, and the repeated request shows the receipt.
+//! the next command warns, and offers to show the receipt.
 //!
 //! Under proof of work, the nodes are assumed to be the user's own. If all of them reject a transaction when
 //! it is first submitted, and none shows it in a lookup, the rejection is trusted and the payment becomes

@@ -8,10 +8,10 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::{Engine, Notice, PaymentJob, RequestKind, Stop};
+use super::{Engine, Notice, PaymentJob, Request, RequestKind, Settings, Stop};
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
-use crate::payments::record::{Obligation, Payment, PaymentKey, PaymentRef, Status};
+use crate::payments::record::{Inclusion, Obligation, Payment, PaymentKey, PaymentRef, Status};
 
 /// The reason why an equal payment may be the same debt as a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,9 +24,60 @@ enum TwinReason {
     Rejected,
 }
 
+/// The twin of each request that has one, by the request's index.
+type Twins = BTreeMap<usize, (PaymentRef, TwinReason)>;
+
 impl Engine {
+    /// Returns an engine for the rows of a list, which starts from this engine's view of the account.
+    pub(crate) fn with_rows(&self, settings: Settings, rows: Vec<Request>) -> Self {
+        Self { view: self.view.clone(), ..Self::new(settings, rows) }
+    }
+
+    /// Returns the index of each row for which the list would stop, with the receipt of the row's executed twin. This
+    /// changes nothing in the journal, and replaces [`Self::step`] in a dry run.
+    pub(crate) fn foresee_executed_twins(
+        mut self,
+        journal: &Journal,
+    ) -> Result<Vec<(usize, Inclusion)>, Stop> {
+        for index in std::mem::take(&mut self.awaiting_nonce) {
+            match self.jobs[index].request.kind {
+                RequestKind::Row(Some(key)) => self.bind(index, key, true),
+                _ => self.awaiting_nonce.push_back(index),
+            }
+        }
+        if self.awaiting_nonce.is_empty() {
+            return Ok(Vec::new());
+        }
+        self.match_owed_rows(journal);
+        let twins = self.find_usable_twins(journal, true)?.into_iter();
+        let executed =
+            twins.filter_map(|(index, (twin, _))| Some((index, journal.status_of(twin).inclusion()?)));
+        Ok(executed.filter(|(_, inclusion)| inclusion.succeeded).collect())
+    }
+
     /// Gives each queued request the nonce of its twin, if it has one.
     pub(super) fn share_nonces(&mut self, journal: &mut Journal, has_key: bool) -> Result<(), Stop> {
+        let twins = self.find_usable_twins(journal, has_key)?;
+        for (index, (twin, twin_reason)) in twins {
+            if twin_reason == TwinReason::Replaced {
+                self.notices.extend(journal.record(twin).origin.clone().map(Notice::Replaced));
+                // Even an executed twin is given up, or a rollback would make both rows owed.
+                journal.edit_record(twin, Payment::give_up);
+            }
+            let PaymentRef::Signed(key) = twin else { continue };
+            if twin_reason == TwinReason::Rejected && journal.status(key) == Status::Pending {
+                self.notices.push(Notice::SharesNonce(key));
+            }
+            if !journal.status(key).allows_retry() && !is_broken(Mutant::NoNonceSharing) {
+                self.join(journal, index, key);
+            }
+        }
+        self.awaiting_nonce.retain(|index| self.jobs[*index].payment.is_none());
+        Ok(())
+    }
+
+    /// Returns the twins, or stops if the journal may lack one, or if a twin's nonce cannot be shared yet.
+    fn find_usable_twins(&self, journal: &Journal, has_key: bool) -> Result<Twins, Stop> {
         let job = &self.jobs[0];
         let is_plain = job.debt.is_none() && job.request.payment.origin.is_none();
         // The lost part of the journal may hold a payment with this name, which would then be made twice.
@@ -46,26 +97,11 @@ impl Engine {
                 _ => {}
             }
         }
-        for (index, (twin, twin_reason)) in twins {
-            if twin_reason == TwinReason::Replaced {
-                self.notices.extend(journal.record(twin).origin.clone().map(Notice::Replaced));
-                // Even an executed twin is given up, or a rollback would make both rows owed.
-                journal.edit_record(twin, Payment::give_up);
-            }
-            let PaymentRef::Signed(key) = twin else { continue };
-            if twin_reason == TwinReason::Rejected && journal.status(key) == Status::Pending {
-                self.notices.push(Notice::SharesNonce(key));
-            }
-            if !journal.status(key).allows_retry() && !is_broken(Mutant::NoNonceSharing) {
-                self.join(journal, index, key);
-            }
-        }
-        self.awaiting_nonce.retain(|index| self.jobs[*index].payment.is_none());
-        Ok(())
+        Ok(twins)
     }
 
     /// Chooses at most one twin for each queued request, so that no two of the command's payments share a nonce.
-    fn find_twins(&self, journal: &Journal) -> BTreeMap<usize, (PaymentRef, TwinReason)> {
+    fn find_twins(&self, journal: &Journal) -> Twins {
         let mut own_nonces: BTreeSet<_> =
             self.jobs.iter().filter_map(|job| Some(job.payment?.nonce)).collect();
         let mut taken: BTreeSet<_> = self.jobs.iter().filter_map(|job| job.debt).collect();

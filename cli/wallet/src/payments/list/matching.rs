@@ -120,7 +120,9 @@ impl RowMatcher<'_> {
     /// rows that were matched.
     pub(crate) fn assign_payments(&self, entries: &mut [Entry]) -> usize {
         let mut equal: HashMap<Transfer, (Vec<RunPayment<'_>>, Vec<usize>)> = HashMap::new();
-        for payment in RunPayment::bound(self.journal).rev().filter(|payment| self.counts(payment.record)) {
+        let bound = RunPayment::bound(self.journal).rev().filter(|payment| self.counts(payment.record));
+        let (cancelled, wanted): (Vec<_>, Vec<_>) = bound.partition(RunPayment::is_being_cancelled);
+        for payment in wanted {
             equal.entry(payment.transfer).or_default().0.push(payment);
         }
         for (index, entry) in entries.iter().enumerate() {
@@ -145,7 +147,7 @@ impl RowMatcher<'_> {
             entry.payment = Some(*key);
             entry.is_skipped = !matches!(self.journal.status(*key), Status::Pending | Status::Failed(_));
         }
-        pairs.len()
+        pairs.len() + self.assign_cancelled_payments(entries, cancelled)
     }
 
     /// Pairs list rows (`indexes`) one-to-one with earlier `payments`, where all have the same token,
@@ -157,34 +159,35 @@ impl RowMatcher<'_> {
         entries: &[Entry],
         debts: &HashMap<Transfer, usize>,
     ) -> Vec<(usize, PaymentKey)> {
-        payments.sort_by_key(|payment| (payment.origin.run != self.run, !payment.status.is_paid()));
+        let mut rows_by_note: HashMap<&str, VecDeque<usize>> = HashMap::new();
+        for index in &indexes {
+            rows_by_note.entry(&entries[*index].note).or_default().push_back(*index);
+        }
+        payments.sort_by_key(|payment| {
+            let has_row = rows_by_note.contains_key(payment.record.note.as_str());
+            (payment.origin.run != self.run, !payment.status.is_paid(), !has_row)
+        });
         // The run's own debts come before the receipts of other runs.
         let own = payments.iter().filter(|payment| payment.origin.run == self.run).count();
         let owed = debts.get(&payments[0].transfer).copied().unwrap_or_default();
         payments.truncate(own.clamp(indexes.len().saturating_sub(owed), indexes.len()));
         payments.sort_by_key(|payment| payment.key);
         let mut pairs = HashMap::new();
-        // The notes tell which of several equal invoices a run has paid.
-        if indexes.len() > 1 && matches!(self.scope, Scope::Run(_)) {
-            let mut by_note: HashMap<&str, VecDeque<usize>> = HashMap::new();
-            for index in &indexes {
-                by_note.entry(&entries[*index].note).or_default().push_back(*index);
+        // The notes tell which of several equal invoices were paid.
+        payments.retain(|payment| {
+            let index = rows_by_note.get_mut(payment.record.note.as_str()).and_then(VecDeque::pop_front);
+            if let Some(index) = index {
+                pairs.insert(index, payment.key);
             }
-            payments.retain(|payment| {
-                let index = by_note.get_mut(payment.record.note.as_str()).and_then(VecDeque::pop_front);
-                if let Some(index) = index {
-                    pairs.insert(index, payment.key);
-                }
-                index.is_none()
-            });
-            indexes.retain(|index| !pairs.contains_key(index));
-        }
+            index.is_none()
+        });
+        indexes.retain(|index| !pairs.contains_key(index));
         indexes.into_iter().zip(payments.iter().map(|payment| payment.key)).chain(pairs).collect()
     }
 }
 
 /// Returns the made or wanted payments that stand for a row, although no equal row has their note.
-pub(crate) fn renamed_payments(journal: &Journal, entries: &[Entry]) -> Vec<PaymentKey> {
+pub fn renamed_payments(journal: &Journal, entries: &[Entry]) -> Vec<PaymentKey> {
     let is_renamed =
         |entry: &&Entry| entry.payment.is_some_and(|key| journal.payment(key).note != entry.note);
     let mut renamed: Vec<_> = entries.iter().filter(is_renamed).filter_map(|entry| entry.payment).collect();

@@ -3,6 +3,7 @@
 //! A run is a named execution of a list, in which each row is paid once. [`runs`] chooses the run and finds
 //! the rows that were already paid. The payment engine then pays the remaining rows.
 
+pub(super) mod cancelled;
 pub mod matching;
 pub mod runs;
 
@@ -13,7 +14,7 @@ use super::engine::{Request, RequestKind, Settings};
 use super::error::PaymentError;
 use super::journal::Journal;
 use super::payer::Payer;
-use super::record::{Origin, Payment, PaymentKey, Slot, Status};
+use super::record::{Inclusion, Origin, Payment, PaymentKey, Slot, Status};
 use crate::text::date;
 use crate::tokens::asset::Transfer;
 
@@ -33,6 +34,27 @@ pub struct Entry {
     pub is_skipped: bool,
     /// True if the row counts as unpaid, because the command is about to retry its payment early.
     pub is_retried: bool,
+    /// True if the user has cancelled the row, and this command pays it after all.
+    pub was_cancelled: bool,
+    /// In a dry run, the equal transaction for which the real command would stop.
+    pub equal_execution: Option<Inclusion>,
+}
+
+impl Entry {
+    /// Creates a row that has not been compared with earlier payments yet.
+    pub fn new(row: usize, transfer: Transfer, note: String, gas: u64) -> Self {
+        Self {
+            row,
+            transfer,
+            note,
+            gas,
+            payment: None,
+            is_skipped: false,
+            is_retried: false,
+            was_cancelled: false,
+            equal_execution: None,
+        }
+    }
 }
 
 /// A payment list that was read from a file, and the account that pays it.
@@ -81,6 +103,11 @@ impl<'a> RunPayment<'a> {
         journal.slots().flat_map(Slot::keys).filter_map(|key| Self::new(journal, key))
     }
 
+    /// Returns true for a cancelled row that still has its nonce, and is not known to be paid.
+    fn is_being_cancelled(&self) -> bool {
+        self.record.is_cancelled_row() && !self.status.is_paid() && !self.status.has_succeeded()
+    }
+
     /// Returns the loaded transfers that were executed or still may be.
     pub(super) fn bound(journal: &'a Journal) -> impl DoubleEndedIterator<Item = Self> {
         Self::all(journal).filter(|payment| {
@@ -115,6 +142,28 @@ impl<'a> List<'a> {
     /// Pays the list's rows. Returns once each payment has reached the stage in `settings.wait` (such as
     /// finality), has failed, or needs a decision by the user.
     pub fn pay(&mut self, settings: Settings, key: &AccountKey) -> Result<(), PaymentError> {
+        let result = self.payer.pay_rows(self.requests(), settings, key);
+        for (index, entry) in self.entries.iter_mut().enumerate() {
+            let payment = self.payer.engine().payment(index);
+            entry.is_skipped &= payment == entry.payment;
+            entry.is_retried = false;
+            entry.payment = payment;
+        }
+        result
+    }
+
+    /// Makes the rows ambiguous for which [`Self::pay`] would stop, without changing the journal.
+    ///
+    /// # Errors
+    /// Fails if the whole list would stop.
+    pub fn foresee_stops(&mut self, settings: Settings) -> Result<(), PaymentError> {
+        for (index, execution) in self.payer.foresee_rows(self.requests(), settings)? {
+            self.entries[index].equal_execution = Some(execution);
+        }
+        Ok(())
+    }
+
+    fn requests(&self) -> Vec<Request> {
         let created_at = date::now();
         let request = |entry: &Entry| {
             let origin = Some(Origin { row: Some(entry.row), ..self.origin.clone() });
@@ -127,22 +176,26 @@ impl<'a> List<'a> {
             };
             Request { payment, gas_limit: Gas(entry.gas), kind: RequestKind::Row(entry.payment) }
         };
-        let result = self.payer.pay_rows(self.entries.iter().map(request).collect(), settings, key);
-        for (index, entry) in self.entries.iter_mut().enumerate() {
-            let payment = self.payer.engine().payment(index);
-            entry.is_skipped &= payment == entry.payment;
-            entry.is_retried = false;
-            entry.payment = payment;
-        }
-        result
+        self.entries.iter().map(request).collect()
     }
 
     /// Returns the payment status of a row in the list. A row for which nothing was signed is `Unpaid`.
     pub fn status(&self, entry: &Entry) -> Status {
-        match entry.payment {
-            Some(key) if !entry.is_retried => self.payer.journal().status(key),
-            _ => Status::Unpaid,
+        let journal = self.payer.journal();
+        let Some(key) = entry.payment.filter(|_| !entry.is_retried) else {
+            return entry.equal_execution.map_or(Status::Unpaid, Status::Ambiguous);
+        };
+        match journal.status(key) {
+            // The row has only joined the nonce of an equal payment.
+            Status::Pending if !journal.slot_of(key).has_transaction(key.index) => Status::Unpaid,
+            status => status,
         }
+    }
+
+    /// Returns the note of the row's payment, if an earlier command has recorded that payment with another note.
+    pub fn earlier_note(&self, entry: &Entry) -> Option<&str> {
+        let note = &self.payer.journal().payment(entry.payment?).note;
+        (*note != entry.note).then_some(note)
     }
 
     /// Returns the recorded payment that was started or completed for a row of the list, if any.

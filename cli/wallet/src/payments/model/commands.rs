@@ -18,6 +18,9 @@ use crate::payments::record::{Origin, Payment, PaymentKey, Reporting, Status};
 /// The name that the wallet generates for a list without `--run`.
 pub(super) const UNNAMED: &str = "unnamed";
 
+/// The time between two commands, so that a payment becomes stale in a long walk.
+const COMMAND_INTERVAL_MS: u64 = 7 * 60 * 60 * 1_000;
+
 /// A command and its arguments.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Form {
@@ -61,7 +64,6 @@ pub(super) struct Command<R = Journal> {
     pub(super) request_count: usize,
     settings: Settings,
     has_key: bool,
-    started_at: UnixMillis,
 }
 
 impl Form {
@@ -92,6 +94,7 @@ impl<R: Records> Command<R> {
         let fees = Fees { max_fee, valid_until: expires.then_some(EXPIRY), ..Fees::default() };
         let settings = Settings {
             has_committee: network.has_committee,
+            now: UnixMillis((u64::from(number) + 1) * COMMAND_INTERVAL_MS),
             fees: fees.salted(u64::from(number) + 1, true, 0),
             retries_now: line.retries_now,
             confirms_rollback: line.form == Form::Reconcile,
@@ -106,7 +109,6 @@ impl<R: Records> Command<R> {
             request_count: 0,
             settings,
             has_key: false,
-            started_at: UnixMillis(number.into()),
         };
         let request = command.single_request();
         command.begin(Vec::from_iter(request));
@@ -170,7 +172,7 @@ impl<R: Records> Command<R> {
 
     fn begin(&mut self, mut requests: Vec<Request>) {
         for request in &mut requests {
-            request.payment.created_at = self.started_at;
+            request.payment.created_at = self.settings.now;
         }
         self.request_count = requests.len();
         self.engine = Engine::new(self.settings.clone(), requests);
@@ -214,15 +216,8 @@ impl<R: Records> Command<R> {
     }
 
     fn rows(&mut self, run: &str, amounts: &[u8], is_forced: bool, network: &Network) -> Vec<Request> {
-        let entry = |amount: &u8| Entry {
-            row: usize::from(*amount),
-            transfer: call(*amount).amount_sent(),
-            note: String::new(),
-            gas: 0,
-            payment: None,
-            is_skipped: false,
-            is_retried: false,
-        };
+        let entry =
+            |amount: &u8| Entry::new(usize::from(*amount), call(*amount).amount_sent(), String::new(), 0);
         let mut entries: Vec<_> = amounts.iter().map(entry).collect();
         let scope = if run == UNNAMED { Scope::All } else { Scope::Run(run) };
         if self.journal.match_rows(run, scope, &mut entries).is_err() {

@@ -94,6 +94,11 @@ impl User {
             {
                 self.intentions[retracted].has_succeeded = false;
             }
+            if let Notice::MadeEarlier(key) = notice
+                && let Some(made) = self.of_key(line.home, journal, *key)
+            {
+                self.intentions[made].has_succeeded = true;
+            }
         }
     }
 

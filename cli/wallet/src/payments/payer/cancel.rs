@@ -9,10 +9,10 @@ use synod_files::keyfile::AccountKey;
 
 use super::Payer;
 use crate::payments::engine::{Request, Settings, Wait};
-use crate::payments::error::{PaymentError, Remedy};
+use crate::payments::error::{PaymentError, Remedy, amount_and_recipient};
 use crate::payments::record::{PaymentRef, Status};
 use crate::payments::unresolved::{UnresolvedPayment, describe};
-use crate::text::count;
+use crate::text::{briefly, count, in_quotes};
 
 /// The result of cancelling payments.
 #[derive(Debug, Default)]
@@ -44,6 +44,33 @@ impl Payer<'_> {
         );
         let failure = Failure::failed(codes::WOULD_RELEASE, message).details(json!({"runs": runs}));
         Err(PaymentError::new(failure, Remedy::CancelRuns(Vec::from_iter(runs))))
+    }
+
+    /// Warns that repeating a list would pay those of `payments` that are its rows.
+    pub fn warn_of_revival(&self, payments: &[PaymentRef]) {
+        let journal = self.journal();
+        let is_cancellable_row = |payment: &&PaymentRef| {
+            let record = journal.record(**payment);
+            record.is_row() && !record.is_superseded && journal.status_of(**payment).may_be_given_up()
+        };
+        let rows: Vec<_> =
+            payments.iter().filter(is_cancellable_row).map(|row| journal.record(*row)).collect();
+        // A row's recorded number is outdated once the file has been edited, so its content identifies it.
+        let advice = match rows[..] {
+            [] => return,
+            [row] if row.note.is_empty() => format!("the row of {}", amount_and_recipient(row)),
+            [row] => {
+                format!(
+                    "the row of {} with the note {}",
+                    amount_and_recipient(row),
+                    in_quotes(&briefly(&row.note))
+                )
+            }
+            _ => format!("these {} rows", rows.len()),
+        };
+        self.session.node.warn(format!(
+            "repeating a list pays its cancelled rows after all; to prevent that, delete {advice} from the file"
+        ));
     }
 
     /// Gives up `payments`, and replaces those that can still execute. Without a key, nothing is replaced.

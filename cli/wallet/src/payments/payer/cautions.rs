@@ -1,10 +1,12 @@
-//! Finds what the user should know before consenting to a payment. None of it stops the command.
+//! Finds what the user should know before consenting to a payment.
+//!
+//! None of these warnings stops the command, because a stop would break a documented use. Several machines may share a
+//! key, and equal payments under different names are separate debts. A row that a gap filler releases is still owed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use synod_api::types::AccountView;
 use synod_client::failure::Outcome;
-use synod_types::UnixMillis;
 
 use super::Payer;
 use crate::payments::engine::Notice;
@@ -49,24 +51,22 @@ impl Payer<'_> {
         let retried =
             self.engine.retried_records(0).into_iter().map(|payment| self.journal().record(payment));
         let Some(retried) = retried.min_by_key(|record| record.created_at).cloned() else { return Ok(()) };
-        let successes = self.successes_since(retried.created_at)?;
+        // A request such as "send all" equals payments with other calls, which the index cannot find.
+        let later = match retried.purpose {
+            Some(_) => self.store.payments_since(retried.created_at)?,
+            None => self.store.equal_payments_since(&[retried.call.clone()].into(), retried.created_at)?,
+        };
         let journal = self.journal();
         let is_equal = |key: &PaymentKey| {
             let other = journal.payment(*key);
             other.is_equal_to(&retried)
+                && journal.status(*key).is_paid()
                 && !retried.origin.as_ref().is_some_and(|own| other.is_in_run(&own.run))
         };
-        if let Some(key) = successes.into_iter().rfind(is_equal) {
+        if let Some(key) = later.into_iter().rfind(is_equal) {
             self.session.node.warn(self.equal_success("this payment", key));
         }
         Ok(())
-    }
-
-    /// Returns the payments that were recorded at or after `time`, and have succeeded.
-    fn successes_since(&mut self, time: UnixMillis) -> Outcome<Vec<PaymentKey>> {
-        let mut keys = self.store.payments_since(time)?;
-        keys.retain(|key| self.journal().status(*key).is_paid());
-        Ok(keys)
     }
 
     fn equal_success(&self, subject: &str, key: PaymentKey) -> String {
@@ -101,7 +101,7 @@ impl List<'_> {
             due.entry(entry.transfer.into()).or_default().push(entry.row);
         }
         let journal = self.payer.journal();
-        // A cancelled row that was never signed leaves no record, so the other rows of its run give the time.
+        // Release 0.7.0 kept no record of a row that was cancelled without a nonce, so all rows of the run give the time.
         let is_continued = |payment: &PaymentRef| {
             let record = journal.record(*payment);
             let is_owed_row = record.is_row() && journal.is_debt(*payment) && due.contains_key(&record.call);
@@ -109,7 +109,8 @@ impl List<'_> {
         };
         let times = journal.all().filter(is_continued).map(|payment| journal.record(payment).created_at);
         let Some(since) = times.min() else { return Ok(()) };
-        let successes = self.payer.successes_since(since)?;
+        let mut successes = self.payer.store.equal_payments_since(&due.keys().cloned().collect(), since)?;
+        successes.retain(|key| self.payer.journal().status(*key).is_paid());
         let mut rows = Vec::new();
         let mut example = None;
         for key in successes.into_iter().rev() {

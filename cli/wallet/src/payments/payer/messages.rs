@@ -66,6 +66,11 @@ impl Payer<'_> {
                         journal.id(key)
                     ));
                 }
+                Notice::MadeEarlier(key) => self.output.note(&format_args!(
+                    "{} was made, and is no longer listed: {}",
+                    equal_payment(journal.payment(key)),
+                    journal.id(key)
+                )),
                 Notice::Resubmitted(key) => {
                     self.output
                         .note(&format_args!("submitted an earlier payment again: {}", journal.id(key)));
@@ -120,6 +125,9 @@ impl Payer<'_> {
                 bar(self.engine.finished_count(self.journal()) as u64, self.request_count as u64, "row");
             return rows + &expected.map(|time| format!("; the next in about {time}")).unwrap_or_default();
         }
+        if let Some(other) = self.displacing_inclusion() {
+            return format!("waiting until block {}, which has used the nonce, is settled", other.height);
+        }
         let left = expected.map(|time| format!("; about {time} to go")).unwrap_or_default();
         let target = self.target_depth();
         match self.engine.payment(0).and_then(|key| self.journal().status(key).inclusion()) {
@@ -151,12 +159,7 @@ impl Payer<'_> {
                     .details(json!({"id": id.to_string()}));
                 PaymentError::new(failure, Remedy::AwaitCommand(id))
             }
-            Stop::ReferenceTaken => Failure::usage(
-                codes::REFERENCE_TAKEN,
-                "nothing was sent, because this reference belongs to a different payment",
-            )
-            .hint("for a separate payment, use a new reference")
-            .into(),
+            Stop::ReferenceTaken(payment) => PaymentError::reference_taken(self.journal(), payment),
             Stop::Rejected { payment, id, position } => self.rejection(payment, id, refusal(position)),
             Stop::Blocked { id, position } => PaymentError::blocked(id, refusal(position)),
             Stop::TooLate => Failure::new(
@@ -176,14 +179,6 @@ impl Payer<'_> {
                 error
             }
             Stop::NotOwed => PaymentError::not_owed(),
-            Stop::ReferenceOwed(payment) => {
-                let message = "nothing was sent, because this reference belongs to a different payment that \
-                               is still owed";
-                PaymentError::new(
-                    Failure::usage(codes::REFERENCE_TAKEN, message),
-                    Remedy::FreeReference(self.journal().id_of(payment)),
-                )
-            }
             Stop::Cancelled(key) => {
                 let id = self.journal().id(key).to_string();
                 Failure::new(Exit::Refused, codes::CANCELLED, format!("the payment was cancelled: {id}"))
@@ -384,9 +379,10 @@ fn other_chain(
 
 /// Returns one phrase for each run, such as `rows 2-5 of run "march"`.
 fn rows_by_run<'a>(origins: impl Iterator<Item = &'a Origin>) -> Vec<String> {
-    let mut runs: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    let mut runs: BTreeMap<_, Vec<usize>> = BTreeMap::new();
     for origin in origins {
         runs.entry(&origin.run).or_default().extend(origin.row);
     }
+    runs.values_mut().for_each(|rows| rows.sort_unstable());
     runs.into_iter().map(|(run, rows)| format!("{} of run {}", ranges(rows), in_quotes(run))).collect()
 }

@@ -25,7 +25,7 @@ use synod_client::failure::{Failure, Outcome};
 use synod_client::node::{CallError, Node, is_passing, refused};
 use synod_client::observer::Observer;
 use synod_files::keyfile::AccountKey;
-use synod_types::{Address, Bytes, Height};
+use synod_types::{Address, Bytes, Height, TransactionId};
 
 pub use self::cancel::Cancellation;
 use self::pace::BlockPace;
@@ -38,11 +38,12 @@ use super::error::{PaymentError, Remedy};
 use super::journal::Journal;
 use super::nodes::{self, NodeConnection, ParallelRequests};
 use super::observe::{AccountReport, observe};
-use super::record::{PaymentKey, Reporting, Slot, Status};
+use super::record::{Inclusion, PaymentKey, Reporting, Slot, Status};
 use super::signing::KeySigner;
 use super::store::Store;
 use crate::home::locks::{self, Claim, NonceLock};
 use crate::session::Session;
+use crate::text::date;
 
 /// The time without progress after which a wait ends, unless it only lacks a mined block.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -74,6 +75,8 @@ pub struct Payer<'a> {
     /// The target number of confirmations shown in progress messages, such as the 6 in "2 of 6
     /// confirmations".
     pub wanted_depth: u64,
+    /// Returns the advice for a single payment that waits although it could be retried early. It is shown once.
+    pub early_retry_advice: Option<Box<dyn FnOnce(TransactionId) -> String + 'a>>,
     catch_up_timeout: Duration,
     pub store: Store,
     engine: Engine,
@@ -152,6 +155,7 @@ impl<'a> Payer<'a> {
             pace: BlockPace::of_status(&session.status),
             expired_timeout: Duration::ZERO,
             wanted_depth: 1,
+            early_retry_advice: None,
             catch_up_timeout: CATCH_UP_TIMEOUT,
             store,
             engine: Engine::new(Settings::default(), Vec::new()),
@@ -164,6 +168,11 @@ impl<'a> Payer<'a> {
             peers,
             latest: LatestResponses::default(),
         }
+    }
+
+    /// Returns the paying account.
+    pub fn sender(&self) -> Address {
+        self.sender
     }
 
     /// Returns the paying account's payment journal.
@@ -243,6 +252,18 @@ impl<'a> Payer<'a> {
         self.run(Some(key)).map(drop)
     }
 
+    /// Returns the index of each row for which [`Self::pay_rows`] would stop, with the equal transaction's receipt. The
+    /// journal must be synchronised.
+    pub(super) fn foresee_rows(
+        &mut self,
+        rows: Vec<Request>,
+        settings: Settings,
+    ) -> Result<Vec<(usize, Inclusion)>, PaymentError> {
+        let engine = self.engine.with_rows(self.with_network(settings), rows);
+        let foreseen = self.store.foresee(engine)?;
+        foreseen.map_err(|stop| self.explain(stop).expect("a dry run needs no key"))
+    }
+
     /// Records that the user has seen the results of these payments.
     pub fn mark_reported(&mut self, payments: impl IntoIterator<Item = PaymentKey>) -> Outcome<()> {
         self.store.update(|journal| payments.into_iter().for_each(|key| journal.mark_reported(key)))
@@ -312,10 +333,15 @@ impl<'a> Payer<'a> {
 
     fn begin(&mut self, settings: Settings, requests: Vec<Request>) {
         self.request_count = requests.len();
-        self.engine = Engine::new(
-            Settings { has_committee: self.session.network_has_committee(), ..settings },
-            requests,
-        );
+        self.engine = Engine::new(self.with_network(settings), requests);
+    }
+
+    /// Completes `settings` with the facts about the network.
+    fn with_network(&self, settings: Settings) -> Settings {
+        let clock = self.session.status.clock;
+        // A node of an earlier release may not report its clock.
+        let now = if clock.0 > 0 { clock } else { date::now() };
+        Settings { has_committee: self.session.network_has_committee(), now, ..settings }
     }
 
     fn outcome(&self) -> Result<PaymentKey, PaymentError> {
@@ -371,6 +397,7 @@ impl<'a> Payer<'a> {
                         last_retry = stall.since;
                     }
                     let waited = stall.since.elapsed();
+                    self.offer_early_retry(&mut report);
                     report.show(&self.progress_message(waited), self.expected_seconds(), has_progressed);
                     let [_, _, confirming_height] = counters;
                     let has_waited_for_chain =

@@ -15,6 +15,7 @@ use synod_api::types::TransactionView;
 use synod_client::failure::{Failure, Outcome};
 use synod_client::node::Node;
 use synod_client::observer::Observer;
+use synod_types::committee::COMMITTEE_ADDRESS;
 use synod_types::{Address, Gas, Height, UnixMillis};
 
 use super::Payer;
@@ -22,9 +23,10 @@ use crate::home::locks;
 use crate::payments::engine::{Query, Settings, Wanted};
 use crate::payments::error::PaymentError;
 use crate::payments::fees::Fees;
+use crate::payments::journal::Journal;
 use crate::payments::observe::observe;
 use crate::payments::record::{
-    Attempt, Call, Inclusion, Payment, PaymentRef, Purpose, Reporting, Slot, Status,
+    Attempt, Call, Inclusion, Obligation, Payment, PaymentKey, PaymentRef, Purpose, Reporting, Slot, Status,
 };
 use crate::payments::store::Store;
 use crate::payments::unresolved::{UnresolvedPayment, describe};
@@ -45,6 +47,8 @@ pub struct Salvaged {
     pub fetched: usize,
     /// The number of used nonces for which neither the journal nor a node has the transaction.
     pub missing: u64,
+    /// The number of payments that already wait for the user's decision.
+    pub undecided: usize,
     /// True if unknown names stop, because the user has not accepted the risk of the missing transactions.
     pub is_incomplete: bool,
 }
@@ -107,8 +111,11 @@ impl<'a> Payer<'a> {
         let mut payer = Self::open(session, wallet, sender, output)?;
         payer.store.whole_journal()?;
         payer.synchronise()?;
+        payer.store.update(compare_nameless_payments)?;
         let salvaged = payer.fetch_unaccounted(gaps)?;
-        Ok((payer, Salvaged { original, ..salvaged }))
+        let journal = payer.journal();
+        let undecided = journal.unresolved().filter(|key| journal.twin_that_executed(*key).is_some()).count();
+        Ok((payer, Salvaged { original, undecided, ..salvaged }))
     }
 
     /// Lets unknown names pay, although the journal may have lost their payments.
@@ -123,8 +130,13 @@ impl<'a> Payer<'a> {
     pub fn ignore_salvaged_payments(&mut self) -> Outcome<()> {
         let used_below = self.session.node.checked_account(self.sender, false)?.value.nonce;
         self.store.update(|journal| {
+            // Salvaged transactions that are still pending count, too.
+            let pending = journal.slots_from(used_below).zip(used_below..);
+            let pending_count = pending
+                .take_while(|(slot, nonce)| slot.nonce == *nonce && slot.has_nameless_payment())
+                .count();
             journal.account.compares_salvaged = false;
-            journal.account.explained_below = used_below;
+            journal.account.explained_below = used_below + pending_count as u64;
         })
     }
 
@@ -207,11 +219,7 @@ fn add_salvaged(
     created_at: UnixMillis,
 ) {
     let call = Call::from(transaction);
-    // Any transfer may have come from a request to send the whole balance, whose amount a repeat would not match.
-    let purpose = call.transfer().map(|transfer| Purpose {
-        request: Purpose::request_for_all(transfer.token, transfer.to),
-        action: String::new(),
-    });
+    let purpose = guess_purpose(&call);
     let key = slot.add_payment(Payment {
         call,
         purpose,
@@ -230,4 +238,34 @@ fn add_salvaged(
     let raw = (!is_settled).then(|| transaction.raw.clone());
     slot.add_attempt(Attempt { payment: key.index, id: transaction.id, fees, raw, is_rejected: false });
     slot.inclusion = inclusion.or(slot.inclusion);
+}
+
+/// Makes new requests stop at the recorded transactions whose names are unknown: those of an earlier salvage, and those
+/// that this wallet has only bumped, cancelled or submitted.
+fn compare_nameless_payments(journal: &mut Journal) {
+    let is_nameless = |key: &PaymentKey| {
+        let payment = journal.payment(*key);
+        let is_from_elsewhere = payment.obligation == Obligation::Untracked
+            && payment.origin.is_none()
+            && !payment.call.is_empty()
+            && payment.call.to != Some(COMMITTEE_ADDRESS);
+        (payment.is_salvaged || is_from_elsewhere) && !journal.status(*key).allows_retry()
+    };
+    let nameless: Vec<_> = journal.slots().flat_map(Slot::keys).filter(is_nameless).collect();
+    journal.account.compares_salvaged |= !nameless.is_empty();
+    for key in nameless {
+        journal.edit_payment(key, |payment| {
+            payment.is_salvaged = true;
+            // With the guess, a request to send the whole balance would resume an awaited payment.
+            if payment.purpose.is_none() && payment.is_forgotten() {
+                payment.purpose = guess_purpose(&payment.call);
+            }
+        });
+    }
+}
+
+/// Any transfer may have come from a request to send the whole balance, whose amount a repeat would not match.
+fn guess_purpose(call: &Call) -> Option<Purpose> {
+    let transfer = call.transfer()?;
+    Some(Purpose { request: Purpose::request_for_all(transfer.token, transfer.to), action: String::new() })
 }

@@ -4,6 +4,7 @@
 //! default timeout only starts a diagnosis. An obstacle such as a low fee then ends the wait, but a mere lack of
 //! blocks does so only after the much longer [`BlockPace::timeout`].
 
+use std::fmt::Display;
 use std::time::{Duration, Instant};
 
 use synod_api::codes;
@@ -15,6 +16,7 @@ use super::Payer;
 use super::pace::BlockPace;
 use crate::payments::diagnosis::{DelayDiagnosis, STATUS_TIMEOUT};
 use crate::payments::engine::Wait;
+use crate::payments::record::{Inclusion, Status};
 
 /// A miner may have begun one block before the payment arrived. This many blocks without progress are no chance.
 const PASSED_OVER_BLOCKS: u64 = 2;
@@ -99,15 +101,19 @@ impl<'a> WaitReport<'a> {
         }
     }
 
+    fn note(&mut self, note: &dyn Display) {
+        // The progress line would overwrite the note. The next poll starts a new one.
+        self.line = None;
+        self.output.note(note);
+    }
+
     /// Explains the first long gap between blocks, and each later one that is much longer.
     fn explain_gap(&mut self, waited: Duration, pace: BlockPace) {
         if waited < self.explained_gap * EXPLAINED_GAP_FACTOR {
             return;
         }
         self.explained_gap = waited;
-        // The progress line would overwrite the note. The next poll starts a new one.
-        self.line = None;
-        self.output.note(&format_args!(
+        self.note(&format_args!(
             "no progress for {}, because a block is missing; blocks come at random, lately about every {}. Waiting \
              for up to {}; `synod doctor` shows whether there is enough hash power",
             duration(waited.as_secs()),
@@ -123,6 +129,28 @@ impl Payer<'_> {
     pub fn set_timeout(&mut self, timeout: Option<Duration>) {
         self.timeout = timeout.unwrap_or(super::DEFAULT_TIMEOUT);
         self.follows_pace = timeout.is_none() && !self.session.network_has_committee();
+    }
+
+    /// Tells the user at once if a single payment only waits for the block that has taken its nonce to be settled.
+    pub(super) fn offer_early_retry(&mut self, report: &mut WaitReport<'_>) {
+        let Some(key) = self.engine.payment(0) else { return };
+        let Some(other) = self.displacing_inclusion() else { return };
+        if self.allows_early_retry(key)
+            && let Some(advice) = self.early_retry_advice.take()
+        {
+            report.note(&format_args!(
+                "the payment was cancelled or displaced in block {}, so this command waits until that block is \
+                 settled; {}",
+                other.height,
+                advice(self.journal().id(key))
+            ));
+        }
+    }
+
+    /// Returns the other transaction that has used the nonce of a single payment, in a block that is not settled.
+    pub(super) fn displacing_inclusion(&self) -> Option<Inclusion> {
+        let key = self.engine.payment(0).filter(|_| !self.is_list())?;
+        self.journal().slot_of(key).inclusion.filter(|_| self.journal().status(key) == Status::Pending)
     }
 
     /// Returns true if the wait must end. `waits_for_depth` is true if each new block counts as progress.

@@ -19,7 +19,7 @@ use synod_types::hash::sha256;
 
 use super::summary::RunSummaries;
 use crate::payments::journal::AccountState;
-use crate::payments::record::{Call, Slot};
+use crate::payments::record::{Call, Payment, Slot};
 use crate::tokens::asset::Transfer;
 
 const PAGE_ENTRIES: u64 = 256;
@@ -34,8 +34,8 @@ const CACHED_PAGES: usize = 4_096;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Key(u64);
 
-/// A key-value pair in the payment journal's index. For [`Key::nonce`], the value is a record's byte offset
-/// in the journal file. For all other keys, it is the nonce of a matching payment.
+/// A key-value pair in the payment journal's index. For [`Key::nonce`] and [`Key::cancelled`], the value is a
+/// record's byte offset in the journal file. For all other keys, it is the nonce of a matching payment.
 pub(super) type IndexEntry = (Key, u64);
 
 /// A summary of the payment journal up to the byte offset `position`. When the journal is opened, only the
@@ -53,6 +53,10 @@ pub(super) struct IndexCheckpoint {
     /// The transfers that an unfinished `--again` command has started to pay again.
     pub(super) repeating: Vec<Transfer>,
     pub(super) entry_count: u64,
+    /// False if a release up to 0.7.0 has written the index, which then lacks entries for [`Key::plain`],
+    /// [`Key::cancelled`] and [`Key::nameless`].
+    #[serde(default)]
+    pub(super) has_all_keys: bool,
 }
 
 /// An open index file.
@@ -88,9 +92,19 @@ impl Key {
         Self::hashed(&[b"call", call.digest().as_slice()])
     }
 
+    /// Returns the index key for finding the payments without a name that equal `call`.
+    pub(super) fn plain(call: &Call) -> Self {
+        Self::hashed(&[b"plain", call.digest().as_slice()])
+    }
+
     /// Returns the index key for finding salvaged payments that equal `call`.
     pub(super) fn salvaged(call: &Call) -> Self {
         Self::hashed(&[b"salvaged", call.digest().as_slice()])
+    }
+
+    /// Returns the index key for finding the rows of a run, or the rows with a call, that were cancelled without a nonce.
+    pub(super) fn cancelled(run_or_call: Self) -> Self {
+        Self::hashed(&[b"cancelled", &run_or_call.0.to_be_bytes()])
     }
 
     /// Returns the index key for finding the nonces whose transactions have no known name.
@@ -123,14 +137,17 @@ impl Key {
 /// Appends to `entries` all index entries for the journal record `slot`, which is stored at byte `offset`.
 pub(super) fn add_entries(entries: &mut Vec<IndexEntry>, slot: &Slot, offset: u64) {
     entries.push((Key::nonce(slot.nonce), offset));
-    if slot.has_foreign_transaction() {
+    if slot.has_foreign_transaction() || slot.has_nameless_payment() {
         entries.push((Key::nameless(), slot.nonce));
     }
     for payment in &slot.payments {
         if payment.is_salvaged {
             entries.push((Key::salvaged(&payment.call), slot.nonce));
         }
-        let Some(origin) = &payment.origin else { continue };
+        let Some(origin) = &payment.origin else {
+            entries.push((Key::plain(&payment.call), slot.nonce));
+            continue;
+        };
         let run = Key::run(&origin.run);
         let call = Key::call(&payment.call);
         let recipient = Key::recipient(payment.call.amount_sent().to);
@@ -138,6 +155,14 @@ pub(super) fn add_entries(entries: &mut Vec<IndexEntry>, slot: &Slot, offset: u6
             [run, call, Key::both(run, call), Key::list(&origin.list), recipient]
                 .map(|key| (key, slot.nonce)),
         );
+    }
+}
+
+/// Appends to `entries` the index entries for a cancelled `row` without a nonce, which is stored at byte `offset`.
+pub(super) fn add_cancelled_row(entries: &mut Vec<IndexEntry>, row: &Payment, offset: u64) {
+    entries.push((Key::cancelled(Key::call(&row.call)), offset));
+    if let Some(origin) = &row.origin {
+        entries.push((Key::cancelled(Key::run(&origin.run)), offset));
     }
 }
 

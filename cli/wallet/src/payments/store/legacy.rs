@@ -227,6 +227,7 @@ impl LegacyRecords {
             call: call.map(Call::digest).unwrap_or_default(),
             height: used.height,
             block_hash: None,
+            block_time: None,
             fee: used.fee,
             gas_used: None,
             succeeded: used.succeeded,

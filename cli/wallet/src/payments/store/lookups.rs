@@ -33,6 +33,17 @@ impl Store {
         Ok(())
     }
 
+    /// Loads the rows of a run, or the rows with a call, that were cancelled before they got a nonce.
+    pub(super) fn load_cancelled_rows(&mut self, run_or_call: Key) -> Outcome<()> {
+        self.discard_outdated_index()?;
+        let mut bound = u64::MAX;
+        while let Some(offset) = self.value_before(Key::cancelled(run_or_call), bound)? {
+            self.load_offset(offset)?;
+            bound = offset;
+        }
+        Ok(())
+    }
+
     /// Loads the journal's record for `nonce` from disk, if there is one.
     pub(super) fn load_nonce(&mut self, nonce: u64) -> Outcome<()> {
         if self.journal.slot(nonce).is_none()
@@ -74,14 +85,14 @@ impl Store {
 
     /// Loads the payments that were recorded at or after `time`.
     pub(super) fn load_since(&mut self, time: UnixMillis) -> Outcome<()> {
-        let mut older_count = 0;
-        self.load_below(u64::MAX, |slot| {
-            // An empty transaction may have no time.
-            let newest = slot.payments.iter().map(|payment| payment.created_at).max().unwrap_or_default();
-            older_count += u64::from(newest.0 > 0 && newest < time);
-            // A new payment can take the nonce of a rejected row, below the older rows that followed that row.
-            older_count > WINDOW
-        })
+        self.load_below(u64::MAX, is_before(time))
+    }
+
+    /// Loads the payments with `call` that were recorded at or after `time`.
+    pub(super) fn load_equal_since(&mut self, call: &Call, time: UnixMillis) -> Outcome<()> {
+        self.discard_outdated_index()?;
+        self.load_matching(Key::call(call), is_before(time))?;
+        self.load_matching(Key::plain(call), is_before(time))
     }
 
     /// Loads all records of the payments that were retried early, and are not settled yet.
@@ -139,5 +150,16 @@ impl Store {
             bound = key;
         }
         Ok(())
+    }
+}
+
+/// Returns a test for slots in descending order, which holds once no further slot can have been recorded at or after
+/// `time`. A new payment can take the nonce of a rejected row, below the older rows that followed that row.
+fn is_before(time: UnixMillis) -> impl FnMut(&Slot) -> bool {
+    let mut first_older = None;
+    move |slot| {
+        // An empty transaction may have no time.
+        let newest = slot.payments.iter().map(|payment| payment.created_at).max().unwrap_or_default();
+        newest.0 > 0 && newest < time && *first_older.get_or_insert(slot.nonce) - slot.nonce > WINDOW
     }
 }

@@ -42,7 +42,7 @@ use self::length::SyncedLength;
 use self::log::JournalFile;
 use self::migration::LegacyMigration;
 pub use self::summary::{RunSummaries, RunSummary};
-use super::journal::{Journal, JournalRecord};
+use super::journal::{CANCELLED_SERIAL, Journal, JournalRecord};
 use super::record::{Slot, Status};
 use crate::home::locks::NonceLock;
 use crate::home::network::Network;
@@ -66,14 +66,22 @@ pub struct Store {
     index_path: PathBuf,
     /// Maps each loaded nonce to the byte offset of its newest record in the journal file.
     offsets: BTreeMap<u64, u64>,
-    /// Maps the serial number of each unsigned payment to the byte offset of its newest record.
-    unsigned_offsets: BTreeMap<u64, u64>,
+    unsigned_offsets: UnsignedOffsets,
     /// The byte offset of [`JournalRecord::EarlyRetries`], if the journal has that record.
     marker_offset: Option<u64>,
     /// If set, the journal's records for this nonce and all higher nonces are loaded in memory.
     loaded_from: Option<u64>,
     /// The transfers that an unfinished `--again` command has started to pay again.
     repeating: BTreeSet<Transfer>,
+}
+
+/// The byte offsets of the records without a nonce.
+#[derive(Debug, Default)]
+struct UnsignedOffsets {
+    /// The newest record of each owed payment, by serial number.
+    owed: BTreeMap<u64, u64>,
+    /// The index entries for the cancelled rows after the index's checkpoint.
+    cancelled: Vec<IndexEntry>,
 }
 
 impl Store {
@@ -323,9 +331,8 @@ impl Store {
         }
         store.read_new_lines()?;
         expected_length.check(store.log.as_ref().expect("the journal is open"), path)?;
-        if is_writable && store.index.as_ref().is_some_and(|index| index.checkpoint.account.is_none()) {
-            // The summaries of release 0.5.0 do not tell references from runs.
-            store.discard_index()?;
+        if is_writable {
+            store.discard_outdated_index()?;
         }
         store.is_writable = is_writable;
         if store.journal.has_old_format() {
@@ -394,7 +401,7 @@ impl Store {
                     JournalRecord::EarlyRetries => self.marker_offset = Some(offset),
                     _ => {}
                 }
-                track_unsigned(&mut self.unsigned_offsets, record, offset);
+                self.unsigned_offsets.track(record, offset);
             }
         }
         // This also covers lines that a killed command wrote without syncing them.
@@ -422,7 +429,7 @@ impl Store {
             }
             record => {
                 track_repeats(&mut self.repeating, &record);
-                track_unsigned(&mut self.unsigned_offsets, &record, offset);
+                self.unsigned_offsets.track(&record, offset);
                 self.journal.load(record);
             }
         })
@@ -434,7 +441,8 @@ impl Store {
             JournalRecord::Slot(slot) if self.journal.slot(slot.nonce).is_none() => {
                 self.offsets.insert(slot.nonce, offset)
             }
-            JournalRecord::Unsigned(serial, _) => self.unsigned_offsets.insert(*serial, offset),
+            JournalRecord::Unsigned(CANCELLED_SERIAL, _) => None,
+            JournalRecord::Unsigned(serial, _) => self.unsigned_offsets.owed.insert(*serial, offset),
             JournalRecord::EarlyRetries => self.marker_offset.replace(offset),
             _ => return Ok(()),
         };
@@ -458,6 +466,14 @@ impl Store {
         }
     }
 
+    /// Stops using an index of an earlier release. A writable store then builds a new one when it is dropped.
+    fn discard_outdated_index(&mut self) -> Outcome<()> {
+        if self.index.as_ref().is_some_and(|index| !index.checkpoint.has_all_keys) {
+            self.discard_index()?;
+        }
+        Ok(())
+    }
+
     /// Stops using a damaged index, and loads the whole payment journal into memory instead.
     fn discard_index(&mut self) -> Outcome<()> {
         self.index = None;
@@ -475,7 +491,7 @@ impl Store {
         let runs = self.summaries_of_slots()?;
         let Some(log) = &self.log else { return Ok(()) };
         log.sync()?;
-        let mut entries = Vec::new();
+        let mut entries = self.unsigned_offsets.cancelled.clone();
         for slot in self.journal.slots() {
             index::add_entries(&mut entries, slot, self.offsets[&slot.nonce]);
         }
@@ -486,13 +502,14 @@ impl Store {
                 .journal
                 .open_slots()
                 .map(|slot| self.offsets[&slot.nonce])
-                .chain(self.unsigned_offsets.values().copied())
+                .chain(self.unsigned_offsets.owed.values().copied())
                 // Without this offset, the index would let release 0.6.0 skip the record that must stop it.
                 .chain(self.marker_offset)
                 .collect(),
             account: Some(self.journal.account.clone()),
             repeating: self.repeating.iter().copied().collect(),
             entry_count: 0,
+            has_all_keys: true,
         };
         let written = JournalIndex::write(&self.index_path, self.index.as_ref(), entries, &runs, checkpoint);
         if written.as_ref().is_err_and(|error| error.kind() == std::io::ErrorKind::InvalidData) {
@@ -548,17 +565,22 @@ fn directories(wallet: &Path, network: &str) -> [PathBuf; 3] {
     ["payments", "outbox", "lists"].map(|name| wallet.join(name).join(network))
 }
 
-fn track_unsigned(offsets: &mut BTreeMap<u64, u64>, record: &JournalRecord<'_>, offset: u64) {
-    match record {
-        JournalRecord::Unsigned(serial, _) => {
-            offsets.insert(*serial, offset);
-        }
-        JournalRecord::UnsignedClosed(serials) => {
-            for serial in serials {
-                offsets.remove(serial);
+impl UnsignedOffsets {
+    fn track(&mut self, record: &JournalRecord<'_>, offset: u64) {
+        match record {
+            JournalRecord::Unsigned(CANCELLED_SERIAL, row) => {
+                index::add_cancelled_row(&mut self.cancelled, row, offset);
             }
+            JournalRecord::Unsigned(serial, _) => {
+                self.owed.insert(*serial, offset);
+            }
+            JournalRecord::UnsignedClosed(serials) => {
+                for serial in serials {
+                    self.owed.remove(serial);
+                }
+            }
+            _ => {}
         }
-        _ => {}
     }
 }
 

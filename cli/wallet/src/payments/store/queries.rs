@@ -10,7 +10,7 @@ use super::Store;
 use super::index::Key;
 use crate::payments::journal::Journal;
 use crate::payments::list::RunPayment;
-use crate::payments::record::{Call, PaymentKey, PaymentRef, Slot};
+use crate::payments::record::{Call, Payment, PaymentKey, PaymentRef, Slot};
 use crate::payments::unresolved::UnresolvedPayment;
 
 /// The maximum number of earlier payments to load when checking one recipient for lookalike addresses.
@@ -83,6 +83,19 @@ impl Store {
         Ok(keys.filter(|key| self.journal.payment(*key).created_at >= time).collect())
     }
 
+    /// Returns those of [`Self::payments_since`] that have one of `calls`, without loading the others.
+    pub(crate) fn equal_payments_since(
+        &mut self,
+        calls: &BTreeSet<Call>,
+        time: UnixMillis,
+    ) -> Outcome<Vec<PaymentKey>> {
+        for call in calls {
+            self.load_equal_since(call, time)?;
+        }
+        let fits = |payment: &Payment| payment.created_at >= time && calls.contains(&payment.call);
+        Ok(self.journal.slots().flat_map(Slot::keys).filter(|key| fits(self.journal.payment(*key))).collect())
+    }
+
     /// Returns, in nonce order, the signed payments that are open or have at least the given nonce.
     pub(crate) fn open_or_later_payments(&mut self, nonce: u64) -> Outcome<Vec<PaymentKey>> {
         self.load_from(nonce)?;
@@ -129,6 +142,17 @@ impl Store {
         Ok(RunPayment::all(&self.journal).map(|payment| payment.transfer.to))
     }
 
+    /// Records that this wallet has used `nonces` for empty transactions outside the journal, so that they cause no
+    /// warning about a restored key.
+    pub fn explain_nonces(&mut self, nonces: Range<u64>) -> Outcome<()> {
+        let checkpoint = self.journal.account.explained_below;
+        if checkpoint < nonces.end && self.first_unexplained_nonce(checkpoint..nonces.start)? == nonces.start
+        {
+            self.update(|journal| journal.account.explained_below = nonces.end)?;
+        }
+        Ok(())
+    }
+
     /// Returns the first of `nonces` that a payment with an unknown name may have used, or else the range's end.
     pub(crate) fn first_unexplained_nonce(&mut self, nonces: Range<u64>) -> Outcome<u64> {
         for nonce in nonces.clone() {
@@ -138,7 +162,8 @@ impl Store {
             // The index is read first, because a damaged index loads all records.
             let is_indexed = self.value_before(Key::nonce(nonce), u64::MAX)?.is_some();
             let is_explained = match self.journal.slot(nonce) {
-                Some(slot) => !slot.has_foreign_transaction(),
+                Some(slot) if slot.has_foreign_transaction() => false,
+                Some(slot) => self.journal.account.compares_salvaged || !slot.has_nameless_payment(),
                 None => is_indexed,
             };
             if !is_explained {

@@ -7,10 +7,11 @@ use synod_client::failure::Outcome;
 use super::Store;
 use super::index::Key;
 use crate::payments::error::PaymentError;
+use crate::payments::list::cancelled::find_replaced_rows;
 use crate::payments::list::matching::{RowMatcher, renamed_payments};
 use crate::payments::list::runs::Scope;
 use crate::payments::list::{Entry, RunPayment};
-use crate::payments::record::{Call, PaymentKey, Slot};
+use crate::payments::record::{Call, Payment, PaymentKey, Slot, Status};
 use crate::tokens::asset::Transfer;
 
 impl Store {
@@ -30,13 +31,14 @@ impl Store {
             self.load_equal_rows(entries, Some(run))?;
         }
         self.demand_no_doubtful_row(run, scope, entries)?;
-        let mut paid_count = 0;
-        if scope == Scope::Again {
-            paid_count = self.row_matcher(run, Scope::All).assign_payments(entries);
+        let mut repeated_count = self.assign_payments(run, scope, entries);
+        // An older payment of the same run may have the row's note.
+        if self.load_renamed_rows(entries)? {
+            repeated_count = self.assign_payments(run, scope, entries);
+            self.demand_no_foreign_receipt(run, scope, entries)?;
         }
-        let matched_count = self.row_matcher(run, scope).assign_payments(entries);
-        self.demand_no_foreign_receipt(run, scope, entries)?;
-        Ok(paid_count.saturating_sub(matched_count))
+        self.demand_no_replaced_row(run, scope, entries)?;
+        Ok(repeated_count)
     }
 
     /// Returns, in nonce order, payments of lists that equal a row, and were executed or still may be. They include
@@ -46,6 +48,29 @@ impl Store {
         let transfers: HashSet<_> = entries.iter().map(|entry| entry.transfer).collect();
         let equal = RunPayment::bound(&self.journal).filter(|payment| transfers.contains(&payment.transfer));
         Ok(equal.map(|payment| payment.key).collect())
+    }
+
+    /// Returns the paid and pending rows of `run` if all of them are in other assets than `entries`, and else nothing.
+    pub fn rows_in_other_assets(&mut self, run: &str, entries: &[Entry]) -> Outcome<Vec<RunPayment<'_>>> {
+        let assets: HashSet<_> = entries.iter().map(|entry| entry.transfer.token).collect();
+        let is_in_asset = |payment: &Payment| assets.contains(&payment.call.amount_sent().token);
+        let is_row_of_run = |slot: &Slot, key: PaymentKey| {
+            let payment = &slot.payments[key.index];
+            let counts = match slot.status(key.index) {
+                Status::Unpaid | Status::Failed(_) => false,
+                Status::Pending => !payment.is_cancelled_row(),
+                _ => true,
+            };
+            counts && payment.is_row() && payment.is_in_run(run)
+        };
+        self.load_matching(Key::run(run), |slot| {
+            slot.keys().any(|key| is_row_of_run(slot, key) && is_in_asset(&slot.payments[key.index]))
+        })?;
+        let journal = &self.journal;
+        let rows: Vec<_> = RunPayment::bound(journal)
+            .filter(|row| is_row_of_run(journal.slot_of(row.key), row.key))
+            .collect();
+        Ok(if rows.iter().any(|row| is_in_asset(row.record)) { Vec::new() } else { rows })
     }
 
     /// Returns the name of the run that has last paid from the file with this digest.
@@ -95,17 +120,18 @@ impl Store {
         }
     }
 
-    /// Fails if a cancelled row would get the receipt of an equal row that was deleted from the file.
-    fn demand_no_foreign_receipt(
-        &mut self,
-        run: &str,
-        scope: Scope<'_>,
-        entries: &[Entry],
-    ) -> Result<(), PaymentError> {
-        let renamed = renamed_payments(&self.journal, entries);
-        if renamed.is_empty() {
-            return Ok(());
+    /// Returns the number of already paid rows that [`Scope::Again`] will pay again.
+    fn assign_payments(&self, run: &str, scope: Scope<'_>, entries: &mut [Entry]) -> usize {
+        let mut paid_count = 0;
+        if scope == Scope::Again {
+            paid_count = self.row_matcher(run, Scope::All).assign_payments(entries);
         }
+        paid_count.saturating_sub(self.row_matcher(run, scope).assign_payments(entries))
+    }
+
+    /// Loads the equal rows of each run that has paid a row under another note. Returns false if there is no such row.
+    fn load_renamed_rows(&mut self, entries: &[Entry]) -> Outcome<bool> {
+        let renamed = renamed_payments(&self.journal, entries);
         let payments = renamed.iter().filter_map(|key| RunPayment::new(&self.journal, *key));
         let keys: BTreeSet<_> = payments
             .map(|payment| Key::both(Key::run(&payment.origin.run), Key::call(&payment.record.call)))
@@ -113,9 +139,49 @@ impl Store {
         for key in keys {
             self.load_matching(key, |_| false)?;
         }
+        Ok(!renamed.is_empty())
+    }
+
+    /// Fails if a cancelled row would get the receipt of an equal row that was deleted from the file.
+    fn demand_no_foreign_receipt(
+        &self,
+        run: &str,
+        scope: Scope<'_>,
+        entries: &[Entry],
+    ) -> Result<(), PaymentError> {
+        let renamed = renamed_payments(&self.journal, entries);
         match self.row_matcher(run, scope).find_cancelled_row(entries, &renamed) {
             Some((entry, other)) => Err(PaymentError::of_cancelled_row(&self.journal, entry.row, other)),
             None => Ok(()),
+        }
+    }
+
+    /// Marks the cancelled rows that the list would pay after all. Fails if another payment may have replaced one.
+    fn demand_no_replaced_row(
+        &mut self,
+        run: &str,
+        scope: Scope<'_>,
+        entries: &mut [Entry],
+    ) -> Result<(), PaymentError> {
+        if let Scope::Run(_) = scope {
+            self.load_cancelled_rows(Key::run(run))?;
+        } else if self.index.is_some() {
+            for entry in entries.iter().filter(|entry| entry.payment.is_none()) {
+                self.load_cancelled_rows(Key::call(&entry.transfer.into()))?;
+            }
+        }
+        let revived = self.row_matcher(run, scope).find_revived_rows(entries);
+        let Some(earliest) = revived.iter().map(|row| row.requested_at).min() else { return Ok(()) };
+        for row in &revived {
+            entries[row.index].was_cancelled = true;
+        }
+        let calls = revived.iter().map(|row| entries[row.index].transfer.into()).collect();
+        let later = self.equal_payments_since(&calls, earliest)?;
+        let replaced = find_replaced_rows(&self.journal, entries, &revived, &later);
+        if replaced.is_empty() {
+            Ok(())
+        } else {
+            Err(PaymentError::of_replaced_rows(&self.journal, &replaced, entries.len()))
         }
     }
 

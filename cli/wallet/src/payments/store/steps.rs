@@ -10,10 +10,10 @@ use synod_client::failure::Outcome;
 
 use super::Store;
 use super::index::Key;
-use crate::payments::engine::{Action, Engine, Input, Observation, Request, RequestKind, Sign};
+use crate::payments::engine::{Action, Engine, Input, Observation, Request, RequestKind, Sign, Stop};
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
-use crate::payments::record::Slot;
+use crate::payments::record::{Inclusion, Slot};
 
 impl Store {
     /// Passes one input to the engine, and makes the journal's changes durable before it returns the next action.
@@ -34,6 +34,12 @@ impl Store {
             self.load_equal_to_ambiguous()?;
         }
         Ok(action)
+    }
+
+    /// Returns what [`Engine::foresee_executed_twins`] finds for the engine's rows.
+    pub(crate) fn foresee(&mut self, engine: Engine) -> Outcome<Result<Vec<(usize, Inclusion)>, Stop>> {
+        self.load_for_start(&engine)?;
+        Ok(engine.foresee_executed_twins(&self.journal))
     }
 
     /// Returns the journal with every payment that a single `request` may resume or duplicate.

@@ -6,13 +6,15 @@ use std::fs;
 
 use serde_json::json;
 use synod_files::keyfile::AccountKey;
-use synod_types::{B256, Gas, SecretKey, TransactionId, U256};
+use synod_types::{B256, Gas, SecretKey, TransactionId, U256, UnixMillis};
 use tempfile::TempDir;
 
 use super::*;
 use crate::home::locks;
 use crate::payments::draft::Unsigned;
 use crate::payments::fees::Fees;
+use crate::payments::list::Entry;
+use crate::payments::list::runs::Scope;
 use crate::payments::record::{
     Attempt, EarlyRetry, Inclusion, Obligation, Origin, Payment, PaymentKey, PaymentRef, Status,
 };
@@ -365,4 +367,88 @@ fn the_migration_does_not_reopen_a_rejected_payment_that_a_list_has_made() {
     fs::write(home.paths().1.list, format!("{}\n{}\n", json!({"signed": [row]}), json!({"taken": [used]})))
         .unwrap();
     assert!(!home.open().unwrap().journal().is_open(PaymentKey { nonce: 3, index: 0 }));
+}
+
+#[test]
+fn a_cancelled_unsigned_row_is_found_through_the_index_but_not_loaded_on_opening() {
+    let home = Home::new();
+    let mut store = home.open().unwrap();
+    let origin = Origin { run: "May".to_owned(), list: "file".to_owned(), row: Some(2), time: None };
+    let row = Payment {
+        call: transfer(700).into(),
+        origin: Some(origin),
+        obligation: Obligation::Owed,
+        ..Payment::default()
+    };
+    let row = store.update(|journal| journal.add_unsigned(row)).unwrap();
+    store.update(|journal| journal.give_up(row)).unwrap();
+    add_rows(&mut store, 0..300, "April", true);
+    drop(store);
+
+    for (scope, was_cancelled) in [(Scope::Run("May"), true), (Scope::All, true), (Scope::Run("June"), false)]
+    {
+        let mut store = home.open().unwrap();
+        assert_eq!(store.journal().all().count() + store.journal().cancelled_unsigned_rows().count(), 0);
+        let run = if let Scope::Run(run) = scope { run } else { "unnamed" };
+        let mut entries = [Entry::new(2, transfer(700), String::new(), 0)];
+        store.match_rows(run, scope, &mut entries).unwrap();
+        assert_eq!(entries[0].was_cancelled, was_cancelled, "{scope:?}");
+    }
+}
+
+#[test]
+fn a_recent_payment_is_found_below_older_rows() {
+    let home = Home::new();
+    let mut store = home.open().unwrap();
+    add_rows(&mut store, 0..300, "March", true);
+    let date_rows = |journal: &mut Journal| {
+        for nonce in 0..300 {
+            let created_at = UnixMillis(if nonce == 100 { 2 } else { 1 });
+            journal.edit_payment(PaymentKey { nonce, index: 0 }, |payment| payment.created_at = created_at);
+        }
+    };
+    store.update(date_rows).unwrap();
+    drop(store);
+    let expected = [PaymentKey { nonce: 100, index: 0 }];
+    assert_eq!(home.open().unwrap().payments_since(UnixMillis(2)).unwrap(), expected);
+    let mut store = home.open().unwrap();
+    assert_eq!(store.equal_payments_since(&[transfer(100).into()].into(), UnixMillis(2)).unwrap(), expected);
+    assert_eq!(nonces(&store), [100]);
+}
+
+#[test]
+fn a_finished_slot_with_a_foreign_transaction_stays_unexplained() {
+    let home = Home::new();
+    let mut store = home.open().unwrap();
+    add_rows(&mut store, 0..300, "March", true);
+    let use_nonce_elsewhere = |slot: &mut Slot| slot.inclusion.as_mut().unwrap().id = id(999);
+    store.update(|journal| journal.edit(100, use_nonce_elsewhere)).unwrap();
+    drop(store);
+    let mut store = home.open().unwrap();
+    assert_eq!(store.first_unexplained_nonce(0..300).unwrap(), 100);
+    assert_eq!(nonces(&store), [100]);
+}
+
+#[test]
+fn an_index_of_an_earlier_release_is_not_trusted_and_is_rebuilt() {
+    let home = Home::new();
+    let mut store = home.open().unwrap();
+    add_rows(&mut store, 0..300, "March", true);
+    let key = PaymentKey { nonce: 100, index: 0 };
+    store.update(|journal| journal.edit_payment(key, |payment| payment.origin = None)).unwrap();
+    drop(store);
+    let mut store = home.open().unwrap();
+    let checkpoint = std::mem::take(&mut store.index.as_mut().unwrap().checkpoint);
+    let checkpoint = IndexCheckpoint { has_all_keys: false, ..checkpoint };
+    let index_path = std::mem::take(&mut store.index_path);
+    JournalIndex::write(&index_path, None, Vec::new(), &RunSummaries::new(), checkpoint).unwrap();
+    drop(store);
+
+    let calls = BTreeSet::from([transfer(100).into()]);
+    let mut reader = Store::read(home.0.path(), &NETWORK, SENDER).unwrap();
+    assert_eq!(reader.equal_payments_since(&calls, UnixMillis(0)).unwrap(), [key]);
+    drop(home.open().unwrap());
+    let mut store = home.open().unwrap();
+    assert_eq!(store.equal_payments_since(&calls, UnixMillis(0)).unwrap(), [key]);
+    assert_eq!(nonces(&store), [100]);
 }
