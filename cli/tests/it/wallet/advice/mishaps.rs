@@ -1,5 +1,6 @@
 //! Combines every way of paying with every everyday mishap, without knowing which hints will result.
 
+use super::reading::Step;
 use super::treasurer::{Trouble, follow_each_offer};
 use crate::support::Home;
 use crate::support::office::{Handling, Office, person};
@@ -21,6 +22,15 @@ pub(super) enum Mishap {
     Displaced,
     /// The payment is stuck, and another machine raises its fee.
     BumpedElsewhere,
+    /// The payment is stuck, the user's fee bump times out, too, and is then mined.
+    BumpedSlowly,
+    /// The payment is mined after its timeout, and the user then tries to raise its fee.
+    BumpedTooLate,
+    CancelledTooLate,
+    /// The payment is mined after its timeout, and the user looks at the account's history on the next day.
+    SeenNextDay,
+    /// The payment is rejected, so the user makes it under a new reference, and cancels it.
+    PaidByHand,
 }
 
 #[test]
@@ -39,9 +49,28 @@ fn a_rejected_reference_is_paid_once() {
 }
 
 #[test]
+fn a_payment_that_was_bumped_too_late_does_not_swallow_the_next_one() {
+    check(true, &[Form::Plain], &[Mishap::BumpedTooLate]);
+}
+
+#[test]
+fn a_row_that_was_paid_by_hand_and_cancelled_is_not_paid_again() {
+    check(false, &[Form::List], &[Mishap::PaidByHand]);
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn every_late_success_is_counted_once() {
+    let mishaps =
+        [Mishap::BumpedSlowly, Mishap::BumpedTooLate, Mishap::CancelledTooLate, Mishap::SeenNextDay];
+    check(true, &[Form::Plain, Form::Reference, Form::List], &mishaps);
+}
+
+#[test]
 #[ignore = "long: .ci/long runs it"]
 fn every_mishap_under_a_committee() {
-    check(false, &[Form::Plain, Form::Reference, Form::List], &[Mishap::Rejected, Mishap::Lost]);
+    let mishaps = [Mishap::Rejected, Mishap::Lost, Mishap::Cancelled];
+    check(false, &[Form::Plain, Form::Reference, Form::List], &mishaps);
 }
 
 #[test]
@@ -50,6 +79,8 @@ fn every_mishap_under_proof_of_work() {
     let mishaps =
         [Mishap::Rejected, Mishap::Lost, Mishap::Cancelled, Mishap::Displaced, Mishap::BumpedElsewhere];
     check(true, &[Form::Plain, Form::Reference, Form::List], &mishaps);
+    // Two references are documented as two debts, so only a list is protected against a payment by hand.
+    check(true, &[Form::List], &[Mishap::PaidByHand]);
 }
 
 fn check(is_mined: bool, forms: &[Form], mishaps: &[Mishap]) {
@@ -76,23 +107,42 @@ fn check(is_mined: bool, forms: &[Form], mishaps: &[Mishap]) {
 impl Mishap {
     pub(super) fn befall(self, office: Office, line: &str) -> Trouble {
         office.handle(match self {
-            Self::Rejected => Handling::Rejects(person(0)),
-            Self::BumpedElsewhere => Handling::Forwards,
-            _ => Handling::Loses,
+            Self::Rejected | Self::PaidByHand => Handling::Rejects(person(0)),
+            Self::Lost | Self::Cancelled | Self::Displaced => Handling::Loses,
+            _ => Handling::Forwards,
         });
         let first = Trouble::of(office, line);
         if matches!(self, Self::Rejected | Self::Lost) {
             return first;
         }
-        let office = first.office;
-        let id = first.stop.1["details"]["id"].as_str().unwrap();
+        let office = &first.office;
         office.handle(Handling::Forwards);
-        let done = match self {
-            Self::Cancelled => office.run(&format!("wallet cancel {id}")),
-            Self::Displaced => office.run_in(&Home::new(), &office.send(1)),
-            _ => office.run_unmined(&Home::new(), &format!("wallet bump {id} --wait submitted")),
+        let id = office.listed()[0]["id"].as_str().unwrap().to_owned();
+        let bump = format!("wallet bump {id}");
+        let cancel = format!("wallet cancel {id}");
+        let initiative = match self {
+            Self::BumpedSlowly => {
+                let bumped = Trouble::of(first.office, &bump);
+                bumped.office.received();
+                return Trouble { line: line.to_owned(), ..bumped };
+            }
+            Self::BumpedTooLate => vec![Step::Wait, Step::Run(bump)],
+            Self::CancelledTooLate => vec![Step::Wait, Step::Run(cancel)],
+            Self::SeenNextDay => {
+                vec![Step::Wait, Step::WaitADay, Step::Run("wallet history dev1".to_owned())]
+            }
+            Self::PaidByHand => vec![Step::Run(office.send(0) + " --reference by-hand"), Step::Run(cancel)],
+            Self::Cancelled if !office.is_mined => vec![Step::Run(cancel)],
+            _ => {
+                let done = match self {
+                    Self::Cancelled => office.run(&cancel),
+                    Self::Displaced => office.run_in(&Home::new(), &office.send(1)),
+                    _ => office.run_unmined(&Home::new(), &format!("{bump} --wait submitted")),
+                };
+                assert_eq!(done.code, 0);
+                return Trouble::of(first.office, line);
+            }
         };
-        assert_eq!(done.code, 0);
-        Trouble::of(office, line)
+        Trouble { initiative, ..first }
     }
 }

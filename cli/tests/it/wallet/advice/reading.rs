@@ -1,20 +1,32 @@
-//! Reads a hint as a user does, and turns it into the commands that the user may run.
+//! Reads a hint, a warning or a note as a user does, and turns it into the commands that the user may run.
 
-/// One way to follow a hint.
+/// The steps of one way to follow a hint.
 pub(super) type Plan = Vec<Step>;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Step {
     /// Wait until all present blocks are settled.
     Wait,
+    /// Come back after more than a day.
+    WaitADay,
+    /// Delete the row with this number from the list's file.
+    DeleteRow(usize),
     /// A command line, without the program's name.
     Run(String),
 }
 
+/// One way to follow a text, and the clause that offers it.
+pub(super) struct Offer {
+    pub(super) clause: String,
+    pub(super) plan: Plan,
+}
+
 /// The values that a user fills in.
 pub(super) struct Reader<'a> {
-    /// The command that has printed the hint.
+    /// The command that has printed the text.
     pub(super) line: &'a str,
+    /// The command with which the user has first tried to pay.
+    pub(super) original: &'a str,
     /// The payment's id.
     pub(super) id: &'a str,
     /// A plain command that pays the same debt.
@@ -24,23 +36,31 @@ pub(super) struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// Returns the alternatives that `hint` offers for the same debt. An offer counts as another debt only if
-    /// the hint calls it a separate or a second payment.
-    pub(super) fn plans(&self, hint: &str) -> Vec<Plan> {
-        let mut plans = Vec::new();
+    /// Returns the alternatives that `text` offers. A lookup with `chain tx` precedes the offers after it.
+    pub(super) fn offers(&self, text: &str) -> Vec<Offer> {
+        let mut offers = Vec::new();
         let mut ending = Plan::new();
-        for clause in without_remarks(hint).split("; ") {
+        for clause in without_remarks(text).split("; ") {
             if clause.starts_with("then ") {
                 ending.extend(self.steps(clause));
-            } else if !["for a separate", "for a second"].iter().any(|start| clause.starts_with(start)) {
-                plans.extend(clause.split(" or ").map(|offer| self.steps(offer)));
+                continue;
             }
+            let plans = clause.split(" or ").map(|words| self.steps(words)).filter(|plan| !plan.is_empty());
+            offers.extend(plans.map(|plan| Offer { clause: clause.to_owned(), plan }));
         }
-        plans.retain(|plan| !plan.is_empty());
-        if plans.is_empty() {
-            plans.push(vec![Step::Wait]);
+        let mut beginning = Plan::new();
+        if offers.len() > 1
+            && matches!(&offers[0].plan[..], [Step::Run(line)] if line.starts_with("chain tx"))
+        {
+            beginning = offers.remove(0).plan;
         }
-        plans.iter().map(|plan| [&plan[..], &ending[..]].concat()).collect()
+        if offers.is_empty() && !ending.is_empty() {
+            offers.push(Offer { clause: String::new(), plan: vec![Step::Wait] });
+        }
+        for offer in &mut offers {
+            offer.plan = [&beginning[..], &offer.plan, &ending].concat();
+        }
+        offers
     }
 
     fn steps(&self, offer: &str) -> Plan {
@@ -50,9 +70,13 @@ impl Reader<'_> {
                 if part.contains("wait for that") || part.contains("more block") {
                     steps.push(Step::Wait);
                 }
+                let row =
+                    part.strip_prefix("delete row ").and_then(|rest| rest.split(' ').next()?.parse().ok());
+                steps.extend(row.map(Step::DeleteRow));
                 steps.extend(self.command_in_words(part).map(Step::Run));
-            } else if part.starts_with("synod wallet ") {
+            } else if part.starts_with("synod wallet ") || part.starts_with("synod chain tx ") {
                 let command = part["synod ".len()..].replace(" ID", &format!(" {}", self.id));
+                let command = command.replace(" ACCOUNT", " dev1");
                 steps.push(Step::Run(command.replace(" URL", &format!(" {}", self.archive))));
             }
         }
@@ -61,6 +85,12 @@ impl Reader<'_> {
 
     fn command_in_words(&self, words: &str) -> Option<String> {
         let says = |phrases: &[&str]| phrases.iter().any(|phrase| words.contains(phrase));
+        if let Some((_, id)) = words.split_once("cancel that payment afterwards: ") {
+            return Some(format!("wallet cancel {id}"));
+        }
+        if says(&["original command", "repeat its command", "repeat the list", "repeating its list"]) {
+            return Some(self.original.replace(" --again", ""));
+        }
         if says(&["without --again", "leave out --again"]) {
             return Some(self.line.replace(" --again", ""));
         }
@@ -70,14 +100,22 @@ impl Reader<'_> {
         if says(&["with --rpc"]) {
             return Some(format!("{} --rpc {}", self.line, self.archive));
         }
-        for flag in [" --again", " --retry-now", " --release"] {
+        for flag in [" --again", " --retry-now", " --release", " --accept-risk"] {
             if words.contains(flag) {
                 return Some(self.line.replace(flag, "") + flag);
             }
         }
-        says(&["same command", "repeat the command", "repeat this command", "send it again"])
-            .then(|| self.line.to_owned())
+        if says(&["send it again"]) {
+            return Some(self.send.to_owned());
+        }
+        says(&["same command", "repeat the command", "repeat this command"]).then(|| self.line.to_owned())
     }
+}
+
+/// Returns the transaction ids in `text`.
+pub(super) fn ids_in(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split(|letter: char| !letter.is_ascii_alphanumeric());
+    words.filter(|word| word.len() == 66 && word.starts_with("0x"))
 }
 
 /// Removes the text in parentheses.

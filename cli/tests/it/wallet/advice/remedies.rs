@@ -149,7 +149,8 @@ fn trimmed_list() -> Trouble {
     office.json(&office.pay("march", &[0]));
     office.handle(Handling::Rejects(person(0)));
     office.stops(&office.pay("march", &[0, 0]), "insufficient_funds");
-    Trouble { due: 2, ..stop_of(office, |office| office.pay("march", &[0])) }
+    let line = office.pay("both", &[0, 0]).replace("--run both", "--run march");
+    Trouble { line, due: 2, ..stop_of(office, |office| office.pay("march", &[0])) }
 }
 
 fn displaced_second_payment() -> Trouble {
@@ -168,7 +169,7 @@ fn overtaken_second_payment() -> Trouble {
     });
     let line = office.send(0) + " --again";
     let stop = (line.clone(), office.stops(&line, "nonce_too_low"));
-    Trouble { office, line, stop, due: 1, afterwards: Handling::Forwards }
+    Trouble { office, line, stop, due: 1, afterwards: Handling::Forwards, initiative: Vec::new() }
 }
 
 fn equal_transaction_from_elsewhere() -> Trouble {
