@@ -2,7 +2,9 @@
 //!
 //! Following a hint must never pay a debt twice. A hint therefore offers `--again` or a new name only "for a
 //! separate" or "for a second" payment. It shows a payment's result with `wallet resume`, which records that the user
-//! has seen it, and neither with `chain tx` nor by repeating a list, which may pay other rows. The tests in `cli/tests/it/wallet/advice` run the hints as they are printed.
+//! has seen it, and neither with `chain tx` nor by repeating a list, which may pay other rows.
+//!
+//! The tests in `cli/tests/it/wallet/advice` run the hints as they are printed.
 
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};

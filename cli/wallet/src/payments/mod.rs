@@ -10,8 +10,8 @@
 //! The other modules perform I/O and prepare input and output:
 //!
 //! - [`payer`]: runs the engine, and recovers from rollbacks and damage.
-//! - [`store`]: the journal on disk. `nodes` and `observe`: the requests to the
-//!   nodes.
+//! - [`store`]: the journal on disk, and the only place that loads finished payments.
+//! - `nodes` and `observe`: the requests to the nodes.
 //! - [`error`] and `diagnosis`: why a payment stopped, and what the user can do.
 //! - [`alerts`] and [`unresolved`]: the outcomes of earlier payments.
 //! - [`list`]: matches the rows of a payment list with earlier payments.

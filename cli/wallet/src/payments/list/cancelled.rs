@@ -42,8 +42,8 @@ impl RevivedRow {
 }
 
 impl RowMatcher<'_> {
-    /// Gives the rows that nothing else accounts for the equal payments that are being `cancelled`, and returns their
-    /// number. If these payments came first, deleting a cancelled row would revive it in place of an equal row.
+    /// Assigns the payments that are being `cancelled` to the remaining equal rows, and returns the number of those
+    /// rows. If these payments came first, deleting a cancelled row would revive it in place of an equal row.
     pub(super) fn assign_cancelled_payments(
         &self,
         entries: &mut [Entry],
@@ -128,13 +128,12 @@ impl RowMatcher<'_> {
             let owed = debts.get(transfer).map_or(&[][..], Vec::as_slice);
             let owed_notes: HashSet<_> = owed.iter().map(|record| &record.note).collect();
             let cancelled_notes: HashSet<_> = cancelled[transfer].iter().map(|record| &record.note).collect();
-            let notes_of = |index: &usize| {
-                let note = &entries[*index].note;
-                (!cancelled_notes.contains(note), owed_notes.contains(note))
-            };
-            indexes.sort_by_key(notes_of);
+            let has_cancelled_note = |index: usize| cancelled_notes.contains(&entries[index].note);
+            let has_owed_note = |index: usize| owed_notes.contains(&entries[index].note);
+            indexes.sort_by_key(|index| (!has_cancelled_note(*index), has_owed_note(*index)));
             // A row that has only a cancelled record's note is that row, even if an equal owed row was deleted.
-            let recognised_count = indexes.iter().filter(|index| notes_of(index) == (false, false)).count();
+            let recognised_count =
+                indexes.iter().filter(|index| has_cancelled_note(**index) && !has_owed_note(**index)).count();
             let spare_count = indexes.len().saturating_sub(owed.len());
             indexes.truncate(spare_count.max(recognised_count).min(cancelled[transfer].len()));
         }

@@ -9,8 +9,8 @@
 //!
 //! Two wallets share a key, under a committee or under proof of work. The commands are plain payments,
 //! references, lists, `--again`, `--force`, `--retry-now`, `bump`, `cancel`, `resume`, `resolve` and `reconcile`,
-//! under each `--wait`. Amounts and names recur, and hours pass between commands. The user follows the wallet's advice as the same intention.
-//! The invariants are:
+//! under each `--wait`. Amounts and names recur, and hours pass between commands. The user follows the wallet's
+//! advice as the same intention. The invariants are:
 //!
 //! - Each intention executes at most once on the current chain. The one exception is a transaction that was
 //!   retried with `--retry-now`, and that a reorganisation has revived.
