@@ -199,19 +199,49 @@ fn the_revival_of_a_row_by_an_edited_list_does_not_stop_an_added_equal_row() {
     assert_eq!(office.received(), [2, 1, 0]);
 }
 
+/// Returns an office in which a repeat has recorded rows for persons 1 and 0. The second row was cancelled, or all were.
+fn with_cancelled_repeat(cancels_all: bool) -> Office {
+    let office = Office::open(false);
+    if cancels_all {
+        record_unsigned_rows(&office, &again(&office, &[1, 0]));
+        cancel_rows_of(&office, 1);
+    } else {
+        office.handle(Handling::Rejects(person(0)));
+        office.stops(&again(&office, &[1, 0]), "insufficient_funds");
+        office.handle(Handling::Forwards);
+    }
+    cancel_rows_of(&office, 0);
+    office
+}
+
+fn again(office: &Office, people: &[u8]) -> String {
+    office.pay("rent", people).replace("--run rent", "--again")
+}
+
 #[test]
 fn a_cancelled_row_stops_an_unfinished_repeat_but_not_the_next_one() {
-    let office = Office::open(false);
-    let again = |people: &[u8]| office.pay("rent", people).replace("--run rent", "--again");
-    office.handle(Handling::Rejects(person(0)));
-    office.stops(&again(&[1, 0]), "insufficient_funds");
-    office.handle(Handling::Forwards);
-    cancel_rows_of(&office, 0);
-    office.json(&by_hand(&office, 0));
-    office.stops(&again(&[1, 0]), "equal_payment");
-    office.json(&again(&[1]));
-    for month in [2, 3] {
-        office.json(&again(&[1, 0]));
-        assert_eq!(office.received(), [month, month, 0]);
+    for (cancels_all, is_owed_too) in [(false, false), (false, true), (true, false)] {
+        let office = with_cancelled_repeat(cancels_all);
+        office.json(&by_hand(&office, 0));
+        office.json(&office.pay("unrelated", &[2]));
+        office.stops(&again(&office, &[1, 0]), "equal_payment");
+        if is_owed_too {
+            office.json(&office.pay("own", &[0]));
+        }
+        office.json(&again(&office, &[1]));
+        for month in [2, 3] {
+            office.json(&again(&office, &[1, 0]));
+            assert_eq!(office.received(), [month + usize::from(is_owed_too), month, 1]);
+        }
+    }
+}
+
+#[test]
+fn a_cancelled_row_that_another_run_has_paid_is_skipped_while_its_repeat_is_unfinished() {
+    for cancels_all in [false, true] {
+        let office = with_cancelled_repeat(cancels_all);
+        office.json(&office.pay("urgent", &[0]));
+        office.json(&again(&office, &[1, 0]));
+        assert_eq!(office.received(), [1, 1, 0]);
     }
 }

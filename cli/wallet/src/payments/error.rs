@@ -292,12 +292,15 @@ impl PaymentError {
              been recorded since:",
             ranges(rows.iter().copied())
         );
-        for ReplacedRow { row, replacement } in replaced.iter().take(MOST_DESCRIBED_ROWS) {
+        for ReplacedRow { row, cancelled_note, replacement } in replaced.iter().take(MOST_DESCRIBED_ROWS) {
             let other = equal_payment(journal.payment(*replacement));
             let status = journal.status(*replacement).word();
             let sent = amount_and_recipient(journal.payment(*replacement));
             let id = journal.id(*replacement);
             message += &format!("\n  row {row} sends {sent}, as does {other} ({status}): {id}");
+            if let Some(note) = cancelled_note {
+                message += &format!("; the cancelled row had the note {}", in_quotes(&briefly(note)));
+            }
         }
         if replaced.len() > MOST_DESCRIBED_ROWS {
             message += &format!("\n  and {}", ranges(rows[MOST_DESCRIBED_ROWS..].iter().copied()));

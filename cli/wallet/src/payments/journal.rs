@@ -234,10 +234,11 @@ impl Journal {
                 self.update_open(nonce);
             }
             JournalRecord::Unsigned(CANCELLED_SERIAL, row) => {
-                // The index yields a row's records newest first, and the superseded one is the last to be written.
+                // The index yields a row's records newest first. Later records only set these two flags.
                 let known =
                     self.cancelled_rows.entry(RowIdentity::of(&row)).or_insert_with(|| row.as_ref().clone());
                 known.is_superseded |= row.is_superseded;
+                known.is_repeated |= row.is_repeated;
             }
             JournalRecord::Unsigned(serial, payment) => {
                 self.unsigned.insert(serial, payment.into_owned());
@@ -286,21 +287,20 @@ impl Journal {
         };
         let Some(record) = self.unsigned.get_mut(&serial) else { return };
         change(record);
-        // Without this record, a repeated list could not tell the cancelled row from a new one.
-        if record.is_cancelled_row() {
-            self.cancelled_rows.insert(RowIdentity::of(record), record.clone());
-            self.changed_cancelled_rows.insert(RowIdentity::of(record));
-        }
-        if !record.is_wanted() {
-            self.unsigned.remove(&serial);
+        // Without the record of a cancelled row, a repeated list could not tell that row from a new one.
+        if !record.is_wanted()
+            && let Some(closed) = self.unsigned.remove(&serial)
+            && closed.is_cancelled_row()
+        {
+            self.store_cancelled_row(closed);
         }
         self.changed_unsigned.insert(serial);
     }
 
-    /// Records that a list has taken up this cancelled `row` without a nonce again.
-    pub(super) fn supersede_cancelled_row(&mut self, row: Payment) {
+    /// Adds a row that was cancelled without a nonce, or replaces its record with a superseded or repeated one.
+    pub(super) fn store_cancelled_row(&mut self, row: Payment) {
         self.changed_cancelled_rows.insert(RowIdentity::of(&row));
-        self.cancelled_rows.insert(RowIdentity::of(&row), Payment { is_superseded: true, ..row });
+        self.cancelled_rows.insert(RowIdentity::of(&row), row);
     }
 
     /// Applies `change` to the record for `nonce`, creating the record if necessary. A modified record is

@@ -305,7 +305,7 @@ impl Paying<'_> {
         // Keep the repeat open after a failure, so that rerunning with `--again` resumes it instead of paying
         // every row again.
         if self.command.scope() == Scope::All || self.command.options.again && verdict.is_ok() {
-            list.payer.store.finish_repeat(list.entries.iter().map(|entry| entry.transfer))?;
+            list.payer.store.finish_repeat(&list.entries)?;
         }
         verdict
     }

@@ -413,7 +413,7 @@ impl Engine {
             if let Some(key) = signed.get_mut(&row).and_then(Vec::pop) {
                 job.failed.push(key);
             } else if let Some(cancelled) = unsigned.get_mut(&row).and_then(Vec::pop) {
-                journal.supersede_cancelled_row(cancelled);
+                journal.store_cancelled_row(Payment { is_superseded: true, ..cancelled });
             }
         }
     }

@@ -25,19 +25,23 @@ pub(crate) struct RevivedRow {
     pub(crate) requested_at: UnixMillis,
     /// The run in which the row was cancelled.
     run: String,
+    /// The cancelled row's note.
+    note: String,
 }
 
 /// A revived row, and the newest payment that may have replaced it.
 pub(crate) struct ReplacedRow {
     /// The row's number in the file.
     pub(crate) row: usize,
+    /// The cancelled row's note, if the file has another one.
+    pub(crate) cancelled_note: Option<String>,
     pub(crate) replacement: PaymentKey,
 }
 
 impl RevivedRow {
     fn new(index: usize, cancelled: &Payment) -> Self {
         let run = cancelled.origin.as_ref().map(|origin| origin.run.clone()).unwrap_or_default();
-        Self { index, requested_at: cancelled.requested_at(), run }
+        Self { index, requested_at: cancelled.requested_at(), run, note: cancelled.note.clone() }
     }
 }
 
@@ -72,9 +76,6 @@ impl RowMatcher<'_> {
     /// Returns the revived rows in the order of the file. The rows must have been assigned their payments.
     pub(crate) fn find_revived_rows(&self, entries: &[Entry]) -> Vec<RevivedRow> {
         let journal = self.journal;
-        if self.scope == Scope::Again && !self.continues_repeat(entries) {
-            return Vec::new();
-        }
         let mut revived = Vec::new();
         for (index, entry) in entries.iter().enumerate() {
             if let Some(payment) = entry.payment.and_then(|key| RunPayment::new(journal, key))
@@ -87,24 +88,16 @@ impl RowMatcher<'_> {
         let closed = closed.map(|payment| journal.record(payment)).chain(journal.cancelled_unsigned_rows());
         let cancelled = self.by_transfer(closed.filter(|record| record.is_cancelled_row()));
         for (transfer, indexes) in self.choose_rows(entries, &cancelled) {
-            if let Some(earliest) = cancelled[&transfer].iter().min_by_key(|record| record.requested_at()) {
-                revived.extend(indexes.into_iter().map(|index| RevivedRow::new(index, earliest)));
+            let mut records = cancelled[&transfer].clone();
+            records.sort_by_key(|record| record.requested_at());
+            let by_note: HashMap<_, _> = records.iter().rev().map(|record| (&record.note, *record)).collect();
+            for index in indexes {
+                revived
+                    .push(RevivedRow::new(index, by_note.get(&entries[index].note).unwrap_or(&records[0])));
             }
         }
         revived.sort_unstable_by_key(|row| row.index);
         revived
-    }
-
-    /// Returns true if an earlier `--again` has paid one of the rows, or still owes it. Otherwise the command begins a
-    /// new round, in which every row is a new debt.
-    fn continues_repeat(&self, entries: &[Entry]) -> bool {
-        let debts = self.debts();
-        entries.iter().any(|entry| entry.payment.is_some() || debts.contains_key(&entry.transfer))
-    }
-
-    fn debts(&self) -> RecordsByTransfer<'_> {
-        let debts = self.journal.listed().filter(|payment| self.journal.is_debt(*payment));
-        self.by_transfer(debts.map(|payment| self.journal.record(payment)))
     }
 
     /// Chooses the rows without a payment that stand for the `cancelled` records. Equal owed records account for rows
@@ -123,7 +116,8 @@ impl RowMatcher<'_> {
         if chosen.is_empty() {
             return chosen;
         }
-        let debts = self.debts();
+        let debts = self.journal.listed().filter(|payment| self.journal.is_debt(*payment));
+        let debts = self.by_transfer(debts.map(|payment| self.journal.record(payment)));
         for (transfer, indexes) in &mut chosen {
             let owed = debts.get(transfer).map_or(&[][..], Vec::as_slice);
             let owed_notes: HashSet<_> = owed.iter().map(|record| &record.note).collect();
@@ -182,7 +176,8 @@ pub(crate) fn find_replaced_rows(
         };
         if let Some(replacement) = live.get(&entry.transfer).and_then(|equal| equal.iter().rfind(may_replace))
         {
-            replaced.push(ReplacedRow { row: entry.row, replacement: *replacement });
+            let cancelled_note = (row.note != entry.note).then(|| row.note.clone());
+            replaced.push(ReplacedRow { row: entry.row, cancelled_note, replacement: *replacement });
         }
     }
     replaced

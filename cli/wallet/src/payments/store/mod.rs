@@ -22,6 +22,7 @@ mod lookups;
 mod migration;
 mod queries;
 mod rebuild;
+mod repeats;
 mod rows;
 mod steps;
 mod summary;
@@ -267,42 +268,6 @@ impl Store {
             summary::add(&mut runs, self.journal.payment(key), self.journal.status(key));
         }
         Ok(runs)
-    }
-
-    fn is_repeating(&self, transfer: &Transfer) -> bool {
-        self.repeating.contains(transfer)
-    }
-
-    /// Prepares to pay `transfers` again (`--again`), by marking their earlier payments so that they no
-    /// longer count as duplicates. Transfers with an unfinished repeat are left unchanged, so that an
-    /// interrupted command resumes instead of paying a third time.
-    pub fn begin_repeat(&mut self, transfers: impl Iterator<Item = Transfer>) -> Outcome<()> {
-        let transfers: BTreeSet<_> = transfers.filter(|transfer| !self.is_repeating(transfer)).collect();
-        for transfer in &transfers {
-            self.load_matching(Key::call(&(*transfer).into()), |_| false)?;
-        }
-        let set_aside = |journal: &mut Journal| {
-            let keys: Vec<_> = journal.all().collect();
-            for key in keys {
-                let payment = journal.record(key);
-                if payment.origin.is_some()
-                    && payment.call.transfer().is_some_and(|transfer| transfers.contains(&transfer))
-                {
-                    journal.edit_record(key, |payment| payment.is_repeated = true);
-                }
-            }
-        };
-        self.write(set_aside, Some(JournalRecord::RepeatBegun(transfers.iter().copied().collect())))
-    }
-
-    /// Records that the repeated payment of `transfers` (`--again`) is complete and was shown to the user.
-    /// The next `--again` then makes new payments instead of resuming these.
-    pub fn finish_repeat(&mut self, transfers: impl Iterator<Item = Transfer>) -> Outcome<()> {
-        let transfers: Vec<_> = transfers.filter(|transfer| self.is_repeating(transfer)).collect();
-        if transfers.is_empty() {
-            return Ok(());
-        }
-        self.write(|_| (), Some(JournalRecord::RepeatFinished(transfers)))
     }
 
     fn load(path: &Path, is_writable: bool) -> Outcome<Self> {

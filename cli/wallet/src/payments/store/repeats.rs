@@ -1,0 +1,111 @@
+//! Tracks the *repeats* of lists: the rounds that `--again` begins.
+//!
+//! A transfer's repeat is unfinished until a command has shown its result. Until then, another `--again` continues that
+//! repeat instead of paying a third time.
+
+use std::collections::BTreeSet;
+
+use synod_client::failure::Outcome;
+
+use super::Store;
+use super::index::Key;
+use crate::payments::journal::{Journal, JournalRecord};
+use crate::payments::list::Entry;
+use crate::payments::record::{Payment, PaymentRef};
+use crate::tokens::asset::Transfer;
+
+impl Store {
+    /// Prepares to pay `transfers` again, by marking their earlier payments so that they no longer count as
+    /// duplicates. Transfers with an unfinished repeat are left unchanged.
+    pub fn begin_repeat(&mut self, transfers: impl Iterator<Item = Transfer>) -> Outcome<()> {
+        let transfers: BTreeSet<_> =
+            transfers.filter(|transfer| !self.repeating.contains(transfer)).collect();
+        for transfer in &transfers {
+            let key = Key::call(&(*transfer).into());
+            self.load_matching(key, |_| false)?;
+            self.load_cancelled_rows(key)?;
+        }
+        let is_earlier = |payment: &Payment| {
+            payment.origin.is_some()
+                && payment.call.transfer().is_some_and(|transfer| transfers.contains(&transfer))
+        };
+        let set_aside = |journal: &mut Journal| {
+            let earlier: Vec<_> =
+                journal.all().filter(|payment| is_earlier(journal.record(*payment))).collect();
+            for payment in earlier {
+                journal.edit_record(payment, |payment| payment.is_repeated = true);
+            }
+            let cancelled =
+                journal.cancelled_unsigned_rows().filter(|row| is_earlier(row) && !row.is_repeated);
+            for row in Vec::from_iter(cancelled.cloned()) {
+                journal.store_cancelled_row(Payment { is_repeated: true, ..row });
+            }
+        };
+        self.write(set_aside, Some(JournalRecord::RepeatBegun(transfers.iter().copied().collect())))
+    }
+
+    /// Records that the repeat of a list's rows is complete and was shown to the user. The next `--again` then makes
+    /// new payments instead of resuming these.
+    ///
+    /// The repeat's cancelled rows end with it, even if the file no longer has them. Otherwise next month's `--again`
+    /// would stop at such a row, or would take a payment from the row's own file for its own.
+    pub fn finish_repeat(&mut self, entries: &[Entry]) -> Outcome<()> {
+        let mut transfers: BTreeSet<_> = entries.iter().map(|entry| entry.transfer).collect();
+        transfers.retain(|transfer| self.repeating.contains(transfer));
+        if transfers.is_empty() {
+            return Ok(());
+        }
+        let runs = self.runs_of_repeat(&transfers)?;
+        self.write(|_| (), Some(JournalRecord::RepeatFinished(Vec::from_iter(transfers))))?;
+        let mut cancelled = Vec::new();
+        for run in runs {
+            cancelled.extend(self.cancelled_remainder(&run)?);
+        }
+        if cancelled.is_empty() {
+            return Ok(());
+        }
+        self.write(|_| (), Some(JournalRecord::RepeatFinished(cancelled)))
+    }
+
+    /// Returns the runs in which the unfinished repeat of `transfers` has recorded rows. An edited file gets a new run.
+    fn runs_of_repeat(&mut self, transfers: &BTreeSet<Transfer>) -> Outcome<BTreeSet<String>> {
+        if transfers.len() == self.repeating.len() {
+            // No transfer remains whose run would matter.
+            return Ok(BTreeSet::new());
+        }
+        for transfer in transfers {
+            let key = Key::call(&(*transfer).into());
+            self.load_matching(key, |slot| slot.payments.iter().any(|payment| payment.is_repeated))?;
+            self.load_cancelled_rows(key)?;
+        }
+        let rows = self.records_in_repeat().filter(|row| transfers.contains(&row.call.amount_sent()));
+        Ok(rows.flat_map(|row| &row.origin).map(|origin| origin.run.clone()).collect())
+    }
+
+    /// Returns the cancelled rows of an unfinished repeat in `run`, unless the repeat has other rows there.
+    fn cancelled_remainder(&mut self, run: &str) -> Outcome<Vec<Transfer>> {
+        if self.payments_of_run(run)?.into_iter().any(|payment| self.is_live_in_repeat(payment)) {
+            return Ok(Vec::new());
+        }
+        self.load_cancelled_rows(Key::run(run))?;
+        let rows = self.records_in_repeat().filter(|row| row.is_cancelled_row() && row.is_in_run(run));
+        Ok(rows.map(|row| row.call.amount_sent()).collect())
+    }
+
+    fn records_in_repeat(&self) -> impl Iterator<Item = &Payment> {
+        let records = self.journal.all().map(|payment| self.journal.record(payment));
+        let records = records.chain(self.journal.cancelled_unsigned_rows());
+        records.filter(|record| self.is_in_repeat(record))
+    }
+
+    /// Returns true for a row of an unfinished repeat that is paid or still wanted.
+    fn is_live_in_repeat(&self, payment: PaymentRef) -> bool {
+        let record = self.journal.record(payment);
+        let status = self.journal.status_of(payment);
+        self.is_in_repeat(record) && (record.is_wanted() || status.is_paid() || status.has_succeeded())
+    }
+
+    fn is_in_repeat(&self, record: &Payment) -> bool {
+        record.is_row() && !record.is_repeated && self.repeating.contains(&record.call.amount_sent())
+    }
+}
