@@ -27,6 +27,8 @@ const REQUEST_LIMIT: usize = 6;
 const BACK_OFF_LIMIT: u32 = 4;
 /// The number of timeouts for which a download may stand still before a leaderless member fetches blocks.
 const TRANSIT_TIMEOUTS: u64 = 64;
+/// The speed of the slowest link on which a requested payload is awaited, which is 128 kbit/s.
+const SLOWEST_BYTES_PER_MS: u64 = 16;
 
 /// A follower's outstanding requests for payloads.
 #[derive(Debug, Clone)]
@@ -114,7 +116,10 @@ impl Zab {
         let Some(download) = &self.download else { return false };
         let limits = self.common.limits();
         let longest_ms = limits.base_timeout_ms.saturating_mul(TRANSIT_TIMEOUTS).min(limits.timeout_cap_ms);
-        let is_in_transit = !download.requested.is_empty() && now.ms_since(download.heard_at) < longest_ms;
+        // One payload can take longer than any leader timeout. A disconnection ends this wait, because it ends the requests.
+        let transit_limit_ms = longest_ms.max(limits.batch_bytes as u64 / SLOWEST_BYTES_PER_MS);
+        let is_in_transit =
+            !download.requested.is_empty() && now.ms_since(download.heard_at) < transit_limit_ms;
         let invested_ms = download.received_at.ms_since(download.began_at);
         is_in_transit || now.ms_since(download.received_at) < invested_ms.min(longest_ms)
     }

@@ -233,3 +233,14 @@ fn a_slow_download_postpones_the_block_fetch_for_as_long_as_it_has_taken() {
     stage.pass_ms(2_000);
     assert!(matches!(stage.jobs[..], [Job::Fetch { .. }]));
 }
+
+#[test]
+fn the_block_fetch_waits_while_the_largest_payload_may_be_crossing_a_slow_link() {
+    let mut stage = Stage::new(1);
+    stage.take(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &body("one"))]);
+    stage.hear(2, Message::Certified(stage.certificate(1)));
+    stage.pass_ms(120_000);
+    assert!(stage.jobs.is_empty());
+    stage.pass_ms(40_000);
+    assert!(matches!(stage.jobs[..], [Job::Fetch { .. }]));
+}
