@@ -94,6 +94,8 @@ fn a_pending_equal_payment_stops_a_row_whose_cancellation_is_not_settled() {
     office.handle(Handling::Loses);
     office.json(&(by_hand(&office, 0) + " --wait submitted"));
     office.stops(&format!("{march} --retry-now"), "equal_payment");
+    let resume = format!("wallet resume {} --retry-now", office.listed()[0]["id"].as_str().unwrap());
+    office.stops(&resume, "equal_payment");
 }
 
 #[test]

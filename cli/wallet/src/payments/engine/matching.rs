@@ -26,7 +26,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::{Engine, Notice, RequestKind, Stop};
+use super::{Engine, Notice, PaymentJob, RequestKind, Stop};
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
 use crate::payments::record::{Obligation, Payment, PaymentKey, PaymentRef, Reporting, Slot, Status};
@@ -62,7 +62,20 @@ impl Engine {
                 _ => self.awaiting_nonce.push_back(index),
             }
         }
+        self.attach_owed_early_retries(journal);
         Ok(())
+    }
+
+    /// Links rows to their owed early retries before the nodes are queried. The response may show that such a retry's
+    /// first transaction has succeeded, and the row would then look like a new one.
+    fn attach_owed_early_retries(&mut self, journal: &Journal) {
+        if !journal.has_open_family() || !self.jobs.iter().any(PaymentJob::is_row) {
+            return;
+        }
+        self.match_owed_rows(journal);
+        for job in &mut self.jobs {
+            job.debt.take_if(|debt| journal.record(*debt).early_retry.is_none());
+        }
     }
 
     /// Searches the journal for earlier payments that the still unmatched requests should resume. A request
@@ -183,7 +196,14 @@ impl Engine {
                     Status::Pending => journal.record(*found).obligation != Obligation::GivenUp,
                     _ => true,
                 };
-                journal.locate_current(*id).filter(is_current).map(Some).ok_or(Stop::NotOwed)
+                let found = journal.locate_current(*id).filter(is_current).ok_or(Stop::NotOwed)?;
+                // An early retry revives a cancelled row just as its list would.
+                match find_replacement(journal, found) {
+                    Some(replacement) if self.needs_new_nonce(journal, found) => {
+                        Err(Stop::Replaced(replacement))
+                    }
+                    _ => Ok(Some(found)),
+                }
             }
             (RequestKind::SendAgain, _) => {
                 let undecided =
@@ -235,7 +255,8 @@ impl Engine {
         }
         journal.open_slots().flat_map(Slot::keys).rfind(|key| {
             let payment = journal.payment(*key);
-            let is_retry = payment.early_retry.is_some() && payment.is_wanted();
+            let is_retry =
+                payment.early_retry.is_some() && payment.is_wanted() && !journal.status(*key).allows_retry();
             payment.origin.is_none()
                 && payment.is_equal_to(wanted)
                 && (is_retry || self.may_retry_early(journal, *key))
@@ -477,6 +498,19 @@ impl Engine {
                 .extend(failed.remove(&(origin.run.clone(), origin.row, call.clone())).unwrap_or_default());
         }
     }
+}
+
+/// Returns the newest payment that may have replaced `row`, if that is a cancelled row.
+fn find_replacement(journal: &Journal, row: PaymentRef) -> Option<PaymentKey> {
+    let record = journal.record(row);
+    let origin = record.origin.as_ref().filter(|_| record.is_cancelled_row())?;
+    journal.slots().flat_map(Slot::keys).rfind(|key| {
+        let other = journal.payment(*key);
+        other.call == record.call
+            && other.created_at >= record.requested_at()
+            && !other.is_in_run(&origin.run)
+            && !journal.status(*key).allows_retry()
+    })
 }
 
 /// Returns true for an owed row of a stopped run, or a lost row, whose nonce is unused.

@@ -272,6 +272,8 @@ pub enum Stop {
     EqualsUnfinished(PaymentRef),
     /// A new request equals this rejected payment, whose outcome no node shows.
     EqualsUnknown(PaymentKey),
+    /// The request would revive a cancelled row, which this equal payment may have replaced.
+    Replaced(PaymentKey),
     /// The payment was given up, or continues under another id.
     NotOwed,
     /// Another command has cancelled the payment.

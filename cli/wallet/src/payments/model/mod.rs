@@ -146,6 +146,17 @@ fn the_invariants_hold_on_many_walks() {
     check_walks(30_000);
 }
 
+/// In these walks, a reorganisation revives a row's first transaction while its list starts, `resume --retry-now` names
+/// a replaced row, and a plain `--retry-now` follows a settled failure.
+#[test]
+fn the_invariants_hold_on_rare_walks_with_early_retries() {
+    for seed in [940_164, 936_641, 927_480] {
+        if let Some(found) = everything(false).walk(seed) {
+            panic!("seed {seed}: {}", describe(&found));
+        }
+    }
+}
+
 /// Few commands make it likely that a payment is retried early, and that a reorganisation follows.
 #[test]
 fn the_invariants_hold_for_early_retries() {

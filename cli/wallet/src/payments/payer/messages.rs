@@ -178,6 +178,17 @@ impl Payer<'_> {
                 error.failure = error.failure.at(&place);
                 error
             }
+            Stop::Replaced(key) => {
+                let id = self.journal().id(key);
+                let message = format!(
+                    "nothing was sent, because this row was cancelled, and {} may have replaced it: {id}",
+                    equal_payment(self.journal().payment(key))
+                );
+                Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
+                    .hint("if the row is owed too, pay it under a new name")
+                    .details(json!({"others": [id.to_string()]}))
+                    .into()
+            }
             Stop::NotOwed => PaymentError::not_owed(),
             Stop::Cancelled(key) => {
                 let id = self.journal().id(key).to_string();

@@ -77,8 +77,12 @@ impl Store {
         if let RequestKind::Signed { transaction, .. } = &request.kind {
             return self.load_nonce(transaction.nonce);
         }
-        if let RequestKind::Resume(id) = request.kind {
-            self.locate_current(id)?;
+        if let RequestKind::Resume(id) = request.kind
+            && let Some(current) = self.locate_current(id)?
+            && self.journal.record(current).is_cancelled_row()
+        {
+            let row = self.journal.record(current).clone();
+            self.load_equal_since(&row.call, row.requested_at())?;
         }
         if let Some(origin) = &request.payment.origin {
             self.load_reference(&origin.run)?;
