@@ -247,3 +247,15 @@ fn a_cancelled_row_that_another_run_has_paid_is_skipped_while_its_repeat_is_unfi
         assert_eq!(office.received(), [1, 1, 0]);
     }
 }
+
+#[test]
+fn finishing_a_repeat_keeps_open_the_interrupted_repeat_that_paid_its_cancelled_row() {
+    let office = with_cancelled_repeat(false);
+    let moved = office.pay("moved", &[0, 2]).replace("--run moved", "--again");
+    office.handle(Handling::Rejects(person(2)));
+    office.stops(&moved, "insufficient_funds");
+    office.handle(Handling::Forwards);
+    office.json(&again(&office, &[1]));
+    office.json(&moved);
+    assert_eq!(office.received(), [1, 1, 1]);
+}

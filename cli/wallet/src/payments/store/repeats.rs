@@ -59,7 +59,11 @@ impl Store {
         self.write(|_| (), Some(JournalRecord::RepeatFinished(Vec::from_iter(transfers))))?;
         let mut cancelled = Vec::new();
         for run in runs {
-            cancelled.extend(self.cancelled_remainder(&run)?);
+            for transfer in self.cancelled_remainder(&run)? {
+                if !self.is_live_in_unfinished_run(transfer)? {
+                    cancelled.push(transfer);
+                }
+            }
         }
         if cancelled.is_empty() {
             return Ok(());
@@ -74,9 +78,7 @@ impl Store {
             return Ok(BTreeSet::new());
         }
         for transfer in transfers {
-            let key = Key::call(&(*transfer).into());
-            self.load_matching(key, |slot| slot.payments.iter().any(|payment| payment.is_repeated))?;
-            self.load_cancelled_rows(key)?;
+            self.load_latest_repeat(*transfer)?;
         }
         let rows = self.records_in_repeat().filter(|row| transfers.contains(&row.call.amount_sent()));
         Ok(rows.flat_map(|row| &row.origin).map(|origin| origin.run.clone()).collect())
@@ -90,6 +92,35 @@ impl Store {
         self.load_cancelled_rows(Key::run(run))?;
         let rows = self.records_in_repeat().filter(|row| row.is_cancelled_row() && row.is_in_run(run));
         Ok(rows.map(|row| row.call.amount_sent()).collect())
+    }
+
+    /// Returns true if a run has paid `transfer` or still wants it, and that run is unfinished. The run may be another
+    /// file's interrupted `--again`, whose continuation would pay the transfer twice if its repeat ended now.
+    fn is_live_in_unfinished_run(&mut self, transfer: Transfer) -> Outcome<bool> {
+        self.load_latest_repeat(transfer)?;
+        let live = self.journal.all().filter(|payment| self.is_live_in_repeat(*payment));
+        let rows = live.map(|payment| self.journal.record(payment));
+        let rows = rows.filter(|row| row.call.amount_sent() == transfer);
+        let runs: BTreeSet<_> = rows.flat_map(|row| &row.origin).map(|origin| origin.run.clone()).collect();
+        for run in runs {
+            let has_unpaid_row = self.payments_of_run(&run)?.into_iter().any(|payment| {
+                let record = self.journal.record(payment);
+                self.is_in_repeat(record)
+                    && !record.is_superseded
+                    && !self.journal.status_of(payment).is_paid()
+            });
+            if has_unpaid_row || self.journal.account.stopped_runs.contains_key(&run) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Loads the records of `transfer` that no later repeat has set aside.
+    fn load_latest_repeat(&mut self, transfer: Transfer) -> Outcome<()> {
+        let key = Key::call(&transfer.into());
+        self.load_matching(key, |slot| slot.payments.iter().any(|payment| payment.is_repeated))?;
+        self.load_cancelled_rows(key)
     }
 
     fn records_in_repeat(&self) -> impl Iterator<Item = &Payment> {
