@@ -249,13 +249,18 @@ fn a_cancelled_row_that_another_run_has_paid_is_skipped_while_its_repeat_is_unfi
 }
 
 #[test]
-fn finishing_a_repeat_keeps_open_the_interrupted_repeat_that_paid_its_cancelled_row() {
-    let office = with_cancelled_repeat(false);
-    let moved = office.pay("moved", &[0, 2]).replace("--run moved", "--again");
-    office.handle(Handling::Rejects(person(2)));
-    office.stops(&moved, "insufficient_funds");
-    office.handle(Handling::Forwards);
-    office.json(&again(&office, &[1]));
-    office.json(&moved);
-    assert_eq!(office.received(), [1, 1, 1]);
+fn finishing_a_repeat_keeps_open_the_interrupted_repeat_that_covers_its_cancelled_row() {
+    for is_paid_by_a_third_run in [true, false] {
+        let office = with_cancelled_repeat(false);
+        if is_paid_by_a_third_run {
+            office.json(&office.pay("urgent", &[0]));
+        }
+        let moved = office.pay("moved", &[0, 2]).replace("--run moved", "--again");
+        office.handle(Handling::Rejects(person(2)));
+        office.stops(&moved, "insufficient_funds");
+        office.handle(Handling::Forwards);
+        office.json(&again(&office, &[1]));
+        office.json(&moved);
+        assert_eq!(office.received(), [1, 1, 1]);
+    }
 }

@@ -57,18 +57,27 @@ impl Store {
         }
         let runs = self.runs_of_repeat(&transfers)?;
         self.write(|_| (), Some(JournalRecord::RepeatFinished(Vec::from_iter(transfers))))?;
-        let mut cancelled = Vec::new();
+        let mut cancelled = BTreeSet::new();
         for run in runs {
-            for transfer in self.cancelled_remainder(&run)? {
-                if !self.is_live_in_unfinished_run(transfer)? {
-                    cancelled.push(transfer);
-                }
+            cancelled.extend(self.cancelled_remainder(&run)?);
+        }
+        let has_other_repeat = self.repeating.iter().any(|transfer| !cancelled.contains(transfer));
+        let mut finished = Vec::new();
+        for transfer in cancelled {
+            // Another file's interrupted `--again` may rely on a payment of this transfer. If the transfer's repeat
+            // ended now, continuing that command would pay it twice.
+            let mut is_needed = false;
+            for run in self.runs_with_live_row(transfer)? {
+                is_needed |= has_other_repeat || self.is_run_unfinished(&run)?;
+            }
+            if !is_needed {
+                finished.push(transfer);
             }
         }
-        if cancelled.is_empty() {
+        if finished.is_empty() {
             return Ok(());
         }
-        self.write(|_| (), Some(JournalRecord::RepeatFinished(cancelled)))
+        self.write(|_| (), Some(JournalRecord::RepeatFinished(finished)))
     }
 
     /// Returns the runs in which the unfinished repeat of `transfers` has recorded rows. An edited file gets a new run.
@@ -94,26 +103,22 @@ impl Store {
         Ok(rows.map(|row| row.call.amount_sent()).collect())
     }
 
-    /// Returns true if a run has paid `transfer` or still wants it, and that run is unfinished. The run may be another
-    /// file's interrupted `--again`, whose continuation would pay the transfer twice if its repeat ended now.
-    fn is_live_in_unfinished_run(&mut self, transfer: Transfer) -> Outcome<bool> {
+    /// Returns the runs that have paid `transfer` during its unfinished repeat, or still want it.
+    fn runs_with_live_row(&mut self, transfer: Transfer) -> Outcome<BTreeSet<String>> {
         self.load_latest_repeat(transfer)?;
         let live = self.journal.all().filter(|payment| self.is_live_in_repeat(*payment));
         let rows = live.map(|payment| self.journal.record(payment));
         let rows = rows.filter(|row| row.call.amount_sent() == transfer);
-        let runs: BTreeSet<_> = rows.flat_map(|row| &row.origin).map(|origin| origin.run.clone()).collect();
-        for run in runs {
-            let has_unpaid_row = self.payments_of_run(&run)?.into_iter().any(|payment| {
-                let record = self.journal.record(payment);
-                self.is_in_repeat(record)
-                    && !record.is_superseded
-                    && !self.journal.status_of(payment).is_paid()
-            });
-            if has_unpaid_row || self.journal.account.stopped_runs.contains_key(&run) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+        Ok(rows.flat_map(|row| &row.origin).map(|origin| origin.run.clone()).collect())
+    }
+
+    /// Returns true if `run` has stopped without showing its results, or has an unpaid row in an unfinished repeat.
+    fn is_run_unfinished(&mut self, run: &str) -> Outcome<bool> {
+        let has_unpaid_row = self.payments_of_run(run)?.into_iter().any(|payment| {
+            let record = self.journal.record(payment);
+            self.is_in_repeat(record) && !record.is_superseded && !self.journal.status_of(payment).is_paid()
+        });
+        Ok(has_unpaid_row || self.journal.account.stopped_runs.contains_key(run))
     }
 
     /// Loads the records of `transfer` that no later repeat has set aside.
