@@ -14,13 +14,14 @@ use crate::wallet::bookkeeping::write;
 const STRANGER: &str = "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266";
 const HOLDER: &str = "0x1111111111111111111111111111111111111111";
 
+/// Submits a contract creation, and returns its id.
+fn submit(rpc: &str, code: &str) -> Value {
+    let creation = json!([{ "from": STRANGER, "data": code, "gas": "0x800000" }]);
+    ask(rpc, "eth_sendTransaction", creation).unwrap()
+}
+
 fn create(net: &Net, code: &str) -> String {
-    let id = ask(
-        &net.rpc(0),
-        "eth_sendTransaction",
-        json!([{ "from": STRANGER, "data": code, "gas": "0x800000" }]),
-    )
-    .unwrap();
+    let id = submit(&net.rpc(0), code);
     let receipt = || ask(&net.rpc(0), "eth_getTransactionReceipt", json!([id])).unwrap();
     net.until("the creation is in a block", || !receipt().is_null());
     receipt()["contractAddress"].as_str().unwrap().to_owned()
@@ -73,10 +74,13 @@ fn contracts_and_files_of_strangers_spoil_nothing_else() {
     let filter = ask(&net.rpc(0), "eth_newFilter", json!([{}])).unwrap();
     // More events than the node holds for a subscriber at once, then a block with one.
     for (events, code) in [(10_100, "0x6127745b5f5fa06001900380600357"), (1, "0x5f5fa0")] {
-        create(&net, code);
+        // The test must keep reading while the block is executed, because the node closes a socket that answers no pings.
+        let rpc = net.rpc(0);
+        let submission = std::thread::spawn(move || submit(&rpc, code));
         for index in 0..events {
             assert_eq!(next()["params"]["result"]["logIndex"], format!("{index:#x}"));
         }
+        submission.join().unwrap();
     }
     let poll =
         |_| ask(&net.rpc(0), "eth_getFilterChanges", json!([filter])).unwrap().as_array().unwrap().len();
