@@ -14,6 +14,7 @@ mod payment_lists;
 mod payment_warnings;
 mod payments;
 mod recovery;
+mod repeats;
 mod stale_receipts;
 mod tokens;
 mod treasurer;

@@ -66,6 +66,8 @@ pub enum Remedy {
     ResumeOrCancel(TransactionId),
     /// Delete these cancelled rows from the list, and pay them under a new name if they are still owed.
     DeleteRows { rows: Vec<usize>, has_other_rows: bool },
+    /// Either finish a list's interrupted repeat as a plain list, or pay all its rows under a new name.
+    FinishRepeat,
     /// Use another reference, or give up this owed payment.
     FreeReference(TransactionId),
     /// Cancel these runs together, or allow their rows to be paid.
@@ -309,6 +311,28 @@ impl PaymentError {
         let failure = Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
             .details(json!({"rows": rows, "others": others}));
         Self::new(failure, Remedy::DeleteRows { has_other_rows: rows.len() < row_count, rows })
+    }
+
+    /// Builds the error for a list whose repeat is unfinished, although another command has finished these rows. Each
+    /// row comes with its payment, and there must be at least one.
+    pub(super) fn of_finished_rows(journal: &Journal, finished: &[(usize, PaymentRef)]) -> Self {
+        let rows: Vec<_> = finished.iter().map(|(row, _)| *row).collect();
+        let (first_row, payment) = finished[0];
+        let record = journal.record(payment);
+        let message = format!(
+            "nothing was sent, because an earlier repeat of this file is unfinished, and another list has since dealt \
+             with {}; row {first_row} sends {}, as does {} ({}, recorded on {} UTC)",
+            ranges(rows.iter().copied()),
+            amount_and_recipient(record),
+            equal_payment(record),
+            journal.status_of(payment).word(),
+            date::brief(record.created_at)
+        );
+        let others: Vec<_> =
+            finished.iter().map(|(_, payment)| journal.id_of(*payment).to_string()).collect();
+        let failure = Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
+            .details(json!({"rows": rows, "others": others}));
+        Self::new(failure, Remedy::FinishRepeat)
     }
 
     /// Builds the error for a list that has fewer equal rows than its run, of which `payment` is unfinished.

@@ -76,6 +76,9 @@ pub(super) struct AccountState {
     /// The nonce below which every transaction is either recorded, or has been acknowledged by the user.
     #[serde(default)]
     pub(super) explained_below: u64,
+    /// The files with an unfinished `--again`, each with the time from which payments count for that repeat.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) repeating_files: BTreeMap<String, UnixMillis>,
 }
 
 /// One record of the payment journal, stored as one line of its file.

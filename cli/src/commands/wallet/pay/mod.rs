@@ -264,7 +264,7 @@ impl Paying<'_> {
         let options = &self.command.options;
         interrupt::arm();
         if options.again {
-            list.payer.store.begin_repeat(list.entries.iter().map(|entry| entry.transfer))?;
+            list.payer.store.begin_repeat_of_file(&self.command.file, &list.entries)?;
         }
         let has_fee_flag = options.fees.max_fee.or(options.fees.tip).is_some();
         let settings = Settings {
@@ -305,7 +305,7 @@ impl Paying<'_> {
         // Keep the repeat open after a failure, so that rerunning with `--again` resumes it instead of paying
         // every row again.
         if self.command.scope() == Scope::All || self.command.options.again && verdict.is_ok() {
-            list.payer.store.finish_repeat(&list.entries)?;
+            list.payer.store.finish_repeat_of_file(&self.command.file, &list.entries)?;
         }
         verdict
     }

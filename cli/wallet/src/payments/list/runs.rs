@@ -13,7 +13,7 @@
 //! - An unchanged file resumes its run. An edited file starts a new run, unless the old run paid some of its
 //!   rows and a still older run paid others.
 //! - `--again` pays all rows once more. Repeating it after an interruption pays only the remaining rows, with
-//!   a warning.
+//!   a warning. It stops if another file has finished some of the rows meanwhile.
 //!
 //! With `--force`, a new run gives up the equal unpaid rows of earlier runs and takes their nonces, provided
 //! that no node has their transactions. If such a row has executed, the command stops for the user's
@@ -116,6 +116,9 @@ impl List<'_> {
     pub fn recognise(&mut self, scope: Scope<'_>, file: &Path) -> Result<usize, PaymentError> {
         self.payer.synchronise()?;
         self.payer.check_list_against_earlier_networks(scope, &self.entries)?;
+        if scope == Scope::Again {
+            self.payer.store.demand_intact_repeat(file, &self.entries)?;
+        }
         self.unused_name = self.find_unused_name(file)?;
         let name = match scope {
             Scope::Run(name) => name.to_owned(),

@@ -2,19 +2,74 @@
 //!
 //! A transfer's repeat is unfinished until a command has shown its result. Until then, another `--again` continues that
 //! repeat instead of paying a third time.
+//!
+//! Two files can share a transfer, so one file can finish a repeat that the interrupted `--again` of the other has begun.
+//! The wallet then cannot tell whether the next `--again` of that other file continues the old round or begins a new one.
+//! It therefore remembers the files with an unfinished `--again`, and stops.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::path::Path;
 
 use synod_client::failure::Outcome;
 
 use super::Store;
 use super::index::Key;
+use crate::payments::error::PaymentError;
 use crate::payments::journal::{Journal, JournalRecord};
 use crate::payments::list::Entry;
 use crate::payments::record::{Payment, PaymentRef};
+use crate::text::date;
 use crate::tokens::asset::Transfer;
 
 impl Store {
+    /// Begins or continues the repeat of the list in `file`. The rows must have been matched with their payments.
+    pub fn begin_repeat_of_file(&mut self, file: &Path, entries: &[Entry]) -> Outcome<()> {
+        let transfers: HashSet<_> = entries.iter().map(|entry| entry.transfer).collect();
+        // A list that joins an unfinished repeat also relies on the payments that this repeat has already made.
+        let joined = self.records_in_repeat().filter(|row| transfers.contains(&row.call.amount_sent()));
+        let since = joined.map(|row| row.created_at).fold(date::now(), Ord::min);
+        let name = identify(file);
+        self.update(|journal| {
+            let earliest = journal.account.repeating_files.entry(name).or_insert(since);
+            *earliest = since.min(*earliest);
+        })?;
+        self.begin_repeat(transfers.into_iter())
+    }
+
+    /// Records that the list in `file` has shown its results, which finishes the repeats of its rows.
+    pub fn finish_repeat_of_file(&mut self, file: &Path, entries: &[Entry]) -> Outcome<()> {
+        // In this order, a kill between the two steps causes a stop, and not a second payment.
+        self.finish_repeat(entries)?;
+        let name = identify(file);
+        self.update(|journal| {
+            journal.account.repeating_files.remove(&name);
+        })
+    }
+
+    /// Fails if `file` has an unfinished `--again`, and another command has finished the repeat of one of its rows.
+    /// Without this check, continuing the `--again` would begin a new round for that row, and pay it twice.
+    pub(crate) fn demand_intact_repeat(
+        &mut self,
+        file: &Path,
+        entries: &[Entry],
+    ) -> Result<(), PaymentError> {
+        let Some(since) = self.journal.account.repeating_files.get(&identify(file)).copied() else {
+            return Ok(());
+        };
+        self.load_equal_rows(entries, None)?;
+        let mut finished = HashMap::new();
+        for payment in self.journal.all().filter(|payment| self.is_live_row(*payment)) {
+            let record = self.journal.record(payment);
+            let transfer = record.call.amount_sent();
+            if record.created_at >= since && !self.repeating.contains(&transfer) {
+                finished.insert(transfer, payment);
+            }
+        }
+        let rows: Vec<_> =
+            entries.iter().filter_map(|entry| Some((entry.row, *finished.get(&entry.transfer)?))).collect();
+        if rows.is_empty() { Ok(()) } else { Err(PaymentError::of_finished_rows(&self.journal, &rows)) }
+    }
+
     /// Prepares to pay `transfers` again, by marking their earlier payments so that they no longer count as
     /// duplicates. Transfers with an unfinished repeat are left unchanged.
     pub fn begin_repeat(&mut self, transfers: impl Iterator<Item = Transfer>) -> Outcome<()> {
@@ -61,23 +116,10 @@ impl Store {
         for run in runs {
             cancelled.extend(self.cancelled_remainder(&run)?);
         }
-        let has_other_repeat = self.repeating.iter().any(|transfer| !cancelled.contains(transfer));
-        let mut finished = Vec::new();
-        for transfer in cancelled {
-            // Another file's interrupted `--again` may rely on a payment of this transfer. If the transfer's repeat
-            // ended now, continuing that command would pay it twice.
-            let mut is_needed = false;
-            for run in self.runs_with_live_row(transfer)? {
-                is_needed |= has_other_repeat || self.is_run_unfinished(&run)?;
-            }
-            if !is_needed {
-                finished.push(transfer);
-            }
-        }
-        if finished.is_empty() {
+        if cancelled.is_empty() {
             return Ok(());
         }
-        self.write(|_| (), Some(JournalRecord::RepeatFinished(finished)))
+        self.write(|_| (), Some(JournalRecord::RepeatFinished(Vec::from_iter(cancelled))))
     }
 
     /// Returns the runs in which the unfinished repeat of `transfers` has recorded rows. An edited file gets a new run.
@@ -103,24 +145,6 @@ impl Store {
         Ok(rows.map(|row| row.call.amount_sent()).collect())
     }
 
-    /// Returns the runs that have paid `transfer` during its unfinished repeat, or still want it.
-    fn runs_with_live_row(&mut self, transfer: Transfer) -> Outcome<BTreeSet<String>> {
-        self.load_latest_repeat(transfer)?;
-        let live = self.journal.all().filter(|payment| self.is_live_in_repeat(*payment));
-        let rows = live.map(|payment| self.journal.record(payment));
-        let rows = rows.filter(|row| row.call.amount_sent() == transfer);
-        Ok(rows.flat_map(|row| &row.origin).map(|origin| origin.run.clone()).collect())
-    }
-
-    /// Returns true if `run` has stopped without showing its results, or has an unpaid row in an unfinished repeat.
-    fn is_run_unfinished(&mut self, run: &str) -> Outcome<bool> {
-        let has_unpaid_row = self.payments_of_run(run)?.into_iter().any(|payment| {
-            let record = self.journal.record(payment);
-            self.is_in_repeat(record) && !record.is_superseded && !self.journal.status_of(payment).is_paid()
-        });
-        Ok(has_unpaid_row || self.journal.account.stopped_runs.contains_key(run))
-    }
-
     /// Loads the records of `transfer` that no later repeat has set aside.
     fn load_latest_repeat(&mut self, transfer: Transfer) -> Outcome<()> {
         let key = Key::call(&transfer.into());
@@ -134,14 +158,25 @@ impl Store {
         records.filter(|record| self.is_in_repeat(record))
     }
 
-    /// Returns true for a row of an unfinished repeat that is paid or still wanted.
     fn is_live_in_repeat(&self, payment: PaymentRef) -> bool {
+        self.is_live_row(payment) && self.is_in_repeat(self.journal.record(payment))
+    }
+
+    /// Returns true for a row that is paid or still wanted, and that no repeat has set aside.
+    fn is_live_row(&self, payment: PaymentRef) -> bool {
         let record = self.journal.record(payment);
         let status = self.journal.status_of(payment);
-        self.is_in_repeat(record) && (record.is_wanted() || status.is_paid() || status.has_succeeded())
+        let is_live = record.is_wanted() || status.is_paid() || status.has_succeeded();
+        is_live && record.is_row() && !record.is_repeated
     }
 
     fn is_in_repeat(&self, record: &Payment) -> bool {
         record.is_row() && !record.is_repeated && self.repeating.contains(&record.call.amount_sent())
     }
+}
+
+/// Returns a name for `file` that does not depend on the working directory. A pipe keeps the name that it was given.
+fn identify(file: &Path) -> String {
+    let path = std::fs::canonicalize(file).unwrap_or_else(|_| file.to_owned());
+    path.to_string_lossy().into_owned()
 }

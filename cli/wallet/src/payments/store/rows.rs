@@ -187,7 +187,7 @@ impl Store {
 
     /// Loads the earlier payments with the same token, recipient and amount as a row. The search goes from newest
     /// to oldest, and stops at one successful payment per row. `run` limits it to one run.
-    fn load_equal_rows(&mut self, entries: &[Entry], run: Option<&str>) -> Outcome<()> {
+    pub(super) fn load_equal_rows(&mut self, entries: &[Entry], run: Option<&str>) -> Outcome<()> {
         if self.index.is_none() {
             return Ok(());
         }
