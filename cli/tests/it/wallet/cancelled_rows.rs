@@ -249,7 +249,7 @@ fn a_cancelled_row_that_another_run_has_paid_is_skipped_while_its_repeat_is_unfi
 }
 
 #[test]
-fn finishing_a_repeat_stops_the_interrupted_repeat_that_covers_its_cancelled_row() {
+fn finishing_a_repeat_keeps_open_the_interrupted_repeat_that_covers_its_cancelled_row() {
     for is_paid_by_a_third_run in [true, false] {
         let office = with_cancelled_repeat(false);
         if is_paid_by_a_third_run {
@@ -260,8 +260,7 @@ fn finishing_a_repeat_stops_the_interrupted_repeat_that_covers_its_cancelled_row
         office.stops(&moved, "insufficient_funds");
         office.handle(Handling::Forwards);
         office.json(&again(&office, &[1]));
-        office.stops(&moved, "equal_payment");
-        office.json(&moved.replace(" --again", ""));
+        office.json(&moved);
         assert_eq!(office.received(), [1, 1, 1]);
     }
 }

@@ -26,8 +26,8 @@ fn an_interrupted_repeat_stops_if_another_file_has_finished_one_of_its_rows() {
         let (office, rent) = with_interrupted_repeat();
         office.json(&(list(&office, "fees", &[0, 1]) + flag));
 
-        let other_spelling = rent.replace("rent.csv", "./rent.csv");
-        for command in [format!("{rent} --again --dry-run"), format!("{other_spelling} --again")] {
+        let renamed = list(&office, "renamed", &[0, 2]);
+        for command in [format!("{rent} --again --dry-run"), format!("{renamed} --again")] {
             let stop = office.stops(&command, "equal_payment");
             assert_eq!(stop["details"]["rows"], json!([2]));
             assert!(stop["hint"].as_str().unwrap().contains("without --again"), "{stop}");
@@ -43,9 +43,11 @@ fn an_interrupted_repeat_stops_if_another_file_has_finished_one_of_its_rows() {
 fn a_repeat_that_a_copy_has_finished_can_be_paid_once_more_under_a_new_run() {
     let (office, rent) = with_interrupted_repeat();
     office.json(&format!("{} --again", list(&office, "copy", &[0, 2])));
-    office.stops(&format!("{rent} --again"), "equal_payment");
+    office.stops(&format!("{} --again", rent.replace("rent.csv", "./rent.csv")), "equal_payment");
     office.json(&format!("{rent} --run april"));
     assert_eq!(office.received(), [2, 0, 2]);
+    office.json(&format!("{rent} --again"));
+    assert_eq!(office.received(), [3, 0, 3]);
 }
 
 #[test]

@@ -320,8 +320,8 @@ impl PaymentError {
         let (first_row, payment) = finished[0];
         let record = journal.record(payment);
         let message = format!(
-            "nothing was sent, because an earlier repeat of this file is unfinished, and another list has since dealt \
-             with {}; row {first_row} sends {}, as does {} ({}, recorded on {} UTC)",
+            "nothing was sent, because an earlier repeat of this list is unfinished, and another command has since \
+             dealt with {}; row {first_row} sends {}, as does {} ({}, recorded on {} UTC)",
             ranges(rows.iter().copied()),
             amount_and_recipient(record),
             equal_payment(record),

@@ -306,6 +306,9 @@ impl Paying<'_> {
         // every row again.
         if self.command.scope() == Scope::All || self.command.options.again && verdict.is_ok() {
             list.payer.store.finish_repeat_of_file(&self.command.file, &list.entries)?;
+        } else if verdict.is_ok() {
+            // The user has chosen a named run instead of continuing the file's `--again`.
+            list.payer.store.forget_repeating_file(&self.command.file)?;
         }
         verdict
     }

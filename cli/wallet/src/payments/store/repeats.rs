@@ -5,12 +5,13 @@
 //!
 //! Two files can share a transfer, so one file can finish a repeat that the interrupted `--again` of the other has begun.
 //! The wallet then cannot tell whether the next `--again` of that other file continues the old round or begins a new one.
-//! It therefore remembers the files with an unfinished `--again`, and stops.
+//! It therefore stops. It recognises such a list by its file's path, or by a row whose repeat is still unfinished.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::Path;
 
 use synod_client::failure::Outcome;
+use synod_types::UnixMillis;
 
 use super::Store;
 use super::index::Key;
@@ -24,39 +25,34 @@ use crate::tokens::asset::Transfer;
 impl Store {
     /// Begins or continues the repeat of the list in `file`. The rows must have been matched with their payments.
     pub fn begin_repeat_of_file(&mut self, file: &Path, entries: &[Entry]) -> Outcome<()> {
-        let transfers: HashSet<_> = entries.iter().map(|entry| entry.transfer).collect();
-        // A list that joins an unfinished repeat also relies on the payments that this repeat has already made.
-        let joined = self.records_in_repeat().filter(|row| transfers.contains(&row.call.amount_sent()));
-        let since = joined.map(|row| row.created_at).fold(date::now(), Ord::min);
-        let name = identify(file);
-        self.update(|journal| {
-            let earliest = journal.account.repeating_files.entry(name).or_insert(since);
-            *earliest = since.min(*earliest);
-        })?;
-        self.begin_repeat(transfers.into_iter())
+        let since = self.start_of_repeat(file, entries).unwrap_or_else(date::now);
+        self.update(|journal| journal.account.repeating_files.insert(identify(file), since))?;
+        self.begin_repeat(entries.iter().map(|entry| entry.transfer))
     }
 
     /// Records that the list in `file` has shown its results, which finishes the repeats of its rows.
     pub fn finish_repeat_of_file(&mut self, file: &Path, entries: &[Entry]) -> Outcome<()> {
         // In this order, a kill between the two steps causes a stop, and not a second payment.
         self.finish_repeat(entries)?;
-        let name = identify(file);
+        self.forget_repeating_file(file)
+    }
+
+    /// Records that no later command continues the `--again` of `file`.
+    pub fn forget_repeating_file(&mut self, file: &Path) -> Outcome<()> {
         self.update(|journal| {
-            journal.account.repeating_files.remove(&name);
+            journal.account.repeating_files.remove(&identify(file));
         })
     }
 
-    /// Fails if `file` has an unfinished `--again`, and another command has finished the repeat of one of its rows.
-    /// Without this check, continuing the `--again` would begin a new round for that row, and pay it twice.
+    /// Fails if the list continues an unfinished repeat, and another command has finished one of its rows since that
+    /// repeat began. Without this check, the list would begin a new round for that row, and pay it twice.
     pub(crate) fn demand_intact_repeat(
         &mut self,
         file: &Path,
         entries: &[Entry],
     ) -> Result<(), PaymentError> {
-        let Some(since) = self.journal.account.repeating_files.get(&identify(file)).copied() else {
-            return Ok(());
-        };
         self.load_equal_rows(entries, None)?;
+        let Some(since) = self.start_of_repeat(file, entries) else { return Ok(()) };
         let mut finished = HashMap::new();
         for payment in self.journal.all().filter(|payment| self.is_live_row(*payment)) {
             let record = self.journal.record(payment);
@@ -116,10 +112,33 @@ impl Store {
         for run in runs {
             cancelled.extend(self.cancelled_remainder(&run)?);
         }
-        if cancelled.is_empty() {
+        let has_other_repeat = self.repeating.iter().any(|transfer| !cancelled.contains(transfer));
+        let mut finished = Vec::new();
+        for transfer in cancelled {
+            // Another list's interrupted `--again` may rely on a payment of this transfer.
+            if !(has_other_repeat && self.has_live_row(transfer)?) {
+                finished.push(transfer);
+            }
+        }
+        if finished.is_empty() {
             return Ok(());
         }
-        self.write(|_| (), Some(JournalRecord::RepeatFinished(Vec::from_iter(cancelled))))
+        self.write(|_| (), Some(JournalRecord::RepeatFinished(finished)))
+    }
+
+    /// Returns the time at which the unfinished repeats began that the list would continue, if there are any.
+    fn start_of_repeat(&self, file: &Path, entries: &[Entry]) -> Option<UnixMillis> {
+        let transfers: HashSet<_> = entries.iter().map(|entry| entry.transfer).collect();
+        let rows = self.records_in_repeat().filter(|row| transfers.contains(&row.call.amount_sent()));
+        let start_of_file = self.journal.account.repeating_files.get(&identify(file)).copied();
+        rows.map(Payment::requested_at).chain(start_of_file).min()
+    }
+
+    /// Returns true if a run has paid `transfer` during its unfinished repeat, or still wants it.
+    fn has_live_row(&mut self, transfer: Transfer) -> Outcome<bool> {
+        self.load_latest_repeat(transfer)?;
+        let mut live = self.journal.all().filter(|payment| self.is_live_in_repeat(*payment));
+        Ok(live.any(|payment| self.journal.record(payment).call.amount_sent() == transfer))
     }
 
     /// Returns the runs in which the unfinished repeat of `transfers` has recorded rows. An edited file gets a new run.
