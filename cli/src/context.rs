@@ -416,7 +416,8 @@ impl Context {
             .hint("add --yes to confirm"));
         }
         let mut stderr = std::io::stderr();
-        let asked = write!(stderr, "{question} [y/N] ").and_then(|()| stderr.flush());
+        let prompt = crate::output::fitted(&format!("{question} [y/N]"), &stderr);
+        let asked = write!(stderr, "{prompt} ").and_then(|()| stderr.flush());
         let mut answer = String::new();
         let read = asked.and_then(|()| std::io::stdin().lock().read_line(&mut answer));
         match read {

@@ -2,7 +2,7 @@
 //!
 //! With `--json`, stdout carries a single object, or one object per line for streams, and stderr carries only
 //! an error object. Colours and spinners appear only on a terminal, and `NO_COLOR` turns colours off. Only on a
-//! terminal, a hash or a command that the margin would cut moves to the next line.
+//! terminal, long lines are broken between words.
 
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
@@ -174,10 +174,10 @@ fn is_dumb_terminal() -> bool {
     std::env::var_os("TERM").is_some_and(|value| value == "dumb")
 }
 
-/// Keeps the hashes and commands in `text` whole, if `stream` is a terminal.
-fn fitted(text: &str, stream: impl AsFd) -> String {
+/// Breaks long lines between words, if `stream` is a terminal.
+pub(crate) fn fitted(text: &str, stream: impl AsFd) -> String {
     match wrap::terminal_columns(stream) {
-        Some(columns) => wrap::keep_whole(text, columns),
+        Some(columns) => wrap::to_columns(text, columns),
         None => text.to_owned(),
     }
 }

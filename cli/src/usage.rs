@@ -1,7 +1,7 @@
 //! Parses the command line. With `--json`, usage errors are reported as JSON too.
 
 use std::ffi::OsString;
-use std::io::IsTerminal;
+use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
@@ -12,7 +12,7 @@ use synod_api::token::redacted;
 use crate::amount;
 use crate::failure::{Exit, Failure};
 use crate::help::{self, tips};
-use crate::output::Output;
+use crate::output::{Output, fitted};
 use crate::wallet::terminal::DiscardInputGuard;
 
 /// Parses the command line, and prints any help text, version, usage error or warning about amounts.
@@ -59,11 +59,18 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
                 Exit::Usage.into()
             }
             _ => {
-                let _ = error.print();
+                print_mistake(&error);
                 Exit::Usage.into()
             }
         }
     })
+}
+
+/// Prints clap's error. It keeps its colours unless a line must be broken. A closed pipe is not an error here.
+fn print_mistake(error: &clap::Error) {
+    let text = error.render().to_string();
+    let broken = fitted(&text, std::io::stderr());
+    let _ = if broken == text { error.print() } else { std::io::stderr().write_all(broken.as_bytes()) };
 }
 
 /// Prints the help text that the command line requests, by parsing the line again with the layout applied.
@@ -91,7 +98,8 @@ fn read(command: &Command, line: Vec<OsString>) -> Result<ArgMatches, clap::Erro
         }
         ErrorKind::InvalidSubcommand => Err(tips::for_command(error, command, &words)),
         ErrorKind::MissingRequiredArgument => {
-            without_function(command).try_get_matches_from(words).or(Err(error))
+            let relaxed = without_function(command).try_get_matches_from(&words);
+            relaxed.map_err(|_| tips::for_missing_argument(error, &words))
         }
         _ => Err(error),
     }

@@ -74,6 +74,19 @@ pub(crate) fn for_flag(mut error: clap::Error, root: &Command, words: &[String])
     error
 }
 
+/// Adds a tip to a "missing argument" error, if the user has probably meant a command that needs none.
+pub(crate) fn for_missing_argument(mut error: clap::Error, words: &[String]) -> clap::Error {
+    let tip = words.windows(2).find_map(|pair| match (pair[0].as_str(), pair[1].as_str()) {
+        ("testnet", "stop") => Some("`synod testnet down` stops all nodes"),
+        ("testnet", "start") => Some("`synod testnet up` starts all nodes"),
+        _ => None,
+    });
+    if let Some(tip) = tip {
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+    }
+    error
+}
+
 /// Adds "did you mean" suggestions to an "unknown subcommand" error if the subcommand exists under another
 /// parent command, such as `synod wallet send` for `synod send`.
 pub(crate) fn for_command(mut error: clap::Error, command: &Command, words: &[String]) -> clap::Error {
