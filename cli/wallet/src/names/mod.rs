@@ -4,6 +4,9 @@
 //! accounts `dev0` to `dev9`. The test accounts' keys are public, so their names work only on a network whose
 //! genesis marks it as a test network. On other networks they are rejected as both senders and recipients.
 //!
+//! On a test network, `hardhat0` to `hardhat9` also name the default accounts of Hardhat and anvil, unless the user
+//! has given such a name to something else. The wallet does not sign for them.
+//!
 //! A label cannot be used as a name, because several addresses may share it. If the user types a label, the
 //! error shows its address.
 
@@ -20,6 +23,7 @@ use std::sync::{Arc, OnceLock};
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 use synod_types::address::{AddressError, address_of, format_address, parse_address};
+use synod_types::test_accounts::WELL_KNOWN;
 use synod_types::{Address, SecretKey};
 
 use crate::home::Home;
@@ -161,7 +165,9 @@ impl Names {
         })?;
         let meanings = [("account", key.clone().ok()), ("contact", contact), ("contract", contract)];
         let mut meanings = meanings.into_iter().filter_map(|(kind, account)| Some((kind, account?)));
-        let Some((kind, account)) = meanings.next() else { return key };
+        let Some((kind, account)) = meanings.next() else {
+            return self.hardhat_account(text).map_or(key, Ok);
+        };
         let Some((other_kind, other)) = meanings.find(|(_, other)| other.address != account.address) else {
             return Ok(account);
         };
@@ -272,7 +278,24 @@ impl Names {
         for (address, name) in keys.chain(funded).chain(contracts).chain(contacts) {
             titles.entry(address).or_insert(name);
         }
+        for index in 0..WELL_KNOWN.len() {
+            if let Some(Account { name: Some(name), address }) =
+                self.hardhat_account(&format!("hardhat{index}"))
+            {
+                titles.entry(address).or_insert(name);
+            }
+        }
         Ok(titles)
+    }
+
+    /// Resolves a name such as `hardhat0`, if this is a test network and the wallet has no other use for the name.
+    fn hardhat_account(&self, text: &str) -> Option<Account> {
+        let digit = text.strip_prefix("hardhat").filter(|digit| self.testnet && digit.len() == 1)?;
+        let address = *WELL_KNOWN.get(digit.parse::<usize>().ok()?)?;
+        let is_free = matches!(self.stored_as(text), Ok(None))
+            && matches!(self.contact(text), Ok(None))
+            && matches!(self.contract(text), Ok(None));
+        is_free.then(|| Account { name: text.parse().ok(), address })
     }
 
     fn contacts(&self) -> Outcome<&Contacts> {
@@ -294,6 +317,12 @@ impl Names {
     }
 
     fn unknown(&self, text: &str) -> Failure {
+        if self.hardhat_account(text).is_some() {
+            return Failure::failed(codes::UNKNOWN_KEY, format!("this wallet has no key for {text}")).hint(
+                "pay from dev0 to dev9; or take the key from `synod testnet status --keys`, and import it with \
+                 `synod wallet import NAME --kind ethereum`",
+            );
+        }
         let keyless = match (self.contract(text), self.contact(text)) {
             (Ok(Some(contract)), _) => Some(format!("{} is a contract, so it has no key", contract.short())),
             (_, Ok(Some(_))) => Some(format!("{text} is a contact, so this wallet has no key for it")),
@@ -391,6 +420,18 @@ mod tests {
         assert_eq!(names(true).account(&format_address(&dev0.address)).unwrap().short(), "dev0");
         assert_eq!(names(false).account("dev0").unwrap_err().code(), "dev_account");
         assert_eq!(names(true).account("dev10").unwrap_err().code(), "unknown_name");
+    }
+
+    #[test]
+    fn hardhat_accounts_have_names_only_on_test_networks() {
+        let folder = tempfile::tempdir().unwrap();
+        let home = Home::at(folder.path());
+        let names = |testnet| Names::new(home.clone(), testnet);
+        assert_eq!(names(true).account("hardhat3").unwrap().address, WELL_KNOWN[3]);
+        assert_eq!(names(true).title(WELL_KNOWN[3]).unwrap().unwrap().to_string(), "hardhat3");
+        assert_eq!(names(true).signer("hardhat3").unwrap_err().code(), "unknown_key");
+        assert_eq!(names(false).account("hardhat3").unwrap_err().code(), "unknown_name");
+        assert_eq!(names(false).title(WELL_KNOWN[3]).unwrap(), None);
     }
 
     #[test]
