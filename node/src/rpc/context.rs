@@ -14,6 +14,7 @@ use super::arguments::Arguments;
 use super::backend::Backend;
 use super::caller::{Caller, Lane};
 use super::ethereum::{Followers, TestAccounts};
+use super::failed_calls::FailedCalls;
 use super::limits::{RpcLimits, SMALL_RESPONSE_BYTES};
 use super::methods::Method;
 use super::readers::Readers;
@@ -34,6 +35,7 @@ pub(super) struct Context<B> {
     recovery: RecoveryPool,
     pub(super) long_polls: Budget,
     pub(super) followers: Arc<Followers>,
+    pub(super) failed_calls: Arc<FailedCalls>,
     /// The well-known development accounts, or `None` if the node does not sign for them.
     pub(super) test_accounts: Option<TestAccounts>,
     /// The cached response of `synod_genesis`, because a large genesis is not otherwise kept in memory.
@@ -53,6 +55,7 @@ impl<B: Backend> Context<B> {
             recovery: RecoveryPool::new(limits.recovery_threads, limits.recovery_bytes),
             long_polls: Budget::new(limits.long_polls),
             followers: Arc::new(Followers::new(limits)),
+            failed_calls: Arc::new(FailedCalls::new()),
             genesis: Arc::default(),
             stop,
         }
@@ -149,6 +152,10 @@ impl<'a, B: Backend> Call<'a, B> {
     /// Returns the shared state of Ethereum filters and subscriptions.
     pub(super) fn followers(&self) -> Arc<Followers> {
         Arc::clone(&self.context.followers)
+    }
+
+    pub(super) fn failed_calls(&self) -> Arc<FailedCalls> {
+        Arc::clone(&self.context.failed_calls)
     }
 
     /// Returns the client whose limits this call counts against.

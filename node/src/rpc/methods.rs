@@ -13,7 +13,9 @@ use super::arguments::Parameter;
 use super::backend::Backend;
 use super::context::{Answer, Call, Context};
 use super::limits::RpcLimits;
-use super::{catalogue, chain, committee, contracts, discover, ethereum, mining, subscriptions};
+use super::{
+    catalogue, chain, committee, contracts, discover, ethereum, failed_calls, mining, subscriptions,
+};
 
 /// The maximum number of headers that one call returns.
 pub const HEADERS_LIMIT: u32 = 2_000;
@@ -121,6 +123,9 @@ methods! {
         "the result of a simulated call; no transaction is submitted";
     "synod_estimate_gas" [CALL, BLOCK.optional()] => contracts::estimate_gas,
         "the gas limit that a call needs";
+    "synod_failed_calls" [CURSOR.optional()] => failed_calls::poll,
+        "on a test network, the requests to `eth_call`, `eth_estimateGas` and `eth_sendTransaction` that have \
+         failed since the cursor";
     "synod_code" [ADDRESS, BLOCK.optional()] => contracts::code,
         "the code of a contract";
     "synod_storage" [ADDRESS, SLOT, BLOCK.optional()] => contracts::storage,

@@ -21,6 +21,7 @@ mod context;
 mod contracts;
 mod discover;
 pub mod ethereum;
+mod failed_calls;
 #[doc(hidden)]
 pub mod fuzzing;
 #[doc(hidden)]

@@ -261,6 +261,11 @@ impl Node {
         self.call("synod_estimate_gas", json!([request]))
     }
 
+    /// Calls `synod_failed_calls`, which nodes up to 0.7.0 do not have.
+    pub fn failed_calls(&self, cursor: Option<&str>) -> Result<synod_api::types::FailedCallsPage, CallError> {
+        self.call("synod_failed_calls", json!([cursor]))
+    }
+
     /// Calls `synod_code` at the chain tip.
     pub fn code(&self, address: Address) -> Result<CodeView, CallError> {
         self.call("synod_code", json!([format_address(&address)]))

@@ -17,6 +17,7 @@ mod console;
 mod contract;
 mod effects;
 mod event;
+mod failed_call;
 mod inclusion;
 mod mining;
 mod no_vote;
@@ -49,6 +50,7 @@ pub use contract::{
 };
 pub use effects::{ConsoleMessage, ConsoleOutput, InnerPayment, MAX_IMPLEMENTATIONS, TraceEffects};
 pub use event::{Cursor, Event, EventKind, SubscribeOptions, Topic, TransactionOutcome};
+pub use failed_call::{FailedCallView, FailedCallsPage};
 pub use inclusion::InclusionView;
 pub use mining::{SolveOutcome, SolveView, TemplateView};
 pub use no_vote::{NoVote, Remedy};

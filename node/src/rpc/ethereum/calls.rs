@@ -21,18 +21,29 @@ const MOST_RUNS: usize = 4;
 
 pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let trial = trial(&mut call, Some(BlockReference::Latest), true)?;
+    let failed_calls = call.failed_calls();
     call.execute(move |backend| {
-        let tried = backend.call(&trial).map_err(at_block)?;
-        if tried.succeeded { Ok(tried.output) } else { Err(failed(&tried.output, tried.reason)) }
+        output_of(backend, &trial)
+            .inspect_err(|refusal| failed_calls.record("eth_call", backend, &trial, refusal))
     })
     .await
+}
+
+fn output_of<B: Backend>(backend: &B, trial: &Trial) -> Result<Bytes, Refusal> {
+    let tried = backend.call(trial).map_err(at_block)?;
+    if tried.succeeded { Ok(tried.output) } else { Err(failed(&tried.output, tried.reason)) }
 }
 
 /// Handles `eth_estimateGas`. If no block is given, the sender's pending transactions run first, because
 /// scripts send transactions without waiting for earlier ones.
 pub(super) async fn estimate_gas<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let trial = trial(&mut call, None, true)?;
-    call.execute(move |backend| estimate(backend, &trial).map(U64::from)).await
+    let failed_calls = call.failed_calls();
+    call.execute(move |backend| {
+        let gas = estimate(backend, &trial).map(U64::from);
+        gas.inspect_err(|refusal| failed_calls.record("eth_estimateGas", backend, &trial, refusal))
+    })
+    .await
 }
 
 /// Estimates the gas limit of a call, and reports failures in geth's wording.

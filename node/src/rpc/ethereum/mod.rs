@@ -55,9 +55,9 @@ use jsonrpsee::types::ErrorObjectOwned;
 use super::backend::Backend;
 use super::context::Context;
 use super::limits::RpcLimits;
-use super::log_cache;
 use super::methods::Method;
 use super::types::{ErrorCode, Refusal};
+use super::{failed_calls, log_cache};
 use events::RecentEvents;
 use filters::Filters;
 pub(super) use signing::TestAccounts;
@@ -97,6 +97,15 @@ pub(super) fn limits() -> Vec<(&'static str, String)> {
             format!("those of {} blocks, {} MiB", log_cache::MAX_BLOCKS, mib(log_cache::MAX_BYTES)),
         ),
         ("lifetime of a filter that is not polled", format!("{} s", filters::KEPT.as_secs())),
+        (
+            "requests kept for `synod_failed_calls`",
+            format!(
+                "{}, {} KiB; recorded for {} s after a poll",
+                failed_calls::MAX_CALLS,
+                failed_calls::MAX_BYTES >> 10,
+                failed_calls::RECORDING_TIME.as_secs()
+            ),
+        ),
         ("`eth_feeHistory`", format!("{} blocks, {} percentiles", fees::MOST_BLOCKS, fees::MOST_PERCENTILES)),
         ("`txpool_content`", format!("{} transactions, {} MiB in total", pool::MOST, mib(pool::MOST_BYTES))),
         ("`eth_simulateV1`", format!("{} blocks", synod_ledger::simulated_blocks::MOST_BLOCKS)),

@@ -8,6 +8,7 @@
 //! consecutive nonces. Under a committee, the method returns when the transaction is in a block, or after 4
 //! seconds. Under proof of work, it returns immediately.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use alloy_primitives::{Address, B256, Bytes, eip191_hash_message, hex};
@@ -76,12 +77,32 @@ pub(super) async fn accounts<B: Backend>(call: Call<'_, B>) -> Answer {
 pub(super) async fn send_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let request: Unsigned = call.arguments.required()?;
     let steps = call.steps()?;
-    let id = send(&steps, request).await?;
+    let watched = steps.context.failed_calls.is_recording().then(|| request.clone());
+    let sent = send(&steps, request).await;
+    if let (Err(refusal), Some(request)) = (&sent, watched) {
+        // The client needs the reason why sending failed, and not why recording did.
+        let _ = record_failure(&steps, request, refusal.clone()).await;
+    }
+    let id = sent?;
     if steps.context.backend.validators().is_ok() {
         // The transaction was accepted, so return its hash even if the wait for the receipt fails.
         let _late = receipt_within(&steps, id, WAIT).await;
     }
     Ok(json(&id))
+}
+
+async fn record_failure<B: Backend>(
+    steps: &Steps<'_, B>,
+    request: Unsigned,
+    refusal: Refusal,
+) -> Result<(), Refusal> {
+    let trial = request.trial(None, None)?;
+    let failed_calls = Arc::clone(&steps.context.failed_calls);
+    let record = move |backend: &B| {
+        failed_calls.record("eth_sendTransaction", backend, &trial, &refusal);
+        Ok(())
+    };
+    steps.on(Lane::Executions, record).await
 }
 
 async fn send<B: Backend>(steps: &Steps<'_, B>, request: Unsigned) -> Result<TransactionId, Refusal> {
