@@ -8,10 +8,10 @@ use crate::output::{Output, count, shown};
 /// The maximum number of messages that are printed as text.
 const MAX_SHOWN: usize = 200;
 
-/// Formats messages as the rows of a receipt.
-pub(crate) fn rows(messages: &[ConsoleMessage]) -> Vec<String> {
+/// Formats messages as the rows of a receipt. If the whole call `has_failed`, no message is marked as undone.
+pub(crate) fn rows(messages: &[ConsoleMessage], has_failed: bool) -> Vec<String> {
     let row = |logged: &ConsoleMessage| {
-        let undone = if logged.undone { " (undone)" } else { "" };
+        let undone = if logged.undone && !has_failed { " (undone)" } else { "" };
         format!("  console  (unverified) {}{undone}", shown(&logged.message))
     };
     let mut rows: Vec<String> = messages.iter().take(MAX_SHOWN).map(row).collect();
@@ -33,12 +33,20 @@ pub(crate) fn trace_problem(trace: &Outcome<TraceView>) -> Option<String> {
     }
 }
 
-/// Prints the messages of a simulation on stderr, where they do not disturb a script that reads the result.
-pub(crate) fn print_simulated(output: &Output, console: &ConsoleOutput) {
-    for row in rows(&console.console_logs) {
-        output.note(row);
-    }
+/// Formats the messages of a simulation like [`rows`].
+pub(crate) fn simulated_rows(console: &ConsoleOutput, has_failed: bool) -> Vec<String> {
+    let mut rows = rows(&console.console_logs, has_failed);
     if console.console_truncated {
-        output.note("           the node omitted later messages, because they reached its size limit");
+        rows.push(
+            "           the node omitted later messages, because they reached its size limit".to_owned(),
+        );
+    }
+    rows
+}
+
+/// Prints the messages of a simulation on stderr, where they do not disturb a script that reads the result.
+pub(crate) fn print_simulated(output: &Output, console: &ConsoleOutput, has_failed: bool) {
+    for row in simulated_rows(console, has_failed) {
+        output.note(row);
     }
 }

@@ -24,6 +24,9 @@ pub(crate) struct EventLine {
     abi_from_node: bool,
     #[serde(skip)]
     text: String,
+    /// The text, in which long values are shortened.
+    #[serde(skip)]
+    pub(crate) brief: String,
 }
 
 impl Decoder<'_> {
@@ -34,7 +37,11 @@ impl Decoder<'_> {
         let contracts: Vec<&Callee> = emitter.delegated_code.iter().chain([&emitter.contract]).collect();
         let (decoded, source) =
             topics.first().and_then(|topic| self.decode(&contracts, &topic.0, attempt)).unzip();
-        let text = decoded.as_ref().map_or_else(|| event::raw_text(topics, data), |event| event.text.clone());
+        let (text, brief) = match &decoded {
+            Some(event) => (event.text.clone(), event.brief.clone()),
+            None => (event::raw_text(topics, data), event::raw_brief(topics, data)),
+        };
+        let title = self.title(&emitter.contract);
         let abi_from_node = source == Some(AbiSource::Node);
         let label = if abi_from_node { show::ABI_FROM_NODE } else { "" };
         let (event, arguments) = decoded.map(|event| (event.name, event.arguments)).unzip();
@@ -45,7 +52,8 @@ impl Decoder<'_> {
             topics: topics.clone(),
             data: data.clone(),
             abi_from_node,
-            text: format!("{} {text}{label}", self.title(&emitter.contract)),
+            text: format!("{title} {text}{label}"),
+            brief: format!("{title} {brief}{label}"),
         }
     }
 }

@@ -92,7 +92,7 @@ impl Trial<'_> {
         let reason =
             decoder.reason(&view.output, view.reason.as_deref(), request.to.map(Callee::from).as_ref());
         if !self.force {
-            console::print_simulated(&self.context.output, &view.console);
+            console::print_simulated(&self.context.output, &view.console, !view.succeeded);
             let details = serde_json::json!({
                 "reason": reason,
                 "console_logs": view.console.console_logs,
@@ -114,7 +114,9 @@ impl Trial<'_> {
             return Ok(());
         }
         let hint = failure.next_step().unwrap_or("nothing was sent").to_owned();
-        Err(failure.hint(format!("{hint}; --force with --gas-limit sends it without a simulation")))
+        Err(failure.hint(format!(
+            "{hint}; --force with --gas-limit sends it without a simulation, at the risk of losing the fee"
+        )))
     }
 
     /// Checks that `to` has code. A call to an address without code does nothing, and any value sent stays
@@ -375,13 +377,17 @@ pub(crate) fn creation(session: &Session, contract: &Account, book: &Book) -> Op
 /// Extends the error's hint to say that nothing was sent and that `--force` overrides the check.
 pub(crate) fn unless_forced(failure: Failure) -> Failure {
     let hint = failure.next_step().unwrap_or_default();
-    let hint = format!("{hint}; nothing was sent; --force sends it anyway");
+    let hint = format!(
+        "{hint}; nothing was sent; --force sends it anyway, at the risk of losing the amount and the fee"
+    );
     failure.hint(hint)
 }
 
 fn would_fail(reason: &Reason, is_limited: bool) -> Failure {
     let hint = match is_limited {
-        true => "nothing was sent; try a higher --gas-limit, or send it anyway with --force",
+        true => {
+            "nothing was sent; try a higher --gas-limit, or send it anyway with --force, and lose the fee if it fails"
+        }
         false => "nothing was sent; --force sends it anyway, but if it fails, the fee is lost",
     };
     Failure::new(Exit::Refused, codes::WOULD_FAIL, format!("this would fail: {reason}"))

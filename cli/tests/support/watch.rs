@@ -51,7 +51,7 @@ impl Watcher {
     pub fn next(&self, kind: &str) -> Value {
         loop {
             let line = self.line();
-            if !["disconnected", "reconnected", "behind", "not_ready"]
+            if !["disconnected", "reconnected", "behind", "not_ready", "ready"]
                 .contains(&line["kind"].as_str().unwrap())
             {
                 assert_eq!(line["kind"], kind, "{line}");

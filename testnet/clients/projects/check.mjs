@@ -59,6 +59,11 @@ for (const [kind, address] of Object.entries(addresses)) {
   const refund = await send(address, "refund", 3n);
   assertShows(await watchUntil(refund), ["refund(amount: 3)", "refunding 3 wei", "ETHTransferFailed()"]);
 
+  const abi = parseAbi(["function buy(uint256)"]);
+  await assert.rejects(client.estimateContractGas({ account, address, abi, functionName: "buy", args: [8n] }));
+  const estimate = ["eth_estimateGas", "not on the chain", "buy(items: 8)", "OutOfStock(wanted: 8, left: 5)"];
+  assertShows(await watchUntil("8 items cost 16"), estimate);
+
   const hash = await send(address, "buy", 9n);
   const texts = [address, labels[kind], "buy(items: 9)", "OutOfStock(wanted: 9, left: 5)", "9 items cost 18"];
   assertShows(await watchUntil(hash), texts);

@@ -7,6 +7,7 @@
 //! - [`connection`] selects the node, and finds it again after a restart or a reset.
 //! - [`history`] remembers the blocks that were read, and finds the fork point of a reorganisation.
 //! - [`block`] makes the reports of a block's transactions.
+//! - [`failed_calls`] collects the requests that have failed at a test network's nodes.
 //! - [`filter`] selects transactions, and [`pace`] decides when there are too many.
 //! - [`dropped`] describes what a reorganisation removed.
 //! - [`lines`] defines and prints the output.
@@ -14,6 +15,7 @@
 mod block;
 mod connection;
 mod dropped;
+mod failed_calls;
 mod filter;
 mod history;
 mod lines;
@@ -29,6 +31,7 @@ use synod_types::Height;
 use self::block::BlockReader;
 use self::connection::Connection;
 use self::dropped::Reorganisation;
+use self::failed_calls::FailedCallFeed;
 use self::filter::Filter;
 use self::history::History;
 use self::lines::{Line, Printer};
@@ -51,19 +54,25 @@ const SEARCH_POLLS: u32 = 15;
 /// reports reorganisations with what they dropped, waits for a stopped node, and follows a reset of the test
 /// network. Above 50 transactions a second, after a burst of 500, it only counts them and says so.
 ///
+/// On a test network, the command also shows the requests to eth_estimateGas, eth_call and eth_sendTransaction
+/// that fail at any node, and so never reach the chain.
+///
 /// With --json, each line is an object whose `kind` is watching, transaction, summary, reorganisation, gap,
-/// behind, not_ready, disconnected, reconnected, reset or filter.
+/// behind, not_ready, ready, disconnected, reconnected, reset or filter.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain watch\n  synod chain watch --account alice --contract TOKEN\n  synod chain watch --json"
 )]
 pub(crate) struct Watch {
-    /// Show only transactions that involve this account, also in an inner payment or an event; can be repeated
+    /// Show only transactions that involve this account, also in an inner payment, an event or a delegation; can be repeated
     #[arg(long, value_name = "ACCOUNT")]
     account: Vec<String>,
     /// Show only transactions that create or call this contract, also from other contracts; can be repeated
     #[arg(long, value_name = "CONTRACT")]
     contract: Vec<String>,
+    /// With --json, also list failed requests, as the kinds failed_call and omitted_calls
+    #[arg(long)]
+    failed_calls: bool,
     #[command(flatten)]
     checks: CheckFlags,
 }
@@ -75,6 +84,10 @@ impl Watch {
         let history = History::ending_at(&connection.node, &status, connection.tip(&status)).settle()?;
         interrupt::arm();
         end_with_reader();
+        let mut feed = (self.failed_calls || !context.output.is_json()).then(FailedCallFeed::new);
+        if let Some(feed) = &mut feed {
+            feed.follow_nodes(context, &connection);
+        }
         let mut printer = Printer::new(context.output, connection.node.url().to_string());
         printer.print(&Line::Watching {
             node: connection.node.url().to_string(),
@@ -83,7 +96,19 @@ impl Watch {
             accounts: filter.addresses(),
         });
         let reader = BlockReader::new(context, filter);
-        Watcher { context, connection, history, reader, printer, polls_behind: 0, polls_not_ready: 0 }.run()
+        let mut watcher = Watcher {
+            context,
+            connection,
+            history,
+            reader,
+            feed,
+            printer,
+            polls_behind: 0,
+            polls_not_ready: 0,
+        };
+        let outcome = watcher.run();
+        watcher.printer.flush_empty_payments();
+        outcome
     }
 }
 
@@ -92,6 +117,8 @@ struct Watcher<'a> {
     connection: Connection,
     history: History,
     reader: BlockReader<'a>,
+    /// `None` if failed requests are not shown.
+    feed: Option<FailedCallFeed>,
     printer: Printer,
     /// The number of consecutive polls in which the node lacked the last block that was read.
     polls_behind: u32,
@@ -104,7 +131,7 @@ impl Watcher<'_> {
         loop {
             let before = self.history.last();
             let polled = self.poll();
-            self.printer.flush_summary();
+            self.printer.end_poll();
             if polled.is_ok() || self.history.last() != before {
                 failures = 0;
             }
@@ -120,10 +147,27 @@ impl Watcher<'_> {
                     self.reconnect()?;
                 }
             }
+            self.print_failed_calls()?;
             if self.connection.node.pause(POLL_INTERVAL).is_err() {
                 return Ok(());
             }
         }
+    }
+
+    fn print_failed_calls(&mut self) -> Outcome<()> {
+        let Some(feed) = &mut self.feed else { return Ok(()) };
+        feed.follow_nodes(self.context, &self.connection);
+        for page in feed.take_pages(&self.connection) {
+            let node = page.node.clone();
+            let (calls, omitted) = self.reader.read_failed_calls(page, &self.connection)?;
+            if omitted > 0 {
+                self.printer.print(&Line::OmittedCalls { node, calls: omitted });
+            }
+            for call in calls {
+                self.printer.print(&Line::FailedCall(Box::new(call)));
+            }
+        }
+        Ok(())
     }
 
     /// Returns true if a reset of the test network can explain a failure that is otherwise final: the new network has
@@ -163,7 +207,7 @@ impl Watcher<'_> {
             }
             let content = self.reader.read(&block, &self.connection, &status)?;
             for report in content.reports {
-                self.printer.print(&Line::Transaction(Box::new(report)));
+                self.printer.print_transaction(Box::new(report));
             }
             self.printer.summarise(content.summary);
             self.history.push(content.record);
@@ -174,6 +218,9 @@ impl Watcher<'_> {
     /// Reports a node that is not ready, because a node that is cut off looks like an idle chain. Returns true
     /// after a switch to a node with a higher block.
     fn check_readiness(&mut self, status: &StatusView) -> bool {
+        if status.ready && self.polls_not_ready >= QUIET_POLLS {
+            self.printer.print(&Line::Ready);
+        }
         self.polls_not_ready = if status.ready { 0 } else { self.polls_not_ready.saturating_add(1) };
         if self.polls_not_ready == QUIET_POLLS {
             self.printer.print(&Line::NotReady { reason: status.reason.clone().unwrap_or_default() });

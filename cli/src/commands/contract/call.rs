@@ -86,7 +86,7 @@ impl CallCommand {
             ..CallRequest::default()
         };
         let view = contracts.session.node.call_contract(&request).settle()?;
-        console::print_simulated(&context.output, &view.console);
+        console::print_simulated(&context.output, &view.console, !view.succeeded);
         if !view.succeeded {
             return Err(undone(&view, &found, contracts.decoder(context, None)));
         }

@@ -88,7 +88,7 @@ impl SendCommand {
         let done = done.map_err(|failure| match &found.abi {
             Some(abi) if self.function.is_none() && failure.code() == codes::WOULD_FAIL => {
                 failure.hint(format!(
-                    "nothing was sent; --force sends it anyway; to call a function, name it:{}",
+                    "nothing was sent, because a forced call would lose its fee; to call a function, name it:{}",
                     functions(abi)
                 ))
             }

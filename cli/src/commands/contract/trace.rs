@@ -22,8 +22,8 @@ use crate::wallet::values::parse_id;
 /// Show a transaction's call tree
 ///
 /// Re-executes the transaction on its original state. Calls, events and errors are decoded with the ABIs of
-/// the saved contracts and the catalogue (see `synod contract import`). Calls that were undone are marked, and
-/// console.log messages are shown. No proof covers a trace.
+/// the saved contracts and the catalogue (see `synod contract import`). Calls that a successful transaction undid are
+/// marked, and console.log messages are shown. No proof covers a trace.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  synod contract trace 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8"
@@ -102,9 +102,13 @@ impl Traced {
             && !call.transfers_value()
         {
             let message = shown(&messages[position].message);
-            return write!(formatter, "{indent}console.log (unverified): {message}{}", undone_mark(call));
+            return write!(
+                formatter,
+                "{indent}console.log (unverified): {message}{}",
+                self.undone_mark(call)
+            );
         }
-        write!(formatter, "{indent}{}{}", line(call, &decoded.call, &decoded.title), undone_mark(call))?;
+        write!(formatter, "{indent}{}{}", line(call, &decoded.call, &decoded.title), self.undone_mark(call))?;
         if call.no_code {
             write!(formatter, "{indent}  ! the address has no code, so no function ran")?;
         }
@@ -122,7 +126,7 @@ impl Traced {
             write!(
                 formatter,
                 "{indent}  self-destruct, sending {balance} to {beneficiary}{}",
-                undone_mark(call)
+                self.undone_mark(call)
             )?;
         }
         match &self.decoded[index].failure {
@@ -134,10 +138,11 @@ impl Traced {
             None => Ok(()),
         }
     }
-}
 
-fn undone_mark(call: &TracedCall) -> &'static str {
-    if call.undone { " (undone)" } else { "" }
+    /// A failed transaction is undone as a whole, so marking each of its lines would only hide the error.
+    fn undone_mark(&self, call: &TracedCall) -> &'static str {
+        if call.undone && self.trace.succeeded { " (undone)" } else { "" }
+    }
 }
 
 impl fmt::Display for Traced {
@@ -157,7 +162,7 @@ impl fmt::Display for Traced {
                         formatter,
                         "{}  event {event}{}",
                         self.indent(call),
-                        undone_mark(&trace.calls[call])
+                        self.undone_mark(&trace.calls[call])
                     )?;
                 }
                 TraceStep::Leave { call } => self.write_end(formatter, call)?,

@@ -199,7 +199,7 @@ impl fmt::Display for Effects {
         for event in &self.events {
             write!(formatter, "\n  event    {event}")?;
         }
-        for row in console::rows(&self.console_logs) {
+        for row in console::rows(&self.console_logs, self.reason.is_some()) {
             write!(formatter, "\n{row}")?;
         }
         if let Some(problem) = &self.trace_problem {

@@ -3,8 +3,10 @@
 use serde_json::{Value, json};
 use synod_testnet::accounts::WELL_KNOWN;
 use synod_types::Address;
+use synod_types::ethereum::{Authorization, EthereumKey};
 
-use crate::support::contracts::{ONE_NODE, assert_in_order, emit, log_number};
+use crate::support::ask;
+use crate::support::contracts::{ONE_NODE, assert_in_order, emit, log_number, selector};
 use crate::support::liar::Liar;
 use crate::support::net::{Net, PAY};
 use crate::support::watch::Watcher;
@@ -32,7 +34,7 @@ fn a_call_is_shown_as_by_chain_tx_with_a_build_that_was_imported_meanwhile() {
 }
 
 #[test]
-fn a_filter_passes_inner_calls_inner_payments_and_indexed_accounts() {
+fn a_filter_passes_inner_calls_inner_payments_and_accounts_in_events() {
     let (net, _) = Net::up(&ONE_NODE);
     let payee = Address::repeat_byte(0x12);
     let shop = net.deploy("STOP");
@@ -40,6 +42,7 @@ fn a_filter_passes_inner_calls_inner_payments_and_indexed_accounts() {
         format!("0 0 0 0 0 {shop} GAS CALL"),
         format!("0 0 0 0 CALLVALUE {payee} GAS CALL"),
         format!("{payee} 1 0 0 LOG2"),
+        format!("{payee} 32 MSTORE  1 64 0 LOG1"),
     ]
     .map(|source| net.deploy(&source));
     let unrelated = net.deploy(&emit("Other()"));
@@ -50,6 +53,74 @@ fn a_filter_passes_inner_calls_inner_payments_and_indexed_accounts() {
         let id = net.transact(json!({ "to": to, "value": "0x1" }));
         assert_eq!(watcher.next("transaction")["id"], id);
     }
+}
+
+#[test]
+fn a_filter_passes_the_delegation_of_its_account() {
+    let (net, _) = Net::up(&ONE_NODE);
+    let key = EthereumKey::from_bytes(&[8; 32]).unwrap();
+    let watcher = Watcher::start(&net, &["--json", "--account", &key.address().to_string()]);
+    let delegation = Authorization::signed(0, WELL_KNOWN[2], 0, &key);
+    let id = net.transact(json!({ "to": WELL_KNOWN[1], "authorizationList": [delegation] }));
+    assert_eq!(watcher.next("transaction")["id"], id);
+}
+
+#[test]
+fn failed_requests_are_shown_from_every_node_with_their_reason_and_console_log() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "2", "--no-sync"]);
+    let source = format!("{}  {} 224 SHL 0 MSTORE  4 0 REVERT", log_number(42), selector("SoldOut()"));
+    let shop = net.deploy(&source);
+    net.import("Shop", &["function buy()", "error SoldOut()"], &source);
+    net.agree(&[0, 1]);
+    let watcher = Watcher::start(&net, &["--rpc", &net.rpc(0)]);
+    let request = json!([{ "from": WELL_KNOWN[1], "to": shop, "data": selector("buy()") }]);
+    for (node, method) in [(1, "eth_estimateGas"), (0, "eth_call"), (1, "eth_sendTransaction")] {
+        ask(&net.rpc(node), method, request.clone()).unwrap_err();
+        let title = format!("{method} FAILED at node{node}; not on the chain");
+        let expected = [&title, "SoldOut()", "(hardhat1)", "[Shop]", "buy()", "(unverified) 42\n"];
+        assert_in_order(&watcher.text_until("console"), &expected);
+    }
+    let too_much =
+        json!([{ "from": WELL_KNOWN[1], "to": WELL_KNOWN[2], "value": format!("{:#x}", u128::MAX) }]);
+    ask(&net.rpc(0), "eth_sendTransaction", too_much).unwrap_err();
+    assert_in_order(&watcher.text_until("(hardhat2)"), &["not on the chain", "insufficient funds"]);
+}
+
+#[test]
+fn json_lists_failed_requests_only_on_request_and_without_the_clis_own_or_filtered_ones() {
+    let (net, _) = Net::up(&ONE_NODE);
+    let inner = net.deploy("STOP");
+    let caller = net.deploy(&format!("0 0 0 0 0 {inner} GAS CALL  0 0 REVERT"));
+    let unrelated = net.deploy("0 0 REVERT");
+    let fail = |to: &str| ask(&net.rpc(0), "eth_call", json!([{ "to": to }])).unwrap_err();
+    fail(&caller);
+    let kept = ask(&net.rpc(0), "synod_failed_calls", json!(["from the start"])).unwrap();
+    assert_eq!((&kept["calls"], &kept["omitted"]), (&json!([]), &json!(0)), "nobody was watching");
+
+    let plain = Watcher::start(&net, &["--json"]);
+    let filtered = Watcher::start(&net, &["--json", "--failed-calls", "--contract", &inner]);
+    net.error(&["contract", "send", &caller, "--from", "dev0"]);
+    fail(&unrelated);
+    fail(&caller);
+    let line = filtered.next("failed_call");
+    assert_eq!(
+        [&line["method"], &line["to"], &line["verified"]],
+        [&json!("eth_call"), &json!(caller), &json!(false)]
+    );
+    let paid = net.json(&PAY);
+    assert_eq!(plain.next("transaction")["id"], paid["id"]);
+}
+
+#[test]
+fn the_blocks_of_testnet_mine_take_one_line() {
+    let (net, _) = Net::up(&ONE_NODE);
+    let watcher = Watcher::start(&net, &[]);
+    let paid = watcher.while_suspended(|| {
+        net.json(&["testnet", "mine", "5"]);
+        net.json(&PAY)
+    });
+    let printed = watcher.text_until(paid["id"].as_str().unwrap());
+    assert_in_order(&printed, &["5 empty payments in blocks 1 to 5", "succeeded in block 6"]);
 }
 
 #[test]
@@ -119,7 +190,10 @@ fn a_node_that_is_cut_off_is_reported_and_replaced() {
     let watcher = Watcher::start(&net, &[]);
     net.json(&["testnet", "fault", "partition", "0", "1,2"]);
     let paid = net.pay(1);
-    assert_in_order(&watcher.text_until(paid["id"].as_str().unwrap()), &["not ready", "connected to"]);
+    assert_in_order(
+        &watcher.text_until(paid["id"].as_str().unwrap()),
+        &["not ready", "connected to", "ready again"],
+    );
 }
 
 #[test]

@@ -58,7 +58,7 @@ fn simulations_and_receipts_show_their_console_log() {
     let message = json!([{ "call": 1, "message": "43", "undone": true, "verified": false }]);
     for command in ["call", "send"] {
         let line = format!("contract {command} {failing} open() --from dev0");
-        assert_in_order(&net.run(&line).stderr, &["(unverified) 43 (undone)", "error:"]);
+        assert_in_order(&net.run(&line).stderr, &["(unverified) 43\n", "error:"]);
         assert_eq!(net.error(&line.split(' ').collect::<Vec<_>>())["details"]["console_logs"], message);
     }
     let estimate = ask(&net.rpc(0), "synod_estimate_gas", json!([{ "to": failing }])).unwrap();

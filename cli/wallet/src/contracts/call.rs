@@ -11,6 +11,8 @@ use super::show::{self, Titles};
 pub struct DecodedValues {
     /// The values formatted for display, such as `to: bob, value: 5`.
     pub text: String,
+    /// The text, in which long values are shortened.
+    pub brief: String,
     /// The values as JSON.
     pub json: Value,
 }
@@ -26,5 +28,6 @@ pub fn arguments(input: &[u8], abi: &JsonAbi, titles: &dyn Titles) -> Option<(Fu
 pub fn values(parameters: &[Param], data: &[u8], titles: &dyn Titles) -> Option<DecodedValues> {
     let values = decode::values(parameters, data, Padding::Strict).ok()?;
     let text = show::named_texts(parameters, &values, titles).join(", ");
-    Some(DecodedValues { text, json: show::object(parameters, &values) })
+    let brief = super::brief::list(parameters, &values, titles);
+    Some(DecodedValues { text, brief, json: show::object(parameters, &values) })
 }

@@ -7,10 +7,14 @@ use serde_json::Value;
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
 
+use super::brief;
 use super::declaration::Declaration;
 use super::decode::{self, Padding};
 use super::show::{self, Titles};
 use crate::text::suggest;
+
+/// The length up to which the data of an undecoded log is never shortened: four words.
+const MAX_WHOLE_BYTES: usize = 128;
 
 /// An EVM log, decoded with a contract's ABI.
 #[derive(Debug, Clone, PartialEq)]
@@ -19,6 +23,8 @@ pub struct DecodedEvent {
     pub name: String,
     /// The event formatted for display, such as `Transfer(from: alice, to: bob, value: 5)`.
     pub text: String,
+    /// The text, in which long values are shortened.
+    pub brief: String,
     /// The event's arguments as JSON.
     pub arguments: Value,
 }
@@ -35,8 +41,21 @@ pub fn tell<'a>(
 
 /// Formats the raw topics and data of a log that could not be decoded.
 pub fn raw_text(topics: &[B256], data: &[u8]) -> String {
+    with_topics(topics, &hex::encode_prefixed(data))
+}
+
+/// Formats a log like [`raw_text`], but shortens long data.
+pub fn raw_brief(topics: &[B256], data: &[u8]) -> String {
+    if data.len() <= MAX_WHOLE_BYTES {
+        raw_text(topics, data)
+    } else {
+        with_topics(topics, &brief::bytes(data))
+    }
+}
+
+fn with_topics(topics: &[B256], data: &str) -> String {
     let topics: Vec<String> = topics.iter().map(ToString::to_string).collect();
-    format!("topics [{}], data {}", topics.join(", "), hex::encode_prefixed(data))
+    format!("topics [{}], data {data}", topics.join(", "))
 }
 
 /// Returns the selector (first topic) of each event that matches `name`, which is a name or a signature.
@@ -80,6 +99,7 @@ fn read(event: &Event, topics: &[B256], data: &[u8], titles: &dyn Titles) -> Opt
     Some(DecodedEvent {
         name: event.name.clone(),
         text: format!("{}({})", event.name, show::named_texts(&parameters, &values, titles).join(", ")),
+        brief: format!("{}({})", event.name, brief::list(&parameters, &values, titles)),
         arguments: show::object(&parameters, &values),
     })
 }

@@ -14,6 +14,7 @@
 
 pub mod argument;
 pub mod artifact;
+pub mod brief;
 pub mod build_folder;
 pub mod call;
 pub mod catalogue_file;

@@ -111,8 +111,9 @@ pub fn shortly(number: U256) -> Option<String> {
     if digits.len() < 10 || significant.len() + 6 > digits.len() {
         return None;
     }
-    // The usual decimals of tokens and coins.
-    let exponent = [18, 9, 6].into_iter().find(|exponent| digits.len() > *exponent)?;
+    // Coins and most tokens have 18 decimals. Below a ten-thousandth of those, gwei are easier to read.
+    let exponent = if digits.len() > 14 { 18 } else { 9 };
+    let digits = format!("{digits:0>width$}", width = exponent + 1);
     let (whole, fraction) = digits.split_at(digits.len() - exponent);
     let fraction = fraction.trim_end_matches('0');
     Some(if fraction.is_empty() {
@@ -182,9 +183,16 @@ mod tests {
     #[test]
     fn long_numbers_are_told_shortly_and_read_back() {
         let number = |text: &str| unsigned(text, 256).unwrap();
-        for (text, short) in
-            [("12e18", "12e18"), ("1.5e18", "1.5e18"), ("5gwei", "5e9"), ("120e18", "120e18"), ("1e9", "1e9")]
-        {
+        for (text, short) in [
+            ("12e18", "12e18"),
+            ("1.5e18", "1.5e18"),
+            ("5gwei", "5e9"),
+            ("120e18", "120e18"),
+            ("1e9", "1e9"),
+            ("975e15", "0.975e18"),
+            ("1e14", "0.0001e18"),
+            ("5e13", "50000e9"),
+        ] {
             assert_eq!(shortly(number(text)).as_deref(), Some(short), "{text}");
             assert_eq!(number(short), number(text));
         }

@@ -1,22 +1,20 @@
-//! Summarises what contracts did in a transaction: the call, its events, inner payments and `console.log`.
+//! Summarises what contracts did in a transaction: the call, its events, the contracts that it created,
+//! inner payments and `console.log`. Long values are shortened, and `--json` has them whole.
 
 use std::fmt;
 
 use serde::Serialize;
 use serde_json::Value;
-use synod_api::types::{TraceEffects, TraceView, TransactionStatusView};
-use synod_types::Bytes;
+use synod_api::types::{TraceEffects, TraceView, TracedCall, TransactionStatusView, text};
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
+use synod_types::{Address, Bytes};
 
 use super::token_events::{MAX_SHOWN, is_token_event, write_omitted};
 use crate::console;
 use crate::decoder::{Callee, DecodedCall, Decoder, Emitter, EventLine};
 use crate::failure::Outcome;
 use crate::output::{row, shown};
-
-/// The maximum number of characters printed for a call or an event. `--json` has all data.
-const MAX_LINE_CHARS: usize = 600;
 
 /// The part of `synod chain tx` that describes the work of contracts.
 #[derive(Debug, Default, Serialize)]
@@ -26,6 +24,9 @@ pub(super) struct ContractActivity {
     #[serde(skip_serializing_if = "Option::is_none")]
     returned: Option<Returned>,
     events: Vec<EventLine>,
+    /// The contracts that other contracts have created, without those that were undone.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    inner_creations: Vec<InnerCreation>,
     /// The inner payments and messages, which are absent if the node could not trace the transaction.
     #[serde(flatten)]
     effects: Option<TraceEffects>,
@@ -37,6 +38,8 @@ pub(super) struct ContractActivity {
     other_events: Vec<usize>,
     #[serde(skip)]
     recipient_has_no_code: bool,
+    #[serde(skip)]
+    has_failed: bool,
 }
 
 /// The data that a successful call returned.
@@ -50,6 +53,36 @@ struct Returned {
     text: String,
 }
 
+/// A contract that another contract has created.
+#[derive(Debug, Serialize)]
+struct InnerCreation {
+    #[serde(with = "text::checksummed")]
+    address: Address,
+    #[serde(with = "text::checksummed")]
+    creator: Address,
+    /// Always false, because the creation comes from the trace.
+    verified: bool,
+    /// The address with the match of its code, if the creation is printed.
+    #[serde(skip)]
+    title: Option<String>,
+}
+
+impl InnerCreation {
+    fn all_in(trace: &TraceView, decoder: &Decoder<'_>) -> Vec<Self> {
+        let creations = trace
+            .calls
+            .iter()
+            .filter(|call| call.depth > 0 && call.kind.starts_with("create") && !call.undone);
+        let describe = |(index, call): (usize, &TracedCall)| Self {
+            address: call.address,
+            creator: call.caller,
+            verified: false,
+            title: (index < MAX_SHOWN).then(|| decoder.labelled_address(&call.address.into())),
+        };
+        creations.enumerate().map(describe).collect()
+    }
+}
+
 impl ContractActivity {
     /// `trace` is `None` for a transaction that is pending or ran no code.
     pub(super) fn of(
@@ -57,7 +90,8 @@ impl ContractActivity {
         trace: Option<Outcome<TraceView>>,
         decoder: &Decoder<'_>,
     ) -> Self {
-        let mut activity = Self::default();
+        let has_failed = view.receipt.as_ref().is_some_and(|receipt| !receipt.succeeded);
+        let mut activity = Self { has_failed, ..Self::default() };
         let traced = trace.as_ref().and_then(|trace| trace.as_ref().ok());
         if let Some(transaction) = &view.transaction
             && let Some(to) = transaction.to
@@ -72,7 +106,7 @@ impl ContractActivity {
                 output: output.clone(),
                 values: call.values.take(),
                 verified: false,
-                text: call.returned.clone(),
+                text: call.brief_returned.clone(),
             });
             activity.call = Some(call);
         }
@@ -89,6 +123,7 @@ impl ContractActivity {
             Some(Err(_)) => {}
             Some(Ok(trace)) => {
                 activity.recipient_has_no_code = trace.calls.first().is_some_and(|call| call.no_code);
+                activity.inner_creations = InnerCreation::all_in(&trace, decoder);
                 activity.effects = Some(trace.effects);
             }
         }
@@ -100,7 +135,7 @@ impl fmt::Display for ContractActivity {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.call {
             Some(call) if call.function.is_some() => {
-                row!(formatter, "  call     {}", abbreviate(&call.text))?;
+                row!(formatter, "  call     {}", call.brief)?;
                 if self.recipient_has_no_code {
                     row!(formatter, "           the address has no code, so no function ran")?;
                 }
@@ -109,12 +144,16 @@ impl fmt::Display for ContractActivity {
             None => {}
         }
         if let Some(returned) = self.returned.as_ref().filter(|returned| !returned.text.is_empty()) {
-            row!(formatter, "  returned (unverified) {}", abbreviate(&returned.text))?;
+            row!(formatter, "  returned (unverified) {}", returned.text)?;
         }
         for &index in self.other_events.iter().take(MAX_SHOWN) {
-            row!(formatter, "  event    {}", abbreviate(&self.events[index].to_string()))?;
+            row!(formatter, "  event    {}", self.events[index].brief)?;
         }
         write_omitted(formatter, self.other_events.len(), "more event")?;
+        for title in self.inner_creations.iter().flat_map(|creation| &creation.title) {
+            row!(formatter, "  created  {title} by a contract (unverified)")?;
+        }
+        write_omitted(formatter, self.inner_creations.len(), "more contract")?;
         if let Some(TraceEffects { inner_payments, console_logs }) = &self.effects {
             for payment in inner_payments.iter().take(MAX_SHOWN) {
                 row!(formatter, "  payment  {} SYN by a contract (unverified)", format_syn(payment.value))?;
@@ -126,7 +165,7 @@ impl fmt::Display for ContractActivity {
                 )?;
             }
             write_omitted(formatter, inner_payments.len(), "more payment")?;
-            for row in console::rows(console_logs) {
+            for row in console::rows(console_logs, self.has_failed) {
                 writeln!(formatter, "{row}")?;
             }
         }
@@ -139,14 +178,4 @@ impl fmt::Display for ContractActivity {
             None => Ok(()),
         }
     }
-}
-
-/// Cuts the middle out of a long line. Its end must stay, because that says if the ABI is the node's.
-fn abbreviate(line: &str) -> String {
-    let letters: Vec<char> = line.chars().collect();
-    if letters.len() <= MAX_LINE_CHARS {
-        return line.to_owned();
-    }
-    let half = MAX_LINE_CHARS / 2;
-    letters[..half].iter().chain(&['…']).chain(&letters[letters.len() - half..]).collect()
 }

@@ -7,7 +7,8 @@ use synod_api::types::{TraceView, TransactionStatus, TransactionStatusView};
 use synod_client::Check;
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
-use synod_types::{Address, U256};
+use synod_types::test_accounts::dev_accounts;
+use synod_types::{Address, Height, U256};
 
 use super::activity::ContractActivity;
 use super::cause::Explanation;
@@ -85,11 +86,11 @@ impl Reporter<'_> {
         let transaction = view.transaction.as_ref();
         let created = view.receipt.as_ref().and_then(|receipt| receipt.created);
         let sender = transaction
-            .map(|transaction| self.named(transaction.sender, format_address(&transaction.sender)));
+            .map(|transaction| named(self.names, transaction.sender, format_address(&transaction.sender)));
         let target = transaction.and_then(|transaction| transaction.to.or(created)).map(|address| {
             let contract =
                 Callee::of_recipient(address, trace.as_ref().and_then(|trace| trace.as_ref().ok()));
-            self.named(address, decoder.labelled_address(&contract))
+            named(self.names, address, decoder.labelled_address(&contract))
         });
         let failure = trace.as_ref().and_then(|trace| Explanation::of(&view, trace, decoder));
         let activity = ContractActivity::of(&view, trace, decoder);
@@ -110,13 +111,28 @@ impl Reporter<'_> {
             has_committee: self.has_committee,
         }
     }
+}
 
-    /// Appends the wallet's name for `address` to its text.
-    fn named(&self, address: Address, text: String) -> String {
-        match self.names.title(address) {
-            Ok(Some(name)) => format!("{text} ({name})"),
-            _ => text,
-        }
+/// Appends the wallet's name for `address` to its text.
+pub(in crate::commands::chain) fn named(names: &Names, address: Address, text: String) -> String {
+    match names.title(address) {
+        Ok(Some(name)) => format!("{text} ({name})"),
+        _ => text,
+    }
+}
+
+impl Report {
+    /// Returns the block's height if the transaction is like those of `synod testnet mine`: a dev account's
+    /// successful payment of nothing to itself.
+    pub(in crate::commands::chain) fn height_if_empty_payment(&self) -> Option<Height> {
+        let transaction = self.view.transaction.as_ref()?;
+        let receipt = self.view.receipt.as_ref()?;
+        let is_empty = transaction.to == Some(transaction.sender)
+            && transaction.value.is_zero()
+            && receipt.succeeded
+            && receipt.gas_used.0 == TRANSFER_GAS;
+        let is_of_dev_account = || dev_accounts().iter().any(|(_, address)| *address == transaction.sender);
+        if is_empty && is_of_dev_account() { self.view.height } else { None }
     }
 }
 

@@ -1,15 +1,18 @@
-//! Reads one block, and makes the reports of its transactions.
+//! Makes the reports of a block's transactions, and of the failed requests between blocks.
 
 use std::rc::Rc;
 use std::time::Instant;
 
 use synod_api::catalogue::Catalogue;
-use synod_api::types::{BlockReference, BlockTransactions, BlockView, Cursor, ErrorCode, StatusView};
+use synod_api::types::{
+    BlockReference, BlockTransactions, BlockView, Cursor, ErrorCode, FailedCallsPage, StatusView,
+};
 use synod_client::Checked;
 use synod_files::version::FileVersion;
 use synod_types::{Address, Height, TransactionId};
 
 use super::connection::Connection;
+use super::failed_calls::FailedCall;
 use super::filter::Filter;
 use super::history::{BlockRecord, TransactionRecord, chain_changed};
 use super::lines::Summary;
@@ -19,6 +22,8 @@ use crate::commands::chain::transaction::report::{self, Report, Reporter};
 use crate::context::Context;
 use crate::decoder::{Decoder, own_catalogue};
 use crate::failure::Outcome;
+use crate::home::Home;
+use crate::wallet::names::Names;
 use crate::wallet::names::directory::Directory;
 
 /// The number of transactions that share one request, one proof and one decoder.
@@ -123,6 +128,45 @@ impl<'a> BlockReader<'a> {
         Ok(content)
     }
 
+    /// Describes the failed requests that pass the filter. Also returns the number of those that cannot be shown.
+    pub(super) fn read_failed_calls(
+        &mut self,
+        page: FailedCallsPage,
+        connection: &Connection,
+    ) -> Outcome<(Vec<FailedCall>, u64)> {
+        let mut calls = page.calls;
+        calls.retain(|call| self.filter.matches_failed_call(call));
+        // A tool that repeats a failing call must not use up the allowance of the transactions.
+        if !self.pace.admit(calls.len(), Relevance::Possible, Instant::now()) {
+            return Ok((Vec::new(), page.omitted.saturating_add(calls.len() as u64)));
+        }
+        let names = connection.names(self.context)?;
+        let decoder = self.decoder(&connection.node, &names, &self.context.home()?, None);
+        let described =
+            calls.into_iter().map(|call| FailedCall::describe(&page.node, call, &decoder, &names));
+        Ok((described.collect(), page.omitted))
+    }
+
+    /// Returns a decoder with the user's present catalogue.
+    fn decoder<'d>(
+        &mut self,
+        node: &'d Node,
+        names: &'d Names,
+        home: &Home,
+        height: Option<Height>,
+    ) -> Decoder<'d>
+    where
+        'a: 'd,
+    {
+        let version = FileVersion::of(&home.catalogue());
+        if version != self.catalogue_version {
+            self.catalogue = Rc::new(own_catalogue(self.context));
+            self.catalogue_version = version;
+        }
+        let directory = Directory { names, book: names.book() };
+        Decoder::new(self.context, node, directory, height).with_catalogue(Rc::clone(&self.catalogue))
+    }
+
     fn candidates(&self, block: &BlockView) -> Vec<Candidate> {
         match &block.transactions {
             BlockTransactions::Ids(ids) => {
@@ -160,14 +204,7 @@ impl<'a> BlockReader<'a> {
         let block = content.record.block;
         let home = self.context.home().map_err(CallError::Denied)?;
         let names = connection.names(self.context).map_err(CallError::Denied)?;
-        let version = FileVersion::of(&home.catalogue());
-        if version != self.catalogue_version {
-            self.catalogue = Rc::new(own_catalogue(self.context));
-            self.catalogue_version = version;
-        }
-        let directory = Directory { names: &names, book: names.book() };
-        let decoder = Decoder::new(self.context, node, directory, Some(block.height))
-            .with_catalogue(Rc::clone(&self.catalogue));
+        let decoder = self.decoder(node, &names, &home, Some(block.height));
         let reporter =
             Reporter { node, names: &names, home: &home, decoder, has_committee: connection.has_committee };
 

@@ -1,12 +1,16 @@
 //! Selects the transactions that involve certain accounts or contracts.
 
-use synod_api::types::{LogView, TraceView, TracedCall, TransactionStatusView, TransactionView};
-use synod_types::Address;
+use synod_api::types::{
+    FailedCallView, LogView, TraceView, TracedCall, TransactionStatusView, TransactionView,
+};
+use synod_types::{Address, Transaction};
 
 use super::pace::Relevance;
 use crate::failure::Outcome;
 use crate::wallet::fees::TRANSFER_GAS;
 use crate::wallet::names::Names;
+
+const SELECTOR_BYTES: usize = 4;
 
 /// The accounts and contracts of which a transaction must involve one. An empty filter passes all transactions.
 pub(super) struct Filter(Vec<Subject>);
@@ -55,12 +59,38 @@ impl Filter {
             receipt.created.is_some_and(|created| self.has(created))
                 || receipt.logs.iter().any(|log| self.matches_log(log))
         });
-        in_receipt || trace.is_some_and(|trace| trace.calls.iter().any(|call| self.matches_call(call)))
+        in_receipt
+            || trace.is_some_and(|trace| trace.calls.iter().any(|call| self.matches_call(call)))
+            || view.transaction.as_ref().is_some_and(|transaction| self.matches_delegations(transaction))
+    }
+
+    /// Returns true if a failed request passes. It has no events, so its arguments count instead.
+    pub(super) fn matches_failed_call(&self, call: &FailedCallView) -> bool {
+        let mut accounts = call.from.iter().chain(&call.to).chain(&call.accessed);
+        self.is_empty()
+            || accounts.any(|address| self.has(*address))
+            || self.is_among_words(call.data.get(SELECTOR_BYTES..).unwrap_or_default())
+    }
+
+    /// Returns true if a subject has signed one of the EIP-7702 authorisations, or is its delegate.
+    fn matches_delegations(&self, transaction: &TransactionView) -> bool {
+        let Ok(transaction) = Transaction::from_bytes(&transaction.raw) else { return false };
+        transaction.body().authorizations.iter().any(|authorization| {
+            self.has(authorization.address)
+                || authorization.authority().is_some_and(|signer| self.has(signer))
+        })
+    }
+
+    /// Returns true if ABI-encoded values include one of the subjects. The zero address would match every zero.
+    fn is_among_words(&self, data: &[u8]) -> bool {
+        let mut addresses = self.0.iter().map(|subject| subject.address).filter(|address| !address.is_zero());
+        addresses.any(|address| data.chunks_exact(32).any(|word| word == address.into_word().as_slice()))
     }
 
     fn matches_log(&self, log: &LogView) -> bool {
         self.has(log.address)
             || self.0.iter().any(|subject| log.topics.contains(&subject.address.into_word()))
+            || self.is_among_words(&log.data)
     }
 
     fn matches_call(&self, call: &TracedCall) -> bool {

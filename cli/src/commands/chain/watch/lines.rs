@@ -1,6 +1,7 @@
 //! The output of `synod chain watch`. With `--json`, each [`Line`] is one object.
 
 use std::fmt;
+use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use synod_api::types::text;
@@ -8,10 +9,14 @@ use synod_types::address::format_address;
 use synod_types::{Address, B256, Height};
 
 use super::dropped::Reorganisation;
+use super::failed_calls::FailedCall;
 use super::pace::Relevance;
 use crate::commands::chain::transaction::report::Report;
 use crate::failure::Failure;
 use crate::output::{Output, count, shown};
+
+/// How long an empty payment is held back, to see whether another one follows.
+const EMPTY_PAYMENT_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
@@ -25,6 +30,18 @@ pub(super) enum Line {
         accounts: Vec<Address>,
     },
     Transaction(Box<Report>),
+    /// Consecutive transactions like those of `synod testnet mine`. With `--json`, each has its own line instead.
+    EmptyPayments {
+        transactions: u64,
+        from_height: Height,
+        to_height: Height,
+    },
+    FailedCall(Box<FailedCall>),
+    /// Failed requests that were too many or too large to be shown.
+    OmittedCalls {
+        node: String,
+        calls: u64,
+    },
     Summary(Summary),
     Reorganisation(Reorganisation),
     /// Blocks that the node pruned before they were read.
@@ -44,6 +61,8 @@ pub(super) enum Line {
     NotReady {
         reason: String,
     },
+    /// The node is ready again after [`Line::NotReady`].
+    Ready,
     /// An outage has ended, or another node is now watched.
     Reconnected {
         node: String,
@@ -72,10 +91,21 @@ pub(super) struct Summary {
     verified: bool,
 }
 
-/// Prints lines in their order. Consecutive summaries are joined, and an outage is reported once for each cause.
+/// The empty payments that have not been printed yet.
+struct EmptyPayments {
+    first: Box<Report>,
+    count: u64,
+    from_height: Height,
+    to_height: Height,
+    last_seen_at: Instant,
+}
+
+/// Prints lines in their order. Consecutive summaries are joined, and so are empty payments. An outage is reported once
+/// for each cause.
 pub(super) struct Printer {
     output: Output,
     summary: Option<Summary>,
+    empty_payments: Option<EmptyPayments>,
     node: String,
     /// The error code that was last reported, during an outage.
     outage: Option<String>,
@@ -101,7 +131,7 @@ impl Summary {
 
 impl Printer {
     pub(super) fn new(output: Output, node: String) -> Self {
-        Self { output, summary: None, node, outage: None, has_unreported_node: false }
+        Self { output, summary: None, empty_payments: None, node, outage: None, has_unreported_node: false }
     }
 
     /// Notes the node from which the next lines come.
@@ -111,9 +141,51 @@ impl Printer {
     }
 
     pub(super) fn print(&mut self, line: &Line) {
+        self.flush_empty_payments();
         self.flush_summary();
         self.report_recovery();
         self.output.result(line);
+    }
+
+    /// Prints a transaction, or holds it back if it may be one of many from `synod testnet mine`.
+    pub(super) fn print_transaction(&mut self, report: Box<Report>) {
+        let height = match report.height_if_empty_payment() {
+            Some(height) if !self.output.is_json() => height,
+            _ => return self.print(&Line::Transaction(report)),
+        };
+        self.flush_summary();
+        let now = Instant::now();
+        let held = self.empty_payments.get_or_insert(EmptyPayments {
+            first: report,
+            count: 0,
+            from_height: height,
+            to_height: height,
+            last_seen_at: now,
+        });
+        held.count += 1;
+        held.to_height = height;
+        held.last_seen_at = now;
+    }
+
+    /// Prints what was held back, except for empty payments that may still be followed by others.
+    pub(super) fn end_poll(&mut self) {
+        self.flush_summary();
+        if self.empty_payments.as_ref().is_some_and(|held| held.last_seen_at.elapsed() > EMPTY_PAYMENT_DELAY)
+        {
+            self.flush_empty_payments();
+        }
+    }
+
+    pub(super) fn flush_empty_payments(&mut self) {
+        let line = match self.empty_payments.take() {
+            None => return,
+            Some(EmptyPayments { first, count: 1, .. }) => Line::Transaction(first),
+            Some(EmptyPayments { count, from_height, to_height, .. }) => {
+                Line::EmptyPayments { transactions: count, from_height, to_height }
+            }
+        };
+        self.report_recovery();
+        self.output.result(&line);
     }
 
     /// Adds a block's summary to the summary that precedes the next line.
@@ -131,7 +203,7 @@ impl Printer {
         }
     }
 
-    pub(super) fn flush_summary(&mut self) {
+    fn flush_summary(&mut self) {
         if let Some(summary) = self.summary.take() {
             self.print(&Line::Summary(summary));
         }
@@ -139,6 +211,7 @@ impl Printer {
 
     pub(super) fn report_outage(&mut self, failure: &Failure, last_height: Height) {
         if self.outage.as_deref() != Some(failure.code()) {
+            self.flush_empty_payments();
             self.output.result(&Line::Disconnected { reason: failure.to_string(), last_height });
             self.outage = Some(failure.code().to_owned());
         }
@@ -169,6 +242,21 @@ impl fmt::Display for Line {
                 write_accounts(formatter, accounts)
             }
             Self::Transaction(report) => report.fmt(formatter),
+            Self::EmptyPayments { transactions, from_height, to_height } => write!(
+                formatter,
+                "✓ {transactions} empty payments in {}, as `synod testnet mine` makes them",
+                block_range(*from_height, *to_height)
+            ),
+            Self::FailedCall(call) => call.fmt(formatter),
+            Self::OmittedCalls { node, calls } => {
+                write!(
+                    formatter,
+                    "! {} at {} not shown: too many, or too large",
+                    count(*calls, "failed request"),
+                    shown(node)
+                )
+            }
+            Self::Ready => formatter.write_str("the node is ready again"),
             Self::Summary(summary) => summary.fmt(formatter),
             Self::Reorganisation(reorganisation) => reorganisation.fmt(formatter),
             Self::Gap { from_height, to_height } => write!(
