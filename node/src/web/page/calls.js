@@ -1,17 +1,18 @@
-// The call tree of a transaction. Its contracts are looked up when the user opens the tree.
+// The call tree of a transaction. Its contracts are looked up when the tree opens, which it does by itself for a
+// failed transaction. Each row is one short line, and has the addresses and the whole values under "details".
 //
 // The tree is a flat list of indented rows, because calls can nest deeper than a browser can nest elements.
 
 import { prepareDecoding } from "./catalogue.js";
-import { expandable, make, problem, rawBytes, refill, sync, write } from "./dom.js";
+import { expandable, facts, make, problem, rawBytes, refill, sync, write } from "./dom.js";
 import { consoleMessage } from "./effects.js";
 import { event } from "./events.js";
 import { callTarget, failureReason } from "./failure.js";
 import { byteLength, counted, grouped } from "./format.js";
 import { readCall, readResults } from "./interfaces.js";
-import { account, money } from "./names.js";
+import { account, briefAccount, money } from "./names.js";
 import { codeOf, stepsOf } from "./trace.js";
-import { inlineBytes, reading, returned, valueTable } from "./values.js";
+import { briefBytes, briefReading, briefResults, valueTable } from "./values.js";
 
 /** How many rows are added at a time. A browser would take minutes to lay out the largest traces. */
 const PAGE = 500;
@@ -33,11 +34,12 @@ export function callTree(trace) {
         make("p", { class: "quiet" }, `The trace omits ${counted(trace.omitted, "more call")}.`),
     );
   }
+  const open = !(trace instanceof Error) && !trace.succeeded;
   return make(
     "section",
     null,
     make("h2", null, "Calls"),
-    make("details", { ontoggle: load }, make("summary", null, "Show the call tree"), tree),
+    make("details", { ontoggle: load, open }, make("summary", null, "Show the call tree"), tree),
   );
 }
 
@@ -60,9 +62,11 @@ async function rowsOf(trace) {
 
   function content({ kind, index, log }) {
     const call = calls[index];
+    // A failed transaction is undone as a whole, so marking each of its rows would only hide the error.
+    const mark = trace.succeeded && call.undone && make("span", { class: "bad" }, " (undone)");
     if (kind === "log")
-      return [make("span", { class: "event" }, "event "), event(log, contracts[index], undone(call))];
-    if (kind === "self-destruct") return selfDestruct(call);
+      return [make("span", { class: "event" }, "event "), event(log, contracts[index], mark, briefReading)];
+    if (kind === "self-destruct") return [selfDestruct(call), mark];
     if (kind === "failure")
       return make(
         "span",
@@ -70,8 +74,8 @@ async function rowsOf(trace) {
         "✗\u00a0",
         failure(call, contracts[index], lastSubcalls.get(index)),
       );
-    if (messages.has(index) && !movesValue(call)) return consoleLine(messages.get(index));
-    return [callLine(call, contracts[index]), call.no_code && noCodeWarning()];
+    if (messages.has(index) && !movesValue(call)) return consoleLine(messages.get(index), trace);
+    return [callLine(call, contracts[index], mark), call.no_code && noCodeWarning()];
   }
   return stepsOf(trace).map((step) => ({
     depth: calls[step.index].depth + (step.kind === "call" ? 0 : 1),
@@ -160,36 +164,37 @@ function foldingList(rows) {
   return [staticCount > 0 && option, list, more];
 }
 
-function callLine(call, contract) {
-  const { depth, kind, caller, code_address: code, value, input, output, gas_used: gas, succeeded } = call;
+function callLine(call, contract, mark) {
+  const { kind, code_address: code, value, input, output, gas_used: gas, succeeded } = call;
   const decoded = hasSelector(call) ? readCall(code, input, contract) : null;
   const results = succeeded && decoded ? readResults(decoded, output) : null;
   // A creation returns the new contract's code.
   const hasResult = succeeded && output !== "0x" && !isCreation(call);
   const line = [
     make("span", { class: "quiet" }, kind.replaceAll("_", " "), " "),
-    depth === 0 && [account(caller), " → "],
-    callTarget(call, contract),
+    briefAccount(code, contract),
     " ",
-    decoded ? reading(decoded) : !isCreation(call) && input !== "0x" && inlineBytes(input),
+    decoded ? briefReading(decoded) : !isCreation(call) && input !== "0x" && briefBytes(input),
     movesValue(call) && [" with ", money(value)],
     hasResult && [
       make("span", { class: "quiet" }, " returns "),
-      results?.length > 0 ? returned(results) : inlineBytes(output),
+      results?.length > 0 ? briefResults(results) : briefBytes(output),
     ],
-    undone(call),
-    " ",
-    make("span", { class: "quiet gas" }, `· ${grouped(gas)} gas`),
+    mark,
+    make("span", { class: "quiet gas" }, ` · ${grouped(gas)} gas`),
   ];
-  return input === "0x" && output === "0x"
-    ? line
-    : expandable(line, () => callDetails(call, decoded, results));
+  return expandable(line, () => callDetails(call, contract, decoded, results));
 }
 
-function callDetails(call, decoded, results) {
+function callDetails(call, contract, decoded, results) {
   const titled = (title, values) =>
     values?.length > 0 && [make("h3", null, title), valueTable(title, values)];
   return [
+    facts([
+      ["From", account(call.caller, null)],
+      ["To", callTarget(call, contract)],
+      ["Gas", grouped(call.gas_used)],
+    ]),
     titled("Arguments", decoded?.values),
     titled("Return values", results),
     call.input !== "0x" && rawBytes(isCreation(call) ? "Init code" : "Raw input", call.input),
@@ -199,15 +204,11 @@ function callDetails(call, decoded, results) {
 
 function selfDestruct(call) {
   const { self_destructed_value: value, self_destructed_to: beneficiary } = call;
-  return ["self-destruct, sending ", money(value), " to ", account(beneficiary), undone(call)];
+  return ["self-destruct, sending ", money(value), " to ", account(beneficiary)];
 }
 
-function consoleLine(message) {
-  return [make("span", { class: "quiet" }, "console.log (unverified): "), consoleMessage(message)];
-}
-
-function undone(call) {
-  return call.undone && make("span", { class: "bad" }, " (undone)");
+function consoleLine(message, trace) {
+  return [make("span", { class: "quiet" }, "console.log (unverified): "), consoleMessage(message, trace)];
 }
 
 function isCreation({ kind }) {

@@ -10,6 +10,7 @@ import { plain } from "./text.js";
  * @typedef {object} Trace The fields of `synod_trace` that the rows need.
  * @property {{ from: string, to: string, value: string }[]} inner_payments
  * @property {{ message: string, undone: boolean }[]} console_logs
+ * @property {boolean} succeeded
  * @property {number} omitted
  * @property {boolean} lacks_data
  */
@@ -28,15 +29,19 @@ export function effectFacts(trace) {
       " to ",
       account(to),
     ]),
-    list("console.log", "more message", trace.console_logs, consoleMessage),
+    list("console.log", "more message", trace.console_logs, (logged) => consoleMessage(logged, trace)),
     (trace.omitted > 0 || trace.lacks_data) && incomplete("the trace reached its size limit"),
   ];
 }
 
-/** @param {Trace["console_logs"][number]} logged */
-export function consoleMessage({ message, undone }) {
+/**
+ * A message of a failed transaction is not marked, because everything was undone.
+ * @param {Trace["console_logs"][number]} logged
+ * @param {Trace} trace
+ */
+export function consoleMessage({ message, undone }, { succeeded }) {
   const text = make("bdi", { class: "code raw" }, plain(message, 2000));
-  return [text, undone && make("span", { class: "quiet" }, " (undone)")];
+  return [text, succeeded && undone && make("span", { class: "quiet" }, " (undone)")];
 }
 
 /**

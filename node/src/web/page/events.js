@@ -18,11 +18,11 @@ const PAGE = 25;
 const MAX_NEW_ROWS = 500;
 
 /** An event on one line, which expands to a table. `contract` is the code that emitted it, and `mark` ends the line. */
-export function event(log, contract, mark) {
+export function event(log, contract, mark, read = reading) {
   const decoded = readEvent(log, contract);
   const [topic] = log.topics;
   const line = decoded
-    ? reading(decoded)
+    ? read(decoded)
     : ["Unknown event ", topic && make("span", { class: "code" }, shortBytes(topic, 8))];
   const values = decoded?.values ?? rawValues(log);
   if (values.length === 0) return [line, mark];

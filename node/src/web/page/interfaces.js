@@ -158,9 +158,15 @@ function firstThatFits(entries, read) {
   return null;
 }
 
+/** True for the CREATE2 deployer and Safe's singleton factory, whose input is a salt and init code. */
+export function isCreate2Factory(address) {
+  const factories = ["0x4e59b44847b379578588920ca78fbf26c0b4956c", "0x914d7fec6aac8cd542e72bca78b30650d45643d7"];
+  return factories.includes(address?.toLowerCase());
+}
+
 /** Decodes call data, or returns `null` if no known function matches. `contract` is the code that the call met. */
 export function readCall(address, data, contract) {
-  if (data.length < 10) return null;
+  if (data.length < 10 || isCreate2Factory(address)) return null;
   return firstThatFits(candidates("function", data.slice(0, 10), address, contract), (entry) =>
     readArguments(entry.inputs, data),
   );

@@ -46,7 +46,16 @@ export function account(address, contract) {
   );
 }
 
-/** The match of an address's code in the node's catalogue. A match is not a name, and always follows the address. */
+/** Like `account`, but a match of the code stands in for the address. Its brackets still set it apart from a name. */
+export function briefAccount(address, contract) {
+  const match = !nameOf(address) && codeMatch(address, contract);
+  if (!match) return account(address, null);
+  match.firstChild.textContent = match.firstChild.textContent.trimStart();
+  match.title = `${address}. ${match.title}`;
+  return make("a", { href: `#/account/${address}` }, match);
+}
+
+/** The match of an address's code in the node's catalogue. A match is not a name, so it has brackets. */
 export function codeMatch(address, contract = contractAt(address)) {
   if (contract?.precompile)
     return make("span", { class: "quiet match" }, ` [precompile ${contract.precompile}]`);

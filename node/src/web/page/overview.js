@@ -3,7 +3,7 @@
 import { facts, isHeld, make, refill, sync, write } from "./dom.js";
 import { counted, grouped, gwei, rate } from "./format.js";
 import { chain } from "./live.js";
-import { leadership } from "./chain.js";
+import { KEPT, leadership } from "./chain.js";
 import { latestBlocks, latestTransactions } from "./latest.js";
 import { account, block as blockLink } from "./names.js";
 import { STATE_LABELS, assembly, isImpaired, memberState } from "./seats.js";
@@ -106,10 +106,12 @@ function summary() {
   const { status, blocks } = chain;
   const minute = blocks.filter((block) => status.clock - block.time < 60_000);
   const transactions = minute.reduce((sum, block) => sum + block.transactions, 0);
+  // The minute may have had more blocks than the page keeps.
+  const qualifier = minute.length === KEPT ? "at least " : "";
   const { peers, configured_peers: configured, mempool, base_fee: fee } = status;
   return facts(
     [
-      ["In the last minute", counted(transactions, "transaction")],
+      ["In the last minute", qualifier + counted(transactions, "transaction")],
       ["Pending", make("a", { href: "#/waiting" }, counted(mempool.transactions, "transaction"))],
       ["Base fee", gwei(fee)],
       ["Peers", configured && peers <= configured ? `${peers} of ${configured}` : grouped(peers)],

@@ -7,7 +7,7 @@ import { effectFacts } from "./effects.js";
 import { event } from "./events.js";
 import { failureFacts } from "./failure.js";
 import { counted, exact, grouped, gwei } from "./format.js";
-import { readCall } from "./interfaces.js";
+import { isCreate2Factory, readCall } from "./interfaces.js";
 import { chain, node } from "./live.js";
 import { account, block, money, transaction, wholeAccount } from "./names.js";
 import { hasLeftChain, stateOf } from "./states.js";
@@ -174,6 +174,7 @@ function authorization({ authority, delegate, nonce, chain_id: chainId, in_effec
 function input(to, data) {
   const decoded = to && readCall(to, data);
   const precompile = to && contractAt(to)?.precompile;
+  const deploys = isCreate2Factory(to);
   const advice = [
     "To decode this call, add the ABI on ",
     make("a", { href: `#/account/${to}` }, "the contract's page"),
@@ -184,7 +185,8 @@ function input(to, data) {
     null,
     make("h2", null, to ? "Input" : "Init code"),
     decoded && [make("p", null, outline(decoded)), valueTable("The call's arguments", decoded.values)],
-    to && !decoded && !precompile && make("p", { class: "quiet" }, advice),
+    deploys && make("p", { class: "quiet" }, "A salt of 32 bytes, and the init code of a new contract."),
+    to && !decoded && !precompile && !deploys && make("p", { class: "quiet" }, advice),
     rawBytes("Raw data", data),
   );
 }

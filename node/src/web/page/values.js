@@ -17,6 +17,9 @@ const MAX_UINT256 = (1n << 256n) - 1n;
 const MAX_INLINE_BYTES = 36;
 /** The longest byte string that a table shows whole. The copy button always copies all bytes. */
 const MAX_TABLE_BYTES = 256;
+/** How many values, and how many characters of a string, a brief line shows. */
+const MAX_BRIEF_VALUES = 3;
+const MAX_BRIEF_TEXT = 24;
 /** How many characters of a string a table shows. */
 const MAX_TABLE_TEXT = 4000;
 
@@ -49,12 +52,52 @@ export function outline(decoded) {
 }
 
 /**
- * A function's return values on one line.
+ * Like `outline`, but with only the first values, and only the beginnings of long ones.
+ * @param {Decoded} decoded
+ */
+export function briefReading({ name, values }) {
+  return reading({ name, values: firstValues(values) }, briefValue);
+}
+
+/**
+ * A function's return values on one short line.
  * @param {Argument[]} values
  */
-export function returned(values) {
-  const parts = values.map(({ name, shape, value }) => labelled(name, shown(shape, value)));
+export function briefResults(values) {
+  const parts = firstValues(values).map(({ name, shape, value }) => labelled(name, briefValue(shape, value)));
   return parts.length === 1 ? parts[0] : bracketed("(", parts, ")");
+}
+
+/**
+ * The first four bytes of a byte string, which in a call are the selector.
+ * @param {string} hex
+ */
+export function briefBytes(hex) {
+  return make("span", { class: "code" }, byteLength(hex) > 4 ? `${hex.slice(0, 10)}…` : hex);
+}
+
+/**
+ * The values of a brief line. One with the kind `more` counts the others.
+ * @param {Argument[]} values
+ * @returns {Argument[]}
+ */
+function firstValues(values) {
+  if (values.length <= MAX_BRIEF_VALUES) return values;
+  const shape = { ...values[0].shape, kind: "more" };
+  return [...values.slice(0, MAX_BRIEF_VALUES), { name: "", shape, value: values.length - MAX_BRIEF_VALUES }];
+}
+
+/**
+ * @param {Shape} shape
+ * @param {any} value
+ */
+function briefValue(shape, value) {
+  if (shape.kind === "more") return make("span", { class: "quiet" }, `${value} more`);
+  if (value.hash) return [make("span", { class: "quiet" }, "hash "), briefBytes(value.hash)];
+  if (Array.isArray(value)) return shape.kind === "tuple" ? "(…)" : "[…]";
+  if (shape.kind === "address") return account(value, null);
+  if (shape.kind === "string") return quotedText(plain(value, MAX_BRIEF_TEXT));
+  return typeof value === "string" ? briefBytes(value) : shown(shape, value);
 }
 
 /**
@@ -95,7 +138,7 @@ export function shown(shape, value, digits = grouped) {
  * A byte string on one line.
  * @param {string} hex
  */
-export function inlineBytes(hex) {
+function inlineBytes(hex) {
   return make("span", { class: "code" }, shortBytes(hex, MAX_INLINE_BYTES));
 }
 

@@ -58,7 +58,7 @@ fn arguments_form_a_table_whose_text_stays_text() {
     ]);
     assert_eq!(cells, expected);
     browser.click("summary", "Show the call tree");
-    browser.until_text("post(order (fee 3000, note “<i>\\u{1b}”)");
+    browser.until_text("post(order (…), extra 0x00000000…)");
     browser.shrink(380);
     assert_eq!(browser.look("document.documentElement.scrollWidth"), 380);
 }

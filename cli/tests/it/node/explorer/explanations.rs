@@ -25,8 +25,7 @@ fn a_failure_names_its_innermost_cause() {
         assert_eq!(browser.look("document.querySelector('.state').innerText"), "✗ failed");
         assert_eq!(browser.look("document.querySelectorAll('.state.sure').length"), 0);
         browser.until("document.querySelector('main time')");
-        browser.click("summary", "Show the call tree");
-        browser.until_text(&format!("delegate call {} (for proxy)", short(&endless)));
+        browser.until_text(&format!("delegate call {}", short(&endless)));
         assert_eq!(
             browser.look("document.querySelector('main').innerText.trim().endsWith('reverted')"),
             true

@@ -2,9 +2,11 @@
 
 use alloy_primitives::keccak256;
 use serde_json::json;
+use synod_types::genesis::CREATE2_DEPLOYER;
 
 use super::fixture::{Fixture, store_selector};
 use crate::support::browser::Browser;
+use crate::support::contracts::selector;
 
 /// Asserts that the visible rows have these depths, and contain these texts.
 #[track_caller]
@@ -58,7 +60,7 @@ fn the_tree_keeps_the_order_of_events_and_folds() {
     ];
     assert_rows(browser, &rows);
 
-    browser.click(".calls .more", "details");
+    browser.click(".calls > li:nth-child(6) .more", "details");
     assert_eq!(browser.look("document.querySelector('.calls tbody').innerText.trim()"), "cents\tuint256\t42");
 
     // The static call that failed stays.
@@ -74,6 +76,38 @@ fn the_tree_keeps_the_order_of_events_and_folds() {
     // The inner call is still folded.
     browser.click(".fold", "");
     assert_rows(browser, &rows);
+}
+
+#[test]
+fn the_tree_of_a_failed_transaction_is_open_and_has_short_rows_without_undone_marks() {
+    let mut fixture = Fixture::new();
+    let vault = fixture.deploy_known("Vault", &["function open(bytes32 key)"], "0 0 REVERT");
+    let key = "ab".repeat(32);
+    let caller = fixture.deploy(&format!(
+        "{}  0x{key} 4 MSTORE  0 0 36 0 0 {vault} GAS CALL  0 0 REVERT",
+        store_selector("open(bytes32)")
+    ));
+    let hash = fixture.send(json!({ "to": caller }));
+    assert!(!fixture.stdout(&["contract", "trace", &hash]).contains("undone"));
+    fixture.explorer_shows("tx", &hash, &["call [Vault] open(key 0xabababab…)"]);
+    let Some(browser) = &mut fixture.browser else { return };
+    assert_eq!(browser.look("document.querySelector('main').innerText.includes('undone')"), false);
+    browser.click(".calls > li:nth-child(2) .more", "details");
+    browser.until_text(&key);
+}
+
+#[test]
+fn a_salt_is_not_decoded_as_a_function_and_the_created_contract_is_named() {
+    let mut fixture = Fixture::new();
+    fixture.deploy_known("Other", &["function drain()"], "1 POP");
+    let salt = format!("{:0<66}", selector("drain()"));
+    let hash = fixture.send(json!({ "to": CREATE2_DEPLOYER, "data": format!("{salt}60015ff3") }));
+    let created = fixture.net.json(&["chain", "tx", &hash])["inner_creations"][0]["address"].take();
+    let printed = fixture.both_show(&hash, &["salt", "init code"]);
+    assert!(printed.contains(&format!("created  {}", created.as_str().unwrap())), "{printed}");
+    assert!(!printed.contains("drain"), "{printed}");
+    let Some(browser) = &mut fixture.browser else { return };
+    assert_eq!(browser.look("document.querySelector('main').innerText.includes('drain')"), false);
 }
 
 #[test]
