@@ -35,6 +35,7 @@ mod rules;
 mod settings;
 mod setup;
 mod testnet_errors;
+mod unwritable_home;
 mod usage;
 mod wallet;
 mod wrap;
@@ -203,6 +204,7 @@ pub fn run() -> ExitCode {
             if may_need_local_node {
                 failure = local_node::with_own_node_hint(failure);
             }
+            failure = unwritable_home::with_hint(failure);
             // If several lines were pasted at a password prompt, discard the rest so that the shell does not
             // execute them.
             let is_of_password = matches!(failure.code(), codes::WRONG_PASSWORD | codes::PASSWORD_MISMATCH);

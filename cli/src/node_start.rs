@@ -18,6 +18,7 @@ use crate::client::local_node::LocalNode;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::home::Home;
 use crate::output::shell_word;
+use crate::setup::lost_key::{new_key_advice, wrong_password_hint};
 use crate::wallet::password::Password;
 
 /// The hint shown after a configuration error.
@@ -69,8 +70,8 @@ pub(crate) fn failure(error: &RunError) -> Failure {
             .hint("all nodes of a network have the same genesis.json: copy it from another node"),
         NodeError::Home(HomeError::File { source, .. }) if source.kind() == ErrorKind::NotFound => {
             Failure::failed(codes::FILE, message).hint(
-                "create a data directory, including genesis.json and node.toml, with `synod init \
-                     FOLDER`",
+                "if genesis.json is missing, copy it from another node of the network; `synod init FOLDER` would \
+                 found a new network",
             )
         }
         NodeError::Home(HomeError::File { .. }) | NodeError::Folder { .. } => {
@@ -80,8 +81,14 @@ pub(crate) fn failure(error: &RunError) -> Failure {
             )
         }
         NodeError::Home(HomeError::Locked(_)) => Failure::failed(codes::NODE_RUNNING, message),
-        NodeError::Identity(IdentityError::Sealed { source: KeyFileError::Password, .. }) => {
-            Failure::failed(codes::WRONG_PASSWORD, message)
+        NodeError::Identity(IdentityError::Sealed { source: KeyFileError::Password, path }) => {
+            Failure::failed(codes::WRONG_PASSWORD, message).hint(wrong_password_hint(path))
+        }
+        NodeError::Identity(
+            IdentityError::Missing(path) | IdentityError::Form(path) | IdentityError::Sealed { path, .. },
+        ) => Failure::usage(codes::NODE_KEY, message).hint(format!("without a backup, {}", new_key_advice(path))),
+        NodeError::Identity(IdentityError::Plain(path)) => {
+            Failure::usage(codes::NODE_KEY, message).hint(new_key_advice(path))
         }
         NodeError::Identity(IdentityError::PasswordNeeded(_)) => {
             Failure::usage(codes::PASSWORD_NEEDED, message)

@@ -41,7 +41,7 @@ pub(crate) fn failure(error: TestnetError) -> Failure {
         TestnetError::NoSnapshot { .. } => Failure::usage(codes::NO_SNAPSHOT, message),
         TestnetError::SnapshotUnusable { .. } => Failure::failed(codes::SNAPSHOT_UNUSABLE, message),
         TestnetError::NoSpace { .. } => Failure::failed(codes::NO_SPACE, message)
-            .hint("`synod testnet snapshot --delete NAME` deletes a snapshot"),
+            .hint("free some space on the disk, or give up a saved state with `synod testnet snapshot --delete NAME`"),
         TestnetError::NotRestored(_) => Failure::failed(codes::NOT_RESTORED, message),
         TestnetError::Interrupted => Failure::new(Exit::Interrupted, codes::INTERRUPTED, message),
         _ => Failure::failed(codes::TESTNET, message),

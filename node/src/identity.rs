@@ -54,19 +54,16 @@ pub enum IdentityError {
         source: std::io::Error,
     },
     /// The file contains neither a plain nor an encrypted key.
-    #[error("{0}: expected 64 hex digits or a key file; restore it, or delete it to get a new identity")]
+    #[error("{0}: expected 64 hex digits or a key file; restore it from a backup")]
     Form(PathBuf),
     /// Other users can read the key file.
     #[error("{0}: readable by others; run `chmod 600` on it, or use a file system with Unix permissions")]
     Mode(PathBuf),
     /// The key is unencrypted, which only test networks allow.
-    #[error(
-        "{0}: a plain key is allowed only where genesis.json says \"testnet\": true; `synod init` makes an \
-         encrypted one"
-    )]
+    #[error("{0}: a plain key is allowed only where genesis.json says \"testnet\": true")]
     Plain(PathBuf),
     /// The key file is missing, and only test networks generate a new key.
-    #[error("{0}: the file is missing; restore it, or create a new data directory with `synod init`")]
+    #[error("{0}: the file is missing; restore it from a backup")]
     Missing(PathBuf),
     /// The `[keys]` section names a file that does not exist.
     #[error("{0}: the file is missing; mount it, or correct its path under [keys] in node.toml")]

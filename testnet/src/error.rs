@@ -34,7 +34,8 @@ pub enum TestnetError {
     },
     /// A file of the network is damaged.
     #[error(
-        "{path}: {problem}; delete the network with `synod testnet reset --only`, and make a new one with `synod testnet up`"
+        "{path}: {problem}; repair the file, or delete the network with its chain and snapshots: `synod testnet reset \
+         --only`, and then `synod testnet up`"
     )]
     Damaged {
         /// The path of the damaged file.
@@ -124,7 +125,7 @@ pub enum TestnetError {
     SnapshotName(String),
     /// A snapshot with this name already exists.
     #[error(
-        "there is a snapshot {0} already; choose another name, or delete it with `synod testnet snapshot --delete {0}`"
+        "there is a snapshot {0} already; choose another name, or give up the state that it holds with `synod testnet snapshot --delete {0}`"
     )]
     SnapshotExists(String),
     /// There is no such snapshot.

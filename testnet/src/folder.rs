@@ -12,6 +12,7 @@
 //!   node0/ node1/ …  the nodes' data directories
 //! ```
 
+use std::collections::BTreeSet;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -128,6 +129,9 @@ pub struct Network {
     /// copied, this path no longer matches, so the copied network does not control the original's proxy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proxy_root: Option<PathBuf>,
+    /// The ports that the user has written into a `node.toml`. They do not return to the default numbering.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub edited_ports: BTreeSet<u16>,
 }
 
 impl Network {
@@ -226,6 +230,7 @@ impl Folder {
             links: plan.links.clone(),
             proxy_control: None,
             proxy_root: None,
+            edited_ports: BTreeSet::new(),
         })?;
         Ok(endpoints)
     }

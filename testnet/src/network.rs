@@ -111,14 +111,32 @@ impl Testnet {
 
     /// Locks the test network's directory before nodes are started. If the directory was moved, also kills
     /// the nodes that were started at its old path. Those nodes would soon exit by themselves, and must not
-    /// be mistaken for running ones.
+    /// be mistaken for running ones. Then adopts the addresses that the user has edited.
     fn lock_to_start(&self) -> Result<Folder, TestnetError> {
         let folder = self.lock()?;
         if folder.has_moved() {
             self.stop_all(&folder, true)?;
             folder.write_endpoints(&folder.endpoints()?)?;
         }
+        if folder.has_network() {
+            Self::adopt_edited_ports(&folder)?;
+        }
         Ok(folder)
+    }
+
+    fn adopt_edited_ports(folder: &Folder) -> Result<(), TestnetError> {
+        let mut network = folder.network()?;
+        let mut endpoints = folder.endpoints()?;
+        let targets = |network: &Network| Vec::from_iter(network.links.iter().map(|link| link.target));
+        let old_targets = targets(&network);
+        if !ports::adopt_edited(folder.root(), &mut endpoints, &mut network)? {
+            return Ok(());
+        }
+        if targets(&network) != old_targets {
+            stop_proxy(folder, &mut network)?;
+        }
+        folder.write_network(&network)?;
+        folder.write_endpoints(&endpoints)
     }
 
     /// Reassigns the nodes' ports, starting from the base ports in `wanted`. Nodes that once moved because of

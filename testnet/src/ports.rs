@@ -1,7 +1,7 @@
 //! Assigns the ports of a test network.
 //!
 //! Free ports are chosen when the network is created, and replaced if other programs take them later. A
-//! stopped network returns to its original ports once they are free again.
+//! stopped network returns to its original ports once they are free again, unless the user has edited them.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -13,7 +13,7 @@ use synod_node::network::listen;
 use crate::error::TestnetError;
 use crate::folder::{Endpoint, Endpoints, Network, file_error, write_text};
 use crate::plan::Options;
-use crate::proxy;
+use crate::{process, proxy};
 
 /// If a node's preferred port is in use, this many following ports are tried before giving up.
 const REACH: u16 = 200;
@@ -107,8 +107,10 @@ pub(crate) fn renumber(
         let displaced = |all: &[SocketAddr]| {
             (usize::from(first)..).zip(all).filter(|(own, has)| *own != usize::from(has.port())).count()
         };
-        // A port outside the automatic search range must have been set by the user, so keep it.
-        let is_chosen = |has: &SocketAddr| has.port().wrapping_sub(first) > 3 * REACH;
+        // Keep the user's ports. A port outside the automatic search range must be one, too.
+        let is_chosen = |has: &SocketAddr| {
+            has.port().wrapping_sub(first) > 3 * REACH || network.edited_ports.contains(&has.port())
+        };
         if displaced(&present[kind]) == 0 || first == before[kind] && present[kind].iter().any(is_chosen) {
             continue;
         }
@@ -121,6 +123,7 @@ pub(crate) fn renumber(
         let found = (0..).zip(&present[kind]).map(|(number, _)| ports.find(first, number));
         let found: Vec<SocketAddr> = found.collect::<Result<_, _>>()?;
         if first != before[kind] || displaced(&found) < displaced(&present[kind]) {
+            network.edited_ports.retain(|port| present[kind].iter().all(|has| has.port() != *port));
             places.extend(present[kind].iter().copied().zip(found.iter().copied()));
             present[kind] = found;
         }
@@ -132,6 +135,45 @@ pub(crate) fn renumber(
     let options = &mut network.options;
     [options.rpc_port, options.p2p_port, options.web_port, options.getwork_port] = firsts;
     Ok(before != firsts || !places.is_empty())
+}
+
+/// Adopts the listen addresses that the user has edited in the `node.toml` of stopped nodes, and tells the other nodes
+/// of a new peer port. Returns true if anything changed.
+///
+/// # Errors
+/// Fails if a file cannot be read or written.
+pub(crate) fn adopt_edited(
+    root: &Path,
+    endpoints: &mut Endpoints,
+    network: &mut Network,
+) -> Result<bool, TestnetError> {
+    let mut places = BTreeMap::new();
+    let mut peer_places = BTreeMap::new();
+    for node in endpoints.nodes.iter().filter(|node| process::running_pid(node).is_none()) {
+        // The node itself reports a faulty file when it starts.
+        let Ok(config) = node.settings() else { continue };
+        let peer_port = config.p2p.listen.first().map_or(node.p2p.port(), SocketAddr::port);
+        let peer_address = SocketAddr::new(node.p2p.ip(), peer_port);
+        let configured = [config.rpc.listen, peer_address, config.web.listen, config.getwork.listen];
+        for (known, mut edited) in of_node(node).into_iter().zip(configured) {
+            if edited.ip().is_unspecified() {
+                edited.set_ip(Ipv4Addr::LOCALHOST.into());
+            }
+            let Some(known) = known.filter(|known| *known != edited && edited.port() != 0) else { continue };
+            if known.port() != edited.port() {
+                network.edited_ports.insert(edited.port());
+            }
+            if known == node.p2p {
+                peer_places.insert(known, edited);
+            }
+            places.insert(known, edited);
+        }
+    }
+    if !peer_places.is_empty() {
+        rewrite_files(root, endpoints, &peer_places)?;
+    }
+    apply(endpoints, network, &places);
+    Ok(!places.is_empty())
 }
 
 /// Moves stopped nodes, and the links of a stopped proxy, to new ports if other programs use the old ones.

@@ -92,7 +92,10 @@ pub(crate) fn check(
             "start the missing members first; --force proceeds anyway, but a committee without a quorum \
              cannot revert the change",
         ),
-        (liars, "remove those members with --remove NAME, or pass --force to trust them anyway"),
+        (
+            liars,
+            "remove those members with --remove NAME, or pass --force to trust them anyway, although one of them can then break the chain",
+        ),
     ];
     for (problem, hint) in findings {
         match problem {

@@ -7,6 +7,7 @@
 pub(crate) mod checks;
 pub(crate) mod invited;
 pub(crate) mod keys;
+pub(crate) mod lost_key;
 pub(crate) mod nodes;
 pub(crate) mod state;
 

@@ -16,6 +16,7 @@ use super::keys::{KEY_FILES, NodeKeys};
 use crate::client::local_address::local_url;
 use crate::failure::{Failure, Outcome};
 use crate::home::private_folder;
+use crate::output::shell_word;
 use crate::settings::{SettingsOptions, new_name};
 use crate::wallet::names::{Name, NameError};
 use crate::wallet::password::{Password, PasswordSource};
@@ -232,6 +233,14 @@ impl Configured {
     /// # Errors
     /// Fails if any file to be written already exists.
     pub(crate) fn demand_free(&self) -> Outcome<()> {
+        let mut folders = self.nodes.iter().map(|(node, ..)| &node.folder).chain([&self.root]);
+        if let Some(folder) = folders.find(|folder| holds_node(folder)) {
+            let config = shell_word(folder.join(CONFIG_FILE).display());
+            let message = format!("{} already holds a node, so nothing was changed", folder.display());
+            return Err(Failure::failed(codes::EXISTS, message).hint(format!(
+                "start it with `synod node --config {config}`; for another node or network, choose another directory"
+            )));
+        }
         let files = self.nodes.iter().flat_map(|(node, _, keys)| {
             let keys = if keys.are_fresh() { &KEY_FILES[..] } else { &[] };
             keys.iter().chain(&[GENESIS_FILE, CONFIG_FILE]).map(|file| node.folder.join(file))
@@ -347,9 +356,13 @@ fn is_one_machine(one: &Endpoint, other: &Endpoint) -> bool {
     ip(one) == ip(other) && one.host_name() == other.host_name()
 }
 
+fn holds_node(folder: &Path) -> bool {
+    folder.join(CONFIG_FILE).exists() && folder.join(GENESIS_FILE).exists()
+}
+
 fn exists(path: &Path) -> Failure {
     Failure::failed(codes::EXISTS, format!("{} exists already and will not be replaced", path.display()))
-        .hint("choose another directory, or remove that file if you no longer need it")
+        .hint("choose another directory; this one may hold keys or votes that cannot be replaced")
 }
 
 /// Converts an I/O error from creating the file at `path` into a user-facing error.

@@ -42,7 +42,10 @@ pub enum JournalError {
     #[error("pool.log: {0}; free up space or repair the disk, then restart the node")]
     Disk(#[from] io::Error),
     /// The file belongs to another chain.
-    #[error("pool.log belongs to another chain: remove it, or start the node in its own data directory")]
+    #[error(
+        "pool.log belongs to another chain: start the node in its own data directory, or move the file away, which \
+         drops its pending transactions"
+    )]
     OtherChain,
     /// An earlier write failed, so the file's content is unknown.
     #[error("an earlier write to pool.log failed: restart the node")]

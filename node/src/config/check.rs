@@ -137,6 +137,11 @@ impl Config {
                            caller; list only your proxies";
             warnings.push(warning.to_owned());
         }
+        if self.mining.reward_to.is_some_and(|address| address.is_zero()) {
+            let warning = "the mining rewards go to the zero address, from which nobody can spend them; correct \
+                           --reward-to, or mining.reward_to in node.toml";
+            warnings.push(warning.to_owned());
+        }
         let peers = self.p2p.peers.len();
         // The only peers of a small committee's member are the other members.
         let others = genesis.members.len().saturating_sub(1);

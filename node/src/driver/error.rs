@@ -75,7 +75,8 @@ pub enum NodeError {
     History(#[from] HistoryError),
     /// A proof-of-work node has lost the headers of blocks that it pruned.
     #[error(
-        "blocks/: the chain's headers cannot be read ({0}): remove blocks/, index/ and snapshots/, and the node syncs again"
+        "blocks/: the chain's headers cannot be read ({0}): restore a backup; or, if a peer has the chain, move \
+         blocks/, index/ and snapshots/ away, and the node syncs again, without the blocks that only this node has"
     )]
     Headers(HistoryError),
     /// The consensus protocol's journal cannot be read.

@@ -129,6 +129,12 @@ impl FutureBlocks {
         folder.join(PEERS_SEEN_FILE).exists() && peer_clocks::stored_time(folder).is_none()
     }
 
+    /// Returns true if the node has never had a peer, whose clock could have confirmed this machine's.
+    pub fn is_alone(&self) -> bool {
+        let folder = self.home.folder();
+        !folder.join(PEERS_SEEN_FILE).exists() && peer_clocks::stored_time(folder).is_none()
+    }
+
     /// Drops the blocks as a reorganisation does, and keeps their transactions for the mempool.
     ///
     /// # Errors

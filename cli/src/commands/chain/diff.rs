@@ -126,8 +126,8 @@ impl Diff {
                 "equal blocks led to different accounts, so one of the nodes is wrong",
             )
             .hint(
-                "stop the faulty node, delete its index/ directory and restart it; the node rebuilds its \
-                 state from its blocks",
+                "stop the faulty node, move its index/ directory away, and restart it; nothing is lost, because the \
+                 node rebuilds its state from its blocks",
             )),
         }
     }

@@ -1,6 +1,7 @@
 //! `synod chain set-aside` drops the blocks that are dated in the future from a stopped node's chain.
 
 use std::fmt;
+use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -40,6 +41,9 @@ pub(crate) struct SetAside {
 struct Dropped {
     /// The dropped blocks, or `null` if no block was dated in the future.
     reorganisation: Option<ReorganisationView>,
+    /// How to return to the dropped blocks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    undo: Option<String>,
     #[serde(skip)]
     config: PathBuf,
 }
@@ -48,7 +52,14 @@ impl SetAside {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let folder = node_folder(&self.folder, context)?;
         let reorganisation = keeping_owner(&folder, || self.drop_blocks(context, &folder))?;
-        context.output.result(&Dropped { reorganisation, config: folder.join("node.toml") });
+        let undo = reorganisation.is_some().then(|| {
+            format!(
+                "correct the clock, run `rm {}`, and start the node. It returns to these blocks unless it has mined \
+                 more work since",
+                shell_word(folder.join("set-aside.json").display())
+            )
+        });
+        context.output.result(&Dropped { reorganisation, undo, config: folder.join("node.toml") });
         Ok(())
     }
 
@@ -81,6 +92,13 @@ fn risks(future: &FutureBlocks) -> Vec<String> {
             future.settled_blocks()
         ));
     }
+    // Scripts of earlier releases drop a lone miner's blocks without --yes, so only a terminal is asked.
+    if future.is_alone() && std::io::stdin().is_terminal() {
+        risks.push(format!(
+            "no peer has ever confirmed this clock, so the {blocks} may be valid, and the clock {} behind",
+            duration(future.ahead_seconds())
+        ));
+    }
     if future.lacks_peer_time() {
         risks.push(format!(
             "the node has no record of its peers' clocks, so the {blocks} may be valid, and this clock {} behind \
@@ -106,15 +124,15 @@ fn failure(error: &SetAsideError) -> Failure {
             .hint("start the node; `synod doctor` then prints the command that moves the time"),
         SetAsideError::ClockBehind { seconds } => refused(codes::CLOCK).hint(format!(
             "the clock is at least {} behind: set it with `timedatectl set-ntp true`. If the peers' clocks were the \
-             wrong ones, run the node until it has met corrected peers, or delete peer-time.json in the data \
-             directory if there are none; then repeat this command",
+             wrong ones, run the node until it has met corrected peers, or, if there are none, delete \
+             peer-time.json in the data directory, which holds only their time; then repeat this command",
             duration(*seconds)
         )),
         SetAsideError::FutureGenesis => refused(codes::CHAIN_TIME)
             .hint("check this machine's clock; if it is right, wait, or found a new network with `synod init`"),
         SetAsideError::Pruned => Failure::failed(codes::PRUNED, error.to_string())
-            .hint("if a peer has the whole chain, remove blocks/, index/ and snapshots/, and the node fetches it again; \
-             otherwise wait until the time of the blocks has come"),
+            .hint("wait until the time of the blocks has come; or, if a peer has the whole chain, move blocks/, index/ and \
+             snapshots/ away, and the node fetches it again, without the blocks that only this node has"),
     }
 }
 
@@ -133,6 +151,9 @@ impl fmt::Display for Dropped {
                 formatter,
                 "  A wallet that has seen one of them settled needs `synod wallet reconcile`."
             )?;
+        }
+        if let Some(undo) = &self.undo {
+            writeln!(formatter, "To undo this, {undo}.")?;
         }
         write!(formatter, "Start the node: synod node --config {}", shell_word(self.config.display()))
     }

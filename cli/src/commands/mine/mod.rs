@@ -90,6 +90,9 @@ impl Mine {
         }
         let nodes = context.nodes()?;
         let reward_to = session.names.account(&self.to)?.address;
+        if reward_to.is_zero() {
+            context.output.warning("the rewards go to the zero address, from which nobody can spend them");
+        }
         interrupt::arm();
         let (events, received) = sync_channel(64);
         let kernel = Kernel::best();

@@ -23,6 +23,7 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
 use crate::ownership::copy_owner;
+use crate::setup::lost_key::wrong_password_hint;
 use crate::wallet::keystore::seal;
 use crate::wallet::password::PasswordChange;
 
@@ -182,6 +183,7 @@ fn move_into_place(path: &Path) -> Outcome<()> {
 
 fn wrong_password(path: &Path) -> Failure {
     Failure::failed(codes::WRONG_PASSWORD, format!("{}: {}", path.display(), KeyFileError::Password))
+        .hint(wrong_password_hint(path))
 }
 
 fn damaged(path: &Path, error: &KeyFileError) -> Failure {

@@ -19,7 +19,7 @@ use crate::failure::{Failure, Outcome};
 /// command survive a restart or reset of the network.
 const IDLE: Duration = Duration::from_secs(10);
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub(super) struct ContainerFlags {
     /// Stay in the foreground, print the nodes' logs, and stop the nodes on SIGTERM or Ctrl-C
     #[arg(long)]

@@ -52,7 +52,7 @@ pub(super) fn payer(
         "none of the accounts dev0 to dev9 has enough money",
     )
     .hint(
-        "check a balance with `synod wallet balance dev0`, or create a new network with `synod testnet \
-         reset`",
+        "check a balance with `synod wallet balance dev0`, and fund that account; `synod testnet reset` \
+         refills the accounts, but deletes the chain",
     ))
 }

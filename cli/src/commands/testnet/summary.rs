@@ -57,7 +57,10 @@ impl fmt::Display for Ready {
         accounts(formatter, endpoints)?;
         writeln!(formatter, "Try: synod wallet send --from dev0 --to dev1 12.5")?;
         writeln!(formatter, "Follow transactions and console.log: synod chain watch")?;
-        write!(formatter, "export PATH=\"{}:$PATH\"", binary_folder())
+        if !is_found_by_shell() {
+            writeln!(formatter, "export PATH=\"{}:$PATH\"", binary_folder())?;
+        }
+        Ok(())
     }
 }
 
@@ -114,6 +117,16 @@ fn accounts(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::R
         }
     }
     Ok(())
+}
+
+/// Returns true if the first `synod` on the `PATH` is this executable.
+fn is_found_by_shell() -> bool {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let found = std::env::split_paths(&path).map(|folder| folder.join("synod")).find(|file| file.is_file());
+    match (found.map(std::fs::canonicalize), std::env::current_exe().and_then(std::fs::canonicalize)) {
+        (Some(Ok(found)), Ok(own)) => found == own,
+        _ => false,
+    }
 }
 
 /// Returns this executable's directory for an `export PATH=...` line. A directory below the current one is

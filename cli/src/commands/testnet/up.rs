@@ -8,6 +8,7 @@ use clap::Args;
 use synod_api::codes;
 use synod_node::miner::{Kernel, measure};
 use synod_node::network::listen;
+use synod_testnet::error::TestnetError;
 use synod_testnet::folder::{Endpoints, Folder};
 use synod_testnet::listen::Listen;
 use synod_testnet::network::{Started, Testnet};
@@ -50,7 +51,7 @@ pub(crate) struct Up {
 /// Delete the network and its snapshots, and start a new one
 ///
 /// This command takes the flags of `synod testnet up`. An omitted flag keeps the old network's value instead
-/// of the default, except for --seed.
+/// of the default, except for --seed. If there is no network yet, the command creates one.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod testnet reset\n  synod testnet reset --ordering pow --faults\n  synod testnet reset --only"
@@ -64,6 +65,10 @@ pub(crate) struct Reset {
 }
 
 impl Up {
+    fn with(flags: Flags) -> Self {
+        Self { flags, container: ContainerFlags::default() }
+    }
+
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         self.container.run(testnet, context, || {
             super::fault::name_ended(testnet, context, || self.start(testnet, context))?;
@@ -226,7 +231,10 @@ impl Reset {
             return Ok(());
         }
         // The network is deleted only if a new one can be made.
-        let old = testnet.options().map_err(failure)?;
+        let old = match testnet.options() {
+            Err(TestnetError::NoNetwork(_)) => return Up::with(self.flags).start(testnet, context),
+            old => old.map_err(failure)?,
+        };
         let options = self.flags.over(&old);
         self.flags.check(options.ordering, TO_MINE)?;
         Plan::new(&options).map_err(failure)?;

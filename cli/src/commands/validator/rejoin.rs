@@ -88,8 +88,8 @@ fn refusal(error: RejoinError, name: &str, folder: &Path) -> Failure {
             codes::HAS_MEMORY,
             format!("{name} still has its vote journal and takes part, so it cannot rejoin"),
         )
-        .hint("if its data directory is a restored copy, stop the node, delete votes/, and run the command \
-             again"),
+        .hint("a member that has kept its disk needs no rejoin; only if its data directory is a restored copy, stop the \
+             node, move votes/ away, and run the command again; the member does not vote until it has rejoined"),
         RejoinError::NoKey(Some(found)) => no_key().hint(format!(
             "that key is in {}: move it to {}, and run the command again",
             found.display(),

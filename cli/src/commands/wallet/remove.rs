@@ -105,7 +105,11 @@ fn holdings(context: &Context, address: Address) -> Outcome<Vec<String>> {
 impl fmt::Display for Removed {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(formatter, "✓ removed {}, which was {}", self.name, self.address)?;
-        writeln!(formatter, "  key file  {}; delete it to destroy the key", self.key_file)?;
+        writeln!(
+            formatter,
+            "  key file  {}; deleting it destroys the key, and the access to its coins",
+            self.key_file
+        )?;
         write!(
             formatter,
             "  undo      synod wallet import {} --from-file {}",

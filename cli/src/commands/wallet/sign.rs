@@ -145,8 +145,9 @@ impl Sign {
 /// Builds the error for an existing output file. The file is never overwritten, because it may hold another
 /// signed payment.
 fn taken(path: &Path) -> Failure {
-    Failure::failed(codes::FILE, format!("{} exists already", path.display()))
-        .hint("choose another file with --out, or delete this one if you no longer need it")
+    Failure::failed(codes::FILE, format!("{} exists already", path.display())).hint(
+        "choose another file with --out; this one may hold a signed payment that has not been submitted",
+    )
 }
 
 impl fmt::Display for Signed {

@@ -310,6 +310,26 @@ fn a_payment_is_kept_even_if_another_dropped_payment_has_funded_it() {
 }
 
 #[test]
+fn a_lone_miner_is_asked_only_at_a_terminal_and_can_undo_the_command() {
+    let ann = Laptop::founder("--difficulty 2");
+    let node = ann.start_node();
+    ann.set_clock_error(DAY_SECONDS);
+    ann.mine(3, 30);
+    assert_eq!(node.end(), 0);
+    ann.set_clock_error(0);
+    let mut terminal = Terminal::run(&ann.person.home, &["chain", "set-aside", "node"]);
+    terminal.answer("no peer has ever confirmed this clock", "n\n");
+    assert_eq!(terminal.end().0, Some(1));
+
+    let dropped = ann.run("chain set-aside node --json").json();
+    assert!(dropped["undo"].as_str().unwrap().contains("`rm node/set-aside.json`"), "{dropped}");
+    ann.set_clock_error(DAY_SECONDS);
+    fs::remove_file(ann.person.home.folder().join("node/set-aside.json")).unwrap();
+    let _node = ann.start_node();
+    ann.person.until_status(|status| status["head"]["height"] == 3);
+}
+
+#[test]
 fn a_clock_that_is_behind_its_peer_sets_nothing_aside() {
     let ann = Laptop::founder("--difficulty 2 --time 1700000000");
     let node = ann.start_node();

@@ -170,7 +170,7 @@ impl Book {
 fn read(path: &std::path::Path) -> Outcome<Entry> {
     let damaged = |problem: &dyn std::fmt::Display| {
         Failure::failed(codes::CONTRACT_DAMAGED, format!("{}: {problem}", path.display()))
-            .hint("remove the file, and add the contract again: synod contract add NAME ADDRESS ARTIFACT")
+            .hint("repair the file, or move it away; it holds only the contract's address and ABI, which you can add again: synod contract add NAME ADDRESS ARTIFACT")
     };
     let failed = |error: std::io::Error| Failure::file(path, &error);
     if std::fs::metadata(path).map_err(failed)?.len() > LENGTH_LIMIT {

@@ -76,7 +76,9 @@ pub fn taken(name: &Name, address: Address) -> Failure {
         codes::NAME_TAKEN,
         format!("the name {name} is taken by the contact {}", format_address(&address)),
     )
-    .hint(format!("choose another name, or free this one: synod wallet contact remove {name}"))
+    .hint(format!(
+        "choose another name, or forget that contact's address: synod wallet contact remove {name}"
+    ))
 }
 
 fn path(wallet: &Path) -> PathBuf {

@@ -133,8 +133,10 @@ impl Token {
             } else if let Some(file) = file.filter(|file| file.exists()) {
                 let url = session.node.url();
                 let message = format!("the node at {url} says that {address} is no longer a token");
-                let hint =
-                    format!("query another node with --rpc; if several agree, delete {}", file.display());
+                let hint = format!(
+                    "query another node with --rpc; if several agree, delete {}, which holds only the token's decimals",
+                    file.display()
+                );
                 return Err(Failure::new(Exit::Verification, codes::DECIMALS_CHANGED, message).hint(hint));
             }
         }
@@ -165,8 +167,10 @@ impl Token {
         let message = format!(
             "the node at {url} says that {name} has {said} decimals, but it had {first} at its first use"
         );
-        let hint =
-            format!("query another node with --rpc; if several agree on {said}, delete {}", path.display());
+        let hint = format!(
+            "query another node with --rpc; if several agree on {said}, delete {}, after which amounts are read with the new decimals",
+            path.display()
+        );
         Err(Failure::new(Exit::Verification, codes::DECIMALS_CHANGED, message).hint(hint))
     }
 

@@ -58,7 +58,7 @@ pub fn of_future_blocks(now: u64, due: u64, peers: PeersOnClock) -> Option<Conce
         }
         PeersOnClock::BehindEarlierPeers => format!(
             "{SET_CLOCK}. If this clock is right, connect to a peer whose clock is right too; if there is none, stop \
-             the node and delete peer-time.json in its data directory"
+             the node and delete peer-time.json in its data directory, which holds only the peers' time"
         ),
         PeersOnClock::NotBehind => format!("to drop the future blocks, {way_out}"),
         PeersOnClock::Unknown => {

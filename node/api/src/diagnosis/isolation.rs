@@ -39,15 +39,12 @@ pub fn of_isolation(facts: &PeerFacts) -> Option<Concern> {
         return None;
     }
     let consequence = if facts.is_mined {
-        "it misses the network's blocks, and its own blocks and their payments may be undone when it reconnects"
+        "its blocks and their payments may be undone when it reconnects"
     } else {
         "it cannot exchange blocks or transactions with other nodes"
     };
-    let hint = "check the node's network connection, and that its peers are running. If their addresses have changed, \
-                correct p2p.peers, or get a new invitation and run `synod join INVITATION DIRECTORY` with this \
-                node's data directory. A running peer rejects a copied data directory whose key is already \
-                connected, and more nodes behind one router than its p2p.max_per_subnet. If the node is meant \
-                to run alone, enable p2p.solo (`solo = true` under [p2p] in node.toml) and restart it";
+    let hint = "check that its peers are running and reachable, or enable p2p.solo if they have left for good; see \
+                \"An isolated node\" in docs/monitoring.md";
     Some(Concern::new(
         ISOLATED,
         false,

@@ -181,7 +181,7 @@ fn twins(answers: &[&StatusView], names: &BTreeMap<String, String>) -> Option<Co
     );
     let hint = if answers.iter().any(|node| has_committee(node)) {
         sentence.push_str(", and may vote against each other");
-        "stop both now. Delete one copy; in the other, move votes/ away, start it, and run `synod validator \
+        "stop both now. Never start one of the copies again; in the other, move votes/ away, start it, and run `synod validator \
          rejoin NAME` if it is a member"
     } else {
         "stop one copy, and give that machine its own key with `synod join INVITATION NEW_FOLDER`"

@@ -153,7 +153,8 @@ fn begin_at_snapshot(
             tracing::warn!(
                 base = %base.height,
                 "this node began at a snapshot, but sync.full_history asks for the whole chain: fill it in with \
-                 `synod chain import`; or remove blocks/, index/ and snapshots/, and the node fetches it"
+                 `synod chain import`; or, if a peer has the whole chain, move blocks/, index/ and snapshots/ away, and \
+                 the node fetches it"
             );
         }
         return Ok(());

@@ -227,7 +227,7 @@ fn write_files(root: &Path, options: &Options, adjust: impl FnOnce(&mut Plan)) -
     if folder.has_network() {
         let failure =
             Failure::failed(codes::BENCH, format!("{} already holds a test network", root.display()));
-        return Err(failure.hint("choose another --folder, or delete that directory"));
+        return Err(failure.hint("choose another --folder; deleting that directory would destroy its chain"));
     }
     folder.clear_leftovers().map_err(failed)?;
     let mut plan = Plan::new(options).map_err(failed)?;

@@ -21,7 +21,15 @@ pub(super) fn mark(puzzle: &Puzzle, solution: Option<&Path>, context: &Context) 
         None => play_own_sections(puzzle)?,
     };
     let mark = Mark::of(position);
-    context.output.result_and_stay(&MarkedSolution { puzzle: &puzzle.name, mark: &mark })?;
+    let mut warnings = Vec::new();
+    if solution.is_none() && puzzle.position("run").verdict.solved {
+        warnings.push(
+            "the homework `run` alone solves this puzzle. The goals need to hold only for a moment, so add a goal that \
+             an undisturbed run never reaches",
+        );
+    }
+    warnings.iter().for_each(|warning| context.output.warning(warning));
+    context.output.result_and_stay(&MarkedSolution { puzzle: &puzzle.name, mark: &mark, warnings })?;
     let path = solution.unwrap_or(Path::new(&puzzle.name));
     let source = if path == Path::new("-") { "standard input".into() } else { path.to_string_lossy() };
     match mark.refusal {
@@ -90,6 +98,8 @@ struct MarkedSolution<'a> {
     puzzle: &'a str,
     #[serde(flatten)]
     mark: &'a Mark,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<&'static str>,
 }
 
 impl fmt::Display for MarkedSolution<'_> {

@@ -38,8 +38,7 @@ pub(super) fn check(testnet: &Testnet, liar: &Endpoint, force: bool) -> Outcome<
     };
     match untolerated(&committee, &others) {
         Some(problem) if !force => Err(Failure::new(Exit::Refused, codes::NOT_TOLERATED, problem).hint(
-            "--force runs the attack anyway; if the members disagree afterwards, `synod testnet \
-             reset` creates a new network",
+            "the attack may halt or break the chain, so save it with `synod testnet snapshot NAME` before you add --force",
         )),
         _ => Ok(committee),
     }

@@ -299,8 +299,8 @@ fn payment_with(slot: &mut Slot, call: Call) -> usize {
 fn read_outbox_record(path: &Path, network: &Network) -> Outcome<(OutboxRecord, Signed)> {
     let damaged = |problem: &dyn std::fmt::Display| {
         Failure::failed(codes::RECORD_DAMAGED, format!("{}: {problem}", path.display())).hint(
-            "the file holds a payment that may be pending; remove it only if you know that the payment is \
-             settled",
+            "restore the file from a backup; it holds a payment that may be pending, and that could be made twice \
+             without it, so move it away only if you know that the payment is settled",
         )
     };
     let record: OutboxRecord =
