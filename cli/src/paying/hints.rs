@@ -249,8 +249,9 @@ pub(crate) fn first_step(error: &PaymentError) -> Option<String> {
                 ranges(rows.iter().copied())
             )
         }
-        Remedy::FinishRepeat => "to pay only the rows that the unfinished repeat still owes, run the command without \
-                                 --again; if every row is owed once more, replace --again with a new --run name"
+        Remedy::FinishRepeat => "run the command without --again, which pays only the rows that the unfinished repeat \
+                                 still owes, and ends it; if every row is owed once more, then add --again, or a \
+                                 new --run name"
             .to_owned(),
         Remedy::FreeReference(id) => format!(
             "if this payment replaces that one, give that up with `synod wallet cancel {id}` and repeat the \

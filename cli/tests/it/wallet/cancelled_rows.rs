@@ -264,3 +264,20 @@ fn finishing_a_repeat_keeps_open_the_interrupted_repeat_that_covers_its_cancelle
         assert_eq!(office.received(), [1, 1, 1]);
     }
 }
+
+#[test]
+fn finishing_a_repeat_keeps_open_an_interrupted_repeat_that_has_only_its_cancelled_rows() {
+    let office = Office::open(false);
+    office.handle(Handling::Rejects(person(0)));
+    office.stops(&again(&office, &[1, 0, 2]), "insufficient_funds");
+    office.handle(Handling::Forwards);
+    let run = office.listed()[0]["run"].as_str().unwrap().to_owned();
+    office.json(&format!("wallet cancel --run {run}"));
+    let moved = |name: &str| office.pay(name, &[0, 2]).replace(&format!("--run {name}"), "--again");
+    office.handle(Handling::Rejects(person(2)));
+    office.stops(&moved("moved"), "insufficient_funds");
+    office.handle(Handling::Forwards);
+    office.json(&again(&office, &[1]));
+    office.json(&moved("renamed"));
+    assert_eq!(office.received(), [1, 1, 1]);
+}

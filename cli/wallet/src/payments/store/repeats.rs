@@ -115,8 +115,13 @@ impl Store {
         let has_other_repeat = self.repeating.iter().any(|transfer| !cancelled.contains(transfer));
         let mut finished = Vec::new();
         for transfer in cancelled {
-            // Another list's interrupted `--again` may rely on a payment of this transfer.
-            if !(has_other_repeat && self.has_live_row(transfer)?) {
+            // Another file's interrupted `--again` may rely on a payment of this transfer. If the transfer's repeat
+            // ended now, continuing that command would pay it twice.
+            let mut is_needed = false;
+            for run in self.runs_with_live_row(transfer)? {
+                is_needed |= has_other_repeat || self.is_run_unfinished(&run)?;
+            }
+            if !is_needed {
                 finished.push(transfer);
             }
         }
@@ -134,11 +139,22 @@ impl Store {
         rows.map(Payment::requested_at).chain(start_of_file).min()
     }
 
-    /// Returns true if a run has paid `transfer` during its unfinished repeat, or still wants it.
-    fn has_live_row(&mut self, transfer: Transfer) -> Outcome<bool> {
+    /// Returns the runs that have paid `transfer` during its unfinished repeat, or still want it.
+    fn runs_with_live_row(&mut self, transfer: Transfer) -> Outcome<BTreeSet<String>> {
         self.load_latest_repeat(transfer)?;
-        let mut live = self.journal.all().filter(|payment| self.is_live_in_repeat(*payment));
-        Ok(live.any(|payment| self.journal.record(payment).call.amount_sent() == transfer))
+        let live = self.journal.all().filter(|payment| self.is_live_in_repeat(*payment));
+        let rows = live.map(|payment| self.journal.record(payment));
+        let rows = rows.filter(|row| row.call.amount_sent() == transfer);
+        Ok(rows.flat_map(|row| &row.origin).map(|origin| origin.run.clone()).collect())
+    }
+
+    /// Returns true if `run` has stopped without showing its results, or has an unpaid row in an unfinished repeat.
+    fn is_run_unfinished(&mut self, run: &str) -> Outcome<bool> {
+        let has_unpaid_row = self.payments_of_run(run)?.into_iter().any(|payment| {
+            let record = self.journal.record(payment);
+            self.is_in_repeat(record) && !record.is_superseded && !self.journal.status_of(payment).is_paid()
+        });
+        Ok(has_unpaid_row || self.journal.account.stopped_runs.contains_key(run))
     }
 
     /// Returns the runs in which the unfinished repeat of `transfers` has recorded rows. An edited file gets a new run.
