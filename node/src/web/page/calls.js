@@ -16,8 +16,9 @@ import { briefBytes, briefReading, briefResults, valueTable } from "./values.js"
 
 /** How many rows are added at a time. A browser would take minutes to lay out the largest traces. */
 const PAGE = 500;
-/** The depth beyond which a phone has no room to indent. Deeper rows state their depth. */
-const MAX_INDENTED = 8;
+/** The depths beyond which a phone, and a wide screen, have no room to indent. Deeper rows state their depth. */
+const MAX_INDENTED_ON_PHONE = 8;
+const MAX_INDENTED = 16;
 
 /** `trace` is an error if the node could not trace the transaction. */
 export function callTree(trace) {
@@ -67,17 +68,14 @@ async function rowsOf(trace) {
     if (kind === "log")
       return [make("span", { class: "event" }, "event "), event(log, contracts[index], mark, briefReading)];
     if (kind === "self-destruct") return [selfDestruct(call), mark];
-    if (kind === "failure")
-      return make(
-        "span",
-        { class: "bad" },
-        "✗\u00a0",
-        failure(call, contracts[index], lastSubcalls.get(index)),
-      );
+    if (kind === "failure") return make("span", { class: "bad" }, "✗\u00a0", failure(call, contracts[index]));
     if (messages.has(index) && !movesValue(call)) return consoleLine(messages.get(index), trace);
     return [callLine(call, contracts[index], mark), call.no_code && noCodeWarning()];
   }
-  return stepsOf(trace).map((step) => ({
+  // An error has one row, at the call in which it began.
+  const isRepeated = ({ kind, index }) => kind === "failure" && passesOn(calls[index], lastSubcalls.get(index));
+  const steps = stepsOf(trace).filter((step) => !isRepeated(step));
+  return steps.map((step) => ({
     depth: calls[step.index].depth + (step.kind === "call" ? 0 : 1),
     content: () => content(step),
     isStatic: isStatic[step.index],
@@ -111,7 +109,8 @@ function foldingList(rows) {
       "li",
       { class: isUndone && "undone", "aria-level": depth + 1 },
       rows[index + 1]?.depth > depth && foldButton(index),
-      depth > MAX_INDENTED && make("span", { class: "quiet" }, `depth ${depth}: `),
+      depth > MAX_INDENTED_ON_PHONE &&
+        make("span", { class: depth > MAX_INDENTED ? "quiet" : "quiet on-phone" }, `depth ${depth}: `),
       content(),
     );
     element.style.setProperty("--depth", depth);
@@ -176,10 +175,13 @@ function callLine(call, contract, mark) {
     " ",
     decoded ? briefReading(decoded) : !isCreation(call) && input !== "0x" && briefBytes(input),
     movesValue(call) && [" with ", money(value)],
-    hasResult && [
-      make("span", { class: "quiet" }, " returns "),
-      results?.length > 0 ? briefResults(results) : briefBytes(output),
-    ],
+    hasResult &&
+      make(
+        "span",
+        { class: "result" },
+        make("span", { class: "quiet" }, " returns "),
+        results?.length > 0 ? briefResults(results) : briefBytes(output),
+      ),
     mark,
     make("span", { class: "quiet gas" }, ` · ${grouped(gas)} gas`),
   ];
@@ -224,11 +226,12 @@ function movesValue({ kind, value }) {
   return value !== "0" && ["call", "create", "create2"].includes(kind);
 }
 
-function failure(call, contract, lastSubcall) {
+/** True if a failed call has only passed on the error of its last subcall. */
+function passesOn(call, lastSubcall) {
+  return call.output !== "0x" && lastSubcall?.succeeded === false && lastSubcall.output === call.output;
+}
+
+function failure(call, contract) {
   if (!call.reason && call.output === "0x") return "reverted";
-  const passesOn =
-    call.output !== "0x" && lastSubcall?.succeeded === false && lastSubcall.output === call.output;
-  return passesOn
-    ? "reverted with the error of its last subcall"
-    : failureReason(call.code_address, call, contract);
+  return failureReason(call.code_address, call, contract);
 }

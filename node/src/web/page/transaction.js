@@ -122,12 +122,10 @@ async function content(found) {
       kind === "ethereum" && make("span", { class: "quiet" }, ", signed by an Ethereum account"),
     ],
   ];
-  return [
-    facts(rows),
-    data !== "0x" && input(to, data),
-    logs.length > 0 && events(logs, emitters),
-    trace && callTree(trace),
-  ];
+  const sections = [data !== "0x" && input(to, data), logs.length > 0 && events(logs, emitters)];
+  const calls = trace && callTree(trace);
+  // The calls explain a failure, so they come first.
+  return [facts(rows), receipt?.succeeded === false ? [calls, sections] : [sections, calls]];
 }
 
 function costs({ gas_limit: limit, max_fee: maxFee }, receipt) {

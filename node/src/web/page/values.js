@@ -97,7 +97,18 @@ function briefValue(shape, value) {
   if (Array.isArray(value)) return shape.kind === "tuple" ? "(…)" : "[…]";
   if (shape.kind === "address") return account(value, null);
   if (shape.kind === "string") return quotedText(plain(value, MAX_BRIEF_TEXT));
-  return typeof value === "string" ? briefBytes(value) : shown(shape, value);
+  return typeof value === "string" ? briefBytes(value) : shown(shape, value, briefNumber);
+}
+
+/**
+ * A round amount with 18 decimals as in the terminal, such as `0.975e18`. Any other number keeps its digits.
+ * @param {bigint} number
+ */
+function briefNumber(number) {
+  if (number < 10n ** 14n || number % 10n ** 9n !== 0n) return grouped(number);
+  const digits = String(number).padStart(19, "0");
+  const fraction = digits.slice(-18).replace(/0+$/, "");
+  return `${digits.slice(0, -18)}${fraction && "."}${fraction}e18`;
 }
 
 /**

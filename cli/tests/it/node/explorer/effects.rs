@@ -13,7 +13,7 @@ fn trees_show(fixture: &mut Fixture, hash: &str, text: &str, times: usize) {
     let printed = fixture.stdout(&["contract", "trace", hash]);
     assert_eq!(printed.matches(text).count(), times, "{printed}");
     let Some(browser) = &mut fixture.browser else { return };
-    browser.look("[...document.querySelectorAll('main details')].at(-1).open = true");
+    browser.look("[...document.querySelectorAll('summary')].find((one) => /call tree/.test(one.innerText)).parentNode.open = true");
     let tree = browser.until("document.querySelector('.calls')?.innerText");
     assert_eq!(tree.as_str().unwrap().matches(text).count(), times, "{tree}");
 }

@@ -27,7 +27,7 @@ fn a_failure_names_its_innermost_cause() {
         browser.until("document.querySelector('main time')");
         browser.until_text(&format!("delegate call {}", short(&endless)));
         assert_eq!(
-            browser.look("document.querySelector('main').innerText.trim().endsWith('reverted')"),
+            browser.look("document.querySelector('.calls').innerText.trim().endsWith('reverted')"),
             true
         );
     }
