@@ -71,6 +71,9 @@ fn break_line(line: &str, columns: usize) -> String {
     let is_table_row = line.trim().split("  ").filter(|cell| !cell.is_empty()).count() > 2;
     let indentation = if is_table_row { MOVED_INDENTATION } else { hanging_indentation(line) };
 
+    // A word never moves to the left of its own line, which would destroy a tree.
+    let margin = line.len() - line.trim_start().len();
+
     let mut result = String::new();
     let mut column = 0;
     for (index, piece) in pieces.iter().enumerate() {
@@ -83,7 +86,7 @@ fn break_line(line: &str, columns: usize) -> String {
         let used = if column > columns + 1 { (column - 1) % columns + 1 } else { column };
         let is_cut = length > 0 && used + length > columns;
         let may_move = !result.trim().is_empty() && (!is_table_row || is_copied(piece));
-        if is_cut && may_move && length <= columns {
+        if is_cut && may_move && margin + length <= columns {
             column = indentation.min(columns - length);
             result.truncate(result.trim_end().len());
             result.push('\n');

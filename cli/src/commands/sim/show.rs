@@ -215,7 +215,9 @@ struct Told<'a> {
 /// spaces.
 fn hang(formatter: &mut fmt::Formatter<'_>, first: &str, indent: usize, text: &str) -> fmt::Result {
     let mut before = first.to_owned();
-    for line in wrapped(text, WIDTH - indent) {
+    let width =
+        crate::wrap::terminal_columns(std::io::stdout()).map_or(WIDTH, |columns| columns.clamp(20, WIDTH));
+    for line in wrapped(text, width - indent) {
         writeln!(formatter, "{before}{line}")?;
         before = " ".repeat(indent);
     }

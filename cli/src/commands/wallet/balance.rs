@@ -198,9 +198,11 @@ impl fmt::Display for Held {
             ("pending", self.pending_out, "-"),
             ("pending", self.pending_in, "+"),
         ];
+        let widths = lines.iter().map(|(_, Wei(amount), sign)| sign.len() + format_syn(*amount).len());
+        let width = widths.max().unwrap_or_default();
         for (index, (title, Wei(amount), sign)) in lines.into_iter().enumerate() {
             if index == 0 || !amount.is_zero() {
-                write!(formatter, "  {title:<10} {:>24} SYN", format!("{sign}{}", format_syn(amount)))?;
+                write!(formatter, "  {title:<10} {:>width$} SYN", format!("{sign}{}", format_syn(amount)))?;
                 match self.maturity.filter(|_| title == "immature") {
                     Some(maturity) => writeln!(formatter, "  {maturity}")?,
                     None => writeln!(formatter)?,

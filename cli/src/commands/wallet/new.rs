@@ -66,7 +66,8 @@ impl New {
             key_file: keystore.path(&name).display().to_string(),
             path: self.kind.path(0),
             mnemonic: words.as_str().to_owned(),
-            columns: words.columns(),
+            columns: words
+                .columns_within(crate::wrap::terminal_columns(std::io::stdout()).unwrap_or(usize::MAX)),
         });
         Ok(())
     }

@@ -128,13 +128,21 @@ impl Words {
 
     /// Formats the recovery phrase in numbered columns, for copying to paper.
     pub fn columns(&self) -> String {
+        self.columns_within(usize::MAX)
+    }
+
+    /// Like [`Self::columns`], but with fewer columns if four do not fit into `width` characters.
+    pub fn columns_within(&self, width: usize) -> String {
+        const CELL_WIDTH: usize = 15;
+        let columns = (width / CELL_WIDTH).clamp(1, 4);
         let words: Vec<&str> = self.0.split(' ').collect();
-        let rows = words.len().div_ceil(4);
+        let rows = words.len().div_ceil(columns);
         let cell = |row: usize, column: usize| {
             let index = column * rows + row;
             words.get(index).map(|word| format!("{:>4}. {word:<9}", index + 1)).unwrap_or_default()
         };
-        let line = |row| (0..4).map(|column| cell(row, column)).collect::<String>().trim_end().to_owned();
+        let line =
+            |row| (0..columns).map(|column| cell(row, column)).collect::<String>().trim_end().to_owned();
         (0..rows).map(line).collect::<Vec<_>>().join("\n")
     }
 }
