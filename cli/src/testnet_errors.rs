@@ -32,6 +32,7 @@ pub(crate) fn failure(error: TestnetError) -> Failure {
         TestnetError::Died { .. } => Failure::failed(codes::NODE_DIED, message),
         TestnetError::Busy(_) => Failure::failed(codes::BUSY, message),
         TestnetError::NoPort(_) => Failure::failed(codes::NO_PORT, message),
+        TestnetError::PortTwice { .. } => Failure::usage(codes::CONFIG, message),
         TestnetError::File { .. } => Failure::failed(codes::FILE, message),
         TestnetError::Damaged { .. } => Failure::failed(codes::DAMAGED, message),
         TestnetError::Slow { .. } => Failure::failed(codes::TOO_SLOW, message),

@@ -21,6 +21,16 @@ pub enum TestnetError {
         "no free port from {0} upwards: stop the programs that use these ports, or choose others with --rpc-port"
     )]
     NoPort(u16),
+    /// A node's settings were edited to a port that the network already uses.
+    #[error(
+        "{path}: another node or link of this network uses port {port}; choose another port in that file"
+    )]
+    PortTwice {
+        /// The path of the edited `node.toml`.
+        path: PathBuf,
+        /// The port.
+        port: u16,
+    },
     /// The operating system's random number generator failed.
     #[error("cannot get random bytes from the operating system: {0}")]
     Entropy(String),

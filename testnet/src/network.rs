@@ -195,6 +195,7 @@ impl Testnet {
         created: bool,
         left_out: &[String],
     ) -> Result<Started, TestnetError> {
+        Self::adopt_edited_ports(folder)?;
         let mut endpoints = self.add_tokens(folder.endpoints()?);
         Self::end_orphaned_faults(folder)?;
         // A paused node is an error, but must not keep the others from starting.

@@ -141,7 +141,7 @@ pub(crate) fn renumber(
 /// of a new peer port. Returns true if anything changed.
 ///
 /// # Errors
-/// Fails if a file cannot be read or written.
+/// Fails without changing a file if the network already uses an edited address. Also fails on an I/O error.
 pub(crate) fn adopt_edited(
     root: &Path,
     endpoints: &mut Endpoints,
@@ -149,6 +149,7 @@ pub(crate) fn adopt_edited(
 ) -> Result<bool, TestnetError> {
     let mut places = BTreeMap::new();
     let mut peer_places = BTreeMap::new();
+    let mut edits = Vec::new();
     for node in endpoints.nodes.iter().filter(|node| process::running_pid(node).is_none()) {
         // The node itself reports a faulty file when it starts.
         let Ok(config) = node.settings() else { continue };
@@ -167,12 +168,21 @@ pub(crate) fn adopt_edited(
                 peer_places.insert(known, edited);
             }
             places.insert(known, edited);
+            edits.push((node.folder.join("node.toml"), edited));
+        }
+    }
+    apply(endpoints, network, &places);
+    // Addresses identify their listeners here, so two listeners with one address could never be separated again.
+    let listeners = endpoints.nodes.iter().flat_map(of_node).flatten();
+    let listeners: Vec<_> = listeners.chain(network.links.iter().map(|link| link.listen)).collect();
+    for (path, address) in edits {
+        if listeners.iter().filter(|other| **other == address).count() > 1 {
+            return Err(TestnetError::PortTwice { path, port: address.port() });
         }
     }
     if !peer_places.is_empty() {
         rewrite_files(root, endpoints, &peer_places)?;
     }
-    apply(endpoints, network, &places);
     Ok(!places.is_empty())
 }
 

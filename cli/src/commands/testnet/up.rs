@@ -296,8 +296,12 @@ fn warn_of_differences(flags: &Flags, started: &Started, context: &Context) {
             ));
         }
     }
+    let network = context.home().ok().and_then(|home| Folder::read_network(&home.testnet()).ok());
+    let edited_ports = network.map(|network| network.edited_ports).unwrap_or_default();
     for (_, flag, port, has) in missed(flags, &started.endpoints) {
-        context.output.warning(format_args!("{flag} {port} is taken, so node0 has port {has}"));
+        let reason =
+            if edited_ports.contains(&has) { "is overridden by node0/node.toml" } else { "is taken" };
+        context.output.warning(format_args!("{flag} {port} {reason}, so node0 has port {has}"));
     }
     tell_moved(context, started);
 }
@@ -313,7 +317,9 @@ pub(super) fn tell_moved(context: &Context, started: &Started) {
 pub(super) fn tell_renumbered(context: &Context, before: Option<&Endpoints>, started: &Started) {
     for (old, new) in before.iter().flat_map(|before| &before.nodes).zip(&started.endpoints.nodes) {
         if old.rpc != new.rpc && started.moved.iter().all(|moved| moved.name != new.name) {
-            context.output.note(format_args!("{} has moved from {} to {}", new.name, old.rpc, new.rpc));
+            context
+                .output
+                .note(format_args!("{} now listens at {} instead of {}", new.name, new.rpc, old.rpc));
         }
     }
 }
