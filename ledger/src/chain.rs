@@ -130,8 +130,8 @@ pub enum RewindError<E> {
     NotOnChain(BlockHash),
     /// The blocks or state needed for the rewind have been pruned. The ledger is unchanged.
     #[error(
-        "a reorganisation leads below the blocks and states that this node keeps: remove blocks/, index/ and \
-         snapshots/, and the node syncs again; a longer storage.keep and storage.keep_state prevent this"
+        "a reorganisation leads below the blocks and states that this node keeps: move blocks/, index/ and \
+         snapshots/ away, and the node syncs the winning branch from its peers; a longer storage.keep and storage.keep_state prevent this"
     )]
     BelowKept,
     /// The log failed or cannot be replayed. The ledger must not be used again (GEN-4).

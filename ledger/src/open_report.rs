@@ -7,6 +7,10 @@ use synod_types::{BlockHash, Height};
 use crate::snapshot::SnapshotError;
 use crate::store::StoreError;
 
+/// The last remedy for a damaged chain.
+const RESYNC: &str = "or, if a peer has the chain, move blocks/, index/ and snapshots/ away, and the node syncs again, \
+                      without the blocks that only this node has";
+
 /// Describes the ledger's startup: the head block, the blocks that were replayed, and the condition of the
 /// on-disk index.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,20 +85,16 @@ pub enum OpenError<E> {
     /// height is missing.
     #[error(
         "the block log begins at height {0}, but the snapshot of that height is not in snapshots/: put it \
-         back, or remove blocks/, index/ and snapshots/, and the node syncs again"
+         back; {RESYNC}"
     )]
     NoBase(Height),
     /// The block log starts from a state snapshot instead of the genesis. The ledger needs that snapshot to
     /// rebuild the state, but it is damaged.
-    #[error(
-        "the block log begins at a snapshot that is damaged ({0}): remove blocks/, index/ and snapshots/, \
-         and the node syncs again"
-    )]
+    #[error("the block log begins at a snapshot that is damaged ({0}): restore it from a backup; {RESYNC}")]
     Base(SnapshotError),
     /// A block in the log is missing, or is invalid on top of its predecessor.
     #[error(
-        "block {height} in the log does not follow from the previous block: {reason}; remove blocks/ and \
-         index/, and the node syncs from peers"
+        "block {height} in the log does not follow from the previous block: {reason}; restore a backup; {RESYNC}"
     )]
     Broken {
         /// The block's height.

@@ -562,7 +562,7 @@ fn damage_is_found_at_the_start() {
         assert_eq!(node.start().unwrap().head().height(), Height(24));
         harm(&node.snapshots());
         let refused = node.start().map(|ledger| ledger.head().height()).unwrap_err();
-        assert!(refused.contains("remove blocks/, index/ and snapshots/"), "{what}: {refused}");
+        assert!(refused.contains("move blocks/, index/ and snapshots/ away"), "{what}: {refused}");
     }
     // A snapshot with another state root than its header's counts as damaged.
     let node = Node(SimDisk::new(0)).with_blocks(&story.blocks[..9]);

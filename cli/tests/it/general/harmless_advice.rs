@@ -44,13 +44,19 @@ fn a_miner_without_its_password_gets_a_new_key_on_the_same_network() {
 }
 
 #[test]
-fn a_member_without_its_key_is_sent_to_the_committee() {
+fn a_member_needs_a_new_seat_after_losing_its_password_but_not_its_node_key() {
     let home = Home::new();
     let nodes = ["--node=a=127.0.0.1:1", "--node=b=127.0.0.1:2", "--node=c=127.0.0.1:3"];
     home.run(&[&["init", "ours", "--json", "--ordering", "paxos"][..], &nodes].concat()).json();
+    fs::write(home.folder().join("wrong"), "battery staple\n").unwrap();
+    let advice = hint(&home, &["node", "password", "ours/a", "--json", "--password-file", "wrong"], 1);
+    assert!(advice.contains("--genesis ours/a/genesis.json") && advice.contains("Replace a key"), "{advice}");
     fs::remove_file(home.folder().join("ours/a/node.key")).unwrap();
     let advice = hint(&home, &["node", "--json", "--check", "--config", "ours/a/node.toml"], 2);
-    assert!(advice.contains("--genesis ours/a/genesis.json") && advice.contains("Replace a key"), "{advice}");
+    assert!(
+        advice.contains("--genesis ours/a/genesis.json") && advice.contains("keeps its seat"),
+        "{advice}"
+    );
 }
 
 #[test]
@@ -98,6 +104,9 @@ fn a_test_network_keeps_the_ports_that_were_edited_in_a_node_toml() {
         edited.push(format!("127.0.0.1:{}", old + 5));
         settings = settings.replace(&format!("127.0.0.1:{old}"), &edited[edited.len() - 1]);
     }
+    let taken = net.rpc(1).replace("http://", "");
+    fs::write(&file, settings.replace(&edited[0], &taken)).unwrap();
+    net.refuses(&["testnet", "up"], "choose another port in that file");
     fs::write(&file, settings).unwrap();
     for _ in 0..2 {
         let node = net.json(&["testnet", "up"])["endpoints"]["nodes"][0].take();

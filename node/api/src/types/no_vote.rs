@@ -71,7 +71,7 @@ impl NoVote {
 impl fmt::Display for NoVote {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
-            Self::NoMember => "validator.key is not the key of a member",
+            Self::NoMember => "validator.key is missing, or is not the key of a member",
             Self::Lied => "the member was made Byzantine (`synod testnet attack`), so its votes are void",
             Self::Missing => "the vote journal (votes/) is missing or damaged",
             Self::Outdated => "the vote journal (votes/) was outdated, as in a restored copy",

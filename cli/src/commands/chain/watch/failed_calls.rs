@@ -1,7 +1,7 @@
 //! Collects and describes the requests of Ethereum tools that have failed at the nodes of a test network.
 //!
 //! Such a request exists only at the node that received it, so every node is polled. Each node has a thread of its own,
-//! because a paused node must delay neither the blocks nor the other nodes.
+//! because a paused node must not hold up the blocks, or make the other nodes stop recording.
 
 use std::collections::BTreeMap;
 use std::fmt;
