@@ -343,10 +343,31 @@ impl<H: BlockHistory> Ledger<H> {
         self.index.as_ref()?.failure()
     }
 
-    /// Shuts the ledger down cleanly, waiting until a final checkpoint is written. Readers and views keep the
-    /// index open, so drop them too before reopening the directory.
+    /// Shuts the ledger down cleanly, waiting until the blocks below the in-memory window are written as a final
+    /// checkpoint. Readers and views keep the index open, so drop them too before reopening the directory.
     pub fn close(mut self) {
         self.writer = None;
+    }
+
+    /// Commits the log, and shuts the ledger down like [`Self::close`], but with a checkpoint of the head. The next
+    /// start then replays nothing. Any rewind after that start must roll the index back, so this method suits a
+    /// chain without reorganisations.
+    ///
+    /// The window is left out of the checkpoint if the disk is nearly full. [`Reader::checkpoint`] shows the result.
+    ///
+    /// # Errors
+    /// Fails if the block log fails. A failure of the index is reported through [`Options::on_index_failure`].
+    #[doc(hidden)]
+    pub fn close_at_head(mut self) -> Result<(), H::Error> {
+        // The index is derived from the log, so it must not hold a block that a power failure could still erase.
+        self.commit()?;
+        // A preload would take processor time from the checkpoint.
+        drop(self.workers);
+        let (window, weight) = self.recent.read().expect(UNPOISONED).above_floor();
+        if let Some(writer) = self.writer {
+            writer.finish_with(window, weight);
+        }
+        Ok(())
     }
 
     /// Returns a Merkle proof of an account in the head's state. The proof can be verified offline.
@@ -463,6 +484,7 @@ impl<H: BlockHistory> Ledger<H> {
             hash: block.hash(),
             header: block.header,
             commitment: block.commitment.clone(),
+            transaction_count: transactions.len(),
             transactions,
             receipts: outcome.receipts,
             payments: outcome.payments,

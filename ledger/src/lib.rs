@@ -66,7 +66,7 @@ pub use call_at_block::{At, Bounds, CallError, Watched};
 pub use chain::{AppendError, Built, Extended, Ledger, Refused, RewindError, Rewound};
 pub use epochs::EpochEnd;
 #[doc(hidden)]
-pub use index::check::{check_accounts, check_tables, indexed_height};
+pub use index::check::{check_accounts, check_tables, indexed_height, stored_account};
 pub use index::home::SimulatedIndex;
 pub use open::{Floor, IndexFound, OpenError, OpenReport, Options, Progress};
 pub use prefetch::Prefetcher;

@@ -192,9 +192,10 @@ impl<H: BlockHistory> Reader<H> {
         // Capture the in-memory blocks first. Everything below them is already in the index, so the two
         // sources leave no gap.
         let mut recent = self.recent_blocks();
+        // The head comes from the same capture. A block that is appended meanwhile would be in neither source.
+        let head = recent.first().expect("the head is always in memory").height();
         recent.retain(|block| block.has_receipts());
         recent.reverse();
-        let head = recent.last().map_or_else(|| self.head().height(), |head| head.height());
         let to = to.min(head);
         let below = recent.first().map_or(Height(head.0 + 1), |lowest| lowest.height());
         let query = BloomQuery::of(filter);

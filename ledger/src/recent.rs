@@ -38,6 +38,7 @@ pub struct Executed {
     pub diff: Option<Arc<Diff>>,
     /// The state after the block.
     pub view: View,
+    pub(crate) transaction_count: usize,
 }
 
 /// A summary of an included transaction, with the fields that the index needs.
@@ -63,9 +64,20 @@ impl Executed {
     /// The transactions, receipts and state changes are left empty.
     pub(crate) fn loaded(block: Block, view: View) -> Self {
         let hash = block.hash();
+        let transaction_count = block.transactions.len();
         let Block { header, commitment, .. } = block;
         let (transactions, receipts, payments) = Default::default();
-        Self { hash, header, commitment, transactions, receipts, payments, diff: None, view }
+        Self {
+            hash,
+            header,
+            commitment,
+            transactions,
+            receipts,
+            payments,
+            diff: None,
+            view,
+            transaction_count,
+        }
     }
 
     /// Estimates the cost of keeping this block in memory and replaying it at startup. The result is the
@@ -81,6 +93,14 @@ impl Executed {
             + self.diff.as_deref().map_or(0, changes)
             + (self.commitment.gas_used.0.saturating_sub(21_000 * self.receipts.len() as u64) / 16) as usize
     }
+
+    /// Returns the number of transactions in the block, even if its state was loaded from a checkpoint. The result
+    /// is 0 for the block of a snapshot at which the log begins, because the node never had that block's body.
+    #[doc(hidden)]
+    pub fn transaction_count(&self) -> usize {
+        self.transaction_count
+    }
+
     /// Returns the block's height.
     pub fn height(&self) -> Height {
         self.commitment.height
@@ -169,6 +189,11 @@ impl Recent {
         *sum -= weight;
         self.floor += 1;
         Some((self.floor().clone(), weight))
+    }
+
+    /// Returns the blocks that can be undone in memory, oldest first, and the sum of their weights.
+    pub(crate) fn above_floor(&self) -> (Vec<Arc<Executed>>, usize) {
+        (self.blocks.range(self.floor + 1..).cloned().collect(), self.weights.1)
     }
 
     /// Returns the state diffs of the blocks above `height`, newest first.

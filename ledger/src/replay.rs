@@ -67,6 +67,8 @@ impl<H: BlockHistory> Source<'_, H> {
         if from == Height(0) && to > from && self.read(Height(1))?.header.parent != block.hash() {
             return Err(OpenError::OtherNetwork);
         }
+        // A checkpoint does not record how many transactions its block has, and that block may be the head.
+        let block = if from > self.base() { self.read(from)? } else { block };
         let older = self.hashes_below(&block.header, from)?;
         let mut recent =
             Recent::new(self.options.window(), Arc::new(Executed::loaded(block, state.view())), older);
@@ -323,6 +325,7 @@ pub(crate) fn replay_block<E>(
         hash,
         header,
         commitment,
+        transaction_count: transactions.len(),
         transactions,
         receipts,
         payments,

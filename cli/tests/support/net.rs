@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde_json::{Value, json};
 use synod_api::client::{self, Url, http};
+use synod_testnet::accounts::WELL_KNOWN;
 
 use super::deadline::{RunInTime, poll, request_timeout};
 use super::{Ran, node_environment, once_ready, port_flags, ran};
@@ -172,6 +173,21 @@ impl Net {
         assert_eq!(found["gaps_ms"].as_array().unwrap().len(), 2, "{report}");
         assert_eq!(found["disk_regained"], true, "{report}");
         assert!(report["acknowledged"].as_u64().unwrap() > 0, "{report}");
+    }
+
+    /// Fills the disk of node 0 in a network with `--faults`, and waits until the node has paused for free space.
+    pub fn pause_for_a_full_disk(&self) {
+        self.json(&["testnet", "fault", "disk", "0"]);
+        self.until("the fault", || self.metric(0, "synod_disk_free_bytes") == Some(0));
+        // The node notices the full disk only when a file must grow, here the journal of its mempool.
+        let url = Url::parse(&self.rpc(0)).unwrap();
+        let transaction = json!({ "from": WELL_KNOWN[0], "to": WELL_KNOWN[1] });
+        let request = client::request(1, "eth_sendTransaction", json!([transaction]));
+        self.until("the pause", || {
+            // The node closes its connections when it begins to pause.
+            let _may_fail = http::post(&url, &request, request_timeout());
+            self.fact(0, "serves_chain") == "false"
+        });
     }
 
     /// Waits until these nodes have the same tip.

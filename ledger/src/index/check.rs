@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::path::Path;
 use std::sync::Arc;
 
-use synod_types::{B256, Height};
+use synod_types::{Address, B256, Height};
 
 use super::Floor;
 use super::sorted_tables::{Part, read_name};
@@ -13,6 +13,7 @@ use super::table::Table;
 use crate::disk::{Disk, RealDisk};
 use crate::snapshot::named_code;
 use crate::state::stored::Versions;
+use crate::state::{Account, State, StateRead};
 use crate::store::{SledPages, StoreError};
 
 /// Lists the index table files of one kind (`set` is `receipts` or `state`), in the order in which startup
@@ -67,4 +68,21 @@ pub fn check_accounts(copy: &Path, genesis: B256) -> Result<(), StoreError> {
         }
     }
     Ok(())
+}
+
+/// Reads an account from sled alone, without the block log or the tables. Returns the height of the checkpoint and
+/// the account, or `None` if the database has no checkpoint. `copy` must be a copy, as for [`check_accounts`].
+///
+/// # Errors
+/// Fails if the database cannot be opened.
+pub fn stored_account(
+    copy: &Path,
+    genesis: B256,
+    address: &Address,
+) -> Result<Option<(Height, Account)>, StoreError> {
+    let versions = Versions::open(Arc::new(SledPages::open(copy)?), genesis, 0)?;
+    let Some(version) = versions.newest() else { return Ok(None) };
+    let height = version.height();
+    let account = State::over(version)?.view().account(address);
+    Ok(Some((height, account)))
 }

@@ -4,9 +4,10 @@
 //! - Receipts, lookup entries and historical state values are stored in two sets of [`sorted_tables`].
 //!   [`keys`] defines their entries, and [`queries`] reads them.
 //!
-//! **A checkpoint** adds the blocks that have left the in-memory window ([`writer`]). It writes and syncs the
-//! tables before it writes to sled, so the accounts are never ahead of the tables. If sled's files are lost,
-//! the accounts are rebuilt from a snapshot and the later blocks, and the tables are kept.
+//! **A checkpoint** adds the blocks that have left the in-memory window ([`writer`]). The last checkpoint before a
+//! shutdown may add the window too. A checkpoint writes and syncs the tables before it writes to sled, so the
+//! accounts are never ahead of the tables. If sled's files are lost, the accounts are rebuilt from a snapshot and
+//! the later blocks, and the tables are kept.
 //!
 //! **The log may be rewound below the checkpoint**, by a deep reorganisation or while another release used
 //! the data directory. [`reconcile`] then rolls the accounts back using the historical values.
@@ -27,7 +28,7 @@ mod tests;
 pub(crate) mod writer;
 
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use synod_types::{B256, Height};
@@ -63,6 +64,8 @@ pub(crate) struct Index {
     backoff: AtomicU64,
     /// The heights below which receipts (first) and historical state (second) are to be pruned.
     floors: [AtomicU64; 2],
+    /// True once the ledger is closing, so that checkpoints leave their merges to the next start.
+    is_closing: AtomicBool,
     /// The lock that a thread must hold to add, merge, prune or replace the index's table files.
     pub(crate) changing: Mutex<()>,
 }
@@ -84,9 +87,18 @@ impl Index {
         let receipts = set("receipts")?;
         let state = set("state")?;
         let accounts = home.accounts(genesis, cache_bytes).map_err(Broken::Accounts)?;
-        let folder = home.folder();
-        let (wanted_room, backoff, floors, changing) = Default::default();
-        Ok(Self { accounts, receipts, state, first_failure, folder, wanted_room, backoff, floors, changing })
+        Ok(Self {
+            accounts,
+            receipts,
+            state,
+            first_failure,
+            folder: home.folder(),
+            wanted_room: AtomicU64::default(),
+            backoff: AtomicU64::default(),
+            floors: Default::default(),
+            is_closing: AtomicBool::default(),
+            changing: Mutex::default(),
+        })
     }
 
     /// Registers `alarm` to be called when the index first fails, in either its history tables or its account
@@ -154,11 +166,16 @@ impl Index {
         drop(changing);
         // Merge in proportion to the new entries, so that tables do not pile up on a node that is never idle.
         for _ in 0..=(receipts + state) * MERGE_PACE / STEP {
-            if !self.compact()? {
+            if self.is_closing.load(Ordering::Relaxed) || !self.compact()? {
                 break;
             }
         }
         Ok(())
+    }
+
+    /// Makes the running checkpoint and all later ones skip their merges, which would delay a shutdown.
+    fn begin_closing(&self) {
+        self.is_closing.store(true, Ordering::Relaxed);
     }
 
     /// Performs a bounded amount of compaction, which prunes old history and merges small index tables into

@@ -16,6 +16,9 @@ use crate::store::StoreError;
 const BACKLOG_LIMIT: usize = 4;
 /// The number of checkpoints that a replay may postpone. A crash leaves at most two unwritten.
 const POSTPONED_LIMIT: usize = 3;
+/// The disk space that a checkpoint may need for each unit of its blocks' weight, in bytes. New storage slots need
+/// the most.
+const DISK_BYTES_PER_WEIGHT: u64 = 4;
 /// The interval at which an idle checkpoint writer checks for tables to prune or merge.
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -104,6 +107,18 @@ impl Writer {
             Some((jobs, _)) => drop(jobs.send(job)),
             None => drop(self.index.write(&job)),
         }
+    }
+
+    /// Writes the queued blocks and the following blocks `window` as one final checkpoint, and stops the writer
+    /// thread. `weight` is the estimated replay cost of `window`.
+    pub(crate) fn finish_with(mut self, window: Job, weight: usize) {
+        self.index.begin_closing();
+        // The window only saves a replay. It must not take the space that the node needs to start again.
+        let needed_bytes = (self.weight + weight) as u64 * DISK_BYTES_PER_WEIGHT;
+        if needed_bytes <= self.index.room() {
+            self.waiting.extend(window);
+        }
+        drop(self);
     }
 
     /// Stops the writer thread, and discards the queued blocks without writing them.

@@ -253,6 +253,7 @@ fn a_snapshot_that_is_not_its_blocks_is_not_made() {
         receipts: Vec::new(),
         diff: None,
         view: later.view.clone(),
+        transaction_count: 0,
     };
     let made = make(&snapshots, &genesis(), &wrong, story.headers_up_to(12), PROOF);
     assert!(matches!(made, Err(MakeError::Root(Height(12)))));

@@ -4,6 +4,9 @@
 //! group, with one sync. Only after the sync is the mempool moved to the new tip, and are subscribers and the
 //! consensus thread notified, so `Executed` implies durable. Protocol-specific tasks are handled by a
 //! [`LedgerWorker`]: `pow::execution` under proof of work, and `committee::execution` under a committee.
+//!
+//! Under a committee, a clean stop ends with a checkpoint of the head, so that the next start replays nothing. No
+//! acknowledged data depends on that checkpoint, so the shutdown deadline or a kill may interrupt it.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -178,6 +181,14 @@ where
                 return;
             }
         }
+        // Other threads may be waiting for replies to queued commands, and must not wait for the checkpoint.
+        drop(self.commands);
+        if self.stop.is_stopping_cleanly()
+            && self.context.should_checkpoint_head()
+            && let Err(error) = self.context.close_at_head()
+        {
+            self.stop.fail(error.to_string());
+        }
     }
 
     fn next_command(&self) -> Option<LedgerCommand<W::Task>> {
@@ -281,6 +292,29 @@ where
             self.intake.demand.report();
         }
         self.tip_log.log_tip(&head);
+    }
+
+    /// Returns true if the next start needs no state below the head in memory.
+    fn should_checkpoint_head(&self) -> bool {
+        // Under proof of work, the replay restores the window in which reorganisations are cheap.
+        if !self.ledger.rules().ordering.has_committee() {
+            return false;
+        }
+        // Until an epoch's last block is certified, a start takes the epoch's rules from the state before that
+        // block. A damaged table of historical state must not keep the member from attesting the block.
+        let head = self.ledger.head();
+        let ends_epoch = head.commitment.next_committee != B256::ZERO;
+        !ends_epoch || head.height() <= self.chain.settled_height()
+    }
+
+    /// Closes the ledger with a checkpoint of the head.
+    fn close_at_head(self) -> Result<(), ExecutionError> {
+        let begun = Instant::now();
+        self.ledger.close_at_head()?;
+        let checkpoint = self.chain.reader().checkpoint();
+        let head = self.chain.reader().head().height();
+        tracing::info!(%checkpoint, %head, took = ?begun.elapsed(), "the ledger is closed");
+        Ok(())
     }
 
     /// Sends a task's result to the consensus thread.

@@ -1,5 +1,6 @@
 //! Coordinates a node's shutdown, whether it was requested or caused by a fatal error.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crossbeam_channel::{Receiver, Sender};
@@ -27,6 +28,8 @@ pub(super) struct StopHandle {
     /// The sender that is dropped to signal shutdown, so that non-async threads can `select!` on its channel.
     sender: Arc<Mutex<Option<Sender<()>>>>,
     receiver: Receiver<()>,
+    /// True once anything but a request has stopped the node, even if a request came first.
+    is_unclean: Arc<AtomicBool>,
 }
 
 impl StopHandle {
@@ -34,12 +37,18 @@ impl StopHandle {
     pub(super) fn new() -> Self {
         let (sender, receiver) = crossbeam_channel::bounded(0);
         let (reason, _) = watch::channel(None);
-        Self { reason, sender: Arc::new(Mutex::new(Some(sender))), receiver }
+        Self { reason, sender: Arc::new(Mutex::new(Some(sender))), receiver, is_unclean: Arc::default() }
     }
 
     /// Stops the node gracefully.
     pub(super) fn request(&self) {
         self.end(Reason::Asked);
+    }
+
+    /// Stops the components of a node whose startup has failed. The caller reports the error.
+    pub(super) fn abandon_startup(&self) {
+        self.is_unclean.store(true, Ordering::SeqCst);
+        self.request();
     }
 
     /// Stops the node because of a fatal error, such as a failed sync, a damaged log or a dead thread.
@@ -61,6 +70,9 @@ impl StopHandle {
     }
 
     fn end(&self, reason: Reason) {
+        if reason != Reason::Asked {
+            self.is_unclean.store(true, Ordering::SeqCst);
+        }
         self.reason.send_if_modified(|current| {
             let first = current.is_none();
             if first {
@@ -74,6 +86,11 @@ impl StopHandle {
     /// Returns true if the node is stopping.
     pub(super) fn is_stopping(&self) -> bool {
         self.reason.borrow().is_some()
+    }
+
+    /// Returns true if the node is stopping on request, and has met no failure, fork or reason to restart.
+    pub(super) fn is_stopping_cleanly(&self) -> bool {
+        self.is_stopping() && !self.is_unclean.load(Ordering::SeqCst)
     }
 
     /// Sleeps for `time` and returns true, or returns false as soon as the node is stopping.
@@ -127,5 +144,28 @@ mod tests {
         stop.request();
         assert_eq!(stop.stopped().await, Reason::Failed("the disk".to_owned()));
         assert!(stop.signal().recv().is_err());
+    }
+
+    #[test]
+    fn a_stop_is_clean_only_if_nothing_but_a_request_caused_it() {
+        let other_causes: [fn(&StopHandle); 4] = [
+            |stop| stop.fail("the disk".to_owned()),
+            |stop| stop.forked("another block".to_owned()),
+            StopHandle::restart,
+            StopHandle::abandon_startup,
+        ];
+        for cause in other_causes {
+            let requested_first = StopHandle::new();
+            assert!(!requested_first.is_stopping_cleanly());
+            requested_first.request();
+            assert!(requested_first.is_stopping_cleanly());
+            cause(&requested_first);
+            assert!(!requested_first.is_stopping_cleanly());
+
+            let requested_later = StopHandle::new();
+            cause(&requested_later);
+            requested_later.request();
+            assert!(!requested_later.is_stopping_cleanly());
+        }
     }
 }

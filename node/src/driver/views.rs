@@ -26,7 +26,7 @@ pub(super) fn executed_summary(block: &Executed) -> BlockSummary {
         height: block.height(),
         parent: block.header.parent,
         time: block.time(),
-        transactions: count(block.transactions.len()),
+        transactions: count(block.transaction_count()),
         gas_used: block.commitment.gas_used,
         fee_recipient: block.commitment.fee_recipient,
     }

@@ -2,6 +2,7 @@
 
 mod access;
 mod backup;
+mod clean_stop;
 mod damage;
 mod ethereum_tools;
 mod explorer;

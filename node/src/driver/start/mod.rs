@@ -165,7 +165,7 @@ impl Node {
         let nat = NatStatus::new(config.p2p.map_port);
         let shared = NodeHandles { chain, intake, network, nat, peers: PeerTable::default(), clock, stop };
         let parts = ConsensusParts { config: &config, genesis, shared: &shared, stores, headers, events };
-        let (running, workers) = queues.start(parts, keys).inspect_err(|_| shared.stop.request())?;
+        let (running, workers) = queues.start(parts, keys).inspect_err(|_| shared.stop.abandon_startup())?;
 
         let backend = Arc::new(startup.backend(&shared, running));
         let servers = NodeServers::start(startup.opening(), Arc::clone(&backend), registry).await;

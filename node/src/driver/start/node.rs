@@ -93,7 +93,7 @@ impl Node {
 /// Shuts down the components of a failed startup. Their threads use the tokio runtime, so they must exit
 /// before it does.
 pub(super) async fn abandon(stop: &StopHandle, network: &Network, supervisor: JoinHandle<Vec<String>>) {
-    stop.request();
+    stop.abandon_startup();
     // Ignore shutdown problems, because the startup error is the one to report.
     let _ = tokio::time::timeout(FAILED_TIMEOUT, stop_components(network, supervisor)).await;
 }
