@@ -2,7 +2,7 @@
 //!
 //! This crate is internal to Synod. Other programs use `synod-client` or `synod-wallet`.
 //!
-//! - [`run`] runs a node as a process.
+//! - [`run`] runs a node as a process. `allocator` returns a stopped node's memory before a restart.
 //! - [`config`], [`home`], [`identity`], [`keyfile`] and [`logging`] handle the configuration, the data
 //!   directory, the keys and the log.
 //! - [`driver`] contains the threads that own consensus and the ledger, and connects them to the other
@@ -22,6 +22,7 @@
 //! subdirectories of this crate.
 
 mod address_text;
+mod allocator;
 pub mod attack;
 mod blocking;
 mod catalogue_file;

@@ -17,6 +17,7 @@ use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 
+use crate::allocator;
 use crate::config::{Config, ConfigError};
 use crate::driver::{BenchMember, Node, NodeError, Reason, is_full, wait_for_capacity};
 use crate::home;
@@ -157,10 +158,14 @@ fn waits_until_asked(
     Ok(is_asked?)
 }
 
-/// Cancels the tasks of a stopped node, and waits a limited time for those that are in a blocking call.
+/// Cancels the tasks of a stopped node, and waits a limited time for those that are in a blocking call. If the
+/// process continues, also releases the node's memory, of which the tasks held the last references.
 fn end_tasks(runtime: Runtime, asked: &watch::Receiver<bool>) {
     let is_exiting = *asked.borrow();
     runtime.shutdown_timeout(if is_exiting { LINGERING_AT_EXIT } else { LINGERING });
+    if !is_exiting {
+        allocator::release_free_memory();
+    }
 }
 
 /// Starts the node and runs it until it stops. Returns the reason why it stopped.

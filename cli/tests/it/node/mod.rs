@@ -17,6 +17,8 @@ mod peers;
 mod probes;
 mod process;
 mod recovery;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+mod restart_memory;
 pub(crate) mod snapshots;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 mod stalls;
