@@ -123,6 +123,8 @@ pub use invitation::{Invitation, InvitationError};
 pub use key_proof::KeyProof;
 pub use kind::{Class, Demerit, GossipId, Subject, Topic, Verdict};
 pub use link::{LinkInfo, PeerInfo};
+#[doc(hidden)]
+pub use memory::memory_limit;
 pub use name::{NetworkKey, PeerAddress, PeerName};
 pub use policy::{AdmissionPolicy, Allowlist};
 pub use scope::{Scope, interface_addresses};

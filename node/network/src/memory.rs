@@ -14,14 +14,19 @@ use libp2p::swarm::{ConnectionId, NetworkBehaviour};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+/// Returns the memory of the machine or the limit of this process's container in bytes, whichever is smaller.
+/// Returns `None` if the system reports neither.
+pub fn memory_limit() -> Option<u64> {
+    lowest_limit(machine_bytes(), container_limit(Path::new("/")))
+}
+
 /// Compares the memory of the process with its limit.
 pub(super) struct MemoryGuard(Behaviour);
 
 impl MemoryGuard {
     /// Creates a guard whose limit is the given fraction of the machine's or container's memory.
     pub(super) fn at_share(share: f64) -> Self {
-        let machine_bytes = Behaviour::with_max_percentage(1.0).max_allowed_bytes() as u64;
-        Self::at_bytes(allowed_bytes(share, machine_bytes, container_limit(Path::new("/"))))
+        Self::at_bytes(allowed_bytes(share, machine_bytes(), container_limit(Path::new("/"))))
     }
 
     pub(super) fn at_bytes(limit: usize) -> Self {
@@ -39,11 +44,19 @@ impl MemoryGuard {
     }
 }
 
-/// Returns the fraction `share` of the machine's or the container's memory, whichever is smaller. A size of 0
-/// counts as unlimited, because the machine's memory is reported as 0 if `/proc/meminfo` is unreadable.
+/// Returns the fraction `share` of the machine's or the container's memory, whichever is smaller.
 fn allowed_bytes(share: f64, machine_bytes: u64, container_bytes: Option<u64>) -> usize {
-    let known = container_bytes.into_iter().chain([machine_bytes]).filter(|bytes| *bytes > 0);
-    known.min().map_or(usize::MAX, |bytes| (bytes as f64 * share) as usize)
+    lowest_limit(machine_bytes, container_bytes).map_or(usize::MAX, |bytes| (bytes as f64 * share) as usize)
+}
+
+/// Returns the smaller of the two sizes. A size of 0 counts as unknown, because the machine's memory is reported as
+/// 0 if `/proc/meminfo` is unreadable.
+fn lowest_limit(machine_bytes: u64, container_bytes: Option<u64>) -> Option<u64> {
+    container_bytes.into_iter().chain([machine_bytes]).filter(|bytes| *bytes > 0).min()
+}
+
+fn machine_bytes() -> u64 {
+    Behaviour::with_max_percentage(1.0).max_allowed_bytes() as u64
 }
 
 /// Returns the lowest memory limit among this process's cgroups, in bytes. System files are read relative to

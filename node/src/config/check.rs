@@ -10,7 +10,7 @@ use crate::logging;
 use crate::rpc::hosts;
 use crate::rpc::limits::TrustedProxies;
 use crate::rpc::tokens::Tokens;
-use synod_network::listen;
+use synod_network::{listen, memory_limit};
 
 /// The number of configured peers below which a node without peer exchange warns that it is easy to eclipse
 /// (rule P2P-11).
@@ -167,6 +167,7 @@ impl Config {
                 .push(format!("rpc.listen {} is reachable from other machines; {danger}", self.rpc.listen));
         }
         warnings.extend(self.storage.warnings());
+        warnings.extend(memory_limit().and_then(|bytes| self.storage.cache_warning(bytes)));
         warnings.extend(self.rpc.tokens_file.as_deref().and_then(Tokens::warning));
         let catalogue = self.rpc.catalogue.as_deref().map(crate::catalogue_file::read);
         warnings.extend(catalogue.and_then(Result::err).map(|problem| problem.warning));

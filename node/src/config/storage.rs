@@ -53,6 +53,19 @@ impl StorageConfig {
         })
     }
 
+    /// Returns a warning if the cache is larger than `memory_bytes`, the memory of the machine or container.
+    pub(super) fn cache_warning(&self, memory_bytes: u64) -> Option<String> {
+        let cache = Size(self.cache_bytes() as u64);
+        if cache.0 <= memory_bytes {
+            return None;
+        }
+        Some(format!(
+            "storage.cache is {cache}, but this machine or container has only {} MiB of memory, so the system kills \
+             the node once the state is large enough: lower storage.cache, or add memory",
+            memory_bytes >> 20
+        ))
+    }
+
     /// Returns the size of the state cache, in bytes.
     pub fn cache_bytes(&self) -> usize {
         self.cache.map_or(Options::CACHE_BYTES, |size| usize::try_from(size.0).unwrap_or(usize::MAX))
@@ -273,6 +286,14 @@ mod tests {
             assert_eq!((text.parse(), Size(bytes).to_string().parse()), (Ok(Size(bytes)), Ok(Size(bytes))));
         }
         assert!(["1.5 GB", "MiB", "5 days"].iter().all(|text| text.parse::<Size>().is_err()));
+    }
+
+    #[test]
+    fn only_a_cache_above_the_memory_causes_a_warning() {
+        let storage: StorageConfig = toml::from_str("cache = '2 GiB'").unwrap();
+        assert_eq!(storage.cache_warning(2 << 30), None);
+        let warning = storage.cache_warning(1 << 30).unwrap();
+        assert!(warning.contains("is 2 GiB") && warning.contains("only 1024 MiB"), "{warning}");
     }
 
     #[test]

@@ -130,6 +130,10 @@ pub struct CacheView {
     pub buckets_written: u64,
     /// The number of pages that were read from disk because they were not cached.
     pub pages_missed: u64,
+    /// The memory of the node's machine or container when the node started, in bytes. Releases before 0.8.0 omit it,
+    /// and so does a node whose system does not report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub memory_limit_bytes: Option<u64>,
 }
 
 /// The offset that `synod testnet time` has applied to a test network's clocks. The status's `clock` includes

@@ -57,6 +57,8 @@ pub(in crate::driver) struct NodeBackend {
     pub(in crate::driver) catalogue: CatalogueFile,
     /// The free space on the disk of the data directory.
     pub(in crate::driver) free_bytes: Polled<Option<u64>>,
+    /// The memory of the machine or container, if it is known.
+    pub(in crate::driver) memory_limit_bytes: Option<u64>,
     pub(in crate::driver) chain: Arc<SharedChain>,
     pub(in crate::driver) intake: Intake,
     pub(in crate::driver) network: Network,

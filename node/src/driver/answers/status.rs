@@ -133,6 +133,7 @@ impl NodeBackend {
             checkpoints: status.checkpoints,
             buckets_written: status.buckets_written,
             pages_missed: status.pages_missed,
+            memory_limit_bytes: self.memory_limit_bytes,
         }
     }
 

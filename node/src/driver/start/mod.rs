@@ -290,6 +290,7 @@ impl<'a> Startup<'a> {
                 self.genesis.testnet,
             ),
             free_bytes: poll_free_bytes(&self.config.folder),
+            memory_limit_bytes: network::memory_limit(),
             config: self.config.clone(),
             chain: Arc::clone(&shared.chain),
             intake: shared.intake.clone(),
