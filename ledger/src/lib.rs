@@ -69,6 +69,8 @@ pub use epochs::EpochEnd;
 pub use index::check::{check_accounts, check_tables, indexed_height, stored_account};
 pub use index::home::SimulatedIndex;
 pub use open::{Floor, IndexFound, OpenError, OpenReport, Options, Progress};
+#[doc(hidden)]
+pub use options::DiscardNotice;
 pub use prefetch::Prefetcher;
 pub use prove::AccountProof;
 pub use reader::{HistoryEntry, Located, NoState, Reader};

@@ -99,6 +99,7 @@ impl<H: BlockHistory> Source<'_, H> {
                 OpenError::ReceiptsDiffer(_) if discarded.is_none() => Unusable::Root,
                 _ => return Err(error),
             };
+            self.options.on_discard.report(&found);
             let folder = self.options.index.clone().unwrap_or_default();
             home.discard(is_whole).map_err(|error| OpenError::Folder { folder, error })?;
             discarded = Some(is_whole);

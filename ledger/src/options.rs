@@ -9,6 +9,7 @@ use synod_types::{Header, Height};
 use crate::index::home::{Home, SimulatedIndex};
 use crate::index::writer::Writer;
 use crate::index::{Floor, Index};
+use crate::open_report::Unusable;
 use crate::recent::Extent;
 use crate::snapshot::{Base, Bases};
 use crate::store::Alarm;
@@ -55,6 +56,9 @@ pub struct Options {
     /// The callback for the index's first failure, after which the index is unusable. The caller must stop
     /// the ledger, and the next startup rebuilds the index (STO-5).
     pub on_index_failure: Alarm,
+    /// The callback for an unusable index, which is called before the index is discarded and rebuilt.
+    #[doc(hidden)]
+    pub on_discard: DiscardNotice,
     /// The callback that reports the progress of block replays, at startup and during deep rewinds.
     pub on_progress: Progress,
     /// The random seed for batch signature verification.
@@ -78,6 +82,7 @@ impl Options {
             base: None,
             floor: None,
             on_index_failure: Alarm::default(),
+            on_discard: DiscardNotice::default(),
             on_progress: Progress::default(),
             seed,
         }
@@ -127,5 +132,33 @@ impl Progress {
 impl std::fmt::Debug for Progress {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str("Progress")
+    }
+}
+
+/// A callback that receives the reason why stored index data is about to be discarded.
+#[doc(hidden)]
+#[derive(Clone)]
+pub struct DiscardNotice(Arc<dyn Fn(&Unusable) + Send + Sync>);
+
+impl DiscardNotice {
+    /// Creates a callback that passes each reason to `report`.
+    pub fn new(report: impl Fn(&Unusable) + Send + Sync + 'static) -> Self {
+        Self(Arc::new(report))
+    }
+
+    pub(crate) fn report(&self, reason: &Unusable) {
+        (self.0)(reason);
+    }
+}
+
+impl Default for DiscardNotice {
+    fn default() -> Self {
+        Self::new(|_| {})
+    }
+}
+
+impl std::fmt::Debug for DiscardNotice {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("DiscardNotice")
     }
 }

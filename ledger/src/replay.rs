@@ -162,6 +162,9 @@ impl<H: BlockHistory> Source<'_, H> {
             index.cut_above(Some(index.version().height()))?;
             return Ok(IndexFound::Used { height: index.version().height() });
         }
+        if let IndexFound::Rebuilt { reason } = &found {
+            self.options.on_discard.report(reason);
+        }
         self.load_accounts(index, shared).map(|()| found)
     }
 

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use synod_ledger::testing::{account, extend, genesis, log_of};
-use synod_ledger::{IndexFound, Ledger, MemoryHistory, OpenReport, Options, Progress};
+use synod_ledger::{DiscardNotice, IndexFound, Ledger, MemoryHistory, OpenReport, Options, Progress};
 use synod_types::{B256, Block, Genesis, Height};
 
 type Chain = Ledger<MemoryHistory>;
@@ -208,6 +208,27 @@ fn a_folder_that_is_no_index_is_made_again() {
     assert!(matches!(report.index, IndexFound::Rebuilt { .. }), "{report:?}");
     let blocks = extend(&mut chain, 12, 0);
     check(&chain, &blocks);
+}
+
+#[test]
+fn damage_is_reported_before_the_rebuild_begins() {
+    let (_folder, index) = folder();
+    let blocks = indexed(&index);
+    std::fs::write(index.join("accounts.failed"), "a wrong checksum").unwrap();
+    let (sender, events) = std::sync::mpsc::sync_channel(100);
+    let progress_sender = sender.clone();
+    let options = Options {
+        index: Some(index),
+        on_discard: DiscardNotice::new(move |reason| sender.send(reason.to_string()).unwrap()),
+        on_progress: Progress::new(move |reached, _| {
+            progress_sender.send(format!("block {reached}")).unwrap();
+        }),
+        ..Options::new([1; 32])
+    };
+    drop(Ledger::open(genesis(), log_of(&blocks), options).unwrap());
+    let events: Vec<String> = events.try_iter().collect();
+    assert!(events[0].contains("a wrong checksum"), "{events:?}");
+    assert_eq!(events[1], "block 1");
 }
 
 /// POW-14: a rewind deeper than the window and the checkpoint.

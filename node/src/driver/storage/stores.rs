@@ -5,7 +5,7 @@ use std::sync::Arc;
 use synod_ledger::block_log::LoggedHistory;
 use synod_ledger::log::blocks::{BlockLog, Tip};
 use synod_ledger::snapshot::{Bases, BeginError, SnapshotError, Snapshots, Untrue};
-use synod_ledger::{Alarm, Floor, IndexFound, Ledger, OpenError, Options};
+use synod_ledger::{Alarm, DiscardNotice, Floor, IndexFound, Ledger, OpenError, Options};
 use synod_types::{Genesis, Height};
 
 use super::block_log::SharedBlocks;
@@ -103,11 +103,15 @@ fn open_over(
         index: Some(config.folder.join(index)),
         checkpoint_every: CHECKPOINT_BLOCKS,
         cache_bytes: config.storage.cache_bytes(),
+        // A rebuild can take hours, or be interrupted after the evidence is gone, so the reason is logged first.
+        on_discard: DiscardNotice::new(|reason| {
+            tracing::warn!(%reason, "the index is unusable: the node discards it, and rebuilds it from the blocks");
+        }),
         ..Options::new(random()?)
     });
     let (ledger, report) = Ledger::open(genesis.clone(), blocks.clone(), options)?;
-    if let IndexFound::Rebuilt { reason } = &report.index {
-        tracing::warn!(%reason, "the index was unusable, and was rebuilt");
+    if matches!(report.index, IndexFound::Rebuilt { .. }) {
+        tracing::info!("the index was rebuilt");
     }
     if ledger.reader().has_old_account_format() {
         tracing::warn!(
