@@ -106,8 +106,8 @@ impl Writer for Comparing<'_> {
     }
 }
 
-/// Decodes a value from its canonical encoding. `LIMIT` bounds both the input length and the memory that
-/// decoding allocates.
+/// Decodes a value from its canonical encoding. `LIMIT` bounds the length of the input. It does not bound the
+/// decoded value, which can take several times as much memory, for example as a list of many small elements.
 ///
 /// # Errors
 /// Fails with a [`DecodeError`] if the input is too long, malformed or not canonical.

@@ -4,7 +4,8 @@
 //! **Buckets and branches.** The state tree is divided into leaf pages (*buckets*) of at most 32 leaves.
 //! Buckets are split by count, so keys that an attacker has ground to share a prefix only make the tree
 //! deeper. The inner pages (*branches*) each hold the subtree hashes for the next eight key bits. A manifest
-//! points to the root page, so opening the store reads one value, regardless of the state's size.
+//! points to the root page, so no other page is needed to open a checkpoint. A start still reads more: sled recovers
+//! its own file, a small state is loaded whole, and a bloated database is copied ([`crate::index::home`]).
 //!
 //! **Every read is verified.** A page's hash is compared with the hash in its parent page, and the root
 //! page's hash is the block's state root.
