@@ -17,8 +17,9 @@ use serde::{Deserialize, Serialize};
 use synod_api::client::Url;
 use synod_api::codes;
 use synod_files::listing;
+use synod_ledger::bench::Token;
 use synod_node::config::{Config, Size};
-use synod_node::driver::growth::{self, CatchUp, Loaded, Written};
+use synod_node::driver::growth::{self, CatchUp, Loaded, SlotCost, TransferCost, Written};
 use synod_node::ports::unused;
 use synod_testnet::process::{peak_memory, resident_memory};
 
@@ -48,6 +49,10 @@ pub(crate) struct Growth {
     /// The node's `storage.cache` [default: 256 MiB]
     #[arg(long, value_name = "SIZE", value_parser = super::cache_size)]
     cache: Option<Size>,
+    /// Also measure ERC-20 transfers among all accounts, and new storage slots from as many slots as accounts to half
+    /// as many more
+    #[arg(long)]
+    contracts: bool,
     /// New data directory for the node, kept afterwards [default: a temporary directory]
     #[arg(long, value_name = "FOLDER")]
     folder: Option<PathBuf>,
@@ -59,6 +64,8 @@ pub(crate) struct Growth {
 enum Part {
     Write,
     Load,
+    Tokens,
+    Slots,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -83,6 +90,14 @@ struct GrowthResult {
     catch_up_per_second: CatchUp,
     #[serde(flatten)]
     load: UnderLoad,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    contracts: Option<ContractCosts>,
+}
+
+#[derive(Serialize)]
+struct ContractCosts {
+    token_transfer: TransferCost,
+    new_slot: SlotCost,
 }
 
 fn failed(error: impl std::fmt::Display) -> Failure {
@@ -122,7 +137,7 @@ impl Growth {
         let (start, memory_bytes) = start_node(folder, &format!("http://{rpc}"))?;
         progress.say("catching up");
         let lone = self.blocks.clamp(100, 10_000) as usize;
-        let result = GrowthResult {
+        let mut result = GrowthResult {
             blocks: self.blocks,
             accounts: self.accounts,
             start_ms: start.as_millis() as u64,
@@ -132,8 +147,22 @@ impl Growth {
             transfer_disk_bytes: written,
             catch_up_per_second: growth::catch_up(&folder.join("catch-up"), lone).map_err(failed)?,
             load,
+            contracts: None,
         };
+        // These chains come last, so that `disk_bytes` does not count them.
+        if self.contracts {
+            let mut costs = None;
+            progress.aside(|| costs = Some(self.contract_costs(folder)));
+            result.contracts = costs.transpose()?;
+        }
         Ok(Figures::new(&result, result.text()))
+    }
+
+    fn contract_costs(&self, folder: &Path) -> Outcome<ContractCosts> {
+        Ok(ContractCosts {
+            token_transfer: self.part("tokens", folder)?,
+            new_slot: self.part("slots", folder)?,
+        })
     }
 
     fn part<T: DeserializeOwned>(&self, part: &str, folder: &Path) -> Outcome<T> {
@@ -142,7 +171,7 @@ impl Growth {
         command.args(["bench", "growth", "--part", part]).args(sizes).arg("--folder").arg(folder);
         let output = command.stderr(Stdio::inherit()).output().map_err(failed)?;
         serde_json::from_slice(&output.stdout)
-            .map_err(|_| failed(format!("the process that should {part} the chain has failed")))
+            .map_err(|_| failed(format!("the process of the phase \"{part}\" has failed")))
     }
 
     /// Runs one phase of the benchmark inside a child process. The result is printed as JSON even without
@@ -164,6 +193,18 @@ impl Growth {
                     loaded,
                     peak_memory_bytes: peak_memory(std::process::id().cast_signed()).unwrap_or(0)
                 })
+            }
+            Part::Tokens => {
+                let token = Token {
+                    creation: synod_vm::bench::token_data(u64::MAX),
+                    transfer: synod_vm::bench::transfer_data,
+                };
+                let cost = growth::token_transfers(&config, self.accounts, &token, &reached);
+                serde_json::json!(cost.map_err(failed)?)
+            }
+            Part::Slots => {
+                progress.say("filling storage slots");
+                serde_json::json!(growth::new_slots(&config, self.accounts).map_err(failed)?)
             }
         };
         Ok(Figures::new(&figures, figures.to_string()))
@@ -211,7 +252,7 @@ impl GrowthResult {
              pages     {:.2} buckets written and {:.2} pages missed per transfer between any two, over {} transfers\n\
              reads     a balance at an old height {:.0} µs, {:.0} µs without the system's cache\n\
              SLOADs    a full block of them {:.0} ms for absent slots, {:.0} ms for filled ones\n\
-             catch up  an import takes {:.0} transfers a second in full blocks, {:.0} lone ones (a thousand accounts)",
+             catch up  an import takes {:.0} transfers a second in full blocks, {:.0} lone ones (a thousand accounts){}",
             self.blocks,
             self.accounts,
             self.start_ms,
@@ -236,6 +277,28 @@ impl GrowthResult {
             load.reading_filled_block_ms,
             self.catch_up_per_second.in_full_blocks,
             self.catch_up_per_second.alone,
+            self.contracts.as_ref().map(ContractCosts::text).unwrap_or_default(),
+        )
+    }
+}
+
+impl ContractCosts {
+    /// Returns the lines that follow the other figures.
+    fn text(&self) -> String {
+        let Self { token_transfer: transfer, new_slot: slot } = self;
+        let bytes = slot.written_bytes.map(|bytes| format!("{bytes} bytes and ")).unwrap_or_default();
+        format!(
+            "\ntokens    {:.1} µs per ERC-20 transfer, {:.1} µs of that on the execution thread; {:.2} buckets written, over {} transfers\n\
+             slots     {bytes}{:.2} buckets written per new slot, in {:.1} µs; from {} to {} slots, over {} checkpoints",
+            transfer.total_us,
+            transfer.execution_us,
+            transfer.buckets_written,
+            transfer.transfers,
+            slot.buckets_written,
+            slot.total_us,
+            slot.from_slots,
+            slot.to_slots,
+            slot.checkpoints,
         )
     }
 }

@@ -186,6 +186,11 @@ impl GrowingChain {
             "the bench's transactions are valid: {:?}",
             extended.left_out[0].1
         );
+        let receipts = &extended.executed.receipts;
+        assert!(
+            receipts.iter().all(|receipt| receipt.succeeded),
+            "a failed call would cost less than a real one"
+        );
         self.ledger.commit()?;
         // The benchmark waits for checkpoints, and none follows a failure, such as a full disk.
         match self.ledger.index_failure() {

@@ -2,6 +2,7 @@
 //! performance on it.
 
 mod chain;
+mod contracts;
 mod transfers;
 
 use std::path::Path;
@@ -14,10 +15,15 @@ use synod_ledger::disk::{Choices, Disk, DiskFile, RealDisk};
 use synod_ledger::state::{StateRead, leaves};
 use synod_ledger::testing::account;
 use synod_types::amount::SYN;
-use synod_types::{Genesis, Height, NativeTransaction, U256};
+use synod_types::{Address, Genesis, Height, NativeTransaction, U256};
 
 pub use self::chain::genesis;
 use self::chain::{GrowingChain, address};
+#[doc(hidden)]
+pub use self::contracts::{SlotCost, new_slots, token_transfers};
+use self::transfers::Asset;
+#[doc(hidden)]
+pub use self::transfers::TransferCost;
 use crate::config::Config;
 use crate::driver::archive::{Selection, export_chain, import_chain};
 use crate::driver::error::NodeError;
@@ -41,9 +47,11 @@ const SLOTS: [u8; 35] = hex!(
     "80610fff16601257" // DUP1, PUSH2 4095, AND, PUSH1 18, JUMPI
     "5000"             // POP, STOP
 );
+/// The number of slots that one call of [`SLOTS`] fills.
+const SLOTS_PER_CALL: u64 = 4_096;
 /// The number of contract storage slots that the benchmark fills. Reading them all costs more than the block
 /// gas limit.
-const FILLED_SLOTS: u64 = 12 * 4_096;
+const FILLED_SLOTS: u64 = 12 * SLOTS_PER_CALL;
 
 /// The disk space used per transfer, including historical state.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -123,25 +131,12 @@ pub fn write(
     let mut chain = open()?;
     chain.deploy(&SLOTS)?;
     chain.deploy(&SLOTS)?;
-    for end in (4_096..=FILLED_SLOTS.min(accounts)).step_by(4_096) {
-        let data = U256::from(end).to_be_bytes::<32>().into();
-        chain
-            .add(vec![NativeTransaction { data, ..chain.call(synod_vm::create_address(&address(0), 1)) }])?;
-        assert_eq!(chain.ledger.head().diff.as_ref().map(|diff| diff.records.len()), Some(4_096));
+    for end in (SLOTS_PER_CALL..=FILLED_SLOTS.min(accounts)).step_by(SLOTS_PER_CALL as usize) {
+        chain.fill_slots_below(synod_vm::create_address(&address(0), 1), end)?;
     }
     let (slots, _) = chain.close_and_measure(config)?;
     let mut chain = open()?;
-    // Creating the accounts in state tree order writes each bucket once. Any other order gives the same
-    // state, but takes longer.
-    let mut order: Vec<u64> = (1..accounts).collect();
-    order.sort_by_cached_key(|account| {
-        u64::from_be_bytes(leaves::account_key(&address(*account))[..8].try_into().expect("eight"))
-    });
-    for (done, some) in order.chunks(FULL).enumerate() {
-        chain.pay(some.iter().map(|account| (0, *account, 1_000 * SYN)))?;
-        reached("making accounts", (done * FULL) as u64, accounts);
-    }
-    drop(order);
+    chain.create_accounts(accounts, reached)?;
     let (full, height) = chain.close_and_measure(config)?;
     let mut chain = open()?;
     for at in height..blocks {
@@ -170,8 +165,8 @@ pub fn load(config: &Config, accounts: u64) -> Result<Loaded, NodeError> {
     chain.choices = Choices::new(1);
     let old_balance_us = chain.old_balances(accounts, &|| {});
     let reading_block_ms = chain.reading_block(config, 0);
-    let warm = transfers::measure(&mut chain, REGULARS.min(accounts))?;
-    let any = transfers::measure(&mut chain, accounts)?;
+    let warm = transfers::measure(&mut chain, REGULARS.min(accounts), Asset::Native)?;
+    let any = transfers::measure(&mut chain, accounts, Asset::Native)?;
     transfers::reach_longest_replay(&mut chain, accounts)?;
     chain.certify(true)?;
     chain.fill_votes(&config.folder)?;
@@ -228,6 +223,30 @@ fn import_rate(folder: &Path, blocks: usize, transfers: usize) -> Result<f64, Ar
 }
 
 impl GrowingChain {
+    /// Creates and funds the accounts from 1 up to `accounts`, using full blocks.
+    fn create_accounts(&mut self, accounts: u64, reached: &dyn Fn(&str, u64, u64)) -> Result<(), NodeError> {
+        // Creating the accounts in state tree order writes each bucket once. Any other order gives the same
+        // state, but takes longer.
+        let mut order: Vec<u64> = (1..accounts).collect();
+        order.sort_by_cached_key(|account| {
+            u64::from_be_bytes(leaves::account_key(&address(*account))[..8].try_into().expect("eight"))
+        });
+        for (done, some) in order.chunks(FULL).enumerate() {
+            self.pay(some.iter().map(|account| (0, *account, 1_000 * SYN)))?;
+            reached("making accounts", (done * FULL) as u64, accounts);
+        }
+        Ok(())
+    }
+
+    /// Appends a block in which `contract`, whose code is [`SLOTS`], fills the slots just below `end`.
+    fn fill_slots_below(&mut self, contract: Address, end: u64) -> Result<(), NodeError> {
+        let data = U256::from(end).to_be_bytes::<32>().into();
+        self.add(vec![NativeTransaction { data, ..self.call(contract) }])?;
+        let filled = self.ledger.head().diff.as_ref().map(|diff| diff.records.len() as u64);
+        assert_eq!(filled, Some(SLOTS_PER_CALL));
+        Ok(())
+    }
+
     /// Appends a block of random transfers among the first `accounts` accounts.
     fn pay_among(&mut self, accounts: u64, transfers: usize) -> Result<(), NodeError> {
         let payments = self.random_payments(accounts, transfers);

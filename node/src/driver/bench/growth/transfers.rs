@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
-use synod_types::VerifiedTransaction;
+use serde::{Deserialize, Serialize};
+use synod_types::{Address, Bytes, Gas, NativeTransaction, U256, VerifiedTransaction};
 
 use super::FULL;
 use super::chain::GrowingChain;
@@ -16,6 +17,43 @@ use crate::driver::error::NodeError;
 
 const WARM_UP: Period = Period { checkpoints: 1, transfers: 150_000 };
 const MEASUREMENT: Period = Period { checkpoints: 3, transfers: 150_000 };
+
+/// The gas limit of a token transfer, which is about twice its use.
+const TOKEN_TRANSFER_GAS: Gas = Gas(100_000);
+
+/// What the transfers move.
+#[derive(Clone, Copy)]
+pub(super) enum Asset {
+    Native,
+    /// An ERC-20 token. `transfer` encodes the call data for a recipient and an amount.
+    Token {
+        contract: Address,
+        transfer: fn(Address, u64) -> Bytes,
+    },
+}
+
+impl Asset {
+    /// Returns the number of transfers in a full block.
+    pub(super) fn per_block(self) -> usize {
+        match self {
+            Self::Native => FULL,
+            Self::Token { .. } => FULL / 2,
+        }
+    }
+
+    /// Turns native transfers into transfers of the same amounts of this asset.
+    pub(super) fn convert(self, native: Vec<NativeTransaction>) -> Vec<NativeTransaction> {
+        let Self::Token { contract, transfer } = self else { return native };
+        let call = |payment: NativeTransaction| NativeTransaction {
+            to: Some(contract),
+            value: U256::ZERO,
+            data: transfer(payment.to.expect("a transfer has a recipient"), payment.value.to()),
+            gas_limit: TOKEN_TRANSFER_GAS,
+            ..payment
+        };
+        native.into_iter().map(call).collect()
+    }
+}
 
 /// The shortest length of a phase, which must reach both counts.
 #[derive(Clone, Copy)]
@@ -25,25 +63,32 @@ struct Period {
 }
 
 /// The cost of one transfer, as the mean of a period.
-pub(super) struct TransferCost {
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct TransferCost {
     /// The number of transfers in the period.
-    pub(super) transfers: u64,
+    pub transfers: u64,
     /// The CPU time of all threads in µs, including the time to generate the transfer.
-    pub(super) total_us: f64,
+    pub total_us: f64,
     /// The CPU time of the thread that executes and commits the blocks, in µs.
-    pub(super) execution_us: f64,
+    pub execution_us: f64,
     /// The elapsed time of executing and committing in µs, including all waits for other threads.
-    pub(super) elapsed_us: f64,
-    pub(super) buckets_written: f64,
-    pub(super) pages_missed: f64,
+    pub elapsed_us: f64,
+    /// The buckets (leaf pages of the stored state) written.
+    pub buckets_written: f64,
+    /// The pages read from disk.
+    pub pages_missed: f64,
 }
 
 /// Measures random transfers among the first `accounts` accounts.
-pub(super) fn measure(chain: &mut GrowingChain, accounts: u64) -> Result<TransferCost, NodeError> {
+pub(super) fn measure(
+    chain: &mut GrowingChain,
+    accounts: u64,
+    asset: Asset,
+) -> Result<TransferCost, NodeError> {
     while chain.ledger.reader().cache_status().is_preloading {
         std::thread::sleep(Duration::from_millis(10));
     }
-    let mut load = RandomTransfers::begin(chain, accounts);
+    let mut load = RandomTransfers::begin(chain, accounts, asset);
     load.run(WARM_UP)?;
     load.run(MEASUREMENT)
 }
@@ -62,22 +107,24 @@ pub(super) fn reach_longest_replay(chain: &mut GrowingChain, accounts: u64) -> R
 struct RandomTransfers<'a> {
     chain: &'a mut GrowingChain,
     accounts: u64,
+    asset: Asset,
     nonces: BTreeMap<u64, u64>,
     /// The payload that was announced, and is executed next.
     next: Vec<VerifiedTransaction>,
 }
 
 impl<'a> RandomTransfers<'a> {
-    fn begin(chain: &'a mut GrowingChain, accounts: u64) -> Self {
-        let mut load = Self { chain, accounts, nonces: BTreeMap::new(), next: Vec::new() };
+    fn begin(chain: &'a mut GrowingChain, accounts: u64, asset: Asset) -> Self {
+        let mut load = Self { chain, accounts, asset, nonces: BTreeMap::new(), next: Vec::new() };
         load.announce();
         load
     }
 
     /// Announces a new payload, and returns the previous one.
     fn announce(&mut self) -> Vec<VerifiedTransaction> {
-        let payments = self.chain.random_payments(self.accounts, FULL);
-        let payload = self.chain.signed(self.chain.transfers(payments.into_iter(), &mut self.nonces));
+        let payments = self.chain.random_payments(self.accounts, self.asset.per_block());
+        let transfers = self.chain.transfers(payments.into_iter(), &mut self.nonces);
+        let payload = self.chain.signed(self.asset.convert(transfers));
         self.chain.ledger.reader().prefetcher().hint(&payload);
         std::mem::replace(&mut self.next, payload)
     }
@@ -100,7 +147,7 @@ impl<'a> RandomTransfers<'a> {
             execution_us += now_us(ClockId::ThreadCPUTime) - execution_start_us;
             elapsed_us += now_us(ClockId::Monotonic) - elapsed_start_us;
             self.chain.certify(false)?;
-            transfers += FULL as u64;
+            transfers += self.asset.per_block() as u64;
 
             let previous = std::mem::replace(&mut last, reader.cache_status());
             let has_enough =
@@ -121,7 +168,7 @@ impl<'a> RandomTransfers<'a> {
     }
 }
 
-fn now_us(clock: ClockId) -> f64 {
+pub(super) fn now_us(clock: ClockId) -> f64 {
     let time = clock_gettime(clock);
     time.tv_sec as f64 * 1e6 + time.tv_nsec as f64 / 1e3
 }
