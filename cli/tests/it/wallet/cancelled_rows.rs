@@ -271,7 +271,7 @@ fn finishing_a_repeat_keeps_open_an_interrupted_repeat_that_has_only_its_cancell
     office.handle(Handling::Rejects(person(0)));
     office.stops(&again(&office, &[1, 0, 2]), "insufficient_funds");
     office.handle(Handling::Forwards);
-    let run = office.listed()[0]["run"].as_str().unwrap().to_owned();
+    let run = office.listed()[0]["reference"].as_str().unwrap().to_owned();
     office.json(&format!("wallet cancel --run {run}"));
     let moved = |name: &str| office.pay(name, &[0, 2]).replace(&format!("--run {name}"), "--again");
     office.handle(Handling::Rejects(person(2)));
