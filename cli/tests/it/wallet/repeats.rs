@@ -60,3 +60,22 @@ fn an_interrupted_repeat_pays_an_added_row_that_an_older_list_has_paid() {
     office.json(&format!("{} --again", list(&office, "rent", &[0, 1, 2])));
     assert_eq!(office.received(), [2, 2, 2]);
 }
+
+#[test]
+fn finishing_a_repeat_keeps_open_its_cancelled_row_while_another_file_is_unfinished() {
+    let office = Office::open(false);
+    office.handle(Handling::Rejects(person(0)));
+    office.stops(&format!("{} --again", list(&office, "rent", &[1, 0, 2])), "insufficient_funds");
+    office.handle(Handling::Forwards);
+    office.json(&format!("wallet cancel --run {}", office.listed()[0]["reference"].as_str().unwrap()));
+    office.handle(Handling::Rejects(person(2)));
+    office.stops(&format!("{} --again", list(&office, "moved", &[0, 2])), "insufficient_funds");
+    office.handle(Handling::Forwards);
+    office.json(&format!("{} --again", list(&office, "fees", &[2])));
+    office.json(&format!("{} --again", list(&office, "rent", &[1])));
+
+    let renamed = list(&office, "renamed", &[0, 2]);
+    office.stops(&format!("{renamed} --again"), "equal_payment");
+    office.json(&renamed);
+    assert_eq!(office.received(), [1, 1, 1]);
+}

@@ -32,8 +32,10 @@ impl Store {
 
     /// Records that the list in `file` has shown its results, which finishes the repeats of its rows.
     pub fn finish_repeat_of_file(&mut self, file: &Path, entries: &[Entry]) -> Outcome<()> {
+        let name = identify(file);
+        let has_other_file = self.journal.account.repeating_files.keys().any(|other| *other != name);
         // In this order, a kill between the two steps causes a stop, and not a second payment.
-        self.finish_repeat(entries)?;
+        self.finish_rows(entries, has_other_file)?;
         self.forget_repeating_file(file)
     }
 
@@ -101,6 +103,11 @@ impl Store {
     /// The repeat's cancelled rows end with it, even if the file no longer has them. Otherwise next month's `--again`
     /// would stop at such a row, or would take a payment from the row's own file for its own.
     pub fn finish_repeat(&mut self, entries: &[Entry]) -> Outcome<()> {
+        self.finish_rows(entries, !self.journal.account.repeating_files.is_empty())
+    }
+
+    /// Implements [`Self::finish_repeat`]. `has_other_file` is true if another file has an unfinished `--again`.
+    fn finish_rows(&mut self, entries: &[Entry], has_other_file: bool) -> Outcome<()> {
         let mut transfers: BTreeSet<_> = entries.iter().map(|entry| entry.transfer).collect();
         transfers.retain(|transfer| self.repeating.contains(transfer));
         if transfers.is_empty() {
@@ -119,7 +126,7 @@ impl Store {
             // ended now, continuing that command would pay it twice.
             let mut is_needed = false;
             for run in self.runs_with_live_row(transfer)? {
-                is_needed |= has_other_repeat || self.is_run_unfinished(&run)?;
+                is_needed |= has_other_file || has_other_repeat || self.is_run_unfinished(&run)?;
             }
             if !is_needed {
                 finished.push(transfer);
