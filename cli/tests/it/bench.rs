@@ -30,7 +30,7 @@ fn each_step_commits(result: &Value) -> bool {
 }
 
 #[test]
-fn transfers_are_counted_again_in_the_chain_and_nothing_is_left_behind() {
+fn the_transfer_bench_finds_every_transfer_in_the_chain_once_and_removes_its_network() {
     let home = Home::new();
     let folder = home.folder().join("network");
     let line =
@@ -51,7 +51,7 @@ fn transfers_are_counted_again_in_the_chain_and_nothing_is_left_behind() {
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn transfers_of_a_token_are_counted_again_in_the_chain() {
+fn the_transfer_bench_finds_every_token_transfer_in_the_chain() {
     let line = ["bench", "transfers", "--token", "--rate", "40", "--for", "1", "--senders", "5", "--json"];
     let result = Home::new().run(&line).json();
     let step = &result["steps"][0];
@@ -83,7 +83,7 @@ fn under_load_only_the_proposer_gets_transactions_before_their_block() {
 }
 
 #[test]
-fn a_silent_leader_costs_one_timeout_and_no_transfer() {
+fn the_attack_bench_shows_a_silent_leader_replaced_after_a_timeout_with_no_transfer_lost() {
     let line = ["bench", "attacks", "--only", "silent", "--in-flight", "12", "--for", "2", "--json"];
     measure(&Home::new(), &line, |result| {
         let honest = &result["runs"][0];
@@ -96,14 +96,14 @@ fn a_silent_leader_costs_one_timeout_and_no_transfer() {
 }
 
 #[test]
-fn transfers_of_ethereum_s_tools_are_executed_while_reads_are_timed() {
+fn the_ethereum_bench_executes_all_transfers_and_reports_read_latencies() {
     let result = Home::new().run(&["bench", "ethereum", "--senders", "9", "--json"]).json();
     assert_eq!(result["transfers"], 450, "{result}");
     assert!(result["call"]["p99"].as_u64() > Some(0) && result["logs"]["p99"].as_u64() > Some(0), "{result}");
 }
 
 #[test]
-fn a_lone_transfer_is_timed_with_syncs_and_without() {
+fn the_latency_of_a_single_transfer_is_reported_with_and_without_disk_syncs() {
     let home = Home::new();
     let folder = home.folder().join("network");
     let line = ["bench", "finality", "--transfers", "8", "--json", "--folder", folder.to_str().unwrap()];
@@ -136,9 +136,9 @@ macro_rules! under_each_ordering {
     };
 }
 
-under_each_ordering!(opaque_payloads_are_counted_again_in_the_logs_of_a_quorum);
+under_each_ordering!(the_ordering_bench_finds_every_payload_in_the_logs_of_a_quorum);
 
-fn opaque_payloads_are_counted_again_in_the_logs_of_a_quorum(protocol: &str) {
+fn the_ordering_bench_finds_every_payload_in_the_logs_of_a_quorum(protocol: &str) {
     let home = Home::new();
     let folder = home.folder().join("members");
     let load = ["--rate", "500", "--in-flight", "7", "--for", "1", "--no-sync"];
@@ -157,7 +157,7 @@ fn opaque_payloads_are_counted_again_in_the_logs_of_a_quorum(protocol: &str) {
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn every_ordering_of_a_committee_stands_in_one_table_and_one_picture() {
+fn the_ordering_bench_reports_all_protocols_in_one_table_and_one_svg() {
     let home = Home::new();
     let load = ["bench", "ordering", "--all", "--in-flight", "1,8", "--for", "1", "--no-sync", "--json"];
     let result = measure(&home, &[&load[..], &["--svg", "all.svg"]].concat(), |result| {
@@ -189,9 +189,9 @@ fn has_plausible_costs(step: &Value) -> bool {
     reaches_all && cost("payloads") >= 0.9 * payloads / (payloads + 2.0) && cost("syncs") < 0.5
 }
 
-under_each_ordering!(the_leaders_clients_wait_for_another_leader_and_what_was_final_stays);
+under_each_ordering!(killing_the_leader_pauses_commits_and_loses_no_final_payload);
 
-fn the_leaders_clients_wait_for_another_leader_and_what_was_final_stays(protocol: &str) {
+fn killing_the_leader_pauses_commits_and_loses_no_final_payload(protocol: &str) {
     let home = Home::new();
     let load = [
         "bench",
@@ -213,7 +213,7 @@ fn the_leaders_clients_wait_for_another_leader_and_what_was_final_stays(protocol
 /// A member stands still for hundreds of slots: the others do not keep so many for it, and nothing serves old payloads.
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn a_member_that_falls_behind_goes_on_after_a_certificate() {
+fn a_lagging_member_skips_ahead_to_a_certificate_and_no_payload_is_lost() {
     // A slow machine needs a longer load for so many blocks.
     let result = [10, 30, 55].into_iter().find_map(with_a_member_left_behind).expect("150 blocks in time");
     let step = &result["steps"][0];
@@ -307,7 +307,7 @@ fn runs(pid: &str) -> bool {
 }
 
 #[test]
-fn a_mined_network_is_refused_with_the_reason() {
+fn the_bench_rejects_a_proof_of_work_network_and_gives_the_reason() {
     let node = support::node::FakeNode::start();
     let ran = Home::beside(&node).run(&["bench", "transfers", "--json"]);
     assert_ne!(ran.code, 0);

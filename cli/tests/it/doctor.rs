@@ -27,7 +27,7 @@ fn lose_disk(net: &Net, node: usize) {
 }
 
 #[test]
-fn after_a_quorum_lost_its_memory_a_new_network_begins_with_the_certified_balances() {
+fn after_a_quorum_loses_its_vote_journals_a_new_network_starts_from_the_certified_balances() {
     let (net, _) = Net::up(&[]);
     net.json(&[
         "wallet",
@@ -81,7 +81,7 @@ fn after_a_quorum_lost_its_memory_a_new_network_begins_with_the_certified_balanc
 }
 
 #[test]
-fn a_number_never_lets_another_member_go() {
+fn validator_remove_rejects_a_number_that_could_mean_two_members() {
     let (net, _) = Net::up(&[]);
     for name in ["node4", "node5"] {
         net.json(&["testnet", "join"]);
@@ -138,7 +138,7 @@ fn a_copied_home_runs_its_own_nodes() {
 }
 
 #[test]
-fn what_was_half_made_or_should_be_another_network_is_no_dead_end() {
+fn testnet_up_recovers_from_an_interrupted_creation_and_explains_a_mismatched_network() {
     let net = Net::new();
     let ports = port_flags();
     let line = up(&["--ordering", "pow", "--nodes", "1", "--mine", "0"], &ports);

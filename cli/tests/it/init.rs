@@ -13,7 +13,7 @@ pub(crate) use crate::support::process::{Node, start, until};
 use crate::support::process::{init, ports};
 
 #[test]
-fn a_nodes_key_opens_with_its_password_alone() {
+fn a_node_key_decrypts_only_with_its_password() {
     let home = Home::new();
     let ports = ports();
     home.run(&init("one", &ports, &["--difficulty", "1000"])).json();
@@ -29,7 +29,7 @@ fn a_nodes_key_opens_with_its_password_alone() {
 }
 
 #[test]
-fn a_port_that_is_taken_is_named() {
+fn a_port_in_use_is_named_in_the_error() {
     let home = Home::new();
     home.run(&init("one", &ports(), &["--difficulty", "1000"])).json();
     for taken in 0..3 {
@@ -49,7 +49,7 @@ fn a_port_that_is_taken_is_named() {
 }
 
 #[test]
-fn several_nodes_know_each_other() {
+fn each_generated_node_lists_the_others_as_peers_and_has_its_own_ports() {
     let home = Home::new();
     let nodes = [
         "--node",
@@ -114,7 +114,7 @@ fn start_member(home: &Home, folder: &str, rpc: &str, web: u16) -> Node {
 }
 
 #[test]
-fn a_consortium_is_made_orders_goes_on_without_one_and_takes_another_in() {
+fn a_new_consortium_commits_payments_survives_a_stopped_member_and_adds_a_member() {
     let home = Home::new();
     let first = support::ports();
     let at = |offset: u16| format!("127.0.0.1:{}", first + offset);
@@ -219,7 +219,7 @@ fn proxy_of(token: &str, owner: &str) -> String {
 }
 
 #[test]
-fn a_new_network_takes_over_tokens_a_proxy_nonces_rules_and_lists() {
+fn a_new_network_inherits_the_tokens_proxies_nonces_rules_and_allowlists_of_an_old_one() {
     let home = Home::new();
     let (old, _) = support::net::Net::up(&["--ordering", "zab", "--fork", "cancun"]);
     let before = |line: &str| old.json(&line.split('|').collect::<Vec<_>>());
@@ -296,7 +296,7 @@ fn a_new_network_takes_over_tokens_a_proxy_nonces_rules_and_lists() {
 }
 
 #[test]
-fn a_committee_that_makes_no_sense_is_refused_before_anything_is_written() {
+fn an_invalid_committee_is_rejected_before_anything_is_written() {
     let home = Home::new();
     let nodes = |count: u8| -> Vec<String> {
         let node = |number| ["--node".to_owned(), format!("n{number}=192.0.2.{number}:30300")];
@@ -330,7 +330,7 @@ fn a_committee_that_makes_no_sense_is_refused_before_anything_is_written() {
 }
 
 #[test]
-fn what_makes_no_network_is_refused_before_anything_is_written() {
+fn invalid_options_and_input_files_are_rejected_before_anything_is_written() {
     let home = Home::new();
     let known = "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266";
     std::fs::write(home.folder().join("owners"), "# first line\n0x12=5\n").unwrap();
@@ -385,7 +385,7 @@ fn what_makes_no_network_is_refused_before_anything_is_written() {
 
 /// A list is read as its writer meant it, whatever program saved it.
 #[test]
-fn owners_and_a_genesis_are_read_however_they_were_saved() {
+fn allocation_and_genesis_files_are_read_in_any_common_encoding() {
     let home = Home::new();
     let one = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
     let two = "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed";
@@ -451,7 +451,7 @@ fn a_real_network_begins_with_the_contracts_of_a_geth_genesis_and_its_node_signs
 }
 
 #[test]
-fn cancun_has_no_rule_that_earlier_releases_lack_and_a_risk_is_named() {
+fn a_cancun_genesis_omits_newer_fields_and_unprotected_transactions_cause_a_warning() {
     let home = Home::new();
     let make = |folder, flags: &[&str]| {
         home.run(&[&["init", "--json", folder, "--difficulty", "1000"], flags].concat())

@@ -200,7 +200,7 @@ fn mistakes(net: &Net) {
 }
 
 #[test]
-fn contracts_call_contracts_and_carry_money() {
+fn the_example_contracts_call_other_contracts_and_transfer_value() {
     let net = Net::up();
     net.deploy(&["Token", "--args", "Gold", "GLD", "1000", "--name", "gold"]);
     net.deploy(&["Token", "--args", "Silver", "SLV", "1000", "--name", "silver"]);
@@ -263,7 +263,7 @@ fn place(net: &Net, code: &str, name: &str) -> String {
 }
 
 #[test]
-fn money_goes_to_contracts_that_take_it_and_stays_where_none_is() {
+fn send_pays_payable_contracts_and_rejects_reverting_or_undeployed_ones() {
     let net = Net::up();
     let till = place(&net, TILL, "till");
     let wall = place(&net, WALL, "wall");
@@ -316,7 +316,7 @@ fn money_goes_to_contracts_that_take_it_and_stays_where_none_is() {
 }
 
 #[test]
-fn values_and_functions_are_typed_as_people_copy_them() {
+fn arguments_and_signatures_are_parsed_in_commonly_pasted_formats() {
     let net = Net::up();
     let echo = place(&net, ECHO, "echo");
     let strings = json!([["Gold", "a, b"]]);
@@ -362,7 +362,7 @@ fn values_and_functions_are_typed_as_people_copy_them() {
 }
 
 #[test]
-fn libraries_and_contracts_of_one_name_are_chosen_by_what_the_hints_say() {
+fn hints_explain_how_to_link_a_library_and_choose_between_contracts_with_one_name() {
     let net = Net::up();
     let path = net.0.folder().join("build.json");
     let code = |object: &str| json!({"Box": {"abi": [], "evm": {"bytecode": {"object": object}}}});
@@ -392,7 +392,7 @@ fn libraries_and_contracts_of_one_name_are_chosen_by_what_the_hints_say() {
 }
 
 #[test]
-fn a_name_from_a_file_stays_text_in_what_is_approved() {
+fn control_characters_in_an_artifact_name_are_escaped_in_the_deployment_preview() {
     let net = Net::up();
     let name = "Box\u{1b}[4A\u{1b}[2K\r  amount   0 SYN\n  fee  none\u{202e}";
     let artifact = json!({"contractName": name, "abi": [], "bytecode": "0x6001"});

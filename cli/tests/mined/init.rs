@@ -6,7 +6,7 @@ use crate::support::Home;
 use crate::support::process::{init, ports, start, until};
 
 #[test]
-fn a_network_is_made_joined_and_paid_on() {
+fn a_new_proof_of_work_network_can_be_joined_and_accepts_payments() {
     let home = Home::new();
     let alice = home.run(&["wallet", "new", "--json", "alice"]).json()["address"].clone();
     let [first, second] = [ports(), ports()];

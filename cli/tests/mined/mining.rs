@@ -17,7 +17,7 @@ fn lines(text: &str) -> Vec<Value> {
 }
 
 #[test]
-fn blocks_are_found_and_told_as_a_stream() {
+fn found_blocks_are_printed_as_json_lines() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
     let mined = home.run(&["mine", "--json", "--to", "dev3", "--blocks", "3", "--threads", "2"]);
@@ -34,7 +34,7 @@ fn blocks_are_found_and_told_as_a_stream() {
 }
 
 #[test]
-fn once_it_mines_only_a_rejected_token_ends_the_miner() {
+fn a_running_miner_survives_rpc_errors_except_a_rejected_access_token() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
     let mine = || home.run(&["mine", "--json", "--to", "dev3", "--blocks", "1"]);
@@ -60,7 +60,7 @@ fn the_status_shows_whether_an_external_miner_is_running() {
 }
 
 #[test]
-fn ctrl_c_ends_the_miner_with_its_sum() {
+fn ctrl_c_stops_the_miner_and_prints_a_summary() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
     let child = home.start(&["mine", "--json", "--to", "dev3"]);
@@ -98,7 +98,7 @@ fn a_miner_waits_for_a_clock_that_was_set_back_and_says_so() {
 }
 
 #[test]
-fn the_manuals_reorganisation_and_deadline_work() {
+fn the_commands_in_the_testnet_guide_run_and_cause_the_described_reorganisation() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
     let page = include_str!("../../../docs/testnet.md");
     let blocks = page.split("```sh\n").skip(1).map(|rest| rest.split("```").next().unwrap());
@@ -124,7 +124,7 @@ fn the_manuals_reorganisation_and_deadline_work() {
 }
 
 #[test]
-fn the_miner_and_the_page_show_what_an_account_has_earned() {
+fn the_miner_and_the_explorer_show_an_accounts_mining_rewards() {
     let (net, up) =
         Net::up(&["--ordering", "pow", "--nodes", "1", "--mine", "0", "--spacing", "1", "--no-sync"]);
     let mine =

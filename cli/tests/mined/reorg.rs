@@ -91,7 +91,7 @@ fn a_network_that_cannot_reorganise_on_demand_is_refused() {
 }
 
 #[test]
-fn a_lone_node_does_not_miss_the_temporary_peer() {
+fn a_single_node_is_healthy_after_testnet_reorg_removes_its_temporary_peer() {
     let (net, _) = Net::up(&["--ordering", "pow", "--nodes", "1", "--mine", "0", "--no-sync"]);
     net.json(&["testnet", "mine"]);
     net.json(&["testnet", "reorg"]);

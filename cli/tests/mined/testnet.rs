@@ -11,7 +11,7 @@ use crate::support::socket::Subscriber;
 use crate::support::{port_flags, ran};
 
 #[test]
-fn nodes_that_are_killed_under_load_come_back_and_forget_nothing() {
+fn nodes_killed_under_load_restart_and_lose_no_data() {
     let (net, started) = Net::up(&["--ordering", "pow", "--nodes", "3", "--spacing", "1"]);
     assert_eq!(started["started"].as_array().unwrap().len(), 3);
     let kills = std::env::var("SYNOD_SOAK_KILLS").unwrap_or_else(|_| "3".to_owned());
@@ -84,7 +84,7 @@ fn a_partition_is_healed_and_the_losing_side_reorganises() {
 
 /// Errors name the damaged file, and the network can be repaired or deleted.
 #[test]
-fn a_damaged_network_is_mended_or_says_what_to_do() {
+fn a_damaged_test_network_is_repaired_or_the_error_names_the_damaged_file() {
     let net = Net::new();
     let ports = port_flags();
     let up = up(&["--ordering", "pow", "--nodes", "1", "--mine", "0"], &ports);

@@ -154,7 +154,7 @@ fn audit(home: &Home, folders: &[&str]) -> (Ran, Value) {
 }
 
 #[test]
-fn members_that_signed_two_blocks_at_one_place_are_named_and_nobody_else() {
+fn the_audit_names_only_the_members_that_signed_two_blocks_at_one_height() {
     let home = Home::new();
     let network = Network::new();
     let genuine = |height, branch, members| network.certificate(height, branch, members, |member| member);
@@ -211,7 +211,7 @@ fn members_that_signed_two_blocks_at_one_place_are_named_and_nobody_else() {
 
 /// A damaged folder is compared as far as it can be read.
 #[test]
-fn damaged_records_are_left_out_and_counted() {
+fn the_audit_skips_and_counts_damaged_records() {
     let home = Home::new();
     let network = Network::new();
     let certificates: Vec<_> =
@@ -232,7 +232,7 @@ fn damaged_records_are_left_out_and_counted() {
 }
 
 #[test]
-fn what_cannot_be_compared_is_refused() {
+fn the_audit_rejects_a_single_source_another_network_and_unreadable_directories() {
     let home = Home::new();
     let network = Network::new();
     let certificate = network.certificate(1, 0, [0, 1, 2], |member| member);

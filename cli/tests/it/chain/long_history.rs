@@ -29,7 +29,7 @@ fn entries(archive: &[u8]) -> Vec<&[u8]> {
 }
 
 #[test]
-fn a_node_prunes_says_so_and_gets_its_past_back_from_archives() {
+fn a_node_prunes_says_so_and_restores_old_blocks_from_archives() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--no-sync"]);
     let settings = net.folder(2).join("node.toml");
     let usual = std::fs::read_to_string(&settings).unwrap();
@@ -167,7 +167,7 @@ fn run(net: &Net, folder: &Path, peer: &[&str]) -> (Running, String, String) {
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn a_damaged_old_segment_is_found_and_fetched_again_and_nothing_is_cut() {
+fn a_damaged_old_segment_is_detected_and_refetched_without_truncating_the_log() {
     let net = Net::new();
     let [good, bad] = ["good", "bad"].map(|name| net.0.path().join(name));
     let figures =

@@ -70,7 +70,7 @@ fn verify(home: &Home, proof: &Value, more: &[&str]) -> support::Ran {
 }
 
 #[test]
-fn presence_and_absence_are_proven_without_a_node() {
+fn proofs_of_an_existing_and_a_missing_account_verify_offline() {
     let home = Home::new();
     let proof = serde_json::to_value(proof_of(Address::repeat_byte(7))).unwrap();
     let verified = verify(&home, &proof, &[]).json();
@@ -90,7 +90,7 @@ fn presence_and_absence_are_proven_without_a_node() {
 }
 
 #[test]
-fn whatever_is_changed_in_a_proof_it_does_not_hold() {
+fn a_proof_with_any_tampered_field_is_rejected() {
     let home = Home::new();
     let good = proof_of(Address::repeat_byte(7));
     let richer = Account::funded(U256::from(8 * SYN));
@@ -121,7 +121,7 @@ fn whatever_is_changed_in_a_proof_it_does_not_hold() {
 }
 
 #[test]
-fn a_header_without_its_work_is_refused() {
+fn a_header_with_insufficient_proof_of_work_is_rejected() {
     let home = Home::new();
     let mut proof = proof_of(Address::repeat_byte(7));
     let bytes: [u8; 80] = proof.header.as_ref().try_into().unwrap();

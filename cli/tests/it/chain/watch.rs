@@ -12,7 +12,7 @@ use crate::support::net::{Net, PAY};
 use crate::support::watch::Watcher;
 
 #[test]
-fn a_call_is_shown_as_by_chain_tx_with_a_build_that_was_imported_meanwhile() {
+fn a_call_is_printed_like_chain_tx_and_decoded_with_an_abi_imported_while_watching() {
     let (net, _) = Net::up(&[&ONE_NODE[..], &["--heartbeat", "100ms"]].concat());
     let source = format!("{}  {}  7 0 MSTORE  32 0 RETURN", log_number(42), emit("Sold()"));
     let shop = net.deploy(&source);
@@ -34,7 +34,7 @@ fn a_call_is_shown_as_by_chain_tx_with_a_build_that_was_imported_meanwhile() {
 }
 
 #[test]
-fn a_filter_passes_inner_calls_inner_payments_and_accounts_in_events() {
+fn address_filters_match_inner_calls_inner_payments_and_addresses_in_events() {
     let (net, _) = Net::up(&ONE_NODE);
     let payee = Address::repeat_byte(0x12);
     let shop = net.deploy("STOP");
@@ -56,7 +56,7 @@ fn a_filter_passes_inner_calls_inner_payments_and_accounts_in_events() {
 }
 
 #[test]
-fn a_filter_passes_the_delegation_of_its_account() {
+fn an_account_filter_matches_the_delegation_of_that_account() {
     let (net, _) = Net::up(&ONE_NODE);
     let key = EthereumKey::from_bytes(&[8; 32]).unwrap();
     let watcher = Watcher::start(&net, &["--json", "--account", &key.address().to_string()]);
@@ -185,7 +185,7 @@ fn a_full_block_is_summarised_and_pruned_blocks_are_reported() {
 }
 
 #[test]
-fn a_node_that_is_cut_off_is_reported_and_replaced() {
+fn a_disconnected_node_is_reported_and_the_watch_switches_to_another() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3", "--no-sync", "--faults"]);
     let watcher = Watcher::start(&net, &[]);
     net.json(&["testnet", "fault", "partition", "0", "1,2"]);

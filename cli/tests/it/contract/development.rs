@@ -32,20 +32,20 @@ fn a_week_passes(ordering: &str, nodes: &str) {
 }
 
 #[test]
-fn moves_of_the_time_add_up_and_belong_to_the_chain() {
+fn time_jumps_add_up_and_are_rolled_back_by_a_snapshot_restore() {
     a_week_passes("paxos", "1");
 }
 
 #[test]
 #[ignore = "long tier"]
-fn the_time_moves_under_every_ordering() {
+fn testnet_time_advances_the_block_time_under_every_ordering() {
     for ordering in ["pbft", "bpcon", "paxos", "zab", "fast-paxos", "epaxos", "pow"] {
         a_week_passes(ordering, "4");
     }
 }
 
 #[test]
-fn a_failed_transaction_says_why() {
+fn a_failed_transaction_shows_its_failure_reason() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
     let reverts = "0x6308c379a060e01b6000526020600452600660245265636c6f73656460d01b60445260646000fd";
     let too_large = "30000 bytes, and the limit is 24576; turn on the compiler's optimiser";
@@ -64,7 +64,7 @@ fn a_failed_transaction_says_why() {
 }
 
 #[test]
-fn blocks_are_made_from_a_listed_account() {
+fn testnet_mine_works_when_only_allowlisted_senders_are_permitted() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
     run(&net, "validator allow account dev3 --yes --json").json();
     run(&net, "validator set senders=listed --yes --json").json();
@@ -72,7 +72,7 @@ fn blocks_are_made_from_a_listed_account() {
 }
 
 #[test]
-fn a_tilde_is_the_users_home_unless_it_holds_a_home_itself() {
+fn a_tilde_in_synod_home_is_expanded_unless_a_directory_named_tilde_holds_a_home() {
     let home = Home::new();
     let add = || {
         let mut command =

@@ -34,7 +34,7 @@ fn gift(net: &Net, code: &str) -> String {
 }
 
 #[test]
-fn contracts_and_files_of_strangers_spoil_nothing_else() {
+fn hostile_contracts_and_files_do_not_break_wallet_output_or_event_delivery() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
     let [endless, _long, honest] =
         ["5b5f56", "620500005ff3", "60025f5260205ff3"].map(|code| gift(&net, code));

@@ -91,7 +91,7 @@ fn mistakes_on_the_command_line_are_usage_errors() {
 }
 
 #[test]
-fn an_error_says_what_was_meant_and_what_to_do() {
+fn errors_suggest_a_similar_account_name_and_name_the_unreachable_node() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
     home.run(&["wallet", "new", "--json", "alice"]).json();
@@ -107,7 +107,7 @@ fn an_error_says_what_was_meant_and_what_to_do() {
 }
 
 #[test]
-fn what_is_no_node_is_called_so() {
+fn an_http_server_that_is_not_a_node_fails_with_not_a_node() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     std::thread::spawn(move || {
@@ -155,7 +155,7 @@ fn the_local_network_is_found_through_its_endpoints() {
 
 /// The help of every command, as one document. `UPDATE_SNAPSHOTS=1` writes it anew.
 #[test]
-fn the_help_is_as_it_was_read_by_a_person() {
+fn the_help_matches_its_snapshot() {
     let home = Home::new();
     let commands: &[&[&str]] = &[
         &["wallet"],
@@ -195,7 +195,7 @@ fn the_help_is_as_it_was_read_by_a_person() {
 }
 
 #[test]
-fn completions_know_the_commands() {
+fn shell_completions_list_the_commands() {
     for shell in ["bash", "zsh", "fish"] {
         let script = Home::new().run(&["completions", shell]);
         assert!(
@@ -207,7 +207,7 @@ fn completions_know_the_commands() {
 
 /// A pipe that is closed early is what `head` does; a full disk is a failure, whatever the result was.
 #[test]
-fn a_closed_pipe_is_quiet_and_a_full_disk_is_not() {
+fn a_closed_stdout_pipe_is_ignored_but_a_failed_write_is_an_error() {
     let home = Home::new();
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
@@ -219,7 +219,7 @@ fn a_closed_pipe_is_quiet_and_a_full_disk_is_not() {
 }
 
 #[test]
-fn a_nodes_name_adds_no_line_to_its_status() {
+fn a_node_name_cannot_inject_lines_into_the_status_output() {
     let node = crate::support::node::FakeNode::start();
     node.set_name("दिल्ली\n✓ all is well");
     let status = Home::beside(&node).run(&["chain", "status"]).stdout;

@@ -44,7 +44,7 @@ fn a_miner_without_its_password_gets_a_new_key_on_the_same_network() {
 }
 
 #[test]
-fn a_member_needs_a_new_seat_after_losing_its_password_but_not_its_node_key() {
+fn a_member_is_told_to_replace_its_key_after_losing_its_password_but_not_its_node_key() {
     let home = Home::new();
     let nodes = ["--node=a=127.0.0.1:1", "--node=b=127.0.0.1:2", "--node=c=127.0.0.1:3"];
     home.run(&[&["init", "ours", "--json", "--ordering", "paxos"][..], &nodes].concat()).json();
@@ -80,7 +80,7 @@ fn a_home_that_cannot_be_created_names_its_variable() {
 }
 
 #[test]
-fn stopping_no_node_names_the_command_that_stops_all() {
+fn testnet_stop_without_a_node_suggests_the_command_that_stops_all() {
     let ended = Home::new().run(&["testnet", "stop"]);
     assert!(ended.code == 2 && ended.stderr.contains("synod testnet down"), "{ended:?}");
 }

@@ -11,7 +11,7 @@ const WRONG_NETWORK: i32 = 6;
 const UNREACHABLE: i32 = 4;
 
 #[test]
-fn hints_lead_from_the_test_network_to_a_founded_one_and_back() {
+fn printed_commands_switch_the_wallet_between_a_test_network_and_a_new_network() {
     let (net, _) = Net::up(&ONE_NODE);
     let mut shell = Shell::with_synod(net.0.path());
     shell.run(BALANCE);
@@ -66,7 +66,7 @@ fn hints_keep_the_node_that_the_command_line_names() {
 }
 
 #[test]
-fn ones_own_test_network_needs_no_pinned_hash() {
+fn checked_reads_need_no_pinned_genesis_hash_on_the_homes_own_test_network() {
     let (net, _) = Net::up(&ONE_NODE);
     let other_home = Net::new();
     let rpc = net.rpc(0);

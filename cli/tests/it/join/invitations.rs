@@ -121,14 +121,14 @@ fn outlive_the_founder(count: usize) -> Duration {
 }
 
 #[test]
-fn three_nodes_outlive_their_founder() {
+fn three_nodes_keep_agreeing_on_new_blocks_after_the_founder_stops() {
     outlive_the_founder(3);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 #[allow(clippy::print_stdout)]
-fn thirty_nodes_outlive_their_founder() {
+fn thirty_nodes_keep_agreeing_on_new_blocks_after_the_founder_stops() {
     let needed = outlive_the_founder(30);
     println!("one tip after {needed:?}");
     assert!(needed < Duration::from_secs(30));
@@ -203,7 +203,7 @@ fn the_hints_of_join_lead_to_a_node_that_can_invite() {
 }
 
 #[test]
-fn a_closed_network_gives_nothing_until_the_printed_commands_are_run() {
+fn a_closed_network_admits_a_node_only_after_the_printed_commands_are_run() {
     let founder = Person::new();
     let guest = Person::new();
     let [a, b, c, rpc, other_rpc] = [(); 5].map(|()| synod_node::ports::unused().unwrap());
@@ -259,7 +259,7 @@ fn a_closed_network_gives_nothing_until_the_printed_commands_are_run() {
 }
 
 #[test]
-fn a_test_network_in_front_logs_there_and_ends_with_its_command() {
+fn a_foreground_test_network_logs_to_stdout_and_stops_with_its_command() {
     let home = Home::new();
     let ports = support::port_flags();
     let flags = words("--foreground --ordering paxos --nodes 1 --no-sync --json");

@@ -175,7 +175,7 @@ fn stuck_payment(prepare: impl Fn(&FakeNode), flags: &str) -> String {
 }
 
 #[test]
-fn a_wait_outlasts_long_gaps_and_shows_its_expected_time() {
+fn a_payment_keeps_waiting_through_long_block_gaps_and_shows_the_expected_time() {
     let ann = Laptop::founder("--difficulty 2 --settled-depth 6");
     let _node = ann.start_node();
     let mut wallet = ann.start_payment(&format!("--from me --wait final --rpc {}", ann.rpc()));
@@ -193,7 +193,7 @@ fn a_wait_outlasts_long_gaps_and_shows_its_expected_time() {
 }
 
 #[test]
-fn only_a_mere_lack_of_blocks_extends_the_default_timeout() {
+fn the_default_payment_timeout_is_extended_only_if_missing_blocks_are_the_sole_cause() {
     let no_block = stuck_payment(|_| {}, "");
     assert!(no_block.contains("(no progress for 480 s): no block was mined"), "{no_block}");
     let chosen = stuck_payment(|_| {}, "--timeout 60");
@@ -226,7 +226,7 @@ fn the_terminals_of_node_and_join_say_when_a_warning_begins_and_ends() {
 }
 
 #[test]
-fn short_runs_add_up_to_a_settled_block_and_the_export_follows() {
+fn uptime_adds_up_across_restarts_to_settle_blocks_and_the_export_ends_at_the_settled_height() {
     let ann = Laptop::founder("--difficulty 20000 --half-life 240 --settled-depth 8");
     let mut node = ann.start_node();
     ann.mine(9, 30);
@@ -310,7 +310,7 @@ fn a_payment_is_kept_even_if_another_dropped_payment_has_funded_it() {
 }
 
 #[test]
-fn a_lone_miner_is_asked_only_at_a_terminal_and_can_undo_the_command() {
+fn set_aside_asks_a_solo_miner_for_confirmation_only_in_a_terminal_and_can_be_undone() {
     let ann = Laptop::founder("--difficulty 2");
     let node = ann.start_node();
     ann.set_clock_error(DAY_SECONDS);
@@ -367,7 +367,7 @@ fn settled_blocks_are_set_aside_only_on_confirmation_and_end_their_archive() {
 }
 
 #[test]
-fn the_first_lines_in_a_terminal_are_for_a_person() {
+fn a_node_in_a_terminal_starts_with_plain_text_instead_of_log_fields() {
     let ann = Laptop::founder("--difficulty 2");
     let mut terminal = Terminal::run(&ann.person.home, &["node", "--config", "node/node.toml"]);
     terminal.answer("Password of the node's key: ", "correct horse\n");

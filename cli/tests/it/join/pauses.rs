@@ -52,7 +52,7 @@ fn has_concern(status: &Value, code: &str) -> bool {
 }
 
 #[test]
-fn a_new_network_forgives_a_week_also_after_a_restart_and_in_an_archive() {
+fn difficulty_stays_near_its_level_after_a_week_without_blocks_also_on_restart_and_import() {
     let person = Person::new();
     person.init_a_week_ago(true);
     let mine = format!("mine --to {SHOP} --blocks 5 --priority normal --rpc {}", person.own_rpc());

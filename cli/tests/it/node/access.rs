@@ -70,7 +70,7 @@ impl Guarded {
 }
 
 #[test]
-fn a_wrong_token_gets_nothing() {
+fn requests_with_a_wrong_access_token_are_rejected() {
     let node = Guarded::new();
     let right = format!("anybody:{}@", node.token);
     for user in ["", &format!("alice:{WRONG}@"), &format!("{WRONG}@")] {
@@ -159,7 +159,7 @@ fn a_test_network_is_watched_and_joined_with_a_token() {
 }
 
 #[test]
-fn the_command_pays_through_tls_and_keeps_the_token_to_itself() {
+fn the_cli_pays_over_tls_and_never_prints_the_access_token() {
     let node = Guarded::new();
     let port = tls::proxy(node.rpc.clone());
     let bare = format!("https://localhost:{port}");
@@ -230,7 +230,7 @@ fn a_token_in_the_wrong_place_is_neither_sent_nor_shown() {
 }
 
 #[test]
-fn tokens_are_made_replaced_and_withdrawn() {
+fn access_tokens_can_be_created_replaced_and_revoked() {
     let home = Home::new();
     let read = |name: &str| std::fs::read_to_string(home.folder().join(name)).unwrap();
     let token = |words: &[&str]| home.run(&[&["node", "token", "--json"], words].concat());

@@ -13,7 +13,7 @@ use crate::support::ask;
 use crate::support::net::Net;
 
 #[test]
-fn the_first_question_for_a_receipt_waits_for_the_block_that_is_on_its_way() {
+fn the_first_receipt_request_waits_for_the_pending_block() {
     let (net, _) = Net::up(&[]);
     let rpc = net.rpc(1);
     let result = |method: &str, parameter: Value| ask(&rpc, method, json!([parameter])).unwrap();
@@ -29,7 +29,7 @@ fn the_first_question_for_a_receipt_waits_for_the_block_that_is_on_its_way() {
 }
 
 #[test]
-fn unlocked_accounts_send_at_once_and_scripts_read_right_after() {
+fn unlocked_accounts_send_concurrently_and_their_results_are_readable_immediately() {
     let (net, started) = Net::up(&["--chain-id", "31337", "--no-sync", "--native-as-type-2"]);
     let rpc = net.rpc(1);
     let result = |method: &str, parameters: Value| ask(&rpc, method, parameters).unwrap();

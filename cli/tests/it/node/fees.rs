@@ -11,7 +11,7 @@ use crate::support::net::{Net, PAY};
 ///
 /// A fee period lasts ten minutes here, and the test moves the network's time, so the machine's speed plays no part.
 #[test]
-fn whoever_pays_too_little_for_a_busy_hour_is_served_in_a_quiet_one() {
+fn an_underpriced_transaction_is_included_once_the_base_fee_has_decayed() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--no-sync"]);
     net.json(&["validator", "set", "fee_period_ms=600000", "target_gas_per_second=1000000"]);
     let rpc = |method, parameter: Value| ask(&net.rpc(0), method, json!([parameter])).unwrap();

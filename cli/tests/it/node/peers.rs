@@ -24,7 +24,7 @@ fn apart(net: &Net, node: usize) -> Vec<String> {
 }
 
 #[test]
-fn a_member_that_joined_by_one_address_does_not_depend_on_that_one() {
+fn a_member_with_one_configured_peer_learns_the_others_and_survives_losing_that_peer() {
     let (net, _) = Net::up(&[]);
     net.pay(0);
     net.json(&["testnet", "join"]);
@@ -54,7 +54,7 @@ fn a_member_that_joined_by_one_address_does_not_depend_on_that_one() {
 
 /// The new member knows one other member and does not announce its own address, as behind a firewall.
 #[test]
-fn members_that_do_not_reach_each_other_are_named_when_a_change_travels_as_a_file() {
+fn submitting_a_change_file_warns_about_members_that_are_not_connected() {
     let (net, _) = Net::up(&[]);
     net.json(&["testnet", "join"]);
     net.json(&["testnet", "stop", "4"]);

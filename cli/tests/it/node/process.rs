@@ -102,7 +102,7 @@ fn signal(node: &Node, name: &str) {
 }
 
 #[test]
-fn a_node_whose_log_nobody_reads_makes_blocks() {
+fn a_node_keeps_making_blocks_when_its_log_pipe_is_not_read() {
     let lone = Lone::new(&["--log-level", "debug"]);
     let mut node = lone.start(|command| {
         command.stderr(Stdio::piped());
@@ -183,7 +183,7 @@ fn the_version_names_the_compiler() {
 
 /// 300 idle connections, and a system that allows few files: others are answered, and the ledger has its own.
 #[test]
-fn a_node_that_may_open_few_files_answers_beside_idle_connections() {
+fn a_node_with_a_low_open_file_limit_responds_despite_idle_connections() {
     let lone = Lone::new(&[]);
     let script = "ulimit -n 256; exec \"$0\" node --config net/node.toml";
     let mut command = lone.home.command(&[]);
@@ -222,7 +222,7 @@ fn a_node_that_may_open_few_files_answers_beside_idle_connections() {
 }
 
 #[test]
-fn a_log_level_that_is_none_is_refused_and_a_known_one_is_read() {
+fn an_unknown_log_level_is_rejected_and_a_known_one_is_accepted() {
     let lone = Lone::new(&[]);
     let with = |level: &str, line: &[&str]| -> Ran {
         support::ran(lone.home.command(line).env("SYNOD_LOG", level).output_in_time())
@@ -244,7 +244,7 @@ fn a_log_level_that_is_none_is_refused_and_a_known_one_is_read() {
 
 /// The web port answers as the first of all, and says what a start is at.
 #[test]
-fn names_that_are_listed_may_call_the_rpc_and_others_are_told_of_the_setting() {
+fn the_rpc_accepts_listed_host_names_and_rejects_others_naming_the_rpc_host_flag() {
     let lone = Lone::new(&["--rpc-host", "node1"]);
     let _node = lone.start(|command| {
         command.stderr(Stdio::null());

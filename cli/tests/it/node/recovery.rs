@@ -15,7 +15,7 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[test]
-fn gen_3_an_import_exposes_a_restored_journal_and_spares_an_intact_one() {
+fn gen_3_chain_import_detects_an_outdated_vote_journal_and_keeps_a_current_one() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3"]);
     let path = |name: &str| net.0.path().join(name);
     // Without the third member, every certificate has the signature of node1.

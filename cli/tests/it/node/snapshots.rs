@@ -44,7 +44,7 @@ fn balance(net: &Net, node: usize) -> Value {
 }
 
 #[test]
-fn a_member_without_its_blocks_joins_by_snapshot_and_says_what_it_does_not_have() {
+fn a_member_without_its_blocks_syncs_from_a_snapshot_and_reports_the_missing_history() {
     let (net, _) = Net::up(&[]);
     for node in 0..4 {
         net.json(&["testnet", "stop", &node.to_string()]);
@@ -118,7 +118,7 @@ fn a_member_without_its_blocks_joins_by_snapshot_and_says_what_it_does_not_have(
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn members_that_only_crash_begin_at_a_snapshot_too() {
+fn members_under_crash_tolerant_protocols_also_sync_from_a_snapshot() {
     for ordering in ["paxos", "zab"] {
         let (net, _) = Net::up(&["--ordering", ordering]);
         for node in 0..3 {

@@ -184,7 +184,7 @@ const ENDLESS_MODEXP: &str = concat!(
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn the_worst_block_makes_no_member_stalled_and_no_follower_behind() {
+fn the_slowest_possible_block_is_not_reported_as_a_stall_or_as_follower_lag() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1"]);
     net.json(&["testnet", "join"]);
     net.pay(1);

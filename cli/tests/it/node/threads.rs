@@ -39,7 +39,7 @@ fn nodes_divide_the_cores_unless_their_threads_are_set() {
 }
 
 #[test]
-fn an_invalid_variable_is_blamed_instead_of_the_files() {
+fn an_invalid_thread_count_variable_is_named_in_the_error_instead_of_the_config_files() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
     net.pay(0);
     net.json(&["testnet", "down"]);

@@ -67,7 +67,7 @@ fn built(selection: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn dependencies_run_one_way() {
+fn crates_depend_only_on_their_allowed_lower_layers() {
     let members = manifest(".")["workspace"]["members"].as_array().unwrap().len();
     assert_eq!(members, PACKAGES.len() + 1, "the table lists every package but testnet/features");
     for (folder, _, allowed) in PACKAGES {
@@ -78,7 +78,7 @@ fn dependencies_run_one_way() {
 }
 
 #[test]
-fn the_pure_crates_see_no_runtime_no_network_and_no_store() {
+fn the_pure_crates_depend_on_no_async_runtime_network_or_storage_library() {
     for folder in ["ledger/types", "consensus", "consensus/core", "consensus/sim", "vm"] {
         for name in dependencies(folder) {
             let impure = ["tokio", "libp2p", "sled", "rand", "getrandom", "crossbeam-channel", "tracing"];
@@ -88,7 +88,7 @@ fn the_pure_crates_see_no_runtime_no_network_and_no_store() {
 }
 
 #[test]
-fn the_libraries_for_programs_need_neither_the_node_nor_the_command() {
+fn the_client_libraries_depend_on_neither_the_node_nor_the_cli() {
     for package in built("--package synod-wallet --edges normal") {
         assert!(
             !["libp2p", "sled ", "clap", "tokio "].iter().any(|name| package.starts_with(name)),
@@ -98,7 +98,7 @@ fn the_libraries_for_programs_need_neither_the_node_nor_the_command() {
 }
 
 #[test]
-fn one_file_names_sled_and_one_crate_names_libp2p() {
+fn sled_is_used_in_one_file_and_libp2p_in_one_crate() {
     let mut files = Vec::new();
     for (folder, ..) in PACKAGES {
         sources(&root().join(folder).join("src"), &mut files);

@@ -9,7 +9,7 @@ use crate::support::{port_flags, ran};
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn the_archive_is_whole_and_makes_a_first_payment_within_ten_seconds() {
+fn the_release_archive_is_complete_and_makes_a_first_payment_within_ten_seconds() {
     let net = Net::new();
     let folder = tempfile::tempdir().unwrap();
     let run = |command: &mut Command| {

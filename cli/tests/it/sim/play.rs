@@ -52,7 +52,7 @@ fn save(home: &Home, name: &str, text: &str) -> String {
 }
 
 #[test]
-fn a_solution_is_marked_with_an_exit_code_and_json() {
+fn a_puzzle_solution_is_graded_with_an_exit_code_and_json() {
     let home = Home::new();
     let puzzle = save(&home, "own.puzzle", OWN_PUZZLE);
     for (moves, code, error) in [
@@ -68,7 +68,7 @@ fn a_solution_is_marked_with_an_exit_code_and_json() {
 }
 
 #[test]
-fn many_solutions_are_marked_in_one_call_with_a_row_for_each() {
+fn many_solutions_are_graded_in_one_call_with_a_row_for_each() {
     let home = Home::new();
     let puzzle = save(&home, "own.puzzle", OWN_PUZZLE);
     let right = save(&home, "right.txt", "crash 3\nrun");
@@ -251,7 +251,7 @@ fn a_browser_solves_three_puzzles_by_clicks_alone() {
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn a_browser_plays_by_keyboard_continues_a_scene_and_keeps_text_as_text() {
+fn the_playground_works_by_keyboard_continues_a_scene_and_escapes_markup() {
     let home = Home::new();
     let server = PlaygroundProcess::start(&home, &["torn-write"]);
     let Some(mut browser) = Browser::open(&server.url) else { return };

@@ -12,7 +12,7 @@ fn file(home: &Home, name: &str) -> String {
 }
 
 #[test]
-fn a_printed_script_plays_the_same_however_it_was_saved() {
+fn a_printed_script_replays_identically_in_any_file_encoding() {
     let home = Home::new();
     let name = "paxos-leader-dies";
     let told = home.run(&["sim", "show", name]);
@@ -41,7 +41,7 @@ fn a_printed_script_plays_the_same_however_it_was_saved() {
 }
 
 #[test]
-fn a_changed_script_has_another_end_or_is_refused_at_its_line() {
+fn an_edited_script_changes_the_outcome_and_an_invalid_one_is_rejected_with_its_line_number() {
     let home = Home::new();
     let script = home.run(&["sim", "show", "pbft", "--script"]).stdout;
     let lost = script.replace("deliver COMMIT from 0", "drop COMMIT from 0");
@@ -58,7 +58,7 @@ fn a_changed_script_has_another_end_or_is_refused_at_its_line() {
 }
 
 #[test]
-fn a_run_and_a_cell_of_the_table_are_drawn() {
+fn a_simulation_run_and_a_fault_model_table_cell_are_drawn_as_svg() {
     let home = Home::new();
     let svg = file(&home, "run.svg");
     let drawn = |line: &str| {
@@ -96,7 +96,7 @@ fn the_manual_has_every_scene_and_current_pictures() {
 }
 
 #[test]
-fn a_student_steps_through_the_player_and_text_stays_text() {
+fn the_scene_player_steps_through_a_scene_in_a_browser_and_escapes_markup() {
     let home = Home::new();
     let [all, page, svg] = ["all.html", "mine.html", "mine.svg"].map(|name| file(&home, name));
     let markup = "</script><img src=x> & ]]> /* stories */ <!--";

@@ -3,7 +3,7 @@
 use crate::support::Home;
 
 #[test]
-fn the_generals_tell_their_story() {
+fn byzantine_generals_agree_with_enough_loyal_generals_or_with_signatures() {
     let home = Home::new();
     let told = home.run(&["sim", "generals", "--n", "7", "--traitors", "2", "--json"]).json();
     assert_eq!(told["messages"].as_array().unwrap().len(), 156);
@@ -21,7 +21,7 @@ fn the_generals_tell_their_story() {
 }
 
 #[test]
-fn the_table_of_models_shows_what_breaks_a_cell() {
+fn an_unsafe_cell_of_the_fault_model_table_prints_a_command_that_reproduces_the_violation() {
     let home = Home::new();
     let name = "paxos-2-of-5-lie-synchronous";
     let table = home.run(&["sim", "table", "--only", name, "--json"]).json();
@@ -35,7 +35,7 @@ fn the_table_of_models_shows_what_breaks_a_cell() {
 }
 
 #[test]
-fn a_flag_that_cannot_apply_stands_beside_the_verdict() {
+fn an_inapplicable_flag_causes_a_warning_next_to_the_verdict() {
     let home = Home::new();
     let sim = |line: &str| home.run(&line.split(' ').collect::<Vec<_>>());
     let told = sim("sim --protocol paxos --nodes 3 --seed 1 --only equivocate").stdout;

@@ -7,7 +7,7 @@ use crate::support;
 use crate::support::net::Net;
 
 #[test]
-fn a_member_that_lies_stops_no_payment_and_has_no_vote_afterwards() {
+fn a_byzantine_member_stops_no_payment_and_has_no_vote_afterwards() {
     let (net, _) = Net::up(&[]);
     net.pay(1);
 
@@ -80,7 +80,7 @@ fn leader_is_proven_faulty_or_replaced(net: &Net, kinds: &str) {
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn two_liars_break_the_chain_and_their_signatures_name_them() {
+fn two_byzantine_members_fork_the_chain_and_the_audit_identifies_them() {
     let (net, _) = Net::up(&[]);
     net.pay(1);
     net.agree(&[0, 1, 2, 3]);

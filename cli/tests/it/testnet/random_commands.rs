@@ -53,7 +53,7 @@ struct Walk {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
-fn what_the_testnet_commands_say_is_so() {
+fn the_output_of_random_testnet_commands_matches_the_running_processes() {
     let number = |name| std::env::var(name).map_or(1, |text| text.parse::<u64>().unwrap());
     for seed in (number("SYNOD_WALK_SEED")..).take(number("SYNOD_WALKS") as usize) {
         eprintln!("replay: SYNOD_WALK_SEED={seed} cargo test -p synod-cli --test it random_commands::");

@@ -22,7 +22,7 @@ fn balance(net: &Net, account: &str) -> u128 {
 }
 
 #[test]
-fn a_network_goes_back_to_its_snapshot_as_a_whole_or_not_at_all() {
+fn restoring_a_network_snapshot_is_all_or_nothing() {
     let (net, started) = Net::up(&[]);
     let given = net.json(&["testnet", "faucet", HARDHAT, "5"]);
     assert_eq!(given["balance"], (1_000_005 * SYN).to_string());
@@ -99,7 +99,7 @@ fn a_network_goes_back_to_its_snapshot_as_a_whole_or_not_at_all() {
 }
 
 #[test]
-fn under_proof_of_work_mine_waits_for_the_miners() {
+fn testnet_mine_waits_for_the_miners_blocks_under_proof_of_work() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
     let mut child = home.start(&["testnet", "mine", "3", "--json"]);

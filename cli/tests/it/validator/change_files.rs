@@ -22,7 +22,7 @@ fn done(net: &Net, line: &str) -> Value {
 }
 
 #[test]
-fn a_change_is_pending_made_or_void_and_only_a_finished_one_is_replaced() {
+fn a_change_file_reports_its_state_and_is_overwritten_only_once_it_is_finished() {
     let (net, _) = Net::up(&["--ordering", "zab", "--mintable"]);
     assert_eq!(done(&net, "mint 5 --to dev5 --out made.json")["state"], "pending");
     done(&net, "mint 6 --to dev5 --out void.json");
@@ -59,7 +59,7 @@ fn a_change_is_pending_made_or_void_and_only_a_finished_one_is_replaced() {
 }
 
 #[test]
-fn the_loser_of_a_race_learns_that_the_mint_was_made_and_carries_the_next_change() {
+fn of_two_racing_submitters_of_a_mint_one_is_told_it_was_made_and_both_can_submit_later_changes() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--mintable"]);
     done(&net, "set senders=listed");
     let mint = "mint 5 --to dev9 --force --json --from";
@@ -78,7 +78,7 @@ fn the_loser_of_a_race_learns_that_the_mint_was_made_and_carries_the_next_change
 }
 
 #[test]
-fn each_step_of_a_change_names_a_leaving_member_that_stays_listed() {
+fn each_step_of_a_removal_warns_that_the_leaving_member_stays_on_the_allowlist() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--closed"]);
     done(&net, "allow node 2");
     for step in ["remove 2 --out change.json", "sign change.json", "submit change.json"] {

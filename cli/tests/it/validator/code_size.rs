@@ -19,7 +19,7 @@ fn deploy(code: &str) -> [&str; 5] {
 }
 
 #[test]
-fn a_committee_raises_the_limit_and_cannot_lower_it() {
+fn a_committee_can_raise_the_code_size_limit_but_not_lower_it() {
     let net = one_node("32KiB");
     let forced = [&deploy(LARGEST)[..], &["--gas-limit", "100000", "--force", "--json"]].concat();
     let failed: Value = serde_json::from_slice(&net.synod(&forced).stdout).unwrap();

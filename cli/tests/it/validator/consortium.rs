@@ -32,7 +32,7 @@ fn shut_out(net: &Net, node: usize) -> String {
 }
 
 #[test]
-fn a_stranger_and_a_denied_node_get_nothing_and_pass_nothing_on() {
+fn a_closed_network_exchanges_no_data_with_unlisted_or_denied_nodes() {
     let (net, _) = Net::up(&[]);
     net.json(&["testnet", "join"]);
     net.pay(0);
@@ -90,7 +90,7 @@ fn a_stranger_and_a_denied_node_get_nothing_and_pass_nothing_on() {
 }
 
 #[test]
-fn an_unlisted_sender_gets_nothing_and_a_listed_one_needs_no_money() {
+fn a_fee_free_network_rejects_unlisted_senders_and_accepts_listed_ones_without_funds() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--free", "--mintable"]);
     net.json(&["wallet", "send", "--from", "dev1", "--to", "dev2", "all"]);
     assert_eq!(net.error(&["validator", "set", "free=false", "--from", "dev1"])["code"], "no_way_back");

@@ -10,7 +10,7 @@ fn committee() -> Net {
 }
 
 #[test]
-fn members_come_and_go_and_proofs_lead_over_every_epoch() {
+fn members_are_added_and_removed_and_proofs_verify_across_all_epochs() {
     let net = committee();
     net.pay(0);
     assert_eq!(net.json(&["testnet", "join"])["nodes"][0], "node4");
@@ -92,7 +92,7 @@ fn members_come_and_go_and_proofs_lead_over_every_epoch() {
 }
 
 #[test]
-fn a_member_that_lost_its_disk_votes_again_once_the_committee_took_it_back() {
+fn a_member_that_lost_its_disk_votes_again_after_the_committee_readmits_it() {
     let net = committee();
     net.pay(0);
     assert_eq!(net.refuses(&["validator", "rejoin", "3"], "still has its vote journal")["exit"], 3);
@@ -126,7 +126,7 @@ fn a_member_that_lost_its_disk_votes_again_once_the_committee_took_it_back() {
 }
 
 #[test]
-fn a_change_goes_round_as_a_file_until_a_quorum_approves_it() {
+fn a_change_file_collects_signatures_until_a_quorum_approves_it() {
     let net = committee();
     net.pay(0);
     net.json(&["testnet", "join"]);

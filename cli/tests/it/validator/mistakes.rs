@@ -37,7 +37,7 @@ fn restore(net: &Net, node: usize, copy: PathBuf) {
 }
 
 #[test]
-fn a_change_after_which_too_few_could_vote_is_refused_and_a_newcomer_counts_once_it_runs() {
+fn a_change_that_leaves_no_live_quorum_is_rejected_and_a_running_new_member_counts_towards_it() {
     let (net, _) = Net::up(&[]);
     net.json(&["testnet", "stop", "3", "--kill"]);
     let add = ["validator", "add", "lyon", "--key", STRANGER];
@@ -136,7 +136,7 @@ fn gen_3_a_restored_next_key_gives_no_vote_and_a_former_member_returns_with_its_
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn a_member_that_was_away_keeps_its_blocks_also_when_it_must_jump_to_a_snapshot() {
+fn a_member_that_was_offline_keeps_its_blocks_when_it_syncs_from_a_snapshot() {
     let (net, _) = Net::up(&["--ordering", "paxos"]);
     let all =
         |what: &str, nodes: &[&str]| nodes.iter().for_each(|node| drop(net.json(&["testnet", what, node])));
@@ -177,7 +177,7 @@ fn a_member_that_was_away_keeps_its_blocks_also_when_it_must_jump_to_a_snapshot(
 }
 
 #[test]
-fn after_a_fork_doctor_names_the_way_out_and_it_works() {
+fn after_a_fork_the_recovery_steps_from_doctor_bring_the_member_back() {
     let (net, _) = Net::up(&["--ordering", "paxos"]);
     let testnet = |line: &[&str]| drop(net.synod(&[&["testnet"], line].concat()));
     net.pay(0);

@@ -111,7 +111,7 @@ fn payments_go_on_under_every_ordering_and_none_is_lost_or_doubled() {
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn a_member_and_a_follower_that_were_away_come_through_one_switch_and_through_two() {
+fn an_offline_member_and_follower_catch_up_across_one_and_two_protocol_switches() {
     let (net, _) = Net::up(&["--nodes", "4"]);
     net.json(&["testnet", "join"]);
     net.pay(4);
@@ -156,7 +156,7 @@ fn names_the_weakest_epoch(net: &Net) {
 
 /// Under Paxos three of five members can decide. PBFT needs four, so the committee could not even change back.
 #[test]
-fn a_switch_after_which_nobody_could_decide_is_refused() {
+fn a_protocol_switch_that_leaves_no_live_quorum_is_rejected() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "5"]);
     net.pay(0);
     for node in ["3", "4"] {

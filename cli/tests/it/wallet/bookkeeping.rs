@@ -193,13 +193,13 @@ fn account_at(rpc: &str, address: Address) -> Value {
 }
 
 #[test]
-fn a_list_survives_kills() {
+fn a_payment_list_pays_each_row_once_despite_killed_commands() {
     pay_with_kills(100, 4);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn a_list_longer_than_a_pool_holds_survives_kills() {
+fn a_payment_list_larger_than_the_mempool_pays_each_row_once_despite_killed_commands() {
     pay_with_kills(1_100, 4);
 }
 

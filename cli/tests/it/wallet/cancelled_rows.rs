@@ -36,7 +36,7 @@ fn cancel_rows_of(office: &Office, to: u8) -> Value {
 }
 
 #[test]
-fn one_stop_names_all_cancelled_rows_that_were_paid_by_hand() {
+fn one_error_lists_all_cancelled_rows_that_were_paid_by_hand() {
     let office = Office::open(false);
     let march = office.pay("march", &[0, 1, 2]);
     office.handle(Handling::Loses);

@@ -31,7 +31,7 @@ fn a_contact_is_paid_by_its_name_and_shown_with_its_address() {
 }
 
 #[test]
-fn a_name_never_means_two_addresses() {
+fn a_name_cannot_refer_to_two_addresses() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
     let add = |name, address| home.run(&["wallet", "contact", "add", name, address, "--json"]);
@@ -51,7 +51,7 @@ fn a_name_never_means_two_addresses() {
 }
 
 #[test]
-fn a_removed_account_is_warned_about_and_can_come_back() {
+fn removing_a_funded_account_warns_and_its_key_file_can_be_imported_again() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
     let address = home.run(&["wallet", "new", "alice", "--json"]).json()["address"].clone();

@@ -113,7 +113,7 @@ fn a_failed_payment_is_retried_under_its_reference() {
 }
 
 #[test]
-fn an_equal_transaction_with_the_nonce_allows_no_early_retry() {
+fn no_early_retry_is_offered_if_an_equal_transaction_took_the_nonce() {
     let office = Office::open(true);
     let rent = office.send(0) + " --reference rent";
     office.handle(Handling::Loses);
@@ -141,7 +141,7 @@ fn the_next_command_reports_that_both_transactions_were_executed() {
 }
 
 #[test]
-fn a_revived_first_transaction_ends_its_retry() {
+fn a_retry_becomes_needless_when_a_reorganisation_executes_the_original_transaction() {
     for cancels in [false, true] {
         let mut office = Office::open(true);
         let rent = office.send(0) + " --reference rent";
@@ -173,7 +173,7 @@ fn following_the_revival_warning_cancels_the_retry() {
 }
 
 #[test]
-fn a_needless_retry_is_not_a_row_that_the_file_lacks() {
+fn a_needless_retry_is_not_reported_as_a_row_missing_from_the_file() {
     let mut office = Office::open(true);
     let march = office.pay("march", &[0]);
     revive_first_transaction(&mut office, &march);
@@ -183,7 +183,7 @@ fn a_needless_retry_is_not_a_row_that_the_file_lacks() {
 }
 
 #[test]
-fn the_listing_retries_a_whole_balance_that_its_cancellation_has_reduced() {
+fn the_retry_command_in_wallet_payments_sends_the_whole_balance_left_after_a_cancellation() {
     let office = Office::open(true);
     let send_all = format!("wallet send --from dev1 --to {} all --reference move", person(0));
     let first = leave_pending(&office, &send_all);

@@ -168,18 +168,18 @@ fn survives_changed_fields(step: usize) {
 }
 
 #[test]
-fn a_changed_field_is_never_shown_as_proven_and_never_pays_twice() {
+fn a_falsified_field_is_never_shown_as_proven_and_causes_no_double_payment() {
     survives_changed_fields(7);
 }
 
 #[test]
 #[ignore = "changes every field: .ci/long runs it"]
-fn no_field_of_any_answer_misleads() {
+fn exhaustively_falsified_fields_are_never_shown_as_proven_and_cause_no_double_payment() {
     survives_changed_fields(1);
 }
 
 #[test]
-fn an_answer_is_proven_refuted_or_not_checked() {
+fn a_response_is_reported_as_proven_refuted_or_not_checked() {
     let world = World::new();
     let show = format!("chain tx {}", world.paid);
     let liar = &world.liar;
@@ -248,7 +248,7 @@ fn an_answer_is_proven_refuted_or_not_checked() {
 }
 
 #[test]
-fn a_node_without_readable_proofs_is_passed_over_or_marked() {
+fn a_node_without_readable_proofs_is_skipped_or_its_results_are_marked_unchecked() {
     let world = World::new();
     let at_both = |line: &str| world.honest(&format!("{line} --rpc {},{}", world.liar.url, world.net.rpc(0)));
     world.liar.answers(|call| match call.method {
@@ -321,7 +321,7 @@ fn unproven_calls_do_not_overrule_the_proven_output_of_a_token() {
 }
 
 #[test]
-fn a_refused_payment_is_not_made_twice() {
+fn a_payment_that_a_node_falsely_rejects_is_not_made_twice() {
     let world = World::new();
     let (keep, kept) = sync_channel(8);
     world.liar.answers(move |call| match call.method {
@@ -393,7 +393,7 @@ fn a_refused_payment_is_not_made_twice() {
 }
 
 #[test]
-fn no_hint_of_a_liar_pays_twice() {
+fn hints_from_a_dishonest_node_cause_no_double_payment() {
     let world = World::new();
     world.liar.answers(|call| match call.method {
         "synod_submit" => call.truth().and(Err(Refusal {
@@ -437,7 +437,7 @@ fn no_hint_of_a_liar_pays_twice() {
 }
 
 #[test]
-fn a_mint_that_another_account_has_carried_is_not_made_again() {
+fn a_mint_that_another_account_has_submitted_is_not_made_again() {
     let world = World::new();
     let mint = format!("validator mint 5wei --to {SHOP}");
     let file = world.file("mint.json");
@@ -469,7 +469,7 @@ fn a_mint_that_another_account_has_carried_is_not_made_again() {
 }
 
 #[test]
-fn no_answer_raises_a_fee_scales_an_amount_or_adds_a_member() {
+fn false_responses_cannot_raise_a_fee_scale_a_token_amount_or_add_a_member() {
     let world = World::new();
     token::deploy(&world.net, "gold", token::SAYS_FALSE);
     world.honest(&format!("wallet send --from dev5 --to {SHOP} --token gold 1")).json();
@@ -536,7 +536,7 @@ fn a_reference_makes_a_mint_a_deployment_and_a_call_only_once() {
 }
 
 #[test]
-fn the_proof_of_a_token_payment_is_judged_by_its_events() {
+fn verifying_a_token_payment_proof_checks_its_transfer_events() {
     let world = World::new();
     let file = world.file("receipt.json");
     let verify = |flags: &str| {
@@ -652,7 +652,7 @@ mod libraries {
     }
 
     #[test]
-    fn the_examples_on_the_first_pages_pay_once_and_see_it() {
+    fn the_library_examples_pay_once_and_verify_the_received_payment() {
         let world = super::World::new();
         let home = world.net.0.path();
         let url = world.net.rpc(0);

@@ -5,7 +5,7 @@ use crate::support::Home;
 use crate::support::node::FakeNode;
 
 #[test]
-fn the_words_bring_the_account_back() {
+fn the_recovery_phrase_restores_the_account() {
     let home = Home::new();
     let made = home.run(&["wallet", "new", "--json", "alice", "--label", "rent"]).json();
     let words = made["mnemonic"].as_str().unwrap();
@@ -31,7 +31,7 @@ fn the_words_bring_the_account_back() {
 }
 
 #[test]
-fn an_exported_seed_is_the_account_and_an_encrypted_export_keeps_its_password() {
+fn an_exported_seed_restores_the_account_and_an_encrypted_export_keeps_its_password() {
     let home = Home::new();
     let made = home.run(&["wallet", "new", "--json", "alice"]).json();
     assert_eq!(home.run(&["wallet", "export", "--json", "alice"]).error_code(2), "confirmation_needed");
@@ -51,7 +51,7 @@ fn an_exported_seed_is_the_account_and_an_encrypted_export_keeps_its_password() 
 
 /// `wallet import` reads every output of the wallet that contains a key, even after an editor saved it in its own way.
 #[test]
-fn what_the_wallet_shows_it_reads() {
+fn import_accepts_every_wallet_output_that_contains_a_key() {
     let home = Home::new();
     let shown = home.run(&["wallet", "new", "alice"]).stdout;
     let made = home.run(&["wallet", "list", "--json"]).json()["accounts"][0]["address"].clone();
@@ -75,7 +75,7 @@ fn what_the_wallet_shows_it_reads() {
 
 /// Notepad's byte order mark, UTF-16 and the two Unicode forms of "ü" do not change a password. Spaces do.
 #[test]
-fn a_password_opens_however_its_file_was_saved() {
+fn a_password_file_is_accepted_however_an_editor_saved_it() {
     let home = Home::new();
     let wide: Vec<u8> = "\u{FEFF}gr\u{FC}n und rot \r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
     std::fs::write(home.folder().join("notepad"), wide).unwrap();
@@ -88,7 +88,7 @@ fn a_password_opens_however_its_file_was_saved() {
 }
 
 #[test]
-fn an_ethereum_keystore_and_foreign_words_are_called_what_they_are() {
+fn an_ethereum_keystore_and_a_non_english_phrase_are_rejected_with_specific_errors() {
     let home = Home::new();
     let keystore = r#"{"crypto": {"cipher": "aes-128-ctr", "kdf": "scrypt"}, "id": "1", "version": 3}"#;
     let refused = home.run_with_input(&["wallet", "import", "--json", "a"], keystore);
@@ -102,7 +102,7 @@ fn an_ethereum_keystore_and_foreign_words_are_called_what_they_are() {
 
 /// Accounts get the same addresses here as in other wallets with the same words and keys.
 #[test]
-fn accounts_of_ethereum_tools_are_brought_in_with_their_own_addresses() {
+fn accounts_imported_from_ethereum_tools_keep_their_addresses() {
     const FIRST: &str = "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266";
     const KEY: &str = "0xac0974bec39a17e36ba4a6b4d238ff944bacb478cbed5efcae784d7bf4f2ff80";
     let words = "test test test test test test test test test test test junk";
@@ -132,7 +132,7 @@ fn accounts_of_ethereum_tools_are_brought_in_with_their_own_addresses() {
 
 /// A label may come from somebody else. It cannot reverse or forge the text beside it.
 #[test]
-fn a_label_cannot_forge_a_list() {
+fn control_characters_in_a_label_are_escaped_in_wallet_list() {
     let home = Home::new();
     let address = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
     home.run(&["wallet", "label", "--json", address, "rent \u{202e}0001"]).json();
@@ -148,7 +148,7 @@ fn a_label_cannot_forge_a_list() {
 }
 
 #[test]
-fn a_name_is_taken_once_and_a_key_kept_once() {
+fn a_duplicate_account_name_or_key_is_rejected() {
     let home = Home::new();
     home.run(&["wallet", "new", "--json", "alice"]).json();
     assert_eq!(home.run(&["wallet", "new", "--json", "alice"]).error_code(1), "name_taken");
@@ -158,7 +158,7 @@ fn a_name_is_taken_once_and_a_key_kept_once() {
 }
 
 #[test]
-fn a_wrong_password_or_a_changed_file_opens_nothing() {
+fn a_wrong_password_or_a_tampered_key_file_fails_to_decrypt() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
     home.run(&["wallet", "new", "--json", "alice"]).json();
@@ -177,7 +177,7 @@ fn a_wrong_password_or_a_changed_file_opens_nothing() {
 
 #[cfg(unix)]
 #[test]
-fn keys_are_for_their_owner_alone() {
+fn key_files_are_readable_only_by_their_owner() {
     use std::os::unix::fs::PermissionsExt;
     let home = Home::new();
     home.run(&["wallet", "new", "--json", "alice"]).json();
@@ -186,7 +186,7 @@ fn keys_are_for_their_owner_alone() {
 }
 
 #[test]
-fn balances_are_told_to_people_and_to_programs() {
+fn balances_are_printed_as_text_and_as_json() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
     let json = home.run(&["wallet", "balance", "--json", "dev0"]).json();
@@ -198,7 +198,7 @@ fn balances_are_told_to_people_and_to_programs() {
 
 /// A damaged key file does not affect other keys. They can be listed and used, and the command names the damaged file.
 #[test]
-fn a_damaged_key_file_locks_no_other_key_up() {
+fn a_damaged_key_file_leaves_the_other_keys_usable() {
     let home = Home::new();
     home.run(&["wallet", "new", "--json", "alice"]).json();
     home.run(&["wallet", "new", "--json", "bob"]).json();
@@ -264,7 +264,7 @@ fn no_line_of_a_pasted_secret_is_left_for_the_shell() {
 }
 
 #[test]
-fn words_without_a_kind_name_the_account_that_ethereums_tools_show() {
+fn importing_a_phrase_without_a_kind_warns_of_the_address_that_ethereum_tools_derive() {
     let home = Home::new();
     let words = "test test test test test test test test test test test junk";
     let theirs = "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266";

@@ -22,7 +22,7 @@ fn id(payment: &Value) -> &str {
 }
 
 #[test]
-fn a_row_is_paid_by_hand_once_and_a_new_run_never_shows_old_receipts() {
+fn a_manual_payment_counts_as_its_owed_row_and_a_new_run_needs_a_decision_on_equal_rows() {
     for (is_mined, decision, expected) in [(false, "--not-paid", [2, 2, 2]), (true, "--paid", [2, 1, 1])] {
         let office = with_stopped_run(is_mined);
         let warnings = office.json(&office.send(0))["warnings"].to_string();

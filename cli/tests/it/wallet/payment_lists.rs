@@ -51,7 +51,7 @@ fn counts(result: &Value) -> [&Value; 3] {
 }
 
 #[test]
-fn a_list_is_known_by_its_payments_and_only_again_repeats_them() {
+fn already_paid_rows_are_skipped_in_any_order_or_file_unless_again_is_given() {
     let (node, home) = begin(&[1, 2, 2]);
     let preview = pay(&home, &["--dry-run"]).json();
     assert_eq!((&preview["total"], &preview["repeated_rows"]), (&json!((5 * SYN).to_string()), &json!([4])));
@@ -74,7 +74,7 @@ fn a_list_is_known_by_its_payments_and_only_again_repeats_them() {
 }
 
 #[test]
-fn after_an_edit_the_advice_for_skipped_rows_repeats_no_raised_salary() {
+fn the_suggested_command_for_skipped_rows_does_not_repeat_a_row_whose_amount_was_edited() {
     let (node, home) = begin(&[10, 20]);
     let march = pay(&home, &[]).json()["run"].as_str().unwrap().to_owned();
     write(&home, &[10, 25]);
@@ -87,7 +87,7 @@ fn after_an_edit_the_advice_for_skipped_rows_repeats_no_raised_salary() {
 }
 
 #[test]
-fn nothing_is_paid_while_a_row_has_a_fault_or_money_or_consent_is_missing() {
+fn nothing_is_paid_if_a_row_is_invalid_or_funds_or_confirmation_are_missing() {
     let (node, home) = begin(&[1, 2_000_000]);
     assert_eq!(pay(&home, &[]).error_code(3), "insufficient_funds");
     std::fs::write(home.folder().join("list.csv"), format!("to,amount\n{TO},1\nnobody,2\n{TO},x\n")).unwrap();
@@ -104,7 +104,7 @@ fn nothing_is_paid_while_a_row_has_a_fault_or_money_or_consent_is_missing() {
 }
 
 #[test]
-fn the_same_command_goes_on_after_a_kill_also_with_again() {
+fn repeating_a_killed_command_finishes_the_list_also_with_again() {
     let (node, home) = begin(&[1, 2, 3]);
     kill_after(&node, &home, 1, &[]);
     assert_eq!(counts(&pay(&home, &[]).json()), [2, 1, 0]);
@@ -155,7 +155,7 @@ fn a_row_that_bump_has_paid_under_another_id_is_not_paid_again() {
 }
 
 #[test]
-fn a_lost_pool_lost_answers_and_a_reorganisation_change_nothing() {
+fn each_row_is_paid_once_despite_a_lost_mempool_lost_responses_and_a_reorganisation() {
     let (node, home) = begin(&[1, 2, 3]);
     node.mines_at_once(false);
     node.moods(&[Mood::Mute, Mood::Busy, Mood::Deaf]);
@@ -172,7 +172,7 @@ fn a_lost_pool_lost_answers_and_a_reorganisation_change_nothing() {
 }
 
 #[test]
-fn a_pruned_node_is_no_reason_to_pay_a_row_again() {
+fn a_row_is_not_paid_again_after_the_node_prunes_its_block() {
     let (node, home) = begin(&[1]);
     pay(&home, &[]).json();
     write(&home, &[1, 2, 3]);
@@ -217,7 +217,7 @@ fn a_new_run_pays_every_row_but_waits_for_equal_rows_of_another() {
 }
 
 #[test]
-fn results_tell_skipped_rows_and_outlive_a_dry_run() {
+fn the_results_file_marks_skipped_rows_and_is_not_overwritten_by_a_dry_run() {
     let (node, home) = begin(&[1]);
     pay(&home, &["--run", "märz"]).json();
     write(&home, &[1, 2]);

@@ -114,7 +114,7 @@ fn a_cancelled_row_does_not_get_the_receipt_of_a_deleted_equal_row() {
 }
 
 #[test]
-fn a_rejected_row_asks_only_once_for_a_repetition() {
+fn the_hint_for_a_rejected_row_says_only_once_to_run_the_command_again() {
     let office = Office::open(false);
     office.handle(Handling::Rejects(person(0)));
     let hint = office.stops(&office.pay("march", &[0]), "insufficient_funds")["hint"].to_string();

@@ -42,7 +42,7 @@ fn interrupt(child: &Child) {
 }
 
 #[test]
-fn a_payment_is_signed_here_included_and_told() {
+fn send_signs_locally_waits_for_inclusion_and_prints_the_receipt() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
     let paid = home.run(&SEND).json();
@@ -63,7 +63,7 @@ fn a_payment_is_signed_here_included_and_told() {
 }
 
 #[test]
-fn final_waits_until_the_network_calls_it_settled() {
+fn wait_final_returns_only_once_the_payment_is_settled() {
     let node = FakeNode::start();
     node.mines_at_once(false);
     let home = Home::beside(&node);
@@ -76,7 +76,7 @@ fn final_waits_until_the_network_calls_it_settled() {
 }
 
 #[test]
-fn a_time_out_is_indeterminate_and_the_same_payment_is_resumed() {
+fn a_timeout_leaves_the_outcome_unknown_and_repeating_the_command_resumes_the_payment() {
     let node = FakeNode::start();
     node.mines_at_once(false);
     let home = Home::beside(&node);
@@ -110,7 +110,7 @@ fn a_payment_that_was_not_reported_is_resumed_even_when_it_is_final_and_others_f
 }
 
 #[test]
-fn a_reported_payment_never_swallows_the_next_equal_one() {
+fn an_equal_send_after_a_reported_payment_makes_a_new_payment() {
     let node = FakeNode::start();
     node.mines_at_once(false);
     let home = Home::beside(&node);
@@ -157,7 +157,7 @@ fn a_record_of_an_earlier_release_is_resumed_only_while_it_is_in_no_block() {
 }
 
 #[test]
-fn a_node_that_has_pruned_the_payments_block_is_no_reason_to_pay_again() {
+fn a_payment_is_not_repeated_after_the_node_prunes_its_block() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
     home.run_unheard(&SEND).error(1);
@@ -233,7 +233,7 @@ fn a_missing_nonce_is_named_and_the_advice_fills_the_gap() {
 }
 
 #[test]
-fn lost_answers_and_busy_nodes_never_pay_twice() {
+fn lost_responses_and_busy_nodes_cause_no_double_payment() {
     for moods in [
         vec![Mood::Deaf, Mood::Deaf],
         vec![Mood::Mute],
@@ -299,7 +299,7 @@ fn a_payment_that_a_killed_process_left_is_submitted_before_another_is_signed() 
 }
 
 #[test]
-fn processes_that_pay_at_once_from_one_account_take_turns() {
+fn concurrent_processes_paying_from_one_account_get_consecutive_nonces() {
     let node = FakeNode::start();
     node.mines_at_once(false);
     let home = Home::beside(&node);
@@ -319,7 +319,7 @@ fn processes_that_pay_at_once_from_one_account_take_turns() {
 }
 
 #[test]
-fn equal_payments_at_once_are_one_payment_until_it_is_reported() {
+fn concurrent_equal_sends_make_only_one_payment() {
     let node = FakeNode::start();
     node.mines_at_once(false);
     let home = Home::beside(&node);
@@ -336,7 +336,7 @@ fn equal_payments_at_once_are_one_payment_until_it_is_reported() {
 }
 
 #[test]
-fn what_a_pool_forgot_or_a_reorganisation_dropped_is_submitted_again() {
+fn a_transaction_lost_by_the_mempool_or_a_reorganisation_is_resubmitted() {
     let node = FakeNode::start();
     node.mines_at_once(false);
     let home = Home::beside(&node);
@@ -355,7 +355,7 @@ fn what_a_pool_forgot_or_a_reorganisation_dropped_is_submitted_again() {
 }
 
 #[test]
-fn a_nonce_that_went_elsewhere_is_told_and_the_way_is_free_again() {
+fn a_payment_whose_nonce_was_used_elsewhere_fails_and_is_retried_with_the_next_nonce() {
     let node = FakeNode::start();
     node.mines_at_once(false);
     let home = Home::beside(&node);
@@ -370,7 +370,7 @@ fn a_nonce_that_went_elsewhere_is_told_and_the_way_is_free_again() {
 }
 
 #[test]
-fn ctrl_c_tells_the_id_and_the_payment_goes_on() {
+fn ctrl_c_prints_the_transaction_id_and_leaves_the_payment_pending() {
     let node = FakeNode::start();
     node.mines_at_once(false);
     let home = Home::beside(&node);
@@ -386,7 +386,7 @@ fn ctrl_c_tells_the_id_and_the_payment_goes_on() {
 }
 
 #[test]
-fn bump_and_cancel_take_the_payments_place() {
+fn bump_and_cancel_replace_the_pending_transaction() {
     let node = FakeNode::start();
     node.mines_at_once(false);
     let home = Home::beside(&node);
@@ -419,7 +419,7 @@ fn bump_and_cancel_take_the_payments_place() {
 }
 
 #[test]
-fn offline_signing_and_submitting() {
+fn a_transaction_signed_offline_is_submitted_once_and_only_to_its_own_network() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
     std::fs::write(home.folder().join("genesis.json"), node.genesis().to_json()).unwrap();
@@ -485,7 +485,7 @@ fn another_network_is_refused_until_it_is_accepted_by_name() {
 }
 
 #[test]
-fn dev_accounts_mean_nothing_on_a_real_network() {
+fn dev_accounts_are_rejected_outside_test_networks() {
     let node = FakeNode::of(genesis(false, 1));
     let home = Home::beside(&node);
     assert_eq!(home.run(&SEND).error_code(2), "dev_account");
@@ -495,7 +495,7 @@ fn dev_accounts_mean_nothing_on_a_real_network() {
 }
 
 #[test]
-fn too_little_money_is_told_before_anything_is_signed() {
+fn insufficient_funds_are_reported_before_anything_is_signed() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
     let alice = home.run(&["wallet", "new", "--json", "alice"]).json();
@@ -519,7 +519,7 @@ fn dev0_is_not_told_to_fund_itself() {
 }
 
 #[test]
-fn what_a_node_cannot_try_out_is_sent_only_by_force_and_with_a_gas_limit() {
+fn a_payment_that_the_node_cannot_simulate_needs_force_and_a_gas_limit() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
     // A payment to a precompile runs code, so the command tries it out first.
@@ -536,7 +536,7 @@ fn what_a_node_cannot_try_out_is_sent_only_by_force_and_with_a_gas_limit() {
 }
 
 #[test]
-fn on_a_real_network_address_and_fee_are_shown_before_the_question() {
+fn on_a_real_network_address_and_fee_are_shown_before_the_confirmation_prompt() {
     let node = FakeNode::of(genesis(false, 1));
     let home = Home::beside(&node);
     home.run(&["wallet", "new", "--json", "alice"]).json();
@@ -611,7 +611,7 @@ fn two_homes_never_sign_the_same_bytes() {
 }
 
 #[test]
-fn a_node_that_rejects_or_stays_silent_does_not_decide_while_another_accepts() {
+fn a_payment_succeeds_if_one_node_accepts_it_while_another_rejects_it_or_hangs() {
     for mood in [Mood::Refuse("fee_too_low"), Mood::Hold] {
         let first = FakeNode::start();
         let second = FakeNode::start();

@@ -35,7 +35,7 @@ fn a_rollback_stops_the_account_until_the_journal_is_reconciled() {
 }
 
 #[test]
-fn names_stop_on_a_new_network_until_it_is_linked_or_separated() {
+fn known_references_and_runs_are_blocked_on_a_new_network_until_it_is_linked_or_separated() {
     for decision in ["--link", "--separate"] {
         let mut office = Office::open(true);
         let confirmed = office.pay("march", &[0]);
@@ -90,7 +90,7 @@ fn after_a_salvage_an_equal_request_needs_a_decision() {
 }
 
 #[test]
-fn unknown_names_stop_if_no_node_shows_the_lost_payments() {
+fn new_references_and_runs_are_blocked_if_a_salvage_cannot_find_the_lost_payments() {
     let office = Office::open(false);
     office.json(&(office.send(0) + " --reference first"));
     zero_the_journal(&office);
@@ -106,7 +106,7 @@ fn unknown_names_stop_if_no_node_shows_the_lost_payments() {
 }
 
 #[test]
-fn after_a_salvage_months_are_not_mixed() {
+fn after_a_salvage_equal_rows_of_different_runs_are_not_resolved_together() {
     let office = Office::open(false);
     office.json(&office.pay("march", &[0, 1]));
     office.json(&office.pay("april", &[0]));
@@ -191,7 +191,7 @@ fn a_lost_payment_that_has_executed_after_all_stops_an_equal_send() {
 }
 
 #[test]
-fn after_a_salvage_one_decision_frees_a_new_payroll() {
+fn after_a_salvage_one_decision_unblocks_all_rows_of_a_new_list() {
     let office = Office::open(false);
     office.json(&office.pay("february", &[0, 1, 2]));
     zero_the_journal(&office);

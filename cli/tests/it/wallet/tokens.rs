@@ -13,7 +13,7 @@ use crate::wallet::bookkeeping::{said, statement, write};
 const ANN: Address = Address::repeat_byte(0x11);
 
 #[test]
-fn the_wallet_says_what_happened() {
+fn payments_in_non_standard_tokens_report_their_real_outcome_and_are_not_repeated() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3", "--no-sync"]);
     no_transaction_that_succeeded_is_repeated(&net);
     a_failure_by_the_word_of_an_earlier_release_is_read_again(&net);

@@ -47,13 +47,13 @@ struct Treasurer {
 }
 
 #[test]
-fn everybody_gets_what_the_runs_ask_for() {
+fn overlapping_payment_lists_pay_each_recipient_the_listed_amounts_despite_failures() {
     keep_books(1, 7);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn everybody_gets_what_the_runs_ask_for_over_years() {
+fn overlapping_payment_lists_pay_each_recipient_the_listed_amounts_over_two_years() {
     let seeds =
         std::env::var("SYNOD_SEED").map_or(2..=5, |seed| seed.parse().unwrap()..=seed.parse().unwrap());
     seeds.for_each(|seed| keep_books(seed, 24));

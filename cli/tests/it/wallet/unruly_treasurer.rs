@@ -49,24 +49,24 @@ struct Treasurer {
 type Verdict = Result<(), String>;
 
 #[test]
-fn every_intention_is_paid_once_under_a_committee() {
+fn random_commands_make_each_intended_payment_once_under_a_committee() {
     check_seeds(false, 2);
 }
 
 #[test]
-fn every_intention_is_paid_once_under_proof_of_work() {
+fn random_commands_make_each_intended_payment_once_under_proof_of_work() {
     check_seeds(true, 2);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn many_seeds_under_a_committee() {
+fn random_commands_make_each_intended_payment_once_for_many_seeds_under_a_committee() {
     check_seeds(false, 25);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn many_seeds_under_proof_of_work() {
+fn random_commands_make_each_intended_payment_once_for_many_seeds_under_proof_of_work() {
     check_seeds(true, 25);
 }
 

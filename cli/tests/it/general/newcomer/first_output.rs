@@ -53,7 +53,7 @@ fn up_status_and_reset_name_the_ordering_and_reset_prints_only_what_has_changed(
 }
 
 #[test]
-fn up_leads_to_the_private_key_of_a_funded_account() {
+fn testnet_up_suggests_a_command_that_prints_the_private_keys_of_funded_accounts() {
     let net = Net::new();
     let created = text(&net, &up(&["--ordering", "paxos", "--nodes", "1"], &port_flags()));
     let command = suggested(&created, "private keys");

@@ -13,7 +13,7 @@ use crate::support::shell::{Shell, printed_command};
 const README: &str = include_str!("../../../../../README.md");
 
 #[test]
-fn a_newcomer_gets_through_the_readme_and_mines_with_a_friend() {
+fn the_commands_in_the_readme_and_the_join_guide_run_as_printed() {
     let clone = stand_in_clone();
     let own_home = Net::new();
     let friends_home = Net::new();
@@ -53,7 +53,7 @@ fn a_newcomer_gets_through_the_readme_and_mines_with_a_friend() {
 }
 
 #[test]
-fn a_newcomer_gets_through_the_quick_start_after_the_readme() {
+fn the_commands_in_the_quick_start_run_as_printed_after_the_readme() {
     let clone = stand_in_clone();
     let home = Net::new();
     let mut terminal = Shell::open(clone.path(), home.0.path());

@@ -62,12 +62,12 @@ const FILES: [&str; 29] = [
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn a_folder_under_a_committee_heals() {
+fn a_committee_node_recovers_from_damaged_files_without_serving_wrong_data() {
     matrix("committee", &world::committee(), 3, "whole:index/accounts/:lost,pruned:blocks/tail:flipped");
 }
 
 #[test]
-fn a_folder_under_proof_of_work_heals() {
+fn a_proof_of_work_node_recovers_from_damaged_files_without_serving_wrong_data() {
     matrix("pow", &world::mined(), 2, "pruned:blocks/old:lost,whole:index/past/state:lost");
 }
 

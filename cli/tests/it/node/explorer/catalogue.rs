@@ -88,7 +88,7 @@ fn a_proxys_events_are_decoded_with_the_implementation_that_emitted_them() {
 }
 
 #[test]
-fn an_ambiguous_match_says_so_and_encodes_nothing() {
+fn an_ambiguous_abi_match_is_flagged_and_not_used_to_encode_calls() {
     let mut fixture = Fixture::new();
     let vault = fixture.deploy(&vault_source("11"));
     import(&fixture, "Vault", "open", &[]);
@@ -99,7 +99,7 @@ fn an_ambiguous_match_says_so_and_encodes_nothing() {
 }
 
 #[test]
-fn a_nodes_catalogue_is_labelled_and_never_encodes() {
+fn abis_from_a_nodes_catalogue_are_labelled_and_not_used_to_encode_calls() {
     let fixture = Fixture::new();
     let vault = fixture.deploy(&vault_source("11"));
     let hash = call_open(&fixture, &vault);

@@ -27,7 +27,7 @@ fn the_explorer_decodes_the_shared_test_vectors() {
 }
 
 #[test]
-fn arguments_form_a_table_whose_text_stays_text() {
+fn decoded_arguments_are_shown_in_a_table_with_markup_escaped() {
     let mut fixture = Fixture::new();
     let contract = fixture.deploy("STOP");
     fixture.tab_shows(&contract, "Functions", &[]);

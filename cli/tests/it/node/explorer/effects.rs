@@ -19,7 +19,7 @@ fn trees_show(fixture: &mut Fixture, hash: &str, text: &str, times: usize) {
 }
 
 #[test]
-fn only_payments_that_lasted_are_listed() {
+fn reverted_inner_payments_are_not_listed() {
     let mut fixture = Fixture::new();
     let payee = Address::repeat_byte(0x12);
     let reverting = fixture.deploy(&format!("0 0 0 0 3 {payee} GAS CALL  0 0 REVERT"));

@@ -25,7 +25,7 @@ pub(crate) fn web(net: &Net, node: usize) -> String {
 }
 
 #[test]
-fn the_page_knows_the_funded_accounts() {
+fn the_explorers_account_list_matches_the_funded_test_accounts() {
     let script = include_str!("../../../../../node/src/web/page/accounts.js");
     let listed: Vec<&str> = script.split('"').filter(|text| text.starts_with("0x")).collect();
     let dev = accounts::dev_accounts().into_iter().map(|(_, address)| address);
@@ -35,7 +35,7 @@ fn the_page_knows_the_funded_accounts() {
 }
 
 #[test]
-fn only_the_page_itself_reads_through_the_web_port_and_it_gets_few_methods() {
+fn the_web_socket_rejects_foreign_origins_and_serves_only_the_explorers_methods() {
     let (net, _) = Net::up(&[]);
     let url = web(&net, 0);
     let host = url.strip_prefix("http://").unwrap();
@@ -77,7 +77,7 @@ fn a_tab_beyond_the_limit_names_the_limit_and_connects_when_another_closes() {
 }
 
 #[test]
-fn a_reader_follows_the_chain_pays_and_checks_a_proof() {
+fn a_browser_user_can_follow_the_chain_pay_and_verify_a_proof() {
     let (net, _) = Net::up(&[]);
     let Some(mut browser) = Browser::open(&web(&net, 0)) else {
         return;

@@ -7,7 +7,7 @@ use crate::support::majority;
 use crate::support::net::Net;
 
 #[test]
-fn every_member_proposes_and_the_committee_goes_on_through_all_its_changes() {
+fn every_member_proposes_and_payments_continue_across_member_and_protocol_changes() {
     let (net, started) = Net::up(&["--ordering", "epaxos"]);
     assert_eq!(started["endpoints"]["nodes"].as_array().unwrap().len(), 3, "{started}");
     for node in 0..3 {

@@ -7,7 +7,7 @@ use crate::support::majority;
 use crate::support::net::{Net, PAY};
 
 #[test]
-fn any_member_decides_without_the_leader_and_three_of_four_go_on_without_it() {
+fn payments_commit_on_the_fast_path_and_continue_after_the_leader_is_killed() {
     let (net, started) = Net::up(&["--ordering", "fast-paxos"]);
     assert_eq!(started["endpoints"]["nodes"].as_array().unwrap().len(), 4, "{started}");
     let leader = majority::leader(&net, 0);
@@ -71,6 +71,6 @@ fn members_under_fast_paxos_survive_a_soak() {
 /// Of three, all must answer for a decision without the leader: with one away, the leader settles every slot.
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn a_member_that_was_away_comes_through_an_epoch_that_is_over() {
+fn an_offline_member_catches_up_across_a_finished_epoch() {
     majority::comes_through_an_epoch_that_is_over("fast-paxos");
 }

@@ -6,7 +6,7 @@ use crate::support::net::Net;
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn two_of_three_go_on_without_their_leader_and_say_what_they_assume() {
+fn two_of_three_members_continue_without_their_leader_and_proofs_state_the_fault_model() {
     majority::goes_on_without_its_leader("paxos");
 }
 
@@ -17,12 +17,12 @@ fn members_under_paxos_survive_a_soak() {
 }
 
 #[test]
-fn a_member_that_was_away_comes_through_an_epoch_that_is_over() {
+fn an_offline_member_catches_up_across_a_finished_epoch() {
     majority::comes_through_an_epoch_that_is_over("paxos");
 }
 
 #[test]
-fn the_word_leader_follows_each_election() {
+fn the_node_alias_leader_resolves_to_the_current_leader_after_each_election() {
     let (net, _) = Net::up(&["--ordering", "paxos"]);
     net.pay(0);
     let first = net.number(0, "leader") as usize;

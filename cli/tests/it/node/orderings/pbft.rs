@@ -19,7 +19,7 @@ fn pay(net: &Net, node: usize, amount: &str) -> Value {
 }
 
 #[test]
-fn a_payment_is_final_at_once_and_its_proof_needs_no_node() {
+fn a_payment_is_final_immediately_and_its_proof_verifies_offline() {
     let net = committee();
     let paid = pay(&net, 0, "12.5");
     assert_eq!(paid["height"], 1, "nothing is proposed while nothing waits");
@@ -96,7 +96,7 @@ fn assert_payment_waits(net: &Net) {
 }
 
 #[test]
-fn a_committee_goes_on_without_its_primary_and_takes_back_whoever_was_away() {
+fn a_committee_continues_without_its_primary_and_restarted_members_catch_up() {
     let net = committee();
     pay(&net, 0, "1");
     net.json(&["testnet", "stop", "0"]);
@@ -127,7 +127,7 @@ fn a_committee_goes_on_without_its_primary_and_takes_back_whoever_was_away() {
 /// A payment that one member alone was given is told to the others as soon as they are back: nobody else would propose
 /// it, and that member alone cannot have another view begun.
 #[test]
-fn what_waits_at_one_member_reaches_those_that_were_away() {
+fn a_transaction_pending_at_one_member_commits_once_the_others_restart() {
     let net = committee();
     for away in ["0", "2", "3"] {
         net.json(&["testnet", "stop", away]);
@@ -142,7 +142,7 @@ fn what_waits_at_one_member_reaches_those_that_were_away() {
 }
 
 #[test]
-fn a_member_that_lost_its_memory_follows_and_does_not_vote() {
+fn a_member_that_lost_its_vote_journal_follows_and_does_not_vote() {
     let net = committee();
     pay(&net, 0, "1");
     net.json(&["testnet", "stop", "3"]);
@@ -214,7 +214,7 @@ fn a_member_whose_block_log_is_damaged_fetches_what_is_lost_and_votes() {
 }
 
 #[test]
-fn fewer_than_four_members_are_refused_with_the_arithmetic() {
+fn fewer_than_four_members_are_rejected_with_the_3f_plus_1_formula() {
     let home = support::Home::new();
     let refused = home.run(&["testnet", "up", "--nodes", "3", "--json"]);
     assert!(refused.code != 0 && refused.stderr.contains("3·1 + 1 = 4"), "{refused:?}");

@@ -12,7 +12,7 @@ fn zxid(net: &Net, node: usize) -> (u64, u64) {
 }
 
 #[test]
-fn two_of_three_go_on_without_their_leader_in_a_later_epoch() {
+fn two_of_three_members_continue_in_a_later_zab_epoch_after_losing_their_leader() {
     let net = majority::goes_on_without_its_leader("zab");
     for node in 0..3 {
         net.until_fact(node, "phase", "broadcast");
@@ -46,6 +46,6 @@ fn members_under_zab_survive_a_soak() {
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn a_member_that_was_away_comes_through_an_epoch_that_is_over() {
+fn an_offline_member_catches_up_across_a_finished_epoch() {
     majority::comes_through_an_epoch_that_is_over("zab");
 }

@@ -104,7 +104,7 @@ fn a_released_entry_that_is_only_hidden_stays_in_the_list() {
 }
 
 #[test]
-fn unreleased_entries_come_and_go() {
+fn unreleased_entries_may_be_added_and_removed() {
     let result = updated("draft  (unreleased)\nsend\n", &entries(&["send", "sign"]), |_| false);
     assert_eq!(result.unwrap(), "send\nsign  (unreleased)\n");
 }

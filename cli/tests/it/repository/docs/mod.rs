@@ -70,7 +70,7 @@ fn anchor(heading: &str) -> String {
 }
 
 #[test]
-fn links_between_pages_lead_somewhere() {
+fn links_between_pages_resolve() {
     let mut links = 0;
     for page in pages() {
         let text = std::fs::read_to_string(&page).unwrap();
@@ -229,7 +229,7 @@ const GENERATED: [(&str, &str, Table); 11] = [
 ];
 
 #[test]
-fn generated_tables_are_those_of_the_code() {
+fn generated_tables_match_the_code() {
     for (page, name, table) in GENERATED {
         let committed = read(page);
         let mark = format!("<!-- generated: {name} -->\n");

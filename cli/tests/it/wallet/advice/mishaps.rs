@@ -34,22 +34,22 @@ pub(super) enum Mishap {
 }
 
 #[test]
-fn a_cancelled_payment_is_made_once() {
+fn following_the_hints_after_a_cancellation_pays_exactly_once() {
     check(true, &[Form::Plain], &[Mishap::Cancelled]);
 }
 
 #[test]
-fn a_displaced_row_is_paid_once() {
+fn following_the_hints_after_a_row_loses_its_nonce_pays_exactly_once() {
     check(true, &[Form::List], &[Mishap::Displaced]);
 }
 
 #[test]
-fn a_rejected_reference_is_paid_once() {
+fn following_the_hints_after_a_rejected_payment_with_a_reference_pays_exactly_once() {
     check(false, &[Form::Reference], &[Mishap::Rejected]);
 }
 
 #[test]
-fn a_payment_that_was_bumped_too_late_does_not_swallow_the_next_one() {
+fn after_a_fee_bump_that_came_too_late_the_next_equal_payment_is_still_made() {
     check(true, &[Form::Plain], &[Mishap::BumpedTooLate]);
 }
 
@@ -60,7 +60,7 @@ fn a_row_that_was_paid_by_hand_and_cancelled_is_not_paid_again() {
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn every_late_success_is_counted_once() {
+fn a_payment_mined_after_its_timeout_is_counted_exactly_once() {
     let mishaps =
         [Mishap::BumpedSlowly, Mishap::BumpedTooLate, Mishap::CancelledTooLate, Mishap::SeenNextDay];
     check(true, &[Form::Plain, Form::Reference, Form::List], &mishaps);
@@ -68,14 +68,14 @@ fn every_late_success_is_counted_once() {
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn every_mishap_under_a_committee() {
+fn following_the_hints_after_each_failure_pays_exactly_once_under_a_committee() {
     let mishaps = [Mishap::Rejected, Mishap::Lost, Mishap::Cancelled];
     check(false, &[Form::Plain, Form::Reference, Form::List], &mishaps);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn every_mishap_under_proof_of_work() {
+fn following_the_hints_after_each_failure_pays_exactly_once_under_proof_of_work() {
     let mishaps =
         [Mishap::Rejected, Mishap::Lost, Mishap::Cancelled, Mishap::Displaced, Mishap::BumpedElsewhere];
     check(true, &[Form::Plain, Form::Reference, Form::List], &mishaps);
