@@ -12,7 +12,7 @@ use crate::support::net::Net;
 /// The result of a bench whose figures are plausible. They come from a second or two, which one stall can fill, so the bench
 /// has three attempts. None of them may lose anything.
 #[track_caller]
-fn measure(home: &Home, line: &[&str], is_plausible: impl Fn(&Value) -> bool) -> Value {
+fn run_bench_until_plausible(home: &Home, line: &[&str], is_plausible: impl Fn(&Value) -> bool) -> Value {
     let mut text = String::new();
     for _ in 0..3 {
         let result = home.run(line).json();
@@ -36,7 +36,7 @@ fn the_transfer_bench_finds_every_transfer_in_the_chain_once_and_removes_its_net
     let line =
         ["bench", "transfers", "--rate", "300", "--for", "2", "--senders", "30", "--no-sync", "--json"];
     let line = [&line[..], &["--cache", "64MiB", "--folder", folder.to_str().unwrap()]].concat();
-    let result = measure(&home, &line, each_step_commits);
+    let result = run_bench_until_plausible(&home, &line, each_step_commits);
     let step = &result["steps"][0];
     assert_eq!((&step["sent"], &step["counted"]), (&760.into(), &760.into()), "with ten lone ones: {result}");
     assert!(step["lone_after"]["p50"].as_u64() > Some(0), "{result}");
@@ -85,7 +85,7 @@ fn under_load_only_the_proposer_gets_transactions_before_their_block() {
 #[test]
 fn the_attack_bench_shows_a_silent_leader_replaced_after_a_timeout_with_no_transfer_lost() {
     let line = ["bench", "attacks", "--only", "silent", "--in-flight", "12", "--for", "2", "--json"];
-    measure(&Home::new(), &line, |result| {
+    run_bench_until_plausible(&Home::new(), &line, |result| {
         let honest = &result["runs"][0];
         let silent = &result["runs"][1];
         assert!(honest["kind"] == "none" && honest["lost"] == 0 && silent["lost"] == 0, "{result}");
@@ -144,7 +144,7 @@ fn the_ordering_bench_finds_every_payload_in_the_logs_of_a_quorum(protocol: &str
     let load = ["--rate", "500", "--in-flight", "7", "--for", "1", "--no-sync"];
     let line = [&["bench", "ordering", "--json", "--protocol", protocol], &load[..]].concat();
     let line = [&line[..], &["--folder", folder.to_str().unwrap()]].concat();
-    let result = measure(&home, &line, each_step_commits);
+    let result = run_bench_until_plausible(&home, &line, each_step_commits);
     let steps = result["steps"].as_array().unwrap();
     assert_eq!(steps.len(), 2, "{result}");
     for step in steps {
@@ -160,17 +160,17 @@ fn the_ordering_bench_finds_every_payload_in_the_logs_of_a_quorum(protocol: &str
 fn the_ordering_bench_reports_all_protocols_in_one_table_and_one_svg() {
     let home = Home::new();
     let load = ["bench", "ordering", "--all", "--in-flight", "1,8", "--for", "1", "--no-sync", "--json"];
-    let result = measure(&home, &[&load[..], &["--svg", "all.svg"]].concat(), |result| {
+    let result = run_bench_until_plausible(&home, &[&load[..], &["--svg", "all.svg"]].concat(), |result| {
         let orderings = result["orderings"].as_array().unwrap();
-        orderings.iter().flat_map(|one| one["steps"].as_array().unwrap()).all(has_plausible_costs)
+        orderings.iter().flat_map(|ordering| ordering["steps"].as_array().unwrap()).all(has_plausible_costs)
     });
     let orderings = result["orderings"].as_array().unwrap();
-    let names: Vec<&str> = orderings.iter().map(|one| one["protocol"].as_str().unwrap()).collect();
+    let names: Vec<&str> = orderings.iter().map(|ordering| ordering["protocol"].as_str().unwrap()).collect();
     assert!(names.starts_with(&["pbft", "paxos", "zab", "fast-paxos"]), "{result}");
-    let members: Vec<u64> = orderings.iter().map(|one| one["members"].as_u64().unwrap()).collect();
+    let members: Vec<u64> = orderings.iter().map(|ordering| ordering["members"].as_u64().unwrap()).collect();
     assert!(members.starts_with(&[4, 3, 3, 4]), "{result}");
     assert_eq!(result["left_out"][0]["ordering"], "pow", "{result}");
-    for step in orderings.iter().flat_map(|one| one["steps"].as_array().unwrap()) {
+    for step in orderings.iter().flat_map(|ordering| ordering["steps"].as_array().unwrap()) {
         assert_eq!((&step["lost"], &step["twice"]), (&0.into(), &0.into()), "{result}");
         let times = &step["final_after"];
         assert!(times["p50"].as_u64() <= times["p95"].as_u64(), "{result}");
@@ -206,7 +206,9 @@ fn killing_the_leader_pauses_commits_and_loses_no_final_payload(protocol: &str) 
         "--no-sync",
     ];
     let line = [&load[..], &["--json", "--protocol", protocol]].concat();
-    let result = measure(&home, &line, |result| result["leader_killed"]["gap_ms"].as_f64() > Some(50.0));
+    let result = run_bench_until_plausible(&home, &line, |result| {
+        result["leader_killed"]["gap_ms"].as_f64() > Some(50.0)
+    });
     assert_eq!(result["leader_killed"]["lost"], 0, "{result}");
 }
 
@@ -215,7 +217,7 @@ fn killing_the_leader_pauses_commits_and_loses_no_final_payload(protocol: &str) 
 #[ignore = "long: .ci/long runs it"]
 fn a_lagging_member_skips_ahead_to_a_certificate_and_no_payload_is_lost() {
     // A slow machine needs a longer load for so many blocks.
-    let result = [10, 30, 55].into_iter().find_map(with_a_member_left_behind).expect("150 blocks in time");
+    let result = [10, 30, 55].into_iter().find_map(bench_with_lagging_member).expect("150 blocks in time");
     let step = &result["steps"][0];
     assert_eq!((&step["counted"], &step["lost"]), (&step["sent"], &0.into()), "{result}");
     assert!(step["skipped"][3].as_u64() > Some(0), "{result}");
@@ -224,7 +226,7 @@ fn a_lagging_member_skips_ahead_to_a_certificate_and_no_payload_is_lost() {
 }
 
 /// The result of a bench in which node3 misses 150 blocks. `None` if the load ends before that.
-fn with_a_member_left_behind(seconds: u64) -> Option<Value> {
+fn bench_with_lagging_member(seconds: u64) -> Option<Value> {
     let home = Home::new();
     let length = seconds.to_string();
     let load = [
@@ -245,13 +247,13 @@ fn with_a_member_left_behind(seconds: u64) -> Option<Value> {
         let pid = std::fs::read_to_string(folder(3).join("node.pid")).unwrap();
         assert!(std::process::Command::new("kill").args([flag, pid.trim()]).status().unwrap().success());
     };
-    until("blocks", || height(&folder(0)) > Some(10));
+    until("blocks", || finalized_height(&folder(0)) > Some(10));
     signal("-STOP");
-    let stopped_at = height(&folder(0)).unwrap();
+    let stopped_at = finalized_height(&folder(0)).unwrap();
     let begun = std::time::Instant::now();
     let mut is_behind = false;
     until("150 blocks more, or the end of the load", || {
-        is_behind = height(&folder(0)) > Some(stopped_at + 150);
+        is_behind = finalized_height(&folder(0)) > Some(stopped_at + 150);
         is_behind || begun.elapsed().as_secs() >= seconds
     });
     signal("-CONT");
@@ -263,7 +265,7 @@ fn with_a_member_left_behind(seconds: u64) -> Option<Value> {
 }
 
 /// Up to where everything is final at a member, if it answers.
-fn height(folder: &std::path::Path) -> Option<u64> {
+fn finalized_height(folder: &std::path::Path) -> Option<u64> {
     let config = std::fs::read_to_string(folder.join("node.toml")).ok()?;
     let rpc = config.split_once("[rpc]")?.1.split_once("listen = \"")?.1;
     let url = Url::parse(rpc.split_once('"')?.0).ok()?;
@@ -294,14 +296,14 @@ fn members_do_not_outlive_the_bench_however_it_ends() {
         assert!(std::process::Command::new("kill").args([flag, id]).status().unwrap().success());
         let ended = bench.wait_in_time();
         assert_eq!(ended.code(), cleans_up.then_some(130), "{signal}");
-        until("no member runs", || pids.iter().all(|pid| !runs(pid.trim())));
+        until("no member runs", || pids.iter().all(|pid| !is_process_alive(pid.trim())));
         let files = members.join("node0/genesis.json").exists();
         assert_eq!(files, !cleans_up, "{signal}");
     }
 }
 
 /// Returns true if the process exists and is not a zombie, which has no memory.
-fn runs(pid: &str) -> bool {
+fn is_process_alive(pid: &str) -> bool {
     let pid = pid.parse().expect("a pid file is whole or absent");
     synod_testnet::process::resident_memory(pid).is_some_and(|bytes| bytes > 0)
 }
@@ -319,7 +321,7 @@ fn the_bench_rejects_a_proof_of_work_network_and_gives_the_reason() {
 fn a_single_member_with_many_accounts_reports_its_rules_and_processor_time() {
     let home = Home::new();
     let line = "bench transfers --nodes 1 --accounts 2000 --rate 500 --for 1 --senders 40 --no-sync --json";
-    let result = measure(&home, &line.split(' ').collect::<Vec<_>>(), each_step_commits);
+    let result = run_bench_until_plausible(&home, &line.split(' ').collect::<Vec<_>>(), each_step_commits);
     let step = &result["steps"][0];
     assert_eq!(result["nodes"], 1, "{result}");
     assert_eq!(step["sent"], step["counted"], "{result}");
@@ -400,7 +402,7 @@ fn the_latency_bench_refuses_settings_that_cannot_give_a_result() {
 fn a_non_voting_node_adds_no_fixed_wait_under_any_protocol() {
     for protocol in ["pbft", "bpcon", "paxos", "fast-paxos", "zab", "epaxos"] {
         let line = format!("bench latency --protocol {protocol} --rate 5 --round-trip 0 --for 2 --json");
-        measure(&Home::new(), &line.split(' ').collect::<Vec<_>>(), |table| {
+        run_bench_until_plausible(&Home::new(), &line.split(' ').collect::<Vec<_>>(), |table| {
             let median_ms = |node: &str| table["rows"][0][node]["p50"].as_u64().unwrap() / 1_000;
             median_ms("non_voting") < median_ms("member") + 70
         });

@@ -10,13 +10,13 @@ use crate::support::net::{Net, PAY, up};
 use crate::support::port_flags;
 
 /// The command's exit code, and its output on both streams.
-fn said(net: &Net, arguments: &[&str]) -> (i32, String) {
+fn exit_code_and_output(net: &Net, arguments: &[&str]) -> (i32, String) {
     let output = net.synod(arguments);
     let text = [output.stdout, output.stderr].concat();
     (output.status.code().unwrap(), String::from_utf8(text).unwrap())
 }
 
-fn lose_disk(net: &Net, node: usize) {
+fn wipe_node_data(net: &Net, node: usize) {
     net.json(&["testnet", "stop", &node.to_string(), "--kill"]);
     let folder = net.0.path().join(format!("testnet/node{node}"));
     for lost in ["votes", "blocks", "certificates", "index", "follower", "snapshots"] {
@@ -39,28 +39,28 @@ fn after_a_quorum_loses_its_vote_journals_a_new_network_starts_from_the_certifie
         "12.5",
         "--yes",
     ]);
-    lose_disk(&net, 3);
+    wipe_node_data(&net, 3);
     net.until("the member that lost its vote to say so", || {
-        let (code, text) = said(&net, &["doctor", "--rpc", &net.rpc(3)]);
+        let (code, text) = exit_code_and_output(&net, &["doctor", "--rpc", &net.rpc(3)]);
         code == 1
             && text.contains("this node is member node3 and does not vote")
             && text.contains("rejoin node3")
     });
-    lose_disk(&net, 2);
+    wipe_node_data(&net, 2);
     net.until("doctor to say that it is over", || {
-        let (code, text) = said(&net, &["doctor"]);
+        let (code, text) = exit_code_and_output(&net, &["doctor"]);
         code == 1 && text.contains("can never decide again") && text.contains("synod validator balances")
     });
 
     let file = net.0.path().join("balances.txt").display().to_string();
-    let running = said(&net, &["validator", "balances", "0", "--out", &file]);
+    let running = exit_code_and_output(&net, &["validator", "balances", "0", "--out", &file]);
     assert!(running.0 == 1 && running.1.contains("stop it first"), "{running:?}");
     net.json(&["testnet", "down"]);
     let written = net.json(&["validator", "balances", "0", "--out", &file]);
     assert!(written["height"] == 1 && written["signers"].as_u64() >= Some(3), "{written}");
     let text = std::fs::read_to_string(&file).unwrap();
     assert!(text.contains("=12500000000000000000wei\n"), "{text}");
-    let again = said(&net, &["validator", "balances", "1", "--out", &file]);
+    let again = exit_code_and_output(&net, &["validator", "balances", "1", "--out", &file]);
     assert_ne!(again.0, 0, "a file that is there stays: {again:?}");
 
     std::fs::write(net.0.path().join("password"), "correct horse\n").unwrap();
@@ -89,9 +89,9 @@ fn validator_remove_rejects_a_number_that_could_mean_two_members() {
     }
     net.json(&["validator", "remove", "node0"]);
     net.until("the next epoch", || net.json(&["chain", "validators"])["epoch"] == 3);
-    let (code, text) = said(&net, &["validator", "remove", "3", "--yes"]);
+    let (code, text) = exit_code_and_output(&net, &["validator", "remove", "3", "--yes"]);
     assert!(code == 2 && text.contains("node3 or node4"), "{text}");
-    let (code, text) = said(&net, &["mine", "--to", "dev0"]);
+    let (code, text) = exit_code_and_output(&net, &["mine", "--to", "dev0"]);
     assert!(code == 1 && text.contains("a committee orders this network"), "{text}");
 }
 
@@ -109,7 +109,7 @@ fn a_payment_never_goes_to_another_homes_network() {
         assert_eq!(refused.status.code(), Some(6), "{refused:?}");
         assert!(String::from_utf8_lossy(&refused.stderr).contains("wrong_network"), "{refused:?}");
     }
-    let (_, text) = said(&own, &["doctor"]);
+    let (_, text) = exit_code_and_output(&own, &["doctor"]);
     assert!(text.contains("another network answers there"), "{text}");
 
     // Its own network comes up beside the other one, on free ports.
@@ -148,7 +148,7 @@ fn testnet_up_recovers_from_an_interrupted_creation_and_explains_a_mismatched_ne
     std::fs::write(root.join("node0/node.key"), "half").unwrap();
     net.json(&line);
     net.json(&["testnet", "down"]);
-    let (code, text) = said(&net, &["testnet", "up", "--ordering", "pbft"]);
+    let (code, text) = exit_code_and_output(&net, &["testnet", "up", "--ordering", "pbft"]);
     assert!(code == 1 && text.contains("made with pow, not with pbft"), "{text}");
     assert_eq!(
         net.json(&["testnet", "status"])["nodes"][0]["state"],
@@ -160,7 +160,7 @@ fn testnet_up_recovers_from_an_interrupted_creation_and_explains_a_mismatched_ne
     net.json(&["testnet", "up"]);
     net.json(&["testnet", "down"]);
     std::fs::remove_file(root.join("network.json")).unwrap();
-    let (code, text) = said(&net, &line);
+    let (code, text) = exit_code_and_output(&net, &line);
     assert!(code == 1 && text.contains("synod testnet reset --only"), "{text}");
     net.json(&["testnet", "reset", "--only"]);
     net.json(&line);

@@ -70,7 +70,7 @@ fn each_generated_node_lists_the_others_as_peers_and_has_its_own_ports() {
     // Two nodes of one machine do not want the same ports.
     assert!(rome.contains("127.0.0.1:8546") && rome.contains("0.0.0.0:30301"), "{rome}");
     for node in ["paris", "oslo", "rome"] {
-        check(&home, &format!("net/{node}/node.toml"));
+        assert_config_is_valid(&home, &format!("net/{node}/node.toml"));
     }
 }
 
@@ -94,11 +94,11 @@ fn nodes_may_have_host_names() {
     }
     let oslo = std::fs::read_to_string(home.folder().join("net/oslo/node.toml")).unwrap();
     assert!(oslo.contains("\"203.0.113.5:30300\""), "{oslo}");
-    check(&home, "net/rome/node.toml");
+    assert_config_is_valid(&home, "net/rome/node.toml");
 }
 
 /// Checks a node's settings at free ports, since a local network may be using the usual ones.
-fn check(home: &Home, config: &str) {
+fn assert_config_is_valid(home: &Home, config: &str) {
     let free = "127.0.0.1:0";
     let ports = ["--p2p-listen", free, "--rpc-listen", free, "--web-listen", free];
     home.run(&[&["node", "--json", "--check", "--config", config], &ports[..]].concat()).json();
@@ -197,7 +197,7 @@ fn a_new_consortium_commits_payments_survives_a_stopped_member_and_adds_a_member
     let hint = home.run(&[&add[..], &approve].concat()).error(2)["hint"].clone();
     assert!(hint.as_str().unwrap().contains("--member-password-file"), "{hint}");
     let add = [&add[..], &approve, &["--member-password-file", "password"]].concat();
-    let added = support::once_ready(|| home.run(&add)).json();
+    let added = support::retry_until_ready(|| home.run(&add)).json();
     assert_eq!((&added["epoch"], &added["quorum"]), (&Value::from(1), &Value::from(4)), "{added}");
     fact(4, "votes", "true");
     running.push(start(0));
@@ -210,7 +210,7 @@ fn a_new_consortium_commits_payments_survives_a_stopped_member_and_adds_a_member
 }
 
 /// Init code of a proxy that passes each call on to `token`, with storage of its own in which `owner` has 1000 units.
-fn proxy_of(token: &str, owner: &str) -> String {
+fn proxy_init_code(token: &str, owner: &str) -> String {
     // CALLDATACOPY, DELEGATECALL, RETURNDATACOPY, RETURN.
     let code = format!("365f5f375f5f365f73{}5af43d5f5f3e3d5ff3", &token[2..]);
     // SSTORE to the owner's entry of the mapping in slot 3, then return the code that follows.
@@ -230,7 +230,7 @@ fn a_new_network_inherits_the_tokens_proxies_nonces_rules_and_allowlists_of_an_o
     let token =
         text(&before(&format!("contract|deploy|{artifact}|--args|Gold|GLD|100|--from|dev0"))["contract"]);
     let proxy = text(
-        &before(&format!("contract|deploy|{}|--from|dev0|--name|proxy", proxy_of(&token, &alice)))["contract"],
+        &before(&format!("contract|deploy|{}|--from|dev0|--name|proxy", proxy_init_code(&token, &alice)))["contract"],
     );
     before(&format!("contract|send|token|transfer|{alice}|1000|--from|dev0"));
     let payer = before(&format!("wallet|send|--from|dev0|--to|{alice}|5"))["from"].clone();

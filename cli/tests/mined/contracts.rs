@@ -34,7 +34,7 @@ impl Net {
 
     /// The values that a contract's function returns.
     #[track_caller]
-    fn ask(&self, line: &[&str]) -> Value {
+    fn call_function(&self, line: &[&str]) -> Value {
         self.json(&[&["contract", "call"], line].concat())["values"].clone()
     }
 
@@ -69,7 +69,7 @@ fn artifact(name: &str) -> String {
 
 /// The error object of a run that also has a result: its transaction is in a block, and failed.
 #[track_caller]
-fn failed(run: &Ran) -> (Value, Value) {
+fn failed_result_and_error(run: &Ran) -> (Value, Value) {
     assert_eq!(run.code, 3, "{run:?}");
     let error: Value = serde_json::from_str(&run.stderr).unwrap();
     (serde_json::from_str(&run.stdout).unwrap(), error["error"].clone())
@@ -84,14 +84,14 @@ fn a_token_is_deployed_called_and_traced_by_name() {
     let line = ["Token", "--args", "Gold", "GLD", "1000000", "--name", "token"];
     let token = artifact("Token");
     let first = [&["contract", "deploy", &token, "--from", "dev0", "--json"], &line[1..]].concat();
-    assert_eq!(net.0.run_unheard(&first).error_code(1), "output");
+    assert_eq!(net.0.run_with_unwritable_stdout(&first).error_code(1), "output");
     let deployed = net.deploy(&line);
     assert_eq!((&deployed["resumed"], &deployed["nonce"]), (&json!(true), &json!(0)));
     assert_eq!(net.0.run(&first).error_code(2), "name_taken");
     assert_eq!((&deployed["name"], &deployed["events"][0]["event"]), (&json!("token"), &json!("Transfer")));
     assert_eq!(net.json(&["contract", "list"])["contracts"][0]["address"], deployed["contract"]);
-    assert_eq!(net.ask(&["TOKEN", "symbol"]), json!(["GLD"]));
-    assert_eq!(net.ask(&["TOKEN", "balanceOf", "dev0"]), json!([format!("1000000{COIN}")]));
+    assert_eq!(net.call_function(&["TOKEN", "symbol"]), json!(["GLD"]));
+    assert_eq!(net.call_function(&["TOKEN", "balanceOf", "dev0"]), json!([format!("1000000{COIN}")]));
 
     // Its name works in every command, and no account can take it.
     assert_eq!(net.json(&["wallet", "balance", "token"])["accounts"][0]["address"], deployed["contract"]);
@@ -106,7 +106,7 @@ fn a_token_is_deployed_called_and_traced_by_name() {
 
     let sent = net.send(&["TOKEN", "transfer", "dev1", "12e18"]);
     assert_eq!(sent["events"][0]["arguments"]["value"], format!("12{COIN}"));
-    assert_eq!(net.ask(&["token", "balanceOf", "dev1"]), json!([format!("12{COIN}")]));
+    assert_eq!(net.call_function(&["token", "balanceOf", "dev1"]), json!([format!("12{COIN}")]));
 
     // A transaction that would fail is not sent. The refusal contains the contract's own error.
     let records = net.0.journals();
@@ -118,7 +118,7 @@ fn a_token_is_deployed_called_and_traced_by_name() {
     assert_eq!(net.0.journals(), records, "nothing was signed");
 
     // With `--force` it is sent. It fails in its block, and the command reports that at once.
-    let (result, error) = failed(&net.run(&[&too_much[..], &["--force"]].concat()));
+    let (result, error) = failed_result_and_error(&net.run(&[&too_much[..], &["--force"]].concat()));
     assert_eq!((&result["succeeded"], &error["code"]), (&json!(false), &json!("transaction_failed")));
     let message = error["message"].as_str().unwrap();
     assert!(
@@ -131,9 +131,13 @@ fn a_token_is_deployed_called_and_traced_by_name() {
     assert_eq!((&trace["succeeded"], &trace["calls"][0]["depth"]), (&json!(false), &json!(0)));
     assert_eq!(trace["decoded"][0]["function"], "transfer(address,uint256)");
     assert_eq!(trace["decoded"][0]["failure"]["name"], "ERC20InsufficientBalance");
-    let told = net.0.run(&["contract", "trace", sent["id"].as_str().unwrap()]);
-    assert!(told.stdout.contains("] token.transfer(to: dev1 (0x"), "{}", told.stdout);
-    assert!(told.stdout.contains("→ true\n    event token Transfer(from: dev0 (0x"), "{}", told.stdout);
+    let trace_output = net.0.run(&["contract", "trace", sent["id"].as_str().unwrap()]);
+    assert!(trace_output.stdout.contains("] token.transfer(to: dev1 (0x"), "{}", trace_output.stdout);
+    assert!(
+        trace_output.stdout.contains("→ true\n    event token Transfer(from: dev0 (0x"),
+        "{}",
+        trace_output.stdout
+    );
 
     // A revert's text and the failures of the compiler's own checks are shown in words.
     let nothing = net.run(&["contract", "call", "TOKEN", "burn", "0", "--from", "dev0"]).error(3);
@@ -163,11 +167,11 @@ fn a_token_is_deployed_called_and_traced_by_name() {
     let address = deployed["contract"].as_str().unwrap();
     net.json(&["contract", "add", "coin", address, &artifact("Token")]);
     for (asked, shown) in [("COIN", "coin"), ("TOKEN", "token")] {
-        let told = net.0.run(&["contract", "events", asked, "Transfer"]).stdout;
+        let events_text = net.0.run(&["contract", "events", asked, "Transfer"]).stdout;
         assert!(
-            told.lines().count() == 3
-                && told.lines().all(|line| line.contains(&format!(" {shown} Transfer("))),
-            "{told}"
+            events_text.lines().count() == 3
+                && events_text.lines().all(|line| line.contains(&format!(" {shown} Transfer("))),
+            "{events_text}"
         );
     }
     // A function that changes nothing can be sent as a transaction, but the command points this out.
@@ -177,11 +181,11 @@ fn a_token_is_deployed_called_and_traced_by_name() {
         "{asked:?}"
     );
 
-    mistakes(&net);
+    assert_bad_arguments_are_rejected(&net);
 }
 
 /// Wrong arguments are refused before anything is sent.
-fn mistakes(net: &Net) {
+fn assert_bad_arguments_are_rejected(net: &Net) {
     for (line, code) in [
         (&["TOKEN", "trasnfer", "dev1", "1"][..], "no_function"),
         (&["TOKEN", "transfer", "dev1"], "argument_count"),
@@ -211,7 +215,7 @@ fn the_example_contracts_call_other_contracts_and_transfer_value() {
         net.send(&[&[token][..], &everything].concat());
     }
     net.send(&["exchange", "provide", "100e18", "400e18", "1"]);
-    let quoted = net.ask(&["exchange", "quote", "gold", "10e18"]);
+    let quoted = net.call_function(&["exchange", "quote", "gold", "10e18"]);
     let swapped = net.send(&["exchange", "swap", "gold", "10e18", "1"]);
     let events = swapped["events"].as_array().unwrap();
     assert_eq!(events.len(), 3, "two transfers and the swap: {swapped}");
@@ -235,7 +239,7 @@ fn the_example_contracts_call_other_contracts_and_transfer_value() {
     ]);
     net.send(&["safe", "--value", "2"]);
     net.send(&["safe", "propose", "dev2", "1.5syn", "0x"]);
-    let proposal = net.ask(&["safe", "proposal", "0"]);
+    let proposal = net.call_function(&["safe", "proposal", "0"]);
     assert_eq!(
         (&proposal[0]["value"], &proposal[0]["executed"]),
         (&json!("1500000000000000000"), &json!(false))
@@ -257,7 +261,7 @@ const ECHO: &str = "0x600b8060095f395ff3600436038060045f375ff3";
 
 /// Deploys bytecode from dev0, and returns its address.
 #[track_caller]
-fn place(net: &Net, code: &str, name: &str) -> String {
+fn deploy_bytecode(net: &Net, code: &str, name: &str) -> String {
     let deployed = net.json(&["contract", "deploy", code, "--name", name, "--from", "dev0"]);
     deployed["contract"].as_str().unwrap().to_owned()
 }
@@ -265,8 +269,8 @@ fn place(net: &Net, code: &str, name: &str) -> String {
 #[test]
 fn send_pays_payable_contracts_and_rejects_reverting_or_undeployed_ones() {
     let net = Net::up();
-    let till = place(&net, TILL, "till");
-    let wall = place(&net, WALL, "wall");
+    let till = deploy_bytecode(&net, TILL, "till");
+    let wall = deploy_bytecode(&net, WALL, "wall");
     let pay = |to: &str, more: &[&str]| {
         net.run(&[&["wallet", "send", "--from", "dev1", "--to", to, "1"][..], more].concat())
     };
@@ -282,7 +286,7 @@ fn send_pays_payable_contracts_and_rejects_reverting_or_undeployed_ones() {
     let stopped = pay(&till, &["--gas-limit", "21000"]).error(3);
     assert!(stopped["hint"].as_str().unwrap().contains("--gas-limit"), "{stopped}");
     assert_eq!(net.0.journals(), records, "nothing was signed");
-    let (result, error) = failed(&pay(&wall, &["--force"]));
+    let (result, error) = failed_result_and_error(&pay(&wall, &["--force"]));
     assert_eq!((&result["succeeded"], &error["code"]), (&json!(false), &json!("transaction_failed")));
 
     // A call with an amount would leave the money at an address without a contract.
@@ -318,7 +322,7 @@ fn send_pays_payable_contracts_and_rejects_reverting_or_undeployed_ones() {
 #[test]
 fn arguments_and_signatures_are_parsed_in_commonly_pasted_formats() {
     let net = Net::up();
-    let echo = place(&net, ECHO, "echo");
+    let echo = deploy_bytecode(&net, ECHO, "echo");
     let strings = json!([["Gold", "a, b"]]);
     let address = "0x0000000000000000000000000000000000000001";
     let quoted = format!("[\"{address}\"]");
@@ -337,7 +341,7 @@ fn arguments_and_signatures_are_parsed_in_commonly_pasted_formats() {
             json!([[["Gold", "5"], ["Silver", "6"]]]),
         ),
     ] {
-        assert_eq!(net.ask(&[echo.as_str(), function, typed]), values, "{function} {typed}");
+        assert_eq!(net.call_function(&[echo.as_str(), function, typed]), values, "{function} {typed}");
     }
     let thousands = net.run(&["contract", "call", "echo", "f(uint256[])", "[1,000, 2,500]"]).error(2);
     assert_eq!(thousands["code"], "bad_argument");
@@ -349,9 +353,9 @@ fn arguments_and_signatures_are_parsed_in_commonly_pasted_formats() {
         "totalSupply() view returns (uint)",
         "function totalSupply() external view returns (uint256)",
     ] {
-        assert_eq!(net.ask(&["TOKEN", function]), json!([format!("1000{COIN}")]), "{function}");
+        assert_eq!(net.call_function(&["TOKEN", function]), json!([format!("1000{COIN}")]), "{function}");
     }
-    assert_eq!(net.ask(&["TOKEN", "balanceOf(address account)", "dev1"]), json!(["0"]));
+    assert_eq!(net.call_function(&["TOKEN", "balanceOf(address account)", "dev1"]), json!(["0"]));
 
     // The command ends when the reader of its output is gone, even if no more events come.
     let mut follower = net.0.start(&["contract", "events", "TOKEN", "--follow"]);
@@ -384,7 +388,7 @@ fn hints_explain_how_to_link_a_library_and_choose_between_contracts_with_one_nam
     let nowhere = ["--libraries", "Math=0x00000000000000000000000000000000000000bb"];
     assert_eq!(deploy("build.json:a/Box.sol:Box", &nowhere).error_code(1), "no_code");
 
-    let library = place(&net, TILL, "math");
+    let library = deploy_bytecode(&net, TILL, "math");
     let deployed = deploy("build.json:a/Box.sol:Box", &["--libraries", "Math=math"]).json();
     let trace = net.json(&["contract", "trace", deployed["id"].as_str().unwrap()]);
     let created = trace["calls"][0]["input"].as_str().unwrap();
@@ -397,9 +401,9 @@ fn control_characters_in_an_artifact_name_are_escaped_in_the_deployment_preview(
     let name = "Box\u{1b}[4A\u{1b}[2K\r  amount   0 SYN\n  fee  none\u{202e}";
     let artifact = json!({"contractName": name, "abi": [], "bytecode": "0x6001"});
     std::fs::write(net.0.folder().join("Box.json"), artifact.to_string()).unwrap();
-    let told = net.0.run(&["contract", "deploy", "Box.json", "--from", "dev0"]);
-    assert_eq!(told.code, 0, "{told:?}");
-    let does: Vec<&str> = told.stderr.lines().filter(|line| line.contains("amount   0 SYN")).collect();
-    assert!(does.iter().any(|line| line.starts_with("  does     the creation of Box")), "{told:?}");
-    assert!(!(told.stderr + &told.stdout).contains(['\u{1b}', '\r', '\u{202e}']));
+    let output = net.0.run(&["contract", "deploy", "Box.json", "--from", "dev0"]);
+    assert_eq!(output.code, 0, "{output:?}");
+    let does: Vec<&str> = output.stderr.lines().filter(|line| line.contains("amount   0 SYN")).collect();
+    assert!(does.iter().any(|line| line.starts_with("  does     the creation of Box")), "{output:?}");
+    assert!(!(output.stderr + &output.stdout).contains(['\u{1b}', '\r', '\u{202e}']));
 }

@@ -12,7 +12,7 @@ use crate::support::net::Net;
 use crate::support::node::FakeNode;
 use crate::support::{Home, ran};
 
-fn lines(text: &str) -> Vec<Value> {
+fn json_lines(text: &str) -> Vec<Value> {
     text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
@@ -22,7 +22,7 @@ fn found_blocks_are_printed_as_json_lines() {
     let home = Home::beside(&node);
     let mined = home.run(&["mine", "--json", "--to", "dev3", "--blocks", "3", "--threads", "2"]);
     assert_eq!(mined.code, 0, "{mined:?}");
-    let events = lines(&mined.stdout);
+    let events = json_lines(&mined.stdout);
     let found: Vec<&Value> = events.iter().filter(|event| event["event"] == "found").collect();
     assert_eq!(found.iter().map(|event| event["height"].as_u64().unwrap()).collect::<Vec<_>>(), [11, 12, 13]);
     assert_eq!(found[0]["pays"], "5000000000000000000");
@@ -69,7 +69,7 @@ fn ctrl_c_stops_the_miner_and_prints_a_summary() {
     assert!(sent.success());
     let mined = ran(child.output_in_time());
     assert_eq!(mined.code, 0, "{mined:?}");
-    assert_eq!(lines(&mined.stdout).last().unwrap()["event"], "stopped");
+    assert_eq!(json_lines(&mined.stdout).last().unwrap()["event"], "stopped");
 }
 
 #[test]
@@ -88,10 +88,10 @@ fn a_miner_waits_for_a_clock_that_was_set_back_and_says_so() {
     let illness = ran(net.synod(&["doctor", "--json"])).error(1);
 
     let mut miner = net.command(&mine).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
-    let mut said = BufReader::new(miner.stderr.take().unwrap()).lines();
+    let mut stderr_lines = BufReader::new(miner.stderr.take().unwrap()).lines();
     let explains_the_wait =
         |line: std::io::Result<String>| line.unwrap().contains("no block can be made for another");
-    assert!(watching(miner.id(), || said.any(explains_the_wait)));
+    assert!(watching(miner.id(), || stderr_lines.any(explains_the_wait)));
     let advice = illness["hint"].as_str().unwrap().split('`').nth(1).unwrap();
     net.json(&advice.split(' ').skip(1).collect::<Vec<_>>());
     assert!(miner.wait_in_time().success() && net.head(0).0 > height);
@@ -133,7 +133,7 @@ fn the_miner_and_the_explorer_show_an_accounts_mining_rewards() {
         mine(&[])
             .contains("earned 5 SYN; 5 SYN are immature, and can be spent by block 101 (in about 100 s)")
     );
-    let last = lines(&mine(&["--json"])).pop().unwrap();
+    let last = json_lines(&mine(&["--json"])).pop().unwrap();
     assert_eq!(last["earnings"]["earned"], "10000000000000000000");
     let [web, account] =
         [&up["endpoints"]["nodes"][0]["web"], &last["reward_to"]].map(|text| text.as_str().unwrap());

@@ -116,7 +116,10 @@ fn chain_watch_reports_what_a_reorganisation_dropped_even_from_before_its_start(
     watcher.while_suspended(|| net.json(&["testnet", "reorg", "--depth", "2"]));
     let reorganisation = watcher.next("reorganisation");
     let dropped = reorganisation["dropped_transactions"].as_array().unwrap();
-    assert_eq!(dropped.iter().map(|one| &one["id"]).collect::<Vec<_>>(), [&json!(earlier), &json!(later)]);
+    assert_eq!(
+        dropped.iter().map(|transaction| &transaction["id"]).collect::<Vec<_>>(),
+        [&json!(earlier), &json!(later)]
+    );
     assert_eq!((&reorganisation["fork_height"], &reorganisation["complete"]), (&json!(0), &json!(true)));
 
     net.json(&["testnet", "mine"]);

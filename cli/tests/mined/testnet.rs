@@ -29,7 +29,7 @@ fn a_partition_is_healed_and_the_losing_side_reorganises() {
     net.json(&["testnet", "fault", "partition", "0,1", "2,3"]);
     // One node on each side, with a subscriber and a payment that only this side knows.
     let sides = [(0, "dev5", "dev6"), (3, "dev7", "dev8")];
-    let mut subscribers = sides.map(|(node, ..)| Subscriber::of_blocks(&net.rpc(node)));
+    let mut subscribers = sides.map(|(node, ..)| Subscriber::subscribe_to_blocks(&net.rpc(node)));
     let timeout = DEADLINE.as_secs().to_string();
     let paid = sides.map(|(node, from, to)| {
         let send = ["wallet", "send", "--from", from, "--to", to, "1.5", "--timeout", &timeout];
@@ -69,8 +69,8 @@ fn a_partition_is_healed_and_the_losing_side_reorganises() {
         let old = payment["block_hash"].as_str().unwrap();
         let new = shown["block_hash"].as_str().unwrap();
         if old != new {
-            let told = subscriber.reverted.iter().any(|block| block == old);
-            assert!(told, "who subscribes to node {node} hears that its payment's block left");
+            let was_notified = subscriber.reverted.iter().any(|block| block == old);
+            assert!(was_notified, "who subscribes to node {node} hears that its payment's block left");
             left += 1;
         }
     }
@@ -97,7 +97,7 @@ fn a_damaged_test_network_is_repaired_or_the_error_names_the_damaged_file() {
     // Two `testnet up` at once: the second waits, and finds the network running.
     let two = std::thread::scope(|scope| {
         let both = [(); 2].map(|()| scope.spawn(|| net.json(&up)));
-        both.map(|one| one.join().unwrap())
+        both.map(|thread| thread.join().unwrap())
     });
     let created: Vec<_> = two.iter().map(|started| started["created"].as_bool().unwrap()).collect();
     assert!(created.contains(&true) && created.contains(&false), "{two:?}");
@@ -135,8 +135,8 @@ fn a_node_whose_address_is_taken_says_so() {
         }
     });
     let output = net.synod(&["testnet", "start", "0", "--json"]);
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(!output.status.success() && said.contains("the web server cannot listen on"), "{output:?}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && stderr.contains("the web server cannot listen on"), "{output:?}");
 }
 
 #[test]

@@ -15,7 +15,7 @@ const WAITING: usize = 1 << 12;
 /// A browser with one page.
 pub struct Browser {
     process: Child,
-    told: ChildStdin,
+    stdin: ChildStdin,
     messages: Receiver<Value>,
     number: u64,
     session: Option<String>,
@@ -50,7 +50,7 @@ impl Browser {
             command.arg("--no-sandbox");
         }
         let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let told = process.stdin.take().unwrap();
+        let stdin = process.stdin.take().unwrap();
         let answers = process.stdout.take().unwrap();
         let (heard, messages) = sync_channel(WAITING);
         std::thread::spawn(move || {
@@ -64,7 +64,7 @@ impl Browser {
         });
         let mut browser = Self {
             process,
-            told,
+            stdin,
             messages,
             number: 0,
             session: None,
@@ -80,7 +80,7 @@ impl Browser {
         }
         browser.call("Page.navigate", json!({ "url": url }));
         let is_coming = "location.href === 'about:blank' || document.readyState !== 'complete'";
-        until("the page to load", || browser.look(is_coming) != true);
+        until("the page to load", || browser.evaluate(is_coming) != true);
         Some(browser)
     }
 
@@ -90,7 +90,7 @@ impl Browser {
         if let Some(session) = &self.session {
             message["sessionId"] = json!(session);
         }
-        self.told.write_all(format!("{message}\0").as_bytes()).unwrap();
+        self.stdin.write_all(format!("{message}\0").as_bytes()).unwrap();
         loop {
             // A wait inside the page must time out first, because its failure shows the page's text.
             let mut answer =
@@ -112,7 +112,7 @@ impl Browser {
 
     /// The value of an expression in the page.
     #[track_caller]
-    pub fn look(&mut self, expression: &str) -> Value {
+    pub fn evaluate(&mut self, expression: &str) -> Value {
         let question = json!({ "expression": expression, "awaitPromise": true, "returnByValue": true });
         let mut answer = self.call("Runtime.evaluate", question);
         assert!(answer["exceptionDetails"].is_null(), "{expression}: {answer}");
@@ -123,7 +123,7 @@ impl Browser {
     #[track_caller]
     pub fn until(&mut self, expression: &str) -> Value {
         let deadline_ms = DEADLINE.as_millis();
-        self.look(&format!(
+        self.evaluate(&format!(
             "new Promise((done, fail) => {{ const end = performance.now() + {deadline_ms}; \
              const look = () => {{ const found = ({expression}); \
              if (found) done(found); else if (performance.now() > end) fail(document.body.innerText); \
@@ -162,7 +162,7 @@ impl Browser {
     }
 
     /// Gives the page the width of a phone.
-    pub fn shrink(&mut self, width: u32) {
+    pub fn set_viewport_width(&mut self, width: u32) {
         let size = json!({ "width": width, "height": 740, "deviceScaleFactor": 1, "mobile": true });
         self.call("Emulation.setDeviceMetricsOverride", size);
     }

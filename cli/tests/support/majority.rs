@@ -9,11 +9,11 @@ use super::net::{Net, PAY};
 pub const ASSUMED: &str = "members crash but do not lie";
 
 /// Three members pay, prove, lose their leader, lose one more, and recover. At the end there are three blocks.
-pub fn goes_on_without_its_leader(ordering: &str) -> Net {
+pub fn assert_survives_leader_loss(ordering: &str) -> Net {
     let (net, started) = Net::up(&["--ordering", ordering]);
     assert_eq!(started["endpoints"]["nodes"].as_array().unwrap().len(), 3, "{started}");
     net.pay(0);
-    says_what_it_assumes(&net);
+    assert_proofs_state_the_fault_model(&net);
 
     let leader = leader(&net, 0);
     let one = (leader + 1) % 3;
@@ -29,12 +29,13 @@ pub fn goes_on_without_its_leader(ordering: &str) -> Net {
     let balance = ["wallet", "balance", "dev5", "--linearizable", "--json"];
     let read = net.synod(&[&balance[..], &["--rpc", &net.rpc(one)]].concat());
     assert!(!read.status.success(), "no quorum told its height: {read:?}");
-    let said = String::from_utf8_lossy(&read.stderr).into_owned() + &String::from_utf8_lossy(&read.stdout);
-    assert!(said.contains("1 of 3 members reported their height, but 2 are needed"), "{said}");
+    let output_text =
+        String::from_utf8_lossy(&read.stderr).into_owned() + &String::from_utf8_lossy(&read.stdout);
+    assert!(output_text.contains("1 of 3 members reported their height, but 2 are needed"), "{output_text}");
     net.json(&["testnet", "start", &leader.to_string()]);
     net.until("the payment that waited", || net.head(one).0 >= 3);
     net.json(&["testnet", "start", &other.to_string()]);
-    net.agree(&[0, 1, 2]);
+    net.until_same_tip(&[0, 1, 2]);
     assert_eq!(net.head(other).0, 3);
     for node in 0..3 {
         let read = net.json(&[&balance[..4], &["--rpc", &net.rpc(node)]].concat());
@@ -54,7 +55,7 @@ pub fn leader(net: &Net, node: usize) -> usize {
 }
 
 /// Certificates and proofs name their assumption about the members.
-fn says_what_it_assumes(net: &Net) {
+fn assert_proofs_state_the_fault_model(net: &Net) {
     let certificate = net.json(&["chain", "certificate", "1"]);
     assert_eq!((&certificate["quorum"], &certificate["assumes"]), (&json!(2), &json!(ASSUMED)));
     let path = |name: &str| net.0.path().join(name).display().to_string();
@@ -69,10 +70,10 @@ fn says_what_it_assumes(net: &Net) {
 }
 
 /// A member is down while the committee adds another one. When it restarts, its epoch is over.
-pub fn comes_through_an_epoch_that_is_over(ordering: &str) {
+pub fn assert_catches_up_across_finished_epoch(ordering: &str) {
     let (net, _) = Net::up(&["--ordering", ordering, "--nodes", "3"]);
     net.pay(0);
-    net.agree(&[0, 1, 2]);
+    net.until_same_tip(&[0, 1, 2]);
     net.json(&["testnet", "stop", "1", "--kill"]);
     net.pay(0);
     net.json(&["testnet", "join"]);
@@ -83,9 +84,9 @@ pub fn comes_through_an_epoch_that_is_over(ordering: &str) {
     net.json(&["testnet", "start", "1"]);
     net.until_fact(1, "epoch", "1");
     net.until_fact(1, "votes", "true");
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
     // Another member stops. Three of four must vote, so this payment needs the restarted one.
     net.json(&["testnet", "stop", "2"]);
     net.pay(1);
-    net.agree(&[0, 1, 3]);
+    net.until_same_tip(&[0, 1, 3]);
 }

@@ -8,11 +8,10 @@ pub mod consortium;
 pub mod contracts;
 pub mod deadline;
 pub mod disk;
-pub mod liar;
+pub mod falsifying_proxy;
 pub mod majority;
 pub mod net;
 pub mod node;
-pub mod office;
 pub mod process;
 pub mod proxy;
 pub mod shell;
@@ -20,6 +19,7 @@ pub mod socket;
 pub mod terminal;
 pub mod tls;
 pub mod token;
+pub mod wallet_fixture;
 pub mod watch;
 
 use std::io::Write;
@@ -78,7 +78,7 @@ impl Home {
     }
 
     /// Runs a command that cannot write its result, as on a full disk.
-    pub fn run_unheard(&self, line: &[&str]) -> Ran {
+    pub fn run_with_unwritable_stdout(&self, line: &[&str]) -> Ran {
         ran(self.command(line).output_to(unwritable()))
     }
 
@@ -178,7 +178,7 @@ impl Ran {
 
 /// Repeats a change of the committee while too few members are ready for it. The command itself waits only two seconds
 /// for a node that has just started.
-pub fn once_ready(change: impl Fn() -> Ran) -> Ran {
+pub fn retry_until_ready(change: impl Fn() -> Ran) -> Ran {
     let is_decided = |ran: &Ran| ran.code != 3 || !ran.stderr.contains("\"not_ready\"");
     poll(|| Some(change()).filter(is_decided)).unwrap_or_else(change)
 }

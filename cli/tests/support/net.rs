@@ -9,7 +9,7 @@ use synod_api::client::{self, Url, http};
 use synod_testnet::accounts::WELL_KNOWN;
 
 use super::deadline::{RunInTime, poll, request_timeout};
-use super::{Ran, node_environment, once_ready, port_flags, ran};
+use super::{Ran, node_environment, port_flags, ran, retry_until_ready};
 
 /// A payment. `--rpc` selects the node.
 pub const PAY: [&str; 8] = ["wallet", "send", "--from", "dev1", "--to", "dev5", "1", "--yes"];
@@ -54,7 +54,7 @@ impl Net {
 
     /// Checks that a command fails, and that its error has these words. Returns the error.
     #[track_caller]
-    pub fn refuses(&self, arguments: &[&str], words: &str) -> Value {
+    pub fn assert_fails_with(&self, arguments: &[&str], words: &str) -> Value {
         let error = self.error(arguments);
         assert!(error.to_string().contains(words), "{error}");
         error
@@ -64,7 +64,7 @@ impl Net {
     /// ready for it.
     #[track_caller]
     pub fn json(&self, arguments: &[&str]) -> Value {
-        let ended = once_ready(|| ran(self.synod(&[arguments, &["--json"]].concat())));
+        let ended = retry_until_ready(|| ran(self.synod(&[arguments, &["--json"]].concat())));
         let Ran { code, stdout, stderr } = ended;
         assert_eq!(code, 0, "{arguments:?}: {stderr}{stdout}{}", logs(self.0.path()));
         serde_json::from_str(&stdout).unwrap_or_else(|error| panic!("{arguments:?}: {error}: {stdout}"))
@@ -132,12 +132,12 @@ impl Net {
     /// must first have the block with the previous payment.
     #[track_caller]
     pub fn pay(&self, node: usize) -> Value {
-        self.pay_by(node, &PAY)
+        self.pay_with_command(node, &PAY)
     }
 
     /// The same with another command line than [`PAY`].
     #[track_caller]
-    pub fn pay_by(&self, node: usize, words: &[&str]) -> Value {
+    pub fn pay_with_command(&self, node: usize, words: &[&str]) -> Value {
         self.until("the payment before", || self.head(node).0 >= self.1.load(Ordering::Relaxed));
         let paid = self.json(&[words, &["--rpc", &self.rpc(node)]].concat());
         assert_eq!((&paid["status"], &paid["succeeded"]), (&json!("settled"), &json!(true)), "{paid}");
@@ -165,7 +165,7 @@ impl Net {
 
     /// A short soak of a committee: kills under load, a kill of all members at once, a pause, an outage, a lost disk.
     #[track_caller]
-    pub fn survives_a_soak(&self) {
+    pub fn assert_survives_soak(&self) {
         let report = self.json(&["testnet", "soak", "--kills", "2", "--pause", "1", "--outage", "1"]);
         assert_eq!(report["violations"], json!([]), "{report}");
         let found = &report["committee"];
@@ -191,7 +191,7 @@ impl Net {
     }
 
     /// Waits until these nodes have the same tip.
-    pub fn agree(&self, nodes: &[usize]) {
+    pub fn until_same_tip(&self, nodes: &[usize]) {
         self.until("one tip", || {
             let heads: Vec<_> = nodes.iter().map(|node| self.head(*node)).collect();
             heads.windows(2).all(|pair| pair[0] == pair[1])

@@ -26,13 +26,13 @@ use synod_types::{
 
 /// The fault in the answer to one submission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mood {
+pub enum SubmitFault {
     /// None: the node takes the transaction, and answers.
     Normal,
     /// The connection closes before the node has looked at the transaction.
-    Deaf,
+    RequestLost,
     /// The node takes the transaction, and the answer is lost.
-    Mute,
+    ResponseLost,
     /// The node answers that it is busy.
     Busy,
     /// The node refuses with this code.
@@ -52,7 +52,7 @@ struct State {
     pool: Vec<VerifiedTransaction>,
     included: BTreeMap<TransactionId, (u64, VerifiedTransaction)>,
     replaced: BTreeMap<TransactionId, TransactionId>,
-    moods: VecDeque<Mood>,
+    faults: VecDeque<SubmitFault>,
     mines_at_once: bool,
     held: usize,
     submissions: usize,
@@ -119,8 +119,8 @@ impl FakeNode {
         self.with(|state| state.mines_at_once = mines);
     }
 
-    pub fn moods(&self, moods: &[Mood]) {
-        self.with(|state| state.moods = moods.iter().copied().collect());
+    pub fn set_submit_faults(&self, faults: &[SubmitFault]) {
+        self.with(|state| state.faults = faults.iter().copied().collect());
     }
 
     /// Puts the pool into a block, and `more` empty blocks on top.
@@ -199,10 +199,10 @@ impl FakeNode {
     /// (nonce, value) of everything in the pool and in blocks, by nonce.
     pub fn payments(&self) -> Vec<(u64, u128)> {
         self.with(|state| {
-            let included = state.included.values().map(|(_, one)| one);
+            let included = state.included.values().map(|(_, transaction)| transaction);
             let mut all: Vec<(u64, u128)> = included
                 .chain(&state.pool)
-                .map(|one| (one.body().nonce, one.body().value.to::<u128>()))
+                .map(|transaction| (transaction.body().nonce, transaction.body().value.to::<u128>()))
                 .collect();
             all.sort_unstable();
             all
@@ -358,24 +358,24 @@ fn answer(request: &Value, shared: &Shared) -> Answer {
 fn submit(raw: &str, shared: &Shared) -> Answer {
     let mut state = shared.0.lock().unwrap();
     state.submissions += 1;
-    let mood = state.moods.pop_front();
+    let fault = state.faults.pop_front();
     shared.1.notify_all();
-    match mood {
-        Some(Mood::Deaf) => return Answer::Silence,
-        Some(Mood::Busy) => return Answer::Error("busy"),
-        Some(Mood::Refuse(code)) => return Answer::Error(code),
-        Some(Mood::Hold) => {
+    match fault {
+        Some(SubmitFault::RequestLost) => return Answer::Silence,
+        Some(SubmitFault::Busy) => return Answer::Error("busy"),
+        Some(SubmitFault::Refuse(code)) => return Answer::Error(code),
+        Some(SubmitFault::Hold) => {
             state.held += 1;
             shared.1.notify_all();
             drop(shared.1.wait_while(state, |state| state.held > 0).unwrap());
             return Answer::Silence;
         }
-        Some(Mood::Normal | Mood::Mute) | None => {}
+        Some(SubmitFault::Normal | SubmitFault::ResponseLost) | None => {}
     }
     let raw: Bytes = raw.parse().unwrap();
-    let answer = state.take(&raw);
+    let answer = state.accept_transaction(&raw);
     shared.1.notify_all();
-    if mood == Some(Mood::Mute) { Answer::Silence } else { answer }
+    if fault == Some(SubmitFault::ResponseLost) { Answer::Silence } else { answer }
 }
 
 /// The template of the current height. If the request names a template, the answer waits until that one is old.
@@ -454,7 +454,7 @@ fn commitment(height: u64, extra_nonce: u64) -> Commitment {
 }
 
 impl State {
-    fn take(&mut self, raw: &[u8]) -> Answer {
+    fn accept_transaction(&mut self, raw: &[u8]) -> Answer {
         let genesis = self.genesis.as_ref().unwrap();
         let Ok(transaction) = Transaction::from_bytes(raw) else { return Answer::Error("malformed") };
         let Ok(verified) = transaction.verify(&Chain::from(genesis)) else {
@@ -464,7 +464,7 @@ impl State {
             let depth = self.height - height + 1;
             return submitted(verified.id(), Some((*height, depth)));
         }
-        if self.pool.iter().any(|one| one.id() == verified.id()) {
+        if self.pool.iter().any(|pending| pending.id() == verified.id()) {
             return submitted(verified.id(), None);
         }
         let sender = verified.sender();
@@ -475,7 +475,8 @@ impl State {
         if nonce < self.nonce(sender) {
             return Answer::Error("nonce_too_low");
         }
-        let rival = self.pool.iter().position(|one| (one.sender(), one.body().nonce) == (sender, nonce));
+        let rival =
+            self.pool.iter().position(|pending| (pending.sender(), pending.body().nonce) == (sender, nonce));
         if let Some(rival) = rival {
             let old = self.pool[rival].body();
             let new = verified.body();
@@ -498,14 +499,14 @@ impl State {
     fn mine(&mut self) {
         self.height += 1;
         let mut pool = std::mem::take(&mut self.pool);
-        pool.sort_by_key(|one| one.body().nonce);
-        for one in pool {
-            let nonce = self.nonces.entry(one.sender()).or_default();
-            if *nonce == one.body().nonce {
+        pool.sort_by_key(|pending| pending.body().nonce);
+        for transaction in pool {
+            let nonce = self.nonces.entry(transaction.sender()).or_default();
+            if *nonce == transaction.body().nonce {
                 *nonce += 1;
-                self.included.insert(one.id(), (self.height, one));
+                self.included.insert(transaction.id(), (self.height, transaction));
             } else {
-                self.pool.push(one);
+                self.pool.push(transaction);
             }
         }
     }
@@ -515,8 +516,9 @@ impl State {
     }
 
     fn account(&self, address: Address) -> AccountView {
-        let waiting =
-            |nonce: u64| self.pool.iter().any(|one| one.sender() == address && one.body().nonce == nonce);
+        let waiting = |nonce: u64| {
+            self.pool.iter().any(|pending| pending.sender() == address && pending.body().nonce == nonce)
+        };
         let pending_nonce = (self.nonce(address)..).find(|nonce| !waiting(*nonce)).unwrap();
         AccountView {
             address,
@@ -534,19 +536,20 @@ impl State {
 
     /// The transactions that an account sent, newest first.
     fn history(&self, sender: Address) -> Vec<HistoryItem> {
-        let mut sent: Vec<_> = self.included.values().filter(|(_, one)| one.sender() == sender).collect();
-        sent.sort_by_key(|(_, one)| std::cmp::Reverse(one.body().nonce));
-        let item = |(height, one): &(u64, VerifiedTransaction)| HistoryItem {
+        let mut sent: Vec<_> =
+            self.included.values().filter(|(_, transaction)| transaction.sender() == sender).collect();
+        sent.sort_by_key(|(_, transaction)| std::cmp::Reverse(transaction.body().nonce));
+        let item = |(height, transaction): &(u64, VerifiedTransaction)| HistoryItem {
             kind: Default::default(),
             token: None,
-            id: Some(one.id()),
+            id: Some(transaction.id()),
             height: Height(*height),
             block_hash: BlockHash::default(),
             time: UnixMillis(1_700_000_000_000),
             index: 0,
             sender: Some(sender),
-            to: one.body().to,
-            value: one.body().value,
+            to: transaction.body().to,
+            value: transaction.body().value,
             fee: U256::from(42_000 * GWEI),
             succeeded: true,
             depth: self.height - height + 1,
@@ -556,7 +559,7 @@ impl State {
 
     fn transaction(&self, id: TransactionId) -> TransactionStatusView {
         let included = self.included.get(&id);
-        let waiting = self.pool.iter().find(|one| one.id() == id);
+        let waiting = self.pool.iter().find(|pending| pending.id() == id);
         let status = match (included, waiting) {
             (Some(_), _) => TransactionStatus::Included,
             (None, Some(_)) => TransactionStatus::Pending,
@@ -564,12 +567,13 @@ impl State {
         };
         let depth = included.map(|(height, _)| self.height - height + 1);
         let settled_depth = self.genesis.as_ref().unwrap().pow.settled_depth;
-        let shown = included.map(|(_, one)| one).or(waiting);
+        let shown = included.map(|(_, transaction)| transaction).or(waiting);
         TransactionStatusView {
             block_time: None,
             id,
             status,
-            transaction: shown.map(|one| TransactionView::new(one.transaction(), id, one.sender())),
+            transaction: shown
+                .map(|transaction| TransactionView::new(transaction.transaction(), id, transaction.sender())),
             receipt: included.map(|_| ReceiptView {
                 succeeded: true,
                 gas_used: Gas(21_000),

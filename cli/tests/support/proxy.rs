@@ -29,7 +29,7 @@ struct State {
 }
 
 impl Proxy {
-    pub fn before(node: &str) -> Arc<Self> {
+    pub fn in_front_of(node: &str) -> Arc<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let proxy = Arc::new(Self { url, node: Url::parse(node).unwrap(), state: Mutex::default() });
@@ -56,8 +56,10 @@ impl Proxy {
         // Requests are served in order, so none of a killed command comes after this one.
         super::ask(&self.url, "synod_status", Value::Array(Vec::new())).unwrap();
         let held = std::mem::take(&mut *self.state.lock().unwrap()).held;
-        for call in held.iter().filter(|_| delivers) {
-            self.forward(call);
+        if delivers {
+            for call in &held {
+                self.forward(call);
+            }
         }
     }
 
@@ -67,7 +69,9 @@ impl Proxy {
             return stream.write_all(b"HTTP/1.0 413 Too Large\r\n\r\n<html>").ok();
         }
         let State { passing, held } = &mut *self.state.lock().unwrap();
-        if let Some(passing) = passing.as_mut().filter(|_| request[0]["method"] == "synod_submit") {
+        if let Some(passing) = passing.as_mut()
+            && request[0]["method"] == "synod_submit"
+        {
             let calls = request.as_array()?;
             let (first, rest) = calls.split_at(calls.len().min(*passing));
             *passing -= first.len();

@@ -63,7 +63,7 @@ impl Shell {
     /// Replaces the shell with a command that runs until this value is dropped. Returns the command's output up to
     /// the line that contains `awaited`.
     #[track_caller]
-    pub fn occupy(&mut self, command: &str, awaited: &str) -> String {
+    pub fn run_in_foreground(&mut self, command: &str, awaited: &str) -> String {
         self.paste(&format!("exec {command}"));
         self.read_until(awaited)
     }

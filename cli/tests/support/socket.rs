@@ -21,16 +21,16 @@ pub struct Subscriber {
 }
 
 impl Subscriber {
-    pub fn of_blocks(url: &str) -> Self {
+    pub fn subscribe_to_blocks(url: &str) -> Self {
         let mut socket = Socket::open(url);
         let call = json!({ "jsonrpc": "2.0", "id": 1, "method": "synod_subscribe", "params": ["blocks"] });
-        socket.say(&call).unwrap();
+        socket.send_request(&call).unwrap();
         assert!(socket.message().unwrap().get("result").is_some(), "subscribed");
-        let (told, messages) = sync_channel(WAITING);
+        let (sender, messages) = sync_channel(WAITING);
         std::thread::spawn(move || {
             // The thread ends with the node or the test.
             while let Ok(message) = socket.message()
-                && told.send(message).is_ok()
+                && sender.send(message).is_ok()
             {}
         });
         Self { messages, view: Vec::new(), reverted: Vec::new() }
@@ -63,7 +63,7 @@ impl Socket {
     }
 
     /// The WebSocket of a node's page, for a page of `origin`. A refusal is the answer's status line.
-    pub fn of_page(url: &str, host: &str, origin: &str) -> Result<Self, String> {
+    pub fn connect_to_explorer(url: &str, host: &str, origin: &str) -> Result<Self, String> {
         let url = Url::parse(&format!("{url}/page/rpc")).unwrap();
         let headers = format!("Host: {host}\r\nOrigin: {origin}\r\n");
         match WebSocket::open_with(&url, &headers, request_timeout()) {
@@ -72,7 +72,7 @@ impl Socket {
         }
     }
 
-    pub fn say(&mut self, call: &Value) -> Result<(), HttpError> {
+    pub fn send_request(&mut self, call: &Value) -> Result<(), HttpError> {
         self.0.send(call.to_string().as_bytes())
     }
 

@@ -13,24 +13,27 @@ pub const WRAP: &str = "0x11111111";
 
 /// What `transfer` does.
 #[derive(Clone, Copy)]
-pub struct Habit {
+pub struct TransferBehaviour {
     /// How many tenths of the amount leave the sender, and how many arrive.
     pub tenths: (u8, u8),
     pub has_event: bool,
     pub returns: Option<bool>,
 }
 
-pub const SAYS_FALSE: Habit = Habit { tenths: (10, 10), has_event: true, returns: Some(false) };
-pub const KEEPS_A_FEE: Habit = Habit { tenths: (10, 9), has_event: true, returns: None };
-pub const IGNORES: Habit = Habit { tenths: (0, 0), has_event: false, returns: None };
-pub const SILENT: Habit = Habit { tenths: (10, 10), has_event: false, returns: Some(true) };
-pub const MURKY: Habit = Habit { tenths: (10, 9), ..SILENT };
+pub const RETURNS_FALSE: TransferBehaviour =
+    TransferBehaviour { tenths: (10, 10), has_event: true, returns: Some(false) };
+pub const KEEPS_A_FEE: TransferBehaviour =
+    TransferBehaviour { tenths: (10, 9), has_event: true, returns: None };
+pub const IGNORES: TransferBehaviour = TransferBehaviour { tenths: (0, 0), has_event: false, returns: None };
+pub const SILENT: TransferBehaviour =
+    TransferBehaviour { tenths: (10, 10), has_event: false, returns: Some(true) };
+pub const SILENT_WITH_FEE: TransferBehaviour = TransferBehaviour { tenths: (10, 9), ..SILENT };
 
 /// Deploys a token, of which `dev5` then holds some.
 pub fn deploy(
     net: &Net,
     name: &str,
-    Habit { tenths: (leaving, arriving), has_event, returns }: Habit,
+    TransferBehaviour { tenths: (leaving, arriving), has_event, returns }: TransferBehaviour,
 ) -> Address {
     let topic = alloy_primitives::keccak256("Transfer(address,address,uint256)");
     let event = if has_event { format!("4 CALLDATALOAD CALLER {topic} 32 0 LOG3") } else { String::new() };

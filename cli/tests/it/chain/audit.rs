@@ -58,7 +58,7 @@ impl Network {
     }
 
     /// The block at a height of a branch.
-    fn hash(&self, height: u64, branch: u8) -> BlockHash {
+    fn block_hash(&self, height: u64, branch: u8) -> BlockHash {
         if height == END {
             self.end.header.hash()
         } else {
@@ -77,7 +77,8 @@ impl Network {
         let epoch = u64::from(height > END);
         let committee = &self.committees[epoch as usize];
         let position = Position { epoch: Epoch(epoch), slot: Slot(height - epoch * END) };
-        let statement = Attested { position, height: Height(height), block_hash: self.hash(height, branch) };
+        let statement =
+            Attested { position, height: Height(height), block_hash: self.block_hash(height, branch) };
         let signer = |member: usize| Signer::new(committee, self.keys[member].clone()).unwrap();
         let signed = members.map(|member| {
             (signer(member).index(), Attestation::new(committee, &signer(sign(member)), statement).signature)
@@ -86,7 +87,7 @@ impl Network {
     }
 
     /// Writes a node's folder with these certificates, whose blocks are its chain.
-    fn write(&self, folder: &Path, certificates: &[Certificate]) -> Running {
+    fn write_data_directory(&self, folder: &Path, certificates: &[Certificate]) -> Running {
         std::fs::create_dir(folder).unwrap();
         std::fs::write(folder.join("genesis.json"), self.genesis.to_json()).unwrap();
         let small =
@@ -147,7 +148,7 @@ fn last_block(genesis: &Genesis, key: &SecretKey, change: CommitteeChange, next_
     }
 }
 
-fn audit(home: &Home, folders: &[&str]) -> (Ran, Value) {
+fn run_audit(home: &Home, folders: &[&str]) -> (Ran, Value) {
     let ran = home.run(&[&["chain", "audit", "--json"], folders].concat());
     let found = serde_json::from_str(&ran.stdout).unwrap_or_else(|error| panic!("{error}: {ran:?}"));
     (ran, found)
@@ -160,11 +161,11 @@ fn the_audit_names_only_the_members_that_signed_two_blocks_at_one_height() {
     let genuine = |height, branch, members| network.certificate(height, branch, members, |member| member);
     let common: Vec<_> = (1..=5).map(|height| genuine(height, 0, [0, 1, 2])).collect();
     let write = |name: &str, above: &[Certificate]| {
-        network.write(&home.folder().join(name), &[&common[..], above].concat())
+        network.write_data_directory(&home.folder().join(name), &[&common[..], above].concat())
     };
     let _paris = write("paris", &[genuine(6, 0, [0, 1, 2]), genuine(7, 0, [0, 1, 3])]);
     let _oslo = write("oslo", &[]);
-    let (ran, found) = audit(&home, &["paris", "oslo"]);
+    let (ran, found) = run_audit(&home, &["paris", "oslo"]);
     assert_eq!(ran.code, 0, "{ran:?}");
     assert_eq!(
         (&found["agreed"]["height"], &found["fork"], &found["liars"]),
@@ -173,7 +174,7 @@ fn the_audit_names_only_the_members_that_signed_two_blocks_at_one_height() {
 
     // Members 1 and 2 also signed another block 6.
     let _rome = write("rome", &[genuine(6, 1, [1, 2, 3])]);
-    let (ran, found) = audit(&home, &["oslo", "paris", "rome"]);
+    let (ran, found) = run_audit(&home, &["oslo", "paris", "rome"]);
     assert_eq!(
         (ran.code, &found["agreed"]["height"], &found["parted"]),
         (6, &json!(5), &json!(6)),
@@ -190,17 +191,20 @@ fn the_audit_names_only_the_members_that_signed_two_blocks_at_one_height() {
         let evidence: Evidence = codec::decode::<_, { 1 << 20 }>(&evidence).unwrap();
         assert_eq!(proves(&evidence, &network.committees[1]).unwrap(), "attested two blocks at one place");
     }
-    let told = home.run(&["chain", "audit", "paris", "rome"]);
-    assert!(told.stdout.contains("✗ member 1 (org1) of epoch 1 signed two blocks"), "{told:?}");
-    assert!(told.stderr.contains("two blocks are certified at height 6: org1, org2 signed both"), "{told:?}");
+    let output = home.run(&["chain", "audit", "paris", "rome"]);
+    assert!(output.stdout.contains("✗ member 1 (org1) of epoch 1 signed two blocks"), "{output:?}");
+    assert!(
+        output.stderr.contains("two blocks are certified at height 6: org1, org2 signed both"),
+        "{output:?}"
+    );
 
     // Member 3 forged the other signatures.
     let forged = network.certificate(6, 2, [1, 2, 3], |_| 3);
     let _bonn = write("bonn", &[forged]);
-    let (ran, found) = audit(&home, &["paris", "bonn"]);
+    let (ran, found) = run_audit(&home, &["paris", "bonn"]);
     assert_eq!((ran.code, &found["fork"], &found["liars"]), (1, &json!([]), &json!([])), "{ran:?}");
     // With its own signature there, it also signed two blocks.
-    let (ran, found) = audit(&home, &["rome", "bonn"]);
+    let (ran, found) = run_audit(&home, &["rome", "bonn"]);
     assert_eq!(
         (ran.code, &found["fork"], &found["liars"][0]["name"]),
         (6, &json!([]), &json!("org3")),
@@ -216,7 +220,8 @@ fn the_audit_skips_and_counts_damaged_records() {
     let network = Network::new();
     let certificates: Vec<_> =
         (1..=6).map(|height| network.certificate(height, 0, [0, 1, 2], |member| member)).collect();
-    let _logs = ["paris", "oslo"].map(|name| network.write(&home.folder().join(name), &certificates));
+    let _logs =
+        ["paris", "oslo"].map(|name| network.write_data_directory(&home.folder().join(name), &certificates));
     // A bad frame counts as damaged if good ones follow it.
     let segment = home.folder().join("oslo/certificates/0000000000.seg");
     let mut bytes = std::fs::read(&segment).unwrap();
@@ -224,11 +229,11 @@ fn the_audit_skips_and_counts_damaged_records() {
     let at = bytes.windows(second.len()).position(|window| window == second).unwrap();
     bytes[at + 20] ^= 1;
     std::fs::write(&segment, bytes).unwrap();
-    let (ran, found) = audit(&home, &["paris", "oslo"]);
+    let (ran, found) = run_audit(&home, &["paris", "oslo"]);
     assert_eq!((ran.code, &found["agreed"]["height"]), (0, &json!(6)), "{ran:?}");
     assert_eq!((&found["nodes"][0]["damaged"], &found["nodes"][1]["damaged"]), (&json!(0), &json!(1)));
-    let told = home.run(&["chain", "audit", "paris", "oslo"]);
-    assert!(told.stdout.contains("certified up to 6; 1 damaged record skipped"), "{told:?}");
+    let output = home.run(&["chain", "audit", "paris", "oslo"]);
+    assert!(output.stdout.contains("certified up to 6; 1 damaged record skipped"), "{output:?}");
 }
 
 #[test]
@@ -236,9 +241,10 @@ fn the_audit_rejects_a_single_source_another_network_and_unreadable_directories(
     let home = Home::new();
     let network = Network::new();
     let certificate = network.certificate(1, 0, [0, 1, 2], |member| member);
-    let _paris = network.write(&home.folder().join("paris"), std::slice::from_ref(&certificate));
+    let _paris =
+        network.write_data_directory(&home.folder().join("paris"), std::slice::from_ref(&certificate));
     let other = Network { genesis: Genesis { chain_id: 8, ..network.genesis.clone() }, ..Network::new() };
-    let _other = other.write(&home.folder().join("other"), &[certificate]);
+    let _other = other.write_data_directory(&home.folder().join("other"), &[certificate]);
     let refused =
         |line: &[&str], exit| home.run(&[&["chain", "audit", "--json"], line].concat()).error_code(exit);
     assert_eq!(refused(&["paris"], 2), "usage");

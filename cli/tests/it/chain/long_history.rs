@@ -22,7 +22,7 @@ pub(crate) fn call(url: &str, method: &str, params: Value) -> Value {
 }
 
 /// An archive's entries, each with its five first and eight last bytes.
-fn entries(archive: &[u8]) -> Vec<&[u8]> {
+fn archive_entries(archive: &[u8]) -> Vec<&[u8]> {
     let mut rest = &archive[44..];
     let next = || rest.split_off(..13 + u32::from_be_bytes(rest.get(1..5)?.try_into().unwrap()) as usize);
     std::iter::from_fn(next).collect()
@@ -43,8 +43,8 @@ fn a_node_prunes_says_so_and_restores_old_blocks_from_archives() {
     net.json(&["validator", "order", "zab"]);
     let [first, second, forged] = ["first", "second", "forged"].map(|name| net.0.path().join(name));
     net.until("two certified blocks", || {
-        let said = net.synod(&["chain", "export", "node0", text(&first), "--json"]);
-        serde_json::from_slice::<Value>(&said.stdout).is_ok_and(|said| said["last"] == 2)
+        let output = net.synod(&["chain", "export", "node0", text(&first), "--json"]);
+        serde_json::from_slice::<Value>(&output.stdout).is_ok_and(|result| result["last"] == 2)
     });
     net.json(&["testnet", "mine", "560"]);
     let whole = net.rpc(0);
@@ -94,13 +94,13 @@ fn a_node_prunes_says_so_and_restores_old_blocks_from_archives() {
 
     let rest = net.json(&["chain", "export", "node0", text(&second), "--after", text(&first), "--to", "300"]);
     assert_eq!((&rest["first"], &rest["last"]), (&json!(3), &json!(300)));
-    net.refuses(&["chain", "import", "node2", text(&first)], "stop the node");
+    net.assert_fails_with(&["chain", "import", "node2", text(&first)], "stop the node");
     net.json(&["testnet", "stop", "2"]);
     std::fs::write(&settings, usual).unwrap();
-    net.refuses(&["chain", "import", "node2", text(&first)], "the blocks between");
+    net.assert_fails_with(&["chain", "import", "node2", text(&first)], "the blocks between");
     let mut bytes = std::fs::read(&first).unwrap();
-    let certificate = entries(&bytes)[1].to_vec();
-    let at = 44 + entries(&bytes)[0].len();
+    let certificate = archive_entries(&bytes)[1].to_vec();
+    let at = 44 + archive_entries(&bytes)[0].len();
     let mut signed = certificate[5..certificate.len() - 8].to_vec();
     *signed.last_mut().unwrap() ^= 1;
     bytes.splice(
@@ -108,8 +108,8 @@ fn a_node_prunes_says_so_and_restores_old_blocks_from_archives() {
         [&signed[..], &synod_types::hash::sha256(&[&signed])[..8]].concat(),
     );
     std::fs::write(&forged, &bytes).unwrap();
-    net.refuses(&["chain", "import", "node2", text(&forged), text(&second)], "wrong certificate");
-    net.refuses(&["chain", "check", text(&forged)], "wrong certificate");
+    net.assert_fails_with(&["chain", "import", "node2", text(&forged), text(&second)], "wrong certificate");
+    net.assert_fails_with(&["chain", "check", text(&forged)], "wrong certificate");
     assert_eq!(net.json(&["chain", "check", text(&first)])["is_proven"], true);
     let imported = net.json(&["chain", "import", "node2", text(&second), text(&first)]);
     assert_eq!((&imported["base_height"], &imported["newer"]), (&json!(0), &json!(0)), "{imported}");
@@ -121,14 +121,14 @@ fn a_node_prunes_says_so_and_restores_old_blocks_from_archives() {
     // An export that was interrupted goes on, and restores a node that has nothing.
     let length = std::fs::metadata(&second).unwrap().len();
     std::fs::File::options().write(true).open(&second).unwrap().set_len(length - 500).unwrap();
-    net.refuses(&["chain", "check", text(&second)], "is truncated");
+    net.assert_fails_with(&["chain", "check", text(&second)], "is truncated");
     let reversed = net.synod(&["chain", "export", "node0", text(&second), "--from", "5", "--to", "2"]);
     assert_eq!(reversed.status.code(), Some(2));
     let last = net.json(&["chain", "export", "node0", text(&second)])["last"].clone();
     ["blocks", "index", "certificates"]
         .iter()
         .for_each(|lost| std::fs::remove_dir_all(net.folder(1).join(lost)).unwrap());
-    net.refuses(&["chain", "import", "1", text(&second)], "blocks 1 to 2 are missing");
+    net.assert_fails_with(&["chain", "import", "1", text(&second)], "blocks 1 to 2 are missing");
     assert_eq!(net.json(&["chain", "import", "1", text(&first), text(&second)])["height"], last);
     assert_eq!(net.json(&["chain", "check", "1"])["damaged"], json!([]));
 }
@@ -142,7 +142,7 @@ impl Drop for Running {
 }
 
 /// Starts a node on a folder. Returns its RPC's URL, and its address for peers.
-fn run(net: &Net, folder: &Path, peer: &[&str]) -> (Running, String, String) {
+fn start_node(net: &Net, folder: &Path, peer: &[&str]) -> (Running, String, String) {
     let port = ports();
     let [rpc, p2p, web] = [0, 1, 2].map(|more| format!("127.0.0.1:{}", port + more));
     let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));
@@ -182,12 +182,12 @@ fn a_damaged_old_segment_is_detected_and_refetched_without_truncating_the_log() 
     let mut bytes = std::fs::read(&segment).unwrap();
     bytes[9_000] ^= 1;
     std::fs::write(&segment, bytes).unwrap();
-    net.refuses(&["chain", "check", text(&bad)], "`synod chain block 1`");
+    net.assert_fails_with(&["chain", "check", text(&bad)], "`synod chain block 1`");
     let exported = net.synod(&["chain", "export", text(&bad), text(&net.0.path().join("archive"))]);
     assert_eq!(exported.status.code(), Some(6), "{exported:?}");
 
-    let (_good, whole, peer) = run(&net, &good, &[]);
-    let (_bad, damaged, _) = run(&net, &bad, &["--peer", &peer]);
+    let (_good, whole, peer) = start_node(&net, &good, &[]);
+    let (_bad, damaged, _) = start_node(&net, &bad, &["--peer", &peer]);
     let head = |url| call(url, "synod_status", json!([]))["head"].clone();
     assert_eq!(head(&damaged), head(&whole));
     net.until("the block", || call(&damaged, "synod_block", json!([1]))["hash"].is_string());

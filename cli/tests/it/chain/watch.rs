@@ -7,7 +7,7 @@ use synod_types::ethereum::{Authorization, EthereumKey};
 
 use crate::support::ask;
 use crate::support::contracts::{ONE_NODE, assert_in_order, emit, log_number, selector};
-use crate::support::liar::Liar;
+use crate::support::falsifying_proxy::FalsifyingProxy;
 use crate::support::net::{Net, PAY};
 use crate::support::watch::Watcher;
 
@@ -71,7 +71,7 @@ fn failed_requests_are_shown_from_every_node_with_their_reason_and_console_log()
     let source = format!("{}  {} 224 SHL 0 MSTORE  4 0 REVERT", log_number(42), selector("SoldOut()"));
     let shop = net.deploy(&source);
     net.import("Shop", &["function buy()", "error SoldOut()"], &source);
-    net.agree(&[0, 1]);
+    net.until_same_tip(&[0, 1]);
     let watcher = Watcher::start(&net, &["--rpc", &net.rpc(0)]);
     let request = json!([{ "from": WELL_KNOWN[1], "to": shop, "data": selector("buy()") }]);
     for (node, method) in [(1, "eth_estimateGas"), (0, "eth_call"), (1, "eth_sendTransaction")] {
@@ -159,14 +159,14 @@ fn no_transaction_is_lost_or_repeated_across_a_restart_a_restore_and_a_reset() {
 #[test]
 fn a_full_block_is_summarised_and_pruned_blocks_are_reported() {
     let (net, _) = Net::up(&ONE_NODE);
-    let proxy = Liar::before(net.rpc(0));
+    let proxy = FalsifyingProxy::in_front_of(net.rpc(0));
     let watcher = Watcher::start(&net, &["--json", "--rpc", &proxy.url]);
-    proxy.answers(|call| match call.method {
+    proxy.respond_with(|call| match call.method {
         "synod_block" if call.params[0] == 1 => {
-            let id = call.truth()?["transactions"][0].clone();
+            let id = call.forward()?["transactions"][0].clone();
             call.with("/transactions", json!(vec![id; 501]))
         }
-        _ => call.truth(),
+        _ => call.forward(),
     });
     net.json(&PAY);
     let summary = watcher.next("summary");
@@ -174,9 +174,9 @@ fn a_full_block_is_summarised_and_pruned_blocks_are_reported() {
 
     let paid = watcher.while_suspended(|| {
         net.json(&PAY);
-        proxy.answers(|call| match call.method {
+        proxy.respond_with(|call| match call.method {
             "synod_status" => call.with("/base_height", json!(2)),
-            _ => call.truth(),
+            _ => call.forward(),
         });
         net.json(&PAY)
     });

@@ -76,7 +76,7 @@ fn the_hint_for_a_diamond_leads_to_its_facet() {
     );
     let diamond = net.deploy(&source);
     let follow_hint = |contract: &str| {
-        let error = net.refuses(&["contract", "call", contract, "stock", "1"], "--abi ARTIFACT");
+        let error = net.assert_fails_with(&["contract", "call", contract, "stock", "1"], "--abi ARTIFACT");
         let declaration = error["hint"].as_str().unwrap().split('\'').nth(1).unwrap();
         assert_eq!(
             net.json(&["contract", "call", contract, declaration, "1"])["values"],

@@ -11,7 +11,7 @@ fn run(net: &Net, line: &str) -> Ran {
     ran(net.synod(&line.split(' ').collect::<Vec<_>>()))
 }
 
-fn a_week_passes(ordering: &str, nodes: &str) {
+fn assert_time_jumps_add_up_to_a_week(ordering: &str, nodes: &str) {
     let (net, _) = Net::up(&["--ordering", ordering, "--nodes", nodes, "--no-sync"]);
     let next_time = || {
         net.json(&["testnet", "mine", "2"]);
@@ -33,14 +33,14 @@ fn a_week_passes(ordering: &str, nodes: &str) {
 
 #[test]
 fn time_jumps_add_up_and_are_rolled_back_by_a_snapshot_restore() {
-    a_week_passes("paxos", "1");
+    assert_time_jumps_add_up_to_a_week("paxos", "1");
 }
 
 #[test]
 #[ignore = "long tier"]
 fn testnet_time_advances_the_block_time_under_every_ordering() {
     for ordering in ["pbft", "bpcon", "paxos", "zab", "fast-paxos", "epaxos", "pow"] {
-        a_week_passes(ordering, "4");
+        assert_time_jumps_add_up_to_a_week(ordering, "4");
     }
 }
 

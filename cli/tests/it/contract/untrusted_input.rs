@@ -15,36 +15,39 @@ const STRANGER: &str = "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266";
 const HOLDER: &str = "0x1111111111111111111111111111111111111111";
 
 /// Submits a contract creation, and returns its id.
-fn submit(rpc: &str, code: &str) -> Value {
+fn submit_creation(rpc: &str, code: &str) -> Value {
     let creation = json!([{ "from": STRANGER, "data": code, "gas": "0x800000" }]);
     ask(rpc, "eth_sendTransaction", creation).unwrap()
 }
 
-fn create(net: &Net, code: &str) -> String {
-    let id = submit(&net.rpc(0), code);
+fn deploy_contract(net: &Net, code: &str) -> String {
+    let id = submit_creation(&net.rpc(0), code);
     let receipt = || ask(&net.rpc(0), "eth_getTransactionReceipt", json!([id])).unwrap();
     net.until("the creation is in a block", || !receipt().is_null());
     receipt()["contractAddress"].as_str().unwrap().to_owned()
 }
 
 /// A contract with this code that reports a transfer of 700 to the holder when it is made.
-fn gift(net: &Net, code: &str) -> String {
+fn deploy_token_with_transfer_event(net: &Net, code: &str) -> String {
     let topic = alloy_primitives::keccak256("Transfer(address,address,uint256)");
-    create(net, &format!("0x6102bc5f5273{}337f{topic:x}60205fa37f{code:0<64}5f5260205ff3", &HOLDER[2..]))
+    deploy_contract(
+        net,
+        &format!("0x6102bc5f5273{}337f{topic:x}60205fa37f{code:0<64}5f5260205ff3", &HOLDER[2..]),
+    )
 }
 
 #[test]
 fn hostile_contracts_and_files_do_not_break_wallet_output_or_event_delivery() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
-    let [endless, _long, honest] =
-        ["5b5f56", "620500005ff3", "60025f5260205ff3"].map(|code| gift(&net, code));
+    let [endless, _long, honest] = ["5b5f56", "620500005ff3", "60025f5260205ff3"]
+        .map(|code| deploy_token_with_transfer_event(&net, code));
     for line in [&["history", HOLDER][..], &["history", HOLDER, "--csv"], &["balance", HOLDER]] {
-        let said = ran(net.synod(&[&["wallet"], line].concat()));
-        let warning = said.stderr.to_lowercase();
-        assert!(said.code == 0 && warning.contains(&endless) && !warning.contains(&honest), "{said:?}");
+        let output = ran(net.synod(&[&["wallet"], line].concat()));
+        let warning = output.stderr.to_lowercase();
+        assert!(output.code == 0 && warning.contains(&endless) && !warning.contains(&honest), "{output:?}");
         assert!(
-            line.len() == 2 || said.stdout.to_lowercase().contains(&format!("{honest} (token),7,")),
-            "{said:?}"
+            line.len() == 2 || output.stdout.to_lowercase().contains(&format!("{honest} (token),7,")),
+            "{output:?}"
         );
     }
 
@@ -63,8 +66,8 @@ fn hostile_contracts_and_files_do_not_break_wallet_output_or_event_delivery() {
         &["contract", "call", &honest, &declared],
         &["wallet", "pay", &list, "--from", "dev0", "--dry-run"],
     ] {
-        let said = ran(net.synod(line));
-        assert!([1, 2].contains(&said.code) && said.stderr.len() < 3_000, "{:.500}", said.stderr);
+        let output = ran(net.synod(line));
+        assert!([1, 2].contains(&output.code) && output.stderr.len() < 3_000, "{:.500}", output.stderr);
     }
 
     let mut socket = WebSocket::open(&Url::parse(&net.rpc(0)).unwrap(), request_timeout()).unwrap();
@@ -76,7 +79,7 @@ fn hostile_contracts_and_files_do_not_break_wallet_output_or_event_delivery() {
     for (events, code) in [(10_100, "0x6127745b5f5fa06001900380600357"), (1, "0x5f5fa0")] {
         // The test must keep reading while the block is executed, because the node closes a socket that answers no pings.
         let rpc = net.rpc(0);
-        let submission = std::thread::spawn(move || submit(&rpc, code));
+        let submission = std::thread::spawn(move || submit_creation(&rpc, code));
         for index in 0..events {
             assert_eq!(next()["params"]["result"]["logIndex"], format!("{index:#x}"));
         }
@@ -99,10 +102,10 @@ fn init_quotes_names_and_paths_and_hides_the_miners_password() {
         let refused = join(name);
         assert!(refused.code == 2 && !refused.stderr.contains('\x1b'), "{refused:?}");
     }
-    let said = join("$(id) & Sons").stdout;
+    let stdout = join("$(id) & Sons").stdout;
     assert!(
-        said.contains("--config 'our node/node.toml'") && said.contains("add '$(id) & Sons' --key"),
-        "{said}"
+        stdout.contains("--config 'our node/node.toml'") && stdout.contains("add '$(id) & Sons' --key"),
+        "{stdout}"
     );
 
     let listen = format!("127.0.0.1:{}", crate::support::ports());

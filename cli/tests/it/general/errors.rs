@@ -95,10 +95,16 @@ fn errors_suggest_a_similar_account_name_and_name_the_unreachable_node() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
     home.run(&["wallet", "new", "--json", "alice"]).json();
-    let told = home.run(&["wallet", "send", "--from", "dev0", "--to", "alcie", "1"]);
-    assert_eq!(told.stderr, "error: there is no account called \"alcie\" here\n hint: did you mean alice?\n");
-    let told = home.run(&["wallet", "balance", "alice", "--rpc", "http://127.0.0.1:1"]);
-    assert!(told.stderr.starts_with("error: the node at http://127.0.0.1:1 does not answer: "), "{told:?}");
+    let output = home.run(&["wallet", "send", "--from", "dev0", "--to", "alcie", "1"]);
+    assert_eq!(
+        output.stderr,
+        "error: there is no account called \"alcie\" here\n hint: did you mean alice?\n"
+    );
+    let output = home.run(&["wallet", "balance", "alice", "--rpc", "http://127.0.0.1:1"]);
+    assert!(
+        output.stderr.starts_with("error: the node at http://127.0.0.1:1 does not answer: "),
+        "{output:?}"
+    );
     let nowhere = Home::new().run(&["chain", "status"]);
     assert!(
         nowhere.code == 4 && nowhere.stderr.contains("synod testnet up") || nowhere.code == 0,

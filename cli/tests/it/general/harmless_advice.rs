@@ -10,7 +10,7 @@ use crate::support::{Home, port_flags, ran};
 
 const ZERO_ADDRESS: &str = "0x0000000000000000000000000000000000000000";
 
-fn hint(home: &Home, line: &[&str], exit: i32) -> String {
+fn error_hint(home: &Home, line: &[&str], exit: i32) -> String {
     home.run(line).error(exit)["hint"].as_str().unwrap().to_owned()
 }
 
@@ -20,7 +20,7 @@ fn a_repeated_init_says_how_to_start_the_existing_node() {
     let ports = ports();
     let line = init("ours", &ports, &["--difficulty", "1000"]);
     home.run(&line).json();
-    assert!(hint(&home, &line, 1).starts_with("start it with `synod node --config ours/node.toml`"));
+    assert!(error_hint(&home, &line, 1).starts_with("start it with `synod node --config ours/node.toml`"));
 }
 
 #[test]
@@ -32,9 +32,9 @@ fn a_miner_without_its_password_gets_a_new_key_on_the_same_network() {
     let node = ["node", "--json", "--config", "ours/node.toml"];
     let advice =
         "`synod init NEW_FOLDER --genesis ours/genesis.json`, and move NEW_FOLDER/node.key to ours/node.key";
-    assert!(hint(&home, &[&node[..], &["--password-file", "wrong"]].concat(), 1).contains(advice));
+    assert!(error_hint(&home, &[&node[..], &["--password-file", "wrong"]].concat(), 1).contains(advice));
     fs::remove_file(home.folder().join("ours/node.key")).unwrap();
-    assert!(hint(&home, &node, 2).contains(advice));
+    assert!(error_hint(&home, &node, 2).contains(advice));
 
     home.run(&["init", "spare", "--genesis", "ours/genesis.json", "--json"]).json();
     fs::rename(home.folder().join("spare/node.key"), home.folder().join("ours/node.key")).unwrap();
@@ -49,10 +49,10 @@ fn a_member_is_told_to_replace_its_key_after_losing_its_password_but_not_its_nod
     let nodes = ["--node=a=127.0.0.1:1", "--node=b=127.0.0.1:2", "--node=c=127.0.0.1:3"];
     home.run(&[&["init", "ours", "--json", "--ordering", "paxos"][..], &nodes].concat()).json();
     fs::write(home.folder().join("wrong"), "battery staple\n").unwrap();
-    let advice = hint(&home, &["node", "password", "ours/a", "--json", "--password-file", "wrong"], 1);
+    let advice = error_hint(&home, &["node", "password", "ours/a", "--json", "--password-file", "wrong"], 1);
     assert!(advice.contains("--genesis ours/a/genesis.json") && advice.contains("Replace a key"), "{advice}");
     fs::remove_file(home.folder().join("ours/a/node.key")).unwrap();
-    let advice = hint(&home, &["node", "--json", "--check", "--config", "ours/a/node.toml"], 2);
+    let advice = error_hint(&home, &["node", "--json", "--check", "--config", "ours/a/node.toml"], 2);
     assert!(
         advice.contains("--genesis ours/a/genesis.json") && advice.contains("keeps its seat"),
         "{advice}"
@@ -106,7 +106,7 @@ fn a_test_network_keeps_the_ports_that_were_edited_in_a_node_toml() {
     }
     let taken = net.rpc(1).replace("http://", "");
     fs::write(&file, settings.replace(&edited[0], &taken)).unwrap();
-    net.refuses(&["testnet", "up"], "choose another port in that file");
+    net.assert_fails_with(&["testnet", "up"], "choose another port in that file");
     fs::write(&file, settings).unwrap();
     for _ in 0..2 {
         let node = net.json(&["testnet", "up"])["endpoints"]["nodes"][0].take();

@@ -26,7 +26,7 @@ fn printed_commands_switch_the_wallet_between_a_test_network_and_a_new_network()
 
     let too_early = shell.run_to_exit_code(switch, UNREACHABLE);
     let mut node = Shell::with_synod(net.0.path());
-    node.occupy(printed_command(&too_early, "synod node"), "the node is up");
+    node.run_in_foreground(printed_command(&too_early, "synod node"), "the node is up");
     let refusal = shell.run_to_exit_code(BALANCE, WRONG_NETWORK);
     assert_eq!(printed_command(&refusal, "synod "), switch);
     shell.run(switch);
@@ -36,7 +36,10 @@ fn printed_commands_switch_the_wallet_between_a_test_network_and_a_new_network()
     drop(node);
     shell.run("mv 'our chain' moved");
     let mut node = Shell::with_synod(net.0.path());
-    node.occupy(&format!("synod node --config moved/node.toml --rpc-listen {other_rpc}"), "the node is up");
+    node.run_in_foreground(
+        &format!("synod node --config moved/node.toml --rpc-listen {other_rpc}"),
+        "the node is up",
+    );
     shell.run(switch);
     assert!(shell.run(BALANCE).contains("of network"));
 
@@ -73,7 +76,7 @@ fn checked_reads_need_no_pinned_genesis_hash_on_the_homes_own_test_network() {
     let paid = other_home.json(&["wallet", "send", "--from", "dev0", "--to", "dev1", "1", "--rpc", &rpc]);
     let show = ["chain", "tx", paid["id"].as_str().unwrap(), "--checked", "--rpc", &rpc];
     assert_eq!(net.json(&show)["checked"], true);
-    Net::new().refuses(&show, "wallet network --accept");
+    Net::new().assert_fails_with(&show, "wallet network --accept");
 }
 
 #[test]

@@ -37,12 +37,12 @@ impl Person {
     }
 
     /// Makes and starts a network. Returns its node and an invitation.
-    pub(crate) fn found(&self) -> (Node, String) {
-        self.found_with("")
+    pub(crate) fn create_network(&self) -> (Node, String) {
+        self.create_network_with_flags("")
     }
 
     /// The same with further flags for `synod init`.
-    pub(crate) fn found_with(&self, flags: &str) -> (Node, String) {
+    pub(crate) fn create_network_with_flags(&self, flags: &str) -> (Node, String) {
         self.run(&format!("init ours --difficulty 2 {flags} {}", self.listen)).json();
         assert_eq!(self.run("node --probe --config ours/node.toml").error_code(4), "unreachable");
         let node = start(&self.home, "ours");
@@ -55,12 +55,12 @@ impl Person {
     /// Joins, and waits for the first event of this kind.
     pub(crate) fn join(&self, arguments: &str, event: &str) -> (Node, Value) {
         let mut node = Node(self.home.start(&words(&format!("join {arguments} {} --json", self.listen))));
-        let found = printed(&mut node, |line| line["event"] == event);
+        let found = wait_for_json_line(&mut node, |line| line["event"] == event);
         (node, found)
     }
 
     /// Waits until the address book on disk has so many reached peers. `folder` gets the genesis hash.
-    fn until_stored(&self, folder: impl Fn(&str) -> String, peers: usize) {
+    fn until_peers_are_stored(&self, folder: impl Fn(&str) -> String, peers: usize) {
         self.until_status(|status| {
             let genesis = status["genesis_hash"].as_str().unwrap();
             let folder = self.home.folder().join(folder(genesis));
@@ -73,7 +73,7 @@ impl Person {
     }
 }
 
-pub(crate) fn printed(process: &mut Node, fits: impl Fn(&Value) -> bool) -> Value {
+pub(crate) fn wait_for_json_line(process: &mut Node, fits: impl Fn(&Value) -> bool) -> Value {
     let lines = BufReader::new(process.0.stdout.take().unwrap()).lines();
     let mut events = lines.map(|line| serde_json::from_str(&line.unwrap()).unwrap());
     let found = watching(process.0.id(), || events.find(fits));
@@ -81,7 +81,7 @@ pub(crate) fn printed(process: &mut Node, fits: impl Fn(&Value) -> bool) -> Valu
 }
 
 /// The last person mines a block, and all others get it.
-fn agree_on_a_new_block(people: &[Person]) {
+fn mine_block_and_wait_for_all(people: &[Person]) {
     let miner = people.last().unwrap();
     assert_eq!(miner.run(&format!("mine --to {SHOP} --blocks 1")).code, 0);
     let tip = miner.until_status(|_| true)["head"]["hash"].clone();
@@ -91,45 +91,45 @@ fn agree_on_a_new_block(people: &[Person]) {
 }
 
 /// Returns how long the survivors have needed for a common new tip.
-fn outlive_the_founder(count: usize) -> Duration {
+fn time_agreement_after_founder_stops(count: usize) -> Duration {
     let founder = Person::new();
-    let (first, invitation) = founder.found();
+    let (first, invitation) = founder.create_network();
     let people: Vec<Person> = (0..count).map(|_| Person::new()).collect();
     let join_all =
         || -> Vec<Node> { people.iter().map(|person| person.join(&invitation, "joined").0).collect() };
     let mut nodes = join_all();
     for person in &people {
-        person.until_stored(|genesis| format!("networks/{}", &genesis[2..10]), count.min(4));
+        person.until_peers_are_stored(|genesis| format!("networks/{}", &genesis[2..10]), count.min(4));
     }
     // Two random peers join the inviter. The same order 25 times has a chance below 2^-60.
     let peers = || founder.run("invite --config ours/node.toml").json()["peers"].take();
-    founder.until_stored(|_| "ours".to_owned(), 3);
+    founder.until_peers_are_stored(|_| "ours".to_owned(), 3);
     let named = peers();
     assert!(named.as_array().unwrap().len() == 3 && (0..24).any(|_| peers() != named), "{named}");
     drop(first);
     nodes.drain(..count / 3);
     let killed = Instant::now();
-    agree_on_a_new_block(&people[count / 3..]);
+    mine_block_and_wait_for_all(&people[count / 3..]);
     let needed = killed.elapsed();
     drop(nodes);
     let _nodes = join_all();
     for person in &people {
         person.until_status(|status| status["head"]["height"] != 0);
     }
-    agree_on_a_new_block(&people);
+    mine_block_and_wait_for_all(&people);
     needed
 }
 
 #[test]
 fn three_nodes_keep_agreeing_on_new_blocks_after_the_founder_stops() {
-    outlive_the_founder(3);
+    time_agreement_after_founder_stops(3);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 #[allow(clippy::print_stdout)]
 fn thirty_nodes_keep_agreeing_on_new_blocks_after_the_founder_stops() {
-    let needed = outlive_the_founder(30);
+    let needed = time_agreement_after_founder_stops(30);
     println!("one tip after {needed:?}");
     assert!(needed < Duration::from_secs(30));
 }
@@ -138,7 +138,7 @@ fn thirty_nodes_keep_agreeing_on_new_blocks_after_the_founder_stops() {
 fn a_newer_invitation_is_saved() {
     let founder = Person::new();
     let guest = Person::new();
-    let (_node, invitation) = founder.found();
+    let (_node, invitation) = founder.create_network();
     drop(guest.join(&format!("{invitation} mine"), "joined"));
     let moved = synod_node::ports::unused().unwrap();
     let newer = founder.run(&format!("invite --config ours/node.toml --address {moved}")).json();
@@ -152,7 +152,7 @@ fn a_newer_invitation_is_saved() {
 #[test]
 fn an_invitation_passes_on_a_peers_host_name_which_outlasts_the_inviter() {
     let [founder, friend, guest] = [(); 3].map(|()| Person::new());
-    let (node, invitation) = founder.found();
+    let (node, invitation) = founder.create_network();
     let (_, port) = words(&friend.listen)[3].rsplit_once(':').unwrap();
     let _friend = friend.join(&format!("{invitation} --p2p-announce localhost:{port}"), "ready");
     let invitation = until(&founder.home, &words("invite --config ours/node.toml --json"), |invited| {
@@ -178,7 +178,7 @@ fn invite_warns_of_an_address_whose_family_has_no_listener() {
 fn the_hints_of_join_lead_to_a_node_that_can_invite() {
     let founder = Person::new();
     let guest = Person::new();
-    let (_first, invitation) = founder.found();
+    let (_first, invitation) = founder.create_network();
     let hint =
         |flags: &str, code| guest.run(&format!("join {invitation} {flags}")).error(code)["hint"].to_string();
     std::fs::copy(founder.home.folder().join("ours/genesis.json"), guest.home.folder().join("genesis.json"))
@@ -240,7 +240,7 @@ fn a_closed_network_admits_a_node_only_after_the_printed_commands_are_run() {
         .1
         .replace("FOLDER", "a --member b");
     founder.run(&format!("{allow} --rpc {rpc} --member-password-file password")).json();
-    support::once_ready(|| {
+    support::retry_until_ready(|| {
         founder.run(&format!("validator submit change.json --from alice --yes --rpc {rpc}"))
     })
     .json();
@@ -264,7 +264,9 @@ fn a_foreground_test_network_logs_to_stdout_and_stops_with_its_command() {
     let ports = support::port_flags();
     let flags = words("--foreground --ordering paxos --nodes 1 --no-sync --json");
     let mut front = Node(home.start(&support::net::up(&flags, &ports)));
-    printed(&mut front, |line| line["line"].as_str().is_some_and(|line| line.contains("the node is up")));
+    wait_for_json_line(&mut front, |line| {
+        line["line"].as_str().is_some_and(|line| line.contains("the node is up"))
+    });
     assert_eq!(home.run(&words("testnet up --listen 0.0.0.0 --json")).error_code(1), "other_options");
     assert_eq!(front.end(), 0);
     assert!(!synod_node::home::is_locked(&home.folder().join("testnet/node0")));

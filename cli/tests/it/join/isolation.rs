@@ -1,13 +1,13 @@
 //! Tests that a proof-of-work node reports the loss of its peers, and what it lost in a reorganisation.
 
 use crate::init::{Node, start};
-use crate::join::invitations::{Person, SHOP, printed, words};
+use crate::join::invitations::{Person, SHOP, wait_for_json_line, words};
 
 const OTHER_MINER: &str = "0x0000000000000000000000000000000000001234";
 
 impl Person {
     /// Runs a command against this person's node, and returns its JSON lines.
-    fn at_own_node(&self, line: &str) -> crate::support::Ran {
+    fn run_against_own_node(&self, line: &str) -> crate::support::Ran {
         self.run(&format!("{line} --rpc {}", words(&self.listen)[1]))
     }
 }
@@ -16,7 +16,7 @@ impl Person {
 fn a_founder_is_isolated_once_its_first_peer_has_left_until_it_is_declared_solo() {
     let founder = Person::new();
     let friend = Person::new();
-    let (node, invitation) = founder.found();
+    let (node, invitation) = founder.create_network();
     friend.run(&format!("init unused --invitation {invitation}")).json();
     assert_eq!(founder.until_status(|status| status["peers"] == 0)["isolated"], false);
 
@@ -30,8 +30,8 @@ fn a_founder_is_isolated_once_its_first_peer_has_left_until_it_is_declared_solo(
 
     let node = start(&founder.home, "ours");
     assert_eq!(founder.until_status(|status| status["ready"] == true)["isolated"], true);
-    assert_eq!(founder.at_own_node("doctor").error_code(1), "isolated");
-    let mined = founder.at_own_node(&format!("mine --to {SHOP} --blocks 1"));
+    assert_eq!(founder.run_against_own_node("doctor").error_code(1), "isolated");
+    let mined = founder.run_against_own_node(&format!("mine --to {SHOP} --blocks 1"));
     assert!(mined.code == 0 && mined.stdout.contains("has no peer"), "{mined:?}");
     drop(node);
 
@@ -39,7 +39,7 @@ fn a_founder_is_isolated_once_its_first_peer_has_left_until_it_is_declared_solo(
     std::fs::write(folder.join("node.toml"), settings.replace("[p2p]", "[p2p]\nsolo = true")).unwrap();
     let _node = start(&founder.home, "ours");
     assert_eq!(founder.until_status(|_| true)["isolated"], false);
-    founder.at_own_node("doctor").json();
+    founder.run_against_own_node("doctor").json();
 }
 
 #[test]
@@ -47,9 +47,9 @@ fn join_and_doctor_report_the_rewards_and_payments_of_a_branch_that_was_mined_be
     let founder = Person::new();
     let friend = Person::new();
     let account = friend.run("wallet new me").json()["address"].as_str().unwrap().to_owned();
-    let (node, invitation) = founder.found_with(&format!("--alloc {account}=100"));
+    let (node, invitation) = founder.create_network_with_flags(&format!("--alloc {account}=100"));
     drop(friend.join(&format!("{invitation} --reward-to {SHOP}"), "earnings"));
-    assert_eq!(founder.at_own_node(&format!("mine --to {OTHER_MINER} --blocks 8")).code, 0);
+    assert_eq!(founder.run_against_own_node(&format!("mine --to {OTHER_MINER} --blocks 8")).code, 0);
     drop(node);
 
     let (joined, _) = friend.join(&invitation, "joined");
@@ -61,7 +61,7 @@ fn join_and_doctor_report_the_rewards_and_payments_of_a_branch_that_was_mined_be
 
     let _node = start(&founder.home, "ours");
     let mut joined = Node(friend.home.start(&words(&format!("join {invitation} --json"))));
-    let report = printed(&mut joined, |line| line["event"] == "reorganisation");
+    let report = wait_for_json_line(&mut joined, |line| line["event"] == "reorganisation");
     assert_eq!(report["own_blocks"], 3);
     assert_eq!(report["payments"][0]["id"], payment);
     friend.until_status(|status| {

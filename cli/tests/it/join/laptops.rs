@@ -85,7 +85,7 @@ impl Laptop {
         node
     }
 
-    fn until_terminal(&self, text: &str) {
+    fn until_node_prints(&self, text: &str) {
         let shown = poll(|| self.output("terminal").contains(text).then_some(()));
         assert!(shown.is_some(), "no {text:?} in {}", self.output("terminal"));
     }
@@ -96,7 +96,7 @@ impl Laptop {
         i64::from_ne_bytes(bytes)
     }
 
-    fn skip(&self, seconds: i64) {
+    fn advance_clock(&self, seconds: i64) {
         self.clock
             .write_all_at(&(self.read_clock(SKIPPED) + seconds * 1_000).to_ne_bytes(), SKIPPED)
             .unwrap();
@@ -121,7 +121,7 @@ impl Laptop {
     /// Mines blocks, each after skipping `gap_seconds`.
     fn mine(&self, blocks: u32, gap_seconds: i64) {
         for _ in 0..blocks {
-            self.skip(gap_seconds);
+            self.advance_clock(gap_seconds);
             until("a block", || self.solve_template().is_some_and(|solved| solved["outcome"] == "accepted"));
         }
     }
@@ -143,9 +143,9 @@ impl Laptop {
     }
 
     /// Lets `seconds` pass in steps while the `wallet` polls. Returns its exit code if it has ended.
-    fn let_wallet_wait(&self, wallet: &mut Node, seconds: i64) -> Option<i32> {
+    fn advance_clock_while_wallet_polls(&self, wallet: &mut Node, seconds: i64) -> Option<i32> {
         for _ in 0..seconds / 10 {
-            self.skip(10);
+            self.advance_clock(10);
             until("a poll", || {
                 self.read_clock(ADOPTED) == self.read_clock(SKIPPED) || wallet.0.try_wait().unwrap().is_some()
             });
@@ -154,14 +154,14 @@ impl Laptop {
     }
 
     /// Runs the command that a hint has between backticks.
-    fn follow(&self, hint: &Value, flags: &str) -> Ran {
+    fn run_hinted_command(&self, hint: &Value, flags: &str) -> Ran {
         let command = hint.as_str().unwrap().split('`').find(|part| part.starts_with("synod "));
         self.run(&format!("{} {flags} --json", command.unwrap().strip_prefix("synod ").unwrap()))
     }
 }
 
 /// Returns the output of a payment to a node with the default block interval that never mines.
-fn stuck_payment(prepare: impl Fn(&FakeNode), flags: &str) -> String {
+fn stuck_payment_output(prepare: impl Fn(&FakeNode), flags: &str) -> String {
     let mut rules = genesis(true, 1);
     rules.pow.spacing_seconds = 30;
     let node = FakeNode::of(rules);
@@ -170,7 +170,12 @@ fn stuck_payment(prepare: impl Fn(&FakeNode), flags: &str) -> String {
     let laptop = Laptop::new();
     let mut wallet = laptop.start_payment(&format!("--from dev0 --rpc {} {flags}", node.url()));
     node.wait_for_pool(1);
-    assert_eq!(laptop.let_wallet_wait(&mut wallet, 600), Some(5), "{}", laptop.output("payment"));
+    assert_eq!(
+        laptop.advance_clock_while_wallet_polls(&mut wallet, 600),
+        Some(5),
+        "{}",
+        laptop.output("payment")
+    );
     laptop.output("payment")
 }
 
@@ -181,7 +186,7 @@ fn a_payment_keeps_waiting_through_long_block_gaps_and_shows_the_expected_time()
     let mut wallet = ann.start_payment(&format!("--from me --wait final --rpc {}", ann.rpc()));
     until("the payment", || ann.status()["mempool"]["transactions"] == 1);
     for _ in 0..2 {
-        assert_eq!(ann.let_wallet_wait(&mut wallet, 200), None, "{}", ann.output("payment"));
+        assert_eq!(ann.advance_clock_while_wallet_polls(&mut wallet, 200), None, "{}", ann.output("payment"));
         ann.mine(1, 0);
     }
     ann.mine(4, 1);
@@ -194,11 +199,11 @@ fn a_payment_keeps_waiting_through_long_block_gaps_and_shows_the_expected_time()
 
 #[test]
 fn the_default_payment_timeout_is_extended_only_if_missing_blocks_are_the_sole_cause() {
-    let no_block = stuck_payment(|_| {}, "");
+    let no_block = stuck_payment_output(|_| {}, "");
     assert!(no_block.contains("(no progress for 480 s): no block was mined"), "{no_block}");
-    let chosen = stuck_payment(|_| {}, "--timeout 60");
+    let chosen = stuck_payment_output(|_| {}, "--timeout 60");
     assert!(chosen.contains("(no progress for 60 s): no block was mined"), "{chosen}");
-    let isolated = stuck_payment(FakeNode::isolate, "");
+    let isolated = stuck_payment_output(FakeNode::isolate, "");
     assert!(
         isolated.contains("s): the node has no peer") && !isolated.contains("a block is missing"),
         "{isolated}"
@@ -213,7 +218,7 @@ fn the_terminals_of_node_and_join_say_when_a_warning_begins_and_ends() {
     let _friend = ben.join(&ann);
     ann.set_clock_error(3_600);
     for laptop in [&ann, &ben] {
-        laptop.until_terminal("the connected nodes disagree about the time");
+        laptop.until_node_prints("the connected nodes disagree about the time");
     }
     let peers = format!("chain peers --rpc {}", ben.rpc());
     let offset = ben.run(&format!("{peers} --json")).json()["peers"][0]["clock_ahead_seconds"].as_i64();
@@ -221,7 +226,7 @@ fn the_terminals_of_node_and_join_say_when_a_warning_begins_and_ends() {
     assert!(ben.run(&peers).stdout.contains("minutes ahead of this node's"));
     ann.set_clock_error(0);
     for laptop in [&ann, &ben] {
-        laptop.until_terminal("(`clock_disputed`) has ended");
+        laptop.until_node_prints("(`clock_disputed`) has ended");
     }
 }
 
@@ -239,7 +244,7 @@ fn uptime_adds_up_across_restarts_to_settle_blocks_and_the_export_ends_at_the_se
     // No run watches for the 240 s that a block needs, even if the test is slow.
     for run in 0..4 {
         drop(node);
-        ann.skip(DAY_SECONDS);
+        ann.advance_clock(DAY_SECONDS);
         node = ann.start_node();
         ann.mine(2, 90);
         assert!(run > 1 || settled_height() <= 12);
@@ -268,13 +273,13 @@ fn blocks_of_a_fast_clock_are_set_aside_and_keep_their_payment() {
             .is_some_and(|warning| warning.to_string().contains("while a clock was fast"))
     });
     let hint = ann.run(&format!("doctor {rpc} --json")).error(1)["hint"].clone();
-    assert_eq!(ann.follow(&hint, "").error_code(1), "node_running");
+    assert_eq!(ann.run_hinted_command(&hint, "").error_code(1), "node_running");
     assert_eq!(node.end(), 0);
     // A payment that had come from a peer would not be in this file.
     fs::remove_file(ann.person.home.folder().join("node/pool.log")).unwrap();
-    let dropped = ann.follow(&hint, "").json()["reorganisation"].clone();
+    let dropped = ann.run_hinted_command(&hint, "").json()["reorganisation"].clone();
     assert_eq!([&dropped["blocks"], &dropped["own_blocks"], &dropped["transactions"]], [3, 3, 1]);
-    assert_eq!(ann.follow(&hint, "").json()["reorganisation"], Value::Null);
+    assert_eq!(ann.run_hinted_command(&hint, "").json()["reorganisation"], Value::Null);
 
     let _node = ann.start_node();
     assert_eq!(ann.status()["reorganisations"][0], dropped);
@@ -358,12 +363,12 @@ fn settled_blocks_are_set_aside_only_on_confirmation_and_end_their_archive() {
     assert_eq!(ann.run("chain set-aside node --yes --json").json()["reorganisation"]["settled_blocks"], 3);
 
     // The dropped blocks have more work, but do not return when their time has come.
-    ann.skip(2 * DAY_SECONDS);
+    ann.advance_clock(2 * DAY_SECONDS);
     let _node = ann.start_node();
     ann.mine(1, 30);
     assert_eq!(ann.status()["head"]["height"], 3);
     let refused = ann.run("chain export node chain.synod --json").error(6);
-    assert_eq!(ann.follow(&refused["hint"], "").json()["last"], 2);
+    assert_eq!(ann.run_hinted_command(&refused["hint"], "").json()["last"], 2);
 }
 
 #[test]

@@ -47,7 +47,7 @@ impl Person {
     }
 }
 
-fn has_concern(status: &Value, code: &str) -> bool {
+fn has_warning(status: &Value, code: &str) -> bool {
     status["concerns"].as_array().into_iter().flatten().any(|concern| concern["code"] == code)
 }
 
@@ -75,7 +75,7 @@ fn cheap_blocks_after_a_pause_settle_only_by_time_with_a_warning_and_free_no_non
     let rpc = format!("--rpc {}", person.own_rpc());
     let miner =
         Node(person.home.start(&words(&format!("mine --to {SHOP} --threads 1 --priority normal {rpc}"))));
-    let deep = person.until_status(|status| has_concern(status, "low_work"));
+    let deep = person.until_status(|status| has_warning(status, "low_work"));
     assert_eq!(deep["facts"]["settled_by_work_height"], "0");
 
     let warnings = |receipt: &Value| receipt["warnings"].to_string();
@@ -107,16 +107,16 @@ fn only_the_node_with_a_fast_clock_is_warned_about_its_clock_and_its_branch() {
     let rpc = net.rpc(0);
     let status = |node| net.json(&["chain", "status", "--rpc", &net.rpc(node)]);
     net.json(&["testnet", "fault", "clock", "+10m", "0"]);
-    net.until("the warning about the clock", || has_concern(&status(0), "clock"));
+    net.until("the warning about the clock", || has_warning(&status(0), "clock"));
 
     let mined = net.synod(&["mine", "--to", "dev5", "--blocks", "1", "--priority", "normal", "--rpc", &rpc]);
-    let said = String::from_utf8_lossy(&[mined.stdout, mined.stderr].concat()).into_owned();
-    assert!(said.contains("ahead of those of other nodes"), "{said}");
-    net.until("the warning about the branch", || has_concern(&status(0), "private_branch"));
+    let output_text = String::from_utf8_lossy(&[mined.stdout, mined.stderr].concat()).into_owned();
+    assert!(output_text.contains("ahead of those of other nodes"), "{output_text}");
+    net.until("the warning about the branch", || has_warning(&status(0), "private_branch"));
     assert_eq!(status(0)["ready"], true);
     for node in [1, 2] {
         let status = status(node);
-        assert!(!has_concern(&status, "clock") && !has_concern(&status, "clock_disputed"), "{status}");
+        assert!(!has_warning(&status, "clock") && !has_warning(&status, "clock_disputed"), "{status}");
     }
     let paid = net.json(&[
         "wallet",

@@ -13,7 +13,7 @@ use crate::support::{self, Home, Ran, tls};
 const WRONG: &str = "synod_token_0123456789abcdef0123456789abcdef0123456789abcdef";
 
 /// A committee of one node, which admits `alice` alone.
-struct Guarded {
+struct TokenProtectedNode {
     net: Net,
     token: String,
     /// The node's ports, as `HOST:PORT`.
@@ -21,7 +21,7 @@ struct Guarded {
     web: String,
 }
 
-impl Guarded {
+impl TokenProtectedNode {
     fn new() -> Self {
         let (net, started) = Net::up(&["--nodes", "1", "--ordering", "paxos"]);
         let port =
@@ -63,7 +63,7 @@ impl Guarded {
     }
 
     /// The files of the home, the node's log among them, that contain the token.
-    fn leaks(&self) -> String {
+    fn files_containing_token(&self) -> String {
         let mut grep = std::process::Command::new("grep");
         support::ran(grep.args(["-rl", &self.token]).arg(self.net.0.path()).output_in_time()).stdout
     }
@@ -71,7 +71,7 @@ impl Guarded {
 
 #[test]
 fn requests_with_a_wrong_access_token_are_rejected() {
-    let node = Guarded::new();
+    let node = TokenProtectedNode::new();
     let right = format!("anybody:{}@", node.token);
     for user in ["", &format!("alice:{WRONG}@"), &format!("{WRONG}@")] {
         let url = format!("http://{user}{}", node.rpc);
@@ -95,14 +95,14 @@ fn requests_with_a_wrong_access_token_are_rejected() {
 
     if let Some(mut browser) = Browser::open(&format!("http://{right}{}/#/block/0", node.web)) {
         browser.until_text(&status["head"]["hash"].as_str().unwrap()[..8]);
-        assert_eq!(browser.look("import('/page/settings.js').then((it) => it.settings)")["sends"], true);
+        assert_eq!(browser.evaluate("import('/page/settings.js').then((it) => it.settings)")["sends"], true);
     }
 
     let mut page = node.page_socket(&node.token).unwrap();
     node.node_token(&["alice", "--withdraw"]);
     assert!(matches!(page.message(request_timeout()), Err(HttpError::Broken(_))));
     assert!(node.get(&right, "/metrics").starts_with("HTTP/1.1 401"));
-    assert_eq!(node.leaks(), "");
+    assert_eq!(node.files_containing_token(), "");
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn soaks_and_attacks_send_the_token_of_each_node() {
 
 #[test]
 fn a_test_network_is_watched_and_joined_with_a_token() {
-    let node = Guarded::new();
+    let node = TokenProtectedNode::new();
     std::fs::write(node.file("alice.token"), &node.token).unwrap();
     let with_token =
         |words: &[&str]| node.run(&[words, &["--rpc-token-file", &node.file("alice.token")]].concat());
@@ -160,7 +160,7 @@ fn a_test_network_is_watched_and_joined_with_a_token() {
 
 #[test]
 fn the_cli_pays_over_tls_and_never_prints_the_access_token() {
-    let node = Guarded::new();
+    let node = TokenProtectedNode::new();
     let port = tls::proxy(node.rpc.clone());
     let bare = format!("https://localhost:{port}");
     let url = format!("https://al:{}@localhost:{port}", node.token);
@@ -170,7 +170,7 @@ fn the_cli_pays_over_tls_and_never_prints_the_access_token() {
     trusting(&["chain", "audit", &url, &node.file("")]).json();
     let doctor = trusting(&["doctor", "--rpc", &format!("{},{url}", node.rpc)]).json();
     assert!(doctor["warnings"].to_string().contains("demands a token"), "the node's own port: {doctor}");
-    assert_eq!(node.leaks(), "");
+    assert_eq!(node.files_containing_token(), "");
 
     let unknown = node.run(&["chain", "status", "--rpc", &url]).error(4);
     assert!(unknown["hint"].as_str().unwrap().contains("--rpc-ca"), "{unknown}");

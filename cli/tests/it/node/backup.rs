@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::repository::architecture::root;
 use crate::support::consortium::Consortium;
-use crate::support::{ask, once_ready};
+use crate::support::{ask, retry_until_ready};
 
 #[test]
 fn a_member_restored_from_the_listed_files_serves_its_clients_and_votes_again() {
@@ -15,7 +15,7 @@ fn a_member_restored_from_the_listed_files_serves_its_clients_and_votes_again() 
     let url = format!("http://{}@{}", token.as_str().unwrap(), net.rpc(0));
     let run = |net: &Consortium, line: &str| {
         let words: Vec<&str> = line.split(' ').chain(["--json", "--rpc", &url]).collect();
-        once_ready(|| net.home.run(&words)).json()
+        retry_until_ready(|| net.home.run(&words)).json()
     };
     let pay = "wallet send --from alice --to 0x0000000000000000000000000000000000001001 --yes";
     net.start_all();

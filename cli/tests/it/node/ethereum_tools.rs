@@ -68,8 +68,10 @@ fn unlocked_accounts_send_concurrently_and_their_results_are_readable_immediatel
     let list = [Authorization::signed(31_337, counter, 0, &key)];
     send(json!([{ "from": WELL_KNOWN[2], "to": key.address(), "authorizationList": list }]));
     // The wallet finds out that a payment to this account runs code, and needs more than 21,000 gas.
-    let paid = net
-        .pay_by(1, &["wallet", "send", "--from", "dev1", "--to", &key.address().to_string(), "1", "--yes"]);
+    let paid = net.pay_with_command(
+        1,
+        &["wallet", "send", "--from", "dev1", "--to", &key.address().to_string(), "1", "--yes"],
+    );
     assert_eq!(result("eth_getStorageAt", json!([key.address(), "0x0"])), format!("{:#066x}", 2));
     assert_eq!(result("eth_getTransactionByHash", json!([paid["id"]]))["type"], "0x2");
 

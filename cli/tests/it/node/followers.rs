@@ -10,12 +10,12 @@ use crate::support::disk::FaultyDisk;
 use crate::support::net::{Net, PAY};
 use crate::support::{ask, ran};
 
-/// The node of [`behind_gateway`] that connects the other follower to the only member.
+/// The node of [`network_with_chained_followers`] that connects the other follower to the only member.
 const GATEWAY: usize = 1;
 const INNER: usize = 2;
 
 /// Adds the follower with the number `node`, and edits its settings.
-fn join(net: &Net, node: usize, edit: impl FnOnce(&mut P2pConfig)) {
+fn add_follower(net: &Net, node: usize, edit: impl FnOnce(&mut P2pConfig)) {
     net.json(&["testnet", "join"]);
     net.json(&["testnet", "stop", &node.to_string()]);
     let path = net.folder(node).join("node.toml");
@@ -26,10 +26,10 @@ fn join(net: &Net, node: usize, edit: impl FnOnce(&mut P2pConfig)) {
     net.json(&["testnet", "start", &node.to_string()]);
 }
 
-fn behind_gateway() -> Net {
+fn network_with_chained_followers() -> Net {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1"]);
     net.json(&["testnet", "join"]);
-    join(&net, INNER, |p2p| {
+    add_follower(&net, INNER, |p2p| {
         p2p.learn = false;
         p2p.peers.remove(0);
     });
@@ -38,7 +38,7 @@ fn behind_gateway() -> Net {
 
 #[test]
 fn a_follower_behind_a_follower_is_ready_and_blames_no_member() {
-    let net = behind_gateway();
+    let net = network_with_chained_followers();
     let rpc = net.rpc(INNER);
     net.pay(INNER);
     net.until_probe_passes(INNER, "");
@@ -52,7 +52,7 @@ fn a_follower_behind_a_follower_is_ready_and_blames_no_member() {
     let file = net.0.path().join("change.json").display().to_string();
     let made = ran(net.synod(&["validator", "set", "block_gas=50000000", "--out", &file, "--rpc", &rpc]));
     assert!(made.code == 0 && !made.stderr.contains("does not respond"), "{made:?}");
-    net.refuses(&["validator", "submit", &file, "--rpc", &rpc], "query a member");
+    net.assert_fails_with(&["validator", "submit", &file, "--rpc", &rpc], "query a member");
 
     net.json(&["testnet", "stop", "0"]);
     net.json(&[&PAY[..], &["--wait", "submitted", "--rpc", &rpc]].concat());
@@ -69,7 +69,7 @@ fn a_follower_behind_a_follower_is_ready_and_blames_no_member() {
 #[test]
 #[cfg_attr(not(all(target_os = "linux", target_env = "gnu")), ignore = "needs glibc")]
 fn a_follower_that_cannot_fetch_one_block_is_behind_in_every_report() {
-    let net = behind_gateway();
+    let net = network_with_chained_followers();
     let disk = FaultyDisk::attach(&net, GATEWAY);
     net.pay(INNER);
     disk.hang("/blocks/");
@@ -89,7 +89,7 @@ fn a_follower_that_cannot_fetch_one_block_is_behind_in_every_report() {
 #[ignore = "long: .ci/long runs it"]
 fn a_follower_of_seven_members_serves_reads_and_changes() {
     let (net, _) = Net::up(&["--nodes", "7"]);
-    join(&net, 7, |p2p| p2p.peers.truncate(1));
+    add_follower(&net, 7, |p2p| p2p.peers.truncate(1));
     let rpc = net.rpc(7);
     net.until("all members", || net.metric(7, "synod_members_connected") == Some(7));
     net.until("a read", || ask(&rpc, "synod_readIndex", json!([])).is_ok());

@@ -22,7 +22,7 @@ const DIFFERING: [usize; 2] = [2, 3];
 
 /// Returns a copy of the binary that words one failure of a committee change differently. The words are part
 /// of a format string, because the optimiser can turn a plain literal into instructions.
-fn other_build(net: &Net) -> PathBuf {
+fn binary_with_different_receipts(net: &Net) -> PathBuf {
     let path = net.0.path().join("synod");
     // Child processes write the file. If this process did, a concurrent fork could keep it open and unexecutable.
     let script =
@@ -54,12 +54,12 @@ fn send_failing_change(net: &Net, genesis: &Genesis, nonce: u64) {
 }
 
 /// Starts a committee of two builds, and makes `depth` different blocks. Also returns the first one's height.
-fn split(ordering: &str, depth: u64) -> (Net, u64) {
+fn network_with_hash_split(ordering: &str, depth: u64) -> (Net, u64) {
     let (net, _) = Net::up(&["--ordering", ordering, "--nodes", "4"]);
     // Give each transaction its own block. The change also ends an epoch, which the rebuilt members must pass
     // through without losing their votes.
     net.json(&["validator", "set", "block_transactions=1", "--yes"]);
-    let other_build = other_build(&net);
+    let other_build = binary_with_different_receipts(&net);
     for node in DIFFERING {
         let number = node.to_string();
         net.until_probe_passes(node, "to-stop");
@@ -71,7 +71,7 @@ fn split(ordering: &str, depth: u64) -> (Net, u64) {
         net.until_probe_passes(node, "voting");
     }
     net.pay(0);
-    net.agree(&MEMBERS);
+    net.until_same_tip(&MEMBERS);
 
     let genesis = std::fs::read_to_string(net.folder(0).join("genesis.json")).unwrap();
     let genesis = Genesis::from_json(&genesis).unwrap();
@@ -88,7 +88,7 @@ fn split(ordering: &str, depth: u64) -> (Net, u64) {
     (net, height)
 }
 
-fn assert_is_reported(net: &Net, height: u64) {
+fn assert_split_is_reported(net: &Net, height: u64) {
     for node in MEMBERS {
         let others = if DIFFERING.contains(&node) { "node0 and node1" } else { "node2 and node3" };
         for kind in ["", "voting", "to-stop"] {
@@ -97,12 +97,12 @@ fn assert_is_reported(net: &Net, height: u64) {
         let log = std::fs::read_to_string(net.folder(node).join("logs/node.log")).unwrap();
         assert!(log.contains("a member attests another block hash"), "{log}");
     }
-    let diagnosis = net.refuses(&["doctor"], &format!("attested another hash for block {height}"));
+    let diagnosis = net.assert_fails_with(&["doctor"], &format!("attested another hash for block {height}"));
     assert_eq!(diagnosis["code"], "hash_split");
 }
 
 /// Follows the manual's procedure.
-fn recover(net: &Net, height: u64) {
+fn run_recovery_procedure(net: &Net, height: u64) {
     net.json(&["testnet", "down"]);
     for node in MEMBERS {
         let folder = net.folder(node).display().to_string();
@@ -117,11 +117,11 @@ fn recover(net: &Net, height: u64) {
     net.json(&["testnet", "up"]);
 }
 
-fn splits_and_recovers(ordering: &str, depth: u64) {
-    let (net, height) = split(ordering, depth);
-    assert_is_reported(&net, height);
+fn assert_split_is_repaired(ordering: &str, depth: u64) {
+    let (net, height) = network_with_hash_split(ordering, depth);
+    assert_split_is_reported(&net, height);
     let (tip, hash) = net.head(0);
-    recover(&net, height);
+    run_recovery_procedure(&net, height);
     for node in MEMBERS {
         net.until("the kept blocks to become final", || {
             net.metric(node, "synod_settled_height") >= Some(tip)
@@ -136,47 +136,47 @@ fn splits_and_recovers(ordering: &str, depth: u64) {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "patching the binary would break its code signature")]
 fn gen_21_a_split_is_reported_and_repaired_from_the_kept_votes() {
-    splits_and_recovers("pbft", 3);
+    assert_split_is_repaired("pbft", 3);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn shallow_and_deep_splits_are_repaired_under_pbft() {
-    splits_and_recovers("pbft", 1);
-    splits_and_recovers("pbft", 256);
+    assert_split_is_repaired("pbft", 1);
+    assert_split_is_repaired("pbft", 256);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn shallow_and_deep_splits_are_repaired_under_bpcon() {
-    splits_and_recovers("bpcon", 1);
-    splits_and_recovers("bpcon", 256);
+    assert_split_is_repaired("bpcon", 1);
+    assert_split_is_repaired("bpcon", 256);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn shallow_and_deep_splits_are_repaired_under_paxos() {
-    splits_and_recovers("paxos", 1);
-    splits_and_recovers("paxos", 256);
+    assert_split_is_repaired("paxos", 1);
+    assert_split_is_repaired("paxos", 256);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn shallow_and_deep_splits_are_repaired_under_fast_paxos() {
-    splits_and_recovers("fast-paxos", 1);
-    splits_and_recovers("fast-paxos", 256);
+    assert_split_is_repaired("fast-paxos", 1);
+    assert_split_is_repaired("fast-paxos", 256);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn shallow_and_deep_splits_are_repaired_under_zab() {
-    splits_and_recovers("zab", 1);
-    splits_and_recovers("zab", 256);
+    assert_split_is_repaired("zab", 1);
+    assert_split_is_repaired("zab", 256);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn shallow_and_deep_splits_are_repaired_under_epaxos() {
-    splits_and_recovers("epaxos", 1);
-    splits_and_recovers("epaxos", 256);
+    assert_split_is_repaired("epaxos", 1);
+    assert_split_is_repaired("epaxos", 256);
 }

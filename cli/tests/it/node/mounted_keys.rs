@@ -20,11 +20,11 @@ fn a_member_with_read_only_keys_rotates_twice_and_then_signs_a_change() {
     fs::write(&config, format!("{without_keys}\n{keys}")).unwrap();
     fs::create_dir(&secrets).unwrap();
     for name in ["node", "validator"] {
-        net.refuses(&["node", "--check", "--config", config.to_str().unwrap()], "mount it");
+        net.assert_fails_with(&["node", "--check", "--config", config.to_str().unwrap()], "mount it");
         fs::rename(folder.join(format!("{name}.key")), secrets.join(name)).unwrap();
         fs::set_permissions(secrets.join(name), fs::Permissions::from_mode(0o400)).unwrap();
     }
-    net.refuses(&["node", "password", member], "outside this data directory");
+    net.assert_fails_with(&["node", "password", member], "outside this data directory");
     let first_key = fs::read(secrets.join("validator")).unwrap();
     net.json(&["testnet", "start", "0"]);
 
@@ -67,7 +67,7 @@ fn a_member_with_read_only_keys_rotates_twice_and_then_signs_a_change() {
     fs::write(&config, format!("{without_keys}\n{keys}")).unwrap();
     fs::remove_file(secrets.join("validator")).unwrap();
     fs::rename(folder.join("validator.next.key"), folder.join("validator.key")).unwrap();
-    net.refuses(&["node", "--check", "--config", config.to_str().unwrap()], "mount it");
+    net.assert_fails_with(&["node", "--check", "--config", config.to_str().unwrap()], "mount it");
 
     // Commands find keys that were moved back before the node has started again.
     fs::write(&config, without_keys).unwrap();

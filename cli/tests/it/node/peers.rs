@@ -15,12 +15,12 @@ fn forget_all_peers_but_one(net: &Net, node: usize) {
 }
 
 /// The pairs of members that are not connected, as sentences.
-fn apart(net: &Net, node: usize) -> Vec<String> {
+fn disconnected_member_pairs(net: &Net, node: usize) -> Vec<String> {
     let shown = net.json(&["chain", "peers", "--rpc", &net.rpc(node)]);
-    let everybody_told =
+    let all_have_reported =
         shown["members"].as_array().unwrap().iter().all(|member| !member["connected_to"].is_null());
     let apart = shown["apart"].as_array().unwrap().iter().map(|text| text.as_str().unwrap().to_owned());
-    if everybody_told { apart.collect() } else { vec!["somebody has not told yet".to_owned()] }
+    if all_have_reported { apart.collect() } else { vec!["somebody has not told yet".to_owned()] }
 }
 
 #[test]
@@ -34,12 +34,12 @@ fn a_member_with_one_configured_peer_learns_the_others_and_survives_losing_that_
     net.until_fact(4, "decided", "1");
     net.json(&["validator", "add", "4"]);
     net.until_fact(4, "votes", "true");
-    net.until("connections between all members", || apart(&net, 4).is_empty());
+    net.until("connections between all members", || disconnected_member_pairs(&net, 4).is_empty());
 
     // Four of five members run, and four must vote. The stopped one is the only peer in the new member's settings.
     net.json(&["testnet", "stop", "0", "--kill"]);
     net.pay(4);
-    net.agree(&[1, 2, 3, 4]);
+    net.until_same_tip(&[1, 2, 3, 4]);
 
     // The learnt addresses survive a restart, so the member connects although the peer in its settings is down.
     net.json(&["testnet", "stop", "4", "--kill"]);
@@ -66,18 +66,18 @@ fn submitting_a_change_file_warns_about_members_that_are_not_connected() {
     let file = net.0.path().join("change.json").display().to_string();
     net.json(&["validator", "add", "4", "--out", &file]);
     let submitted = net.synod(&["validator", "submit", &file]);
-    let told = String::from_utf8_lossy(&submitted.stderr);
+    let stderr = String::from_utf8_lossy(&submitted.stderr);
     assert!(
-        submitted.status.success() && told.contains("node1 and node4 are not connected"),
+        submitted.status.success() && stderr.contains("node1 and node4 are not connected"),
         "{submitted:?}"
     );
-    assert!(!told.contains("node0 and node4"), "{told}");
+    assert!(!stderr.contains("node0 and node4"), "{stderr}");
 }
 
 #[test]
 fn members_behind_the_proxies_of_a_test_network_are_not_dialled_past_them() {
     let (net, _) = Net::up(&["--faults"]);
-    net.until("everybody's word", || apart(&net, 0).is_empty());
+    net.until("everybody's word", || disconnected_member_pairs(&net, 0).is_empty());
     let members = net.json(&["chain", "peers"])["members"].clone();
     assert!(members.as_array().unwrap().iter().all(|member| member["addresses"] == json!([])), "{members}");
     net.json(&["testnet", "fault", "partition", "0,1", "2,3"]);
@@ -86,5 +86,5 @@ fn members_behind_the_proxies_of_a_test_network_are_not_dialled_past_them() {
         members[2]["state"] == "not_heard" && members[3]["state"] == "not_heard"
     });
     net.json(&["testnet", "fault", "heal"]);
-    net.until("a whole committee", || apart(&net, 0).is_empty());
+    net.until("a whole committee", || disconnected_member_pairs(&net, 0).is_empty());
 }

@@ -20,12 +20,12 @@ use crate::support::{Home, Ran};
 const ACCOUNT: &str = "0x0000000000000000000000000000000000000001";
 
 /// The only node of a mined network. The node does not mine; the test finds its blocks.
-struct Lone {
+struct SingleNode {
     home: Home,
     first_port: u16,
 }
 
-impl Lone {
+impl SingleNode {
     fn new(more: &[&str]) -> Self {
         let home = Home::new();
         let first_port = support::ports();
@@ -60,7 +60,7 @@ impl Lone {
         format!("http://127.0.0.1:{}", self.first_port)
     }
 
-    fn answers(&self) -> bool {
+    fn responds_to_rpc(&self) -> bool {
         self.home.run(&["chain", "status", "--rpc", &self.rpc()]).code == 0
     }
 
@@ -69,20 +69,20 @@ impl Lone {
     }
 
     /// Solves templates until the chain has two more blocks.
-    fn grows(&self) {
+    fn mine_two_blocks(&self) {
         let height = |status: &Value| status["head"]["height"].as_u64().unwrap();
         let before = height(&self.until_status(|_| true));
         self.until_status(|status| {
             let has_grown = height(status) > before + 1;
             if !has_grown {
-                self.solve();
+                self.try_mine_block();
             }
             has_grown
         });
     }
 
     /// A node that is not ready, or busy, refuses. Then there is no block.
-    fn solve(&self) {
+    fn try_mine_block(&self) {
         let Ok(template) = support::ask(&self.rpc(), "synod_template", json!([ACCOUNT])) else { return };
         let template: TemplateView = serde_json::from_value(template).unwrap();
         let bytes: [u8; 80] = template.header.as_ref().try_into().unwrap();
@@ -103,14 +103,14 @@ fn signal(node: &Node, name: &str) {
 
 #[test]
 fn a_node_keeps_making_blocks_when_its_log_pipe_is_not_read() {
-    let lone = Lone::new(&["--log-level", "debug"]);
-    let mut node = lone.start(|command| {
+    let single = SingleNode::new(&["--log-level", "debug"]);
+    let mut node = single.start(|command| {
         command.stderr(Stdio::piped());
     });
     let mut log = BufReader::new(node.0.stderr.take().unwrap());
     watching(node.0.id(), || log.read_line(&mut String::new()).unwrap());
     drop(log);
-    lone.grows();
+    single.mine_two_blocks();
     signal(&node, "-TERM");
     assert_eq!(node.0.wait_in_time().code(), Some(0));
 }
@@ -118,33 +118,33 @@ fn a_node_keeps_making_blocks_when_its_log_pipe_is_not_read() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
 fn a_node_keeps_running_when_its_log_and_standard_error_are_on_a_full_disk() {
-    let lone = Lone::new(&[]);
+    let single = SingleNode::new(&[]);
     let full = || std::fs::File::options().write(true).open("/dev/full").unwrap();
-    let _node = lone.start(|command| {
+    let _node = single.start(|command| {
         command.args(["--log-file", "/dev/full"]).stderr(full());
     });
-    lone.grows();
+    single.mine_two_blocks();
 }
 
 #[test]
 fn a_second_signal_ends_a_node_at_once() {
-    let lone = Lone::new(&[]);
+    let single = SingleNode::new(&[]);
     // A graceful end takes two seconds here. If the test stalls for longer, its second signal comes too late.
-    assert!((0..3).any(|_| is_cut_short_by_a_second_signal(&lone)), "the node always ended gracefully");
+    assert!((0..3).any(|_| is_cut_short_by_a_second_signal(&single)), "the node always ended gracefully");
 }
 
-fn is_cut_short_by_a_second_signal(lone: &Lone) -> bool {
-    let mut node = lone.start(|command| {
+fn is_cut_short_by_a_second_signal(single: &SingleNode) -> bool {
+    let mut node = single.start(|command| {
         command.stderr(Stdio::piped());
     });
-    lone.until_status(|status| status["ready"] == true);
+    single.until_status(|status| status["ready"] == true);
     // Its graceful end waits for this request, which never comes whole.
-    let mut slow = TcpStream::connect(("127.0.0.1", lone.first_port)).unwrap();
+    let mut slow = TcpStream::connect(("127.0.0.1", single.first_port)).unwrap();
     let head =
         "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 9\r\n\r\n";
     slow.write_all(head.as_bytes()).unwrap();
     // The node has heard of the request when it answers others after it.
-    lone.grows();
+    single.mine_two_blocks();
     signal(&node, "-TERM");
     let mut log = BufReader::new(node.0.stderr.take().unwrap()).lines();
     assert!(watching(node.0.id(), || log.any(|line| line.unwrap().contains("stopping"))));
@@ -157,15 +157,15 @@ fn is_cut_short_by_a_second_signal(lone: &Lone) -> bool {
 #[test]
 #[cfg_attr(not(all(target_os = "linux", target_env = "gnu")), ignore = "needs glibc")]
 fn sigterm_ends_a_node_within_five_seconds_while_the_resolver_hangs() {
-    let lone = Lone::new(&[]);
-    let fifo = lone.home.folder().join("host.conf");
+    let single = SingleNode::new(&[]);
+    let fifo = single.home.folder().join("host.conf");
     assert!(Command::new("mkfifo").arg(&fifo).status().unwrap().success());
     let peer_id = synod_types::rules::NodeId(synod_ledger::testing::key(1).public().0);
-    let peer = format!("/dns4/localhost/tcp/{}/p2p/{peer_id}", lone.first_port + 9);
-    let node = lone.start(|command| {
+    let peer = format!("/dns4/localhost/tcp/{}/p2p/{peer_id}", single.first_port + 9);
+    let node = single.start(|command| {
         command.env("RESOLV_HOST_CONF", &fifo).env("SYNOD_PEERS", peer).stderr(Stdio::null());
     });
-    lone.until_status(|_| true);
+    single.until_status(|_| true);
     // Opening succeeds once the resolver has opened the other end.
     let flags = rustix::fs::OFlags::WRONLY | rustix::fs::OFlags::NONBLOCK | rustix::fs::OFlags::CLOEXEC;
     let _writer = poll(|| rustix::fs::open(&fifo, flags, rustix::fs::Mode::empty()).ok()).expect("a lookup");
@@ -184,9 +184,9 @@ fn the_version_names_the_compiler() {
 /// 300 idle connections, and a system that allows few files: others are answered, and the ledger has its own.
 #[test]
 fn a_node_with_a_low_open_file_limit_responds_despite_idle_connections() {
-    let lone = Lone::new(&[]);
+    let single = SingleNode::new(&[]);
     let script = "ulimit -n 256; exec \"$0\" node --config net/node.toml";
-    let mut command = lone.home.command(&[]);
+    let mut command = single.home.command(&[]);
     let synod = command.get_program().to_owned();
     command = {
         let mut shell = Command::new("sh");
@@ -195,23 +195,23 @@ fn a_node_with_a_low_open_file_limit_responds_despite_idle_connections() {
             .arg(synod)
             .env_clear()
             .envs(command.get_envs().filter_map(|(key, value)| Some((key, value?))));
-        shell.current_dir(lone.home.folder());
+        shell.current_dir(single.home.folder());
         shell
     };
     let mut node = Node(command.stdin(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap());
-    lone.grows();
-    let address = ("127.0.0.1", lone.first_port);
+    single.mine_two_blocks();
+    let address = ("127.0.0.1", single.first_port);
     let begun = Instant::now();
     let idle: Vec<TcpStream> = (0..300).filter_map(|_| TcpStream::connect(address).ok()).collect();
     // A node that is slow to close idle connections refuses a caller. Both calls give up before idle ones time out.
-    assert!((0..2).any(|_| lone.answers()));
+    assert!((0..2).any(|_| single.responds_to_rpc()));
     if cfg!(target_os = "linux") {
         let open = std::fs::read_dir(format!("/proc/{}/fd", node.0.id())).unwrap().count();
         assert!(open < 200, "{open} files are open");
     } else {
         crate::support::report_skipped("counting a node's open files needs /proc");
     }
-    lone.grows();
+    single.mine_two_blocks();
     drop(idle);
     signal(&node, "-TERM");
     let mut log = String::new();
@@ -223,9 +223,9 @@ fn a_node_with_a_low_open_file_limit_responds_despite_idle_connections() {
 
 #[test]
 fn an_unknown_log_level_is_rejected_and_a_known_one_is_accepted() {
-    let lone = Lone::new(&[]);
+    let single = SingleNode::new(&[]);
     let with = |level: &str, line: &[&str]| -> Ran {
-        support::ran(lone.home.command(line).env("SYNOD_LOG", level).output_in_time())
+        support::ran(single.home.command(line).env("SYNOD_LOG", level).output_in_time())
     };
     let check = ["node", "--config", "net/node.toml", "--check"];
     for level in ["debgu", "verbose"] {
@@ -234,7 +234,7 @@ fn an_unknown_log_level_is_rejected_and_a_known_one_is_accepted() {
             refused.code == 2 && refused.stderr.contains(level) && refused.stderr.contains("warn"),
             "{refused:?}"
         );
-        let flag = lone.home.run(&[&check[..], &["--log-level", level]].concat());
+        let flag = single.home.run(&[&check[..], &["--log-level", level]].concat());
         assert_eq!(flag.code, 2, "{flag:?}");
     }
     for level in ["warning", " info ", ""] {
@@ -245,13 +245,13 @@ fn an_unknown_log_level_is_rejected_and_a_known_one_is_accepted() {
 /// The web port answers as the first of all, and says what a start is at.
 #[test]
 fn the_rpc_accepts_listed_host_names_and_rejects_others_naming_the_rpc_host_flag() {
-    let lone = Lone::new(&["--rpc-host", "node1"]);
-    let _node = lone.start(|command| {
+    let single = SingleNode::new(&["--rpc-host", "node1"]);
+    let _node = single.start(|command| {
         command.stderr(Stdio::null());
     });
-    lone.grows();
+    single.mine_two_blocks();
     let ask = |host: &str| {
-        let mut stream = TcpStream::connect(("127.0.0.1", lone.first_port)).unwrap();
+        let mut stream = TcpStream::connect(("127.0.0.1", single.first_port)).unwrap();
         let body = r#"{"jsonrpc":"2.0","id":1,"method":"synod_status","params":[ ]}"#;
         let head = "POST / HTTP/1.1\r\nContent-Type: application/json\r\nConnection: close\r\n";
         write!(stream, "{head}Host: {host}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
@@ -260,7 +260,7 @@ fn the_rpc_accepts_listed_host_names_and_rejects_others_naming_the_rpc_host_flag
         stream.read_to_string(&mut answer).unwrap();
         answer
     };
-    let port = lone.first_port;
+    let port = single.first_port;
     let answered = ask(&format!("node1:{port}"));
     assert!(answered.contains(" 200 ") && answered.contains("\"result\""), "{answered}");
     let refused = ask(&format!("node2:{port}"));

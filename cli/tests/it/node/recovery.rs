@@ -52,7 +52,7 @@ fn a_directory_without_blocks_has_no_state_to_carry_over() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1"]);
     net.json(&["testnet", "down"]);
     let out = net.0.path().join("state.json");
-    net.refuses(&["validator", "state", "node0", "--out", out.to_str().unwrap()], "no block");
+    net.assert_fails_with(&["validator", "state", "node0", "--out", out.to_str().unwrap()], "no block");
     assert!(!out.exists());
 }
 

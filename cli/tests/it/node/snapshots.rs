@@ -33,7 +33,7 @@ fn until_all_have_snapshot_8(net: &Net, nodes: &[usize]) {
     }
 }
 
-fn lose(net: &Net, node: usize, folders: &[&str]) {
+fn delete_node_directories(net: &Net, node: usize, folders: &[&str]) {
     for lost in folders {
         std::fs::remove_dir_all(net.folder(node).join(lost)).unwrap();
     }
@@ -64,11 +64,11 @@ fn a_member_without_its_blocks_syncs_from_a_snapshot_and_reports_the_missing_his
     until_all_have_snapshot_8(&net, &[0, 1, 2, 3]);
     assert_eq!(status(&net, 0)["base_height"], json!(0));
 
-    lose(&net, 4, &["blocks", "index", "certificates"]);
+    delete_node_directories(&net, 4, &["blocks", "index", "certificates"]);
     net.json(&["testnet", "start", "4"]);
     // The node restarts from the snapshot, and does not answer until then.
     net.until("the snapshot at the fifth", || base(&net, 4) == Some(8));
-    net.agree(&[0, 1, 2, 3, 4]);
+    net.until_same_tip(&[0, 1, 2, 3, 4]);
     assert_eq!(balance(&net, 4), balance(&net, 0));
     // Another member stops. Four of five must vote, so this payment needs the restored one.
     net.json(&["testnet", "stop", "3"]);
@@ -90,10 +90,10 @@ fn a_member_without_its_blocks_syncs_from_a_snapshot_and_reports_the_missing_his
 
     // After a restart without its index, it starts from the snapshot (STO-4).
     net.json(&["testnet", "stop", "4"]);
-    lose(&net, 4, &["index"]);
+    delete_node_directories(&net, 4, &["index"]);
     net.json(&["testnet", "start", "4"]);
     net.pay(0);
-    net.agree(&[0, 1, 2, 3, 4]);
+    net.until_same_tip(&[0, 1, 2, 3, 4]);
     assert_eq!((&status(&net, 4)["base_height"], balance(&net, 4)), (&json!(8), balance(&net, 0)));
     let history = net.json(&["wallet", "history", "dev5", "--rpc", &net.rpc(4)]);
     assert_eq!(history["base_height"], json!(8), "what is missing is said: {history}");
@@ -102,7 +102,7 @@ fn a_member_without_its_blocks_syncs_from_a_snapshot_and_reports_the_missing_his
     for node in 0..4 {
         net.json(&["testnet", "stop", &node.to_string()]);
     }
-    lose(&net, 3, &["blocks", "index", "certificates", "snapshots"]);
+    delete_node_directories(&net, 3, &["blocks", "index", "certificates", "snapshots"]);
     let path = net.folder(3).join("node.toml");
     let text = std::fs::read_to_string(&path).unwrap();
     std::fs::write(path, text.replace("snapshot_beyond = 4", "snapshot_beyond = 1000000")).unwrap();
@@ -112,7 +112,7 @@ fn a_member_without_its_blocks_syncs_from_a_snapshot_and_reports_the_missing_his
         net.json(&["testnet", "start", &node.to_string()]);
     }
     net.pay(0);
-    net.agree(&[0, 1, 2, 3, 4]);
+    net.until_same_tip(&[0, 1, 2, 3, 4]);
     assert_eq!(balance(&net, 3), balance(&net, 0));
 }
 
@@ -132,18 +132,18 @@ fn members_under_crash_tolerant_protocols_also_sync_from_a_snapshot() {
         until_all_have_snapshot_8(&net, &[0, 1]);
         // The member loses its blocks and certificates, and keeps its votes.
         net.json(&["testnet", "stop", "2"]);
-        lose(&net, 2, &["blocks", "index", "certificates"]);
+        delete_node_directories(&net, 2, &["blocks", "index", "certificates"]);
         // With its floor it would fetch all blocks again.
         std::fs::remove_file(net.folder(2).join("floor")).unwrap();
         net.json(&["testnet", "start", "2"]);
         net.until("the snapshot at the third", || base(&net, 2).is_some_and(|base| base >= 8));
-        net.agree(&[0, 1, 2]);
+        net.until_same_tip(&[0, 1, 2]);
         assert_eq!(balance(&net, 2), balance(&net, 0), "{ordering}");
         // Another member stops. Two of three must vote, so this payment needs the restored one.
         net.json(&["testnet", "stop", "0"]);
         net.pay(2);
         net.json(&["testnet", "start", "0"]);
-        net.agree(&[0, 1, 2]);
+        net.until_same_tip(&[0, 1, 2]);
         assert_eq!(base(&net, 0), Some(0), "{ordering}: nobody else began anew");
     }
 }

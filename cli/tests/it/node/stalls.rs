@@ -13,7 +13,7 @@ use crate::support::net::{Net, PAY};
 use crate::support::{ask, report_skipped};
 
 /// Returns a member as the node `witness` sees it.
-fn member(net: &Net, witness: usize, index: usize) -> Value {
+fn member_status_seen_by(net: &Net, witness: usize, index: usize) -> Value {
     ask(&net.rpc(witness), "synod_validators", json!([])).unwrap()["members"][index].take()
 }
 
@@ -37,10 +37,10 @@ fn with_stalled_member(ordering: &str, part: &str) -> (Net, FaultyDisk) {
     let (net, _) = Net::up(&["--ordering", ordering, "--nodes", "4"]);
     let disk = FaultyDisk::attach(&net, 3);
     net.pay(0);
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
     disk.hang(part);
     net.pay(0);
-    net.until("the notice", || member(&net, 0, 3)["stalled"] == true);
+    net.until("the notice", || member_status_seen_by(&net, 0, 3)["stalled"] == true);
     (net, disk)
 }
 
@@ -48,10 +48,10 @@ fn with_stalled_member(ordering: &str, part: &str) -> (Net, FaultyDisk) {
 fn a_stalled_member_is_absent_in_every_report_until_it_recovers() {
     let (net, disk) = with_stalled_member("pbft", "/votes/");
     until_stalled(&net, 3, "ordering");
-    assert_eq!(member(&net, 0, 3)["votes"], true);
+    assert_eq!(member_status_seen_by(&net, 0, 3)["votes"], true);
     let series = [r#"synod_member_voting{member="node3"}"#, "synod_members_lagging"];
     net.until("the metrics", || series.map(|name| net.metric(0, name)) == [Some(0); 2]);
-    net.until("node1's report", || member(&net, 0, 1)["connected_to"] == json!([0, 2]));
+    net.until("node1's report", || member_status_seen_by(&net, 0, 1)["connected_to"] == json!([0, 2]));
     net.until("the warning", || doctor(&net, 0).stdout.contains("check the disk of node3"));
     net.until_probe_passes(0, "voting");
     net.until_probe_fails(0, "to-stop", "node3 is stalled");
@@ -68,7 +68,7 @@ fn a_stalled_member_is_absent_in_every_report_until_it_recovers() {
     net.until_probe_fails(0, "", "Not connected: node2. Stalled: node3");
     net.until("a read", || ask(&net.rpc(0), "synod_readIndex", json!([])).is_ok());
     net.json(&["testnet", "start", "2"]);
-    net.until("the notice on a new connection", || member(&net, 2, 3)["stalled"] == true);
+    net.until("the notice on a new connection", || member_status_seen_by(&net, 2, 3)["stalled"] == true);
 
     disk.recover();
     until_voting(&net, 0, 4);
@@ -82,10 +82,13 @@ fn under_every_ordering_a_change_may_remove_a_stalled_member_but_not_rely_on_it(
     for ordering in ["pbft", "bpcon", "paxos", "fast-paxos", "zab", "epaxos"] {
         let (net, _disk) = with_stalled_member(ordering, "/blocks/");
         net.json(&["testnet", "join"]);
-        net.until("the newcomer to be told", || member(&net, 4, 3)["stalled"] == true);
+        net.until("the newcomer to be told", || member_status_seen_by(&net, 4, 3)["stalled"] == true);
         let target = if ordering == "paxos" { "zab" } else { "paxos" };
         let switch = ["validator", "order", target, "--yes"];
-        net.refuses(&[&switch[..], &["--remove", "1", "--remove", "2"]].concat(), "node3 does not respond");
+        net.assert_fails_with(
+            &[&switch[..], &["--remove", "1", "--remove", "2"]].concat(),
+            "node3 does not respond",
+        );
         net.json(&["validator", "add", "4"]);
         net.json(&["validator", "remove", "3"]);
         net.pay(4);
@@ -112,7 +115,7 @@ fn a_pause_of_all_disks_is_a_lost_quorum_and_ends_without_penalties() {
     let disks = [0, 1, 2, 3].map(|node| FaultyDisk::attach(&net, node));
     net.json(&["testnet", "join"]);
     net.pay(4);
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
     disks.iter().for_each(|disk| disk.hang("/testnet/"));
     net.json(&[&PAY[..], &["--wait", "submitted", "--rpc", &net.rpc(4)]].concat());
     net.until_probe_fails(4, "", "0 of 4 members take part");
@@ -137,7 +140,7 @@ fn a_hung_mempool_log_is_not_announced_and_does_not_hide_a_hung_journal() {
         until_stalled(&net, 3, "submissions");
         net.pay(0);
         net.until_probe_passes(0, "to-stop");
-        assert_eq!(member(&net, 0, 3)["stalled"], false);
+        assert_eq!(member_status_seen_by(&net, 0, 3)["stalled"], false);
 
         disk.hang("/node3/");
         net.pay(0);
@@ -164,7 +167,7 @@ fn a_suspend_during_a_write_is_no_stall() {
     net.json(&["testnet", "fault", "pause", "3"]);
     sleep(SUSPEND);
     net.json(&["testnet", "fault", "heal"]);
-    net.until("the connection", || member(&net, 0, 3)["votes"] == true);
+    net.until("the connection", || member_status_seen_by(&net, 0, 3)["votes"] == true);
     disk.recover();
     net.until_probe_passes(0, "to-stop");
 
@@ -192,7 +195,7 @@ fn the_slowest_possible_block_is_not_reported_as_a_stall_or_as_follower_lag() {
     let deploy = ["contract", "deploy", ENDLESS_MODEXP, "--from", "dev0", "--gas-limit", "100000000"];
     net.json(&[&deploy[..], &["--force", "--wait", "submitted"]].concat());
     net.until("the block", || {
-        assert_eq!(member(&net, 1, 0)["stalled"], false);
+        assert_eq!(member_status_seen_by(&net, 1, 0)["stalled"], false);
         assert_eq!(ask(&net.rpc(1), "eth_syncing", json!([])).unwrap(), false);
         net.head(1).0 > height
     });

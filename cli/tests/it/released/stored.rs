@@ -40,7 +40,7 @@ struct Exchange<Word> {
 
 #[test]
 fn the_committee_and_wallet_of_each_format_open_and_pay_nothing_twice() {
-    for format in formats() {
+    for format in released_data_formats() {
         let home = Home::new();
         let recording = unpack(format, "committee", &home);
         let [unused_port, ..] = process::ports();
@@ -52,7 +52,7 @@ fn the_committee_and_wallet_of_each_format_open_and_pay_nothing_twice() {
         let _network = StopsTestnet(&home);
         let started = home.run(&[up(&[], &port_flags()), vec!["--json"]].concat()).json();
         let url = started["endpoints"]["nodes"][0]["rpc"].as_str().unwrap();
-        compare(&recording, &home, url);
+        assert_recorded_results_match(&recording, &home, url);
 
         // The payment that was pending must come from the stored mempool, before the wallet can submit it again.
         let is_paid_once = || {
@@ -80,7 +80,7 @@ fn the_committee_and_wallet_of_each_format_open_and_pay_nothing_twice() {
 
 #[test]
 fn the_mined_chain_and_wallet_of_each_format_open_and_grow() {
-    for format in formats() {
+    for format in released_data_formats() {
         let home = Home::new();
         let recording = unpack(format, "mined", &home);
         // A node that overlooks its snapshot silently writes a new one, so check before it starts. Format 3 is the first to
@@ -96,7 +96,7 @@ fn the_mined_chain_and_wallet_of_each_format_open_and_grow() {
         let is_ready = || ask_for_status(&home, &url).is_some_and(|status| status["head"]["height"] != 0);
         poll(|| (is_ready() || node.0.try_wait().unwrap().is_some()).then_some(()));
         assert!(is_ready(), "format {format}: the node did not start:\n{}", log(&home, "node"));
-        compare(&recording, &home, &url);
+        assert_recorded_results_match(&recording, &home, &url);
 
         // Otherwise the miner would wait silently for the clock to reach the chain.
         let tip_time = ask(&url, "synod_block", json!(["latest"])).unwrap()["time"].as_u64().unwrap();
@@ -118,7 +118,9 @@ fn the_mined_chain_and_wallet_of_each_format_open_and_grow() {
 
 #[test]
 fn the_stored_networks_take_at_most_two_megabytes() {
-    let files = formats().into_iter().flat_map(|format| std::fs::read_dir(directory_of(format)).unwrap());
+    let files = released_data_formats()
+        .into_iter()
+        .flat_map(|format| std::fs::read_dir(directory_of(format)).unwrap());
     let bytes: u64 = files.map(|file| file.unwrap().metadata().unwrap().len()).sum();
     assert!(
         bytes <= 2_000_000,
@@ -127,7 +129,7 @@ fn the_stored_networks_take_at_most_two_megabytes() {
 }
 
 /// Returns the data formats of all releases.
-fn formats() -> BTreeSet<u32> {
+fn released_data_formats() -> BTreeSet<u32> {
     let text = std::fs::read_to_string(super::directory().join("releases.txt")).unwrap();
     let releases = text.lines().filter(|line| !line.starts_with('#'));
     let formats: BTreeSet<u32> =
@@ -160,7 +162,7 @@ fn unpack(format: u32, network: &str, home: &Home) -> Recording {
 }
 
 /// Repeats the recorded requests, and fails if a result has lost or changed a value.
-fn compare(recording: &Recording, home: &Home, url: &str) {
+fn assert_recorded_results_match(recording: &Recording, home: &Home, url: &str) {
     let mut differences = Vec::new();
     for Exchange { request, result } in &recording.calls {
         let method = request[0].as_str().unwrap();

@@ -54,7 +54,7 @@ pub(crate) fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
 }
 
 /// Each package that cargo builds for this selection, with its version and its features.
-fn built(selection: &str) -> BTreeSet<String> {
+fn built_packages(selection: &str) -> BTreeSet<String> {
     let mut tree = Command::new(env!("CARGO"));
     tree.args(["tree", "--locked", "--prefix", "none", "--format", "{p} [{f}]"]).args(selection.split(' '));
     let output = tree.current_dir(root()).output().unwrap();
@@ -72,7 +72,10 @@ fn crates_depend_only_on_their_allowed_lower_layers() {
     assert_eq!(members, PACKAGES.len() + 1, "the table lists every package but testnet/features");
     for (folder, _, allowed) in PACKAGES {
         for name in dependencies(folder).iter().filter_map(|name| name.strip_prefix("synod-")) {
-            assert!(allowed.split(' ').any(|one| one == name), "{folder} must not depend on synod-{name}");
+            assert!(
+                allowed.split(' ').any(|allowed_name| allowed_name == name),
+                "{folder} must not depend on synod-{name}"
+            );
         }
     }
 }
@@ -89,7 +92,7 @@ fn the_pure_crates_depend_on_no_async_runtime_network_or_storage_library() {
 
 #[test]
 fn the_client_libraries_depend_on_neither_the_node_nor_the_cli() {
-    for package in built("--package synod-wallet --edges normal") {
+    for package in built_packages("--package synod-wallet --edges normal") {
         assert!(
             !["libp2p", "sled ", "clap", "tokio "].iter().any(|name| package.starts_with(name)),
             "{package}"
@@ -149,8 +152,8 @@ fn every_package_can_be_published() {
 #[test]
 fn the_shipped_build_has_no_mutants_no_revm_and_no_fuzz_targets() {
     // `up.sh` selects the workspace, and `cargo install` the command, which has no other features.
-    let shipped = built("--workspace --edges normal,build");
-    let tested = built("--workspace");
+    let shipped = built_packages("--workspace --edges normal,build");
+    let tested = built_packages("--workspace");
     for word in ["mutants", "revm v", "[targets]"] {
         let found = |all: &BTreeSet<String>| all.iter().find(|package| package.contains(word)).cloned();
         assert_eq!(found(&shipped), None);
@@ -161,9 +164,9 @@ fn the_shipped_build_has_no_mutants_no_revm_and_no_fuzz_targets() {
 #[test]
 #[ignore = "asks cargo about every crate: .ci/run runs it"]
 fn the_tests_of_one_crate_reuse_the_build_of_the_workspace() {
-    let all = built("--workspace");
+    let all = built_packages("--workspace");
     for (folder, name, _) in PACKAGES {
-        let alone = built(&format!("--package synod-{name}"));
+        let alone = built_packages(&format!("--package synod-{name}"));
         let again: Vec<_> = alone.difference(&all).collect();
         assert!(
             again.is_empty(),

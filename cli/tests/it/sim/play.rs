@@ -44,7 +44,7 @@ impl PlaygroundProcess {
 }
 
 /// Saves a file as some Windows editors do: in UTF-16, with a byte order mark and CRLF.
-fn save(home: &Home, name: &str, text: &str) -> String {
+fn save_as_utf16(home: &Home, name: &str, text: &str) -> String {
     let text = format!("\u{feff}{}", text.replace('\n', "\r\n"));
     let path = home.folder().join(name);
     std::fs::write(&path, text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>()).unwrap();
@@ -54,14 +54,21 @@ fn save(home: &Home, name: &str, text: &str) -> String {
 #[test]
 fn a_puzzle_solution_is_graded_with_an_exit_code_and_json() {
     let home = Home::new();
-    let puzzle = save(&home, "own.puzzle", OWN_PUZZLE);
+    let puzzle = save_as_utf16(&home, "own.puzzle", OWN_PUZZLE);
     for (moves, code, error) in [
         ("crash 3\nrun", 0, ""),
         ("run", 1, "not_solved"),
         ("cut 3\nrun", 1, "illegal_move"),
         ("budget cut 3\ncut 3\nrun", 1, "illegal_move"),
     ] {
-        let ran = home.run(&["sim", "play", &puzzle, "--json", "--check", &save(&home, "moves.txt", moves)]);
+        let ran = home.run(&[
+            "sim",
+            "play",
+            &puzzle,
+            "--json",
+            "--check",
+            &save_as_utf16(&home, "moves.txt", moves),
+        ]);
         assert!(ran.code == code && ran.stderr.contains(error), "{ran:?}");
         assert_eq!(serde_json::from_str::<Value>(&ran.stdout).unwrap()["solved"], code == 0);
     }
@@ -70,10 +77,10 @@ fn a_puzzle_solution_is_graded_with_an_exit_code_and_json() {
 #[test]
 fn many_solutions_are_graded_in_one_call_with_a_row_for_each() {
     let home = Home::new();
-    let puzzle = save(&home, "own.puzzle", OWN_PUZZLE);
-    let right = save(&home, "right.txt", "crash 3\nrun");
-    let wrong = save(&home, "wrong\n.txt", "run");
-    let illegal = save(&home, "illegal.txt", "cut 3");
+    let puzzle = save_as_utf16(&home, "own.puzzle", OWN_PUZZLE);
+    let right = save_as_utf16(&home, "right.txt", "crash 3\nrun");
+    let wrong = save_as_utf16(&home, "wrong\n.txt", "run");
+    let illegal = save_as_utf16(&home, "illegal.txt", "cut 3");
     let arguments = ["sim", "play", &puzzle, "--check", &wrong, "missing.txt", &illegal, &right];
 
     let ran = home.run(&arguments);
@@ -104,11 +111,15 @@ fn many_solutions_are_graded_in_one_call_with_a_row_for_each() {
 #[test]
 fn a_mistyped_message_rejects_a_puzzle_and_is_a_warning_in_a_scene() {
     let home = Home::new();
-    let puzzle = save(&home, "own.puzzle", &format!("{OWN_PUZZLE}\ngoal 3 never sent “COMMIT”"));
-    let ran = home.run(&["sim", "play", &puzzle, "--check", &save(&home, "moves.txt", "crash 3\nrun")]);
-    assert!(ran.code == 2 && ran.stderr.contains("did you mean COMMIT?"), "{ran:?}");
+    let puzzle = save_as_utf16(&home, "own.puzzle", &format!("{OWN_PUZZLE}\ngoal 3 never sent “COMMIT”"));
     let ran =
-        home.run(&["sim", "show", &save(&home, "own.scene", "protocol pbft\nexpect 0 never sent COMIT")]);
+        home.run(&["sim", "play", &puzzle, "--check", &save_as_utf16(&home, "moves.txt", "crash 3\nrun")]);
+    assert!(ran.code == 2 && ran.stderr.contains("did you mean COMMIT?"), "{ran:?}");
+    let ran = home.run(&[
+        "sim",
+        "show",
+        &save_as_utf16(&home, "own.scene", "protocol pbft\nexpect 0 never sent COMIT"),
+    ]);
     assert!(ran.code == 0 && ran.stderr.contains("did you mean COMMIT?"), "{ran:?}");
 }
 
@@ -117,14 +128,14 @@ fn the_terminal_says_when_a_leader_needs_another_timeout() {
     let home = Home::new();
     let setup =
         "protocol paxos\nsubmit A to 0\ntimeout 0\ndeliver\ndeliver\ndeliver ACCEPT to 1\ndrop\ncrash 0";
-    let puzzle = save(&home, "own.puzzle", &format!("{setup}\ngoal 2 decided A"));
+    let puzzle = save_as_utf16(&home, "own.puzzle", &format!("{setup}\ngoal 2 decided A"));
     let stuck = "timeout 2\nrun";
-    let marked = home.run(&["sim", "play", &puzzle, "--check", &save(&home, "moves.txt", stuck)]);
-    let shown = home.run(&["sim", "show", &save(&home, "own.scene", &format!("{setup}\n{stuck}"))]);
+    let marked = home.run(&["sim", "play", &puzzle, "--check", &save_as_utf16(&home, "moves.txt", stuck)]);
+    let shown = home.run(&["sim", "show", &save_as_utf16(&home, "own.scene", &format!("{setup}\n{stuck}"))]);
     for ran in [marked, shown] {
         assert!(ran.stdout.contains("needs another timeout") && ran.stdout.contains("`timeout"), "{ran:?}");
     }
-    let moves = save(&home, "moves.txt", &format!("{stuck}\ntimeout 2\nrun"));
+    let moves = save_as_utf16(&home, "moves.txt", &format!("{stuck}\ntimeout 2\nrun"));
     assert_eq!(home.run(&["sim", "play", &puzzle, "--check", &moves]).code, 0);
 }
 
@@ -132,7 +143,8 @@ fn the_terminal_says_when_a_leader_needs_another_timeout() {
 fn an_exported_puzzle_checks_its_own_solution_and_companion() {
     let home = Home::new();
     let text = home.run(&["sim", "play", "lost-disk", "--script"]).stdout;
-    let check = |text: &str| home.run(&["sim", "play", &save(&home, "own.puzzle", text), "--check"]).code;
+    let check =
+        |text: &str| home.run(&["sim", "play", &save_as_utf16(&home, "own.puzzle", text), "--check"]).code;
     assert_eq!(check(&text), 0);
     assert_eq!(check(&text.replace("budget wipe 1", "")), 1);
     assert_eq!(check(&text.replace("restart 1", "wipe 1")), 2);
@@ -148,8 +160,8 @@ fn a_puzzle_and_its_solution_cannot_share_standard_input() {
 #[test]
 fn the_server_serves_only_its_own_page_and_opens_no_file() {
     let home = Home::new();
-    let other_file = save(&home, "other.puzzle", OWN_PUZZLE);
-    let server = PlaygroundProcess::start(&home, &[&save(&home, "week 1.puzzle", OWN_PUZZLE)]);
+    let other_file = save_as_utf16(&home, "other.puzzle", OWN_PUZZLE);
+    let server = PlaygroundProcess::start(&home, &[&save_as_utf16(&home, "week 1.puzzle", OWN_PUZZLE)]);
     assert!(server.url.starts_with("http://127.0.0.1:") && server.url.ends_with("/#puzzle=week-1.puzzle"));
     let own = "Host: localhost:1\r\nOrigin: http://localhost:1";
     let (_, position) = server.request("POST /position/week-1.puzzle", own, "crash 3\nrun");
@@ -170,8 +182,8 @@ fn the_server_serves_only_its_own_page_and_opens_no_file() {
 #[test]
 fn a_real_network_cannot_run_pbft_with_majority_quorums() {
     let net = Net::new();
-    net.refuses(&["testnet", "up", "--ordering", "pbft-majority"], "pbft-majority");
-    net.refuses(&["testnet", "up", "--ordering", "pbft", "--nodes", "3"], "4");
+    net.assert_fails_with(&["testnet", "up", "--ordering", "pbft-majority"], "pbft-majority");
+    net.assert_fails_with(&["testnet", "up", "--ordering", "pbft", "--nodes", "3"], "4");
 }
 
 #[test]
@@ -194,7 +206,7 @@ fn open_puzzle(browser: &mut Browser, title: &str) {
     browser.until_text("○ Goal");
 }
 
-fn watch_companion(browser: &mut Browser) {
+fn view_companion_scene(browser: &mut Browser) {
     browser.until_text("Solved!");
     browser.click("#briefing a", "See what stops this attack");
     browser.click("#briefing a", "where the attack fails");
@@ -223,7 +235,7 @@ fn a_browser_solves_three_puzzles_by_clicks_alone() {
             click(browser, "#inbox-1 button", "Wipe disk");
         }
     }
-    watch_companion(browser);
+    view_companion_scene(browser);
 
     open_puzzle(browser, "one traitor too many");
     for (victim, value) in [(2, "A"), (3, "B")] {
@@ -235,17 +247,17 @@ fn a_browser_solves_three_puzzles_by_clicks_alone() {
             );
         }
     }
-    watch_companion(browser);
+    view_companion_scene(browser);
 
-    browser.shrink(380);
+    browser.set_viewport_width(380);
     open_puzzle(browser, "take a payment back");
     for parent in ["genesis", "1b", "2b"] {
         click(browser, "#inbox-1 button", &format!("Mine on {parent}"));
     }
-    assert_eq!(browser.look("document.querySelectorAll('#graph .work').length"), 5);
-    assert_eq!(browser.look("document.querySelector('main').scrollWidth"), 380);
+    assert_eq!(browser.evaluate("document.querySelectorAll('#graph .work').length"), 5);
+    assert_eq!(browser.evaluate("document.querySelector('main').scrollWidth"), 380);
     click(browser, "#moves button", "Deliver everything");
-    watch_companion(browser);
+    view_companion_scene(browser);
     assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
 }
 
@@ -259,20 +271,20 @@ fn the_playground_works_by_keyboard_continues_a_scene_and_escapes_markup() {
     browser.press("ArrowDown", 40, "");
     browser.press("Enter", 13, "\r");
     browser.until_text("Process 0 runs READ");
-    assert_eq!(browser.look("location.hash"), "#puzzle=torn-write&script=step+0");
+    assert_eq!(browser.evaluate("location.hash"), "#puzzle=torn-write&script=step+0");
     browser.press("h", 72, "h");
-    assert_eq!(browser.look("document.querySelectorAll('#hints li').length"), 1);
+    assert_eq!(browser.evaluate("document.querySelectorAll('#hints li').length"), 1);
     browser.press("u", 85, "u");
     browser.until("location.hash === '#puzzle=torn-write'");
 
     // Undo skips comments, and adds no history entry when there is nothing to undo.
-    browser.look("void (location.hash = '#puzzle=torn-write&script=step+1%0A%23+comment')");
+    browser.evaluate("void (location.hash = '#puzzle=torn-write&script=step+1%0A%23+comment')");
     browser.until_text("Process 1 runs READ");
     click(&mut browser, "#undo", "Undo");
-    assert_eq!(browser.look("location.hash"), "#puzzle=torn-write");
-    let history_length = browser.look("history.length");
+    assert_eq!(browser.evaluate("location.hash"), "#puzzle=torn-write");
+    let history_length = browser.evaluate("history.length");
     browser.press("u", 85, "u");
-    assert_eq!(browser.look("history.length"), history_length);
+    assert_eq!(browser.evaluate("history.length"), history_length);
 
     // When a process ends, the focus passes to another move, and not to Undo.
     browser.until("document.querySelector('main').ariaBusy === 'false'");
@@ -281,17 +293,17 @@ fn the_playground_works_by_keyboard_continues_a_scene_and_escapes_markup() {
         browser.press("Enter", 13, "\r");
         browser.until("document.querySelector('main').ariaBusy === 'false'");
     }
-    assert_eq!(browser.look("document.activeElement.dataset.line"), "step 1");
+    assert_eq!(browser.evaluate("document.activeElement.dataset.line"), "step 1");
 
     // A faulty link does not leave the previous puzzle on the page.
-    browser.look("void (location.hash = '#script=protocol+unknown')");
+    browser.evaluate("void (location.hash = '#script=protocol+unknown')");
     browser.until("document.querySelector('main').hidden");
 
     // This step is in the middle of a `run` line.
-    browser.look("void (location.hash = '#scene=zab-recovery&step=3')");
+    browser.evaluate("void (location.hash = '#scene=zab-recovery&step=3')");
     browser.until_text("gets NEWEPOCH");
     click(&mut browser, "#continue", "Continue from here");
-    assert_eq!(browser.look("document.querySelector('#script').value"), "protocol zab\ndeliver\ndeliver");
+    assert_eq!(browser.evaluate("document.querySelector('#script').value"), "protocol zab\ndeliver\ndeliver");
     click(&mut browser, "#inbox-2 button", "ACK-E");
     browser.until_text("sends NEWLEADER");
 
@@ -299,16 +311,16 @@ fn the_playground_works_by_keyboard_continues_a_scene_and_escapes_markup() {
     let script = json!(format!(
         "title {markup}\nprotocol pbft\nsay {markup}\nsubmit A to 0 touching {markup}\n{markup}"
     ));
-    browser.look(&format!("void (location.hash = new URLSearchParams({{ script: {script} }}))"));
+    browser.evaluate(&format!("void (location.hash = new URLSearchParams({{ script: {script} }}))"));
     browser.until_text(markup);
-    assert_eq!(browser.look("document.querySelectorAll('img').length"), 0);
+    assert_eq!(browser.evaluate("document.querySelectorAll('img').length"), 0);
     assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
 }
 
 /// Opens an address of the playground, and waits until its position is drawn.
 fn open_address(browser: &mut Browser, address: &Value) {
-    browser.look("void (document.querySelector('main').ariaBusy = 'true')");
-    browser.look(&format!("void (location.hash = new URLSearchParams({address}))"));
+    browser.evaluate("void (document.querySelector('main').ariaBusy = 'true')");
+    browser.evaluate(&format!("void (location.hash = new URLSearchParams({address}))"));
     browser.until("document.querySelector('main').ariaBusy === 'false'");
 }
 
@@ -324,7 +336,7 @@ fn a_browser_remembers_the_puzzles_that_the_student_has_solved_without_the_solut
     }
     click(browser, "#moves button", "Play the round");
     browser.until_text("This is the author's solution.");
-    assert_eq!(browser.look("localStorage.length"), 0);
+    assert_eq!(browser.evaluate("localStorage.length"), 0);
 
     browser.click("#briefing a", "Solve it yourself");
     browser.until_text("○ Goal");
@@ -335,7 +347,10 @@ fn a_browser_remembers_the_puzzles_that_the_student_has_solved_without_the_solut
     browser.until_text("○ Goal: Members 1 and 2");
     browser.click("#home", "All puzzles");
     browser.until("document.querySelector('#list').innerText.includes('You have solved 1 of')");
-    assert_eq!(browser.look("document.querySelector('#list .solved + a').hash"), "#puzzle=three-generals");
+    assert_eq!(
+        browser.evaluate("document.querySelector('#list .solved + a').hash"),
+        "#puzzle=three-generals"
+    );
     assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
 }
 
@@ -358,7 +373,7 @@ fn a_browser_groups_equal_messages_and_draws_arrows_around_other_members() {
     let browser = &mut browser;
     browser.until_text("○ Goal");
     let count = |browser: &mut Browser, selector: &str| {
-        browser.look(&format!("document.querySelectorAll('{selector}').length")).as_u64().unwrap()
+        browser.evaluate(&format!("document.querySelectorAll('{selector}').length")).as_u64().unwrap()
     };
 
     open_address(browser, &json!({"puzzle": "three-of-five", "script": "deliver PROPOSE A"}));
@@ -367,17 +382,17 @@ fn a_browser_groups_equal_messages_and_draws_arrows_around_other_members() {
     assert_eq!(count(browser, "#inbox-4 .deliver"), 0);
 
     for width in [1280, 380] {
-        browser.shrink(width);
+        browser.set_viewport_width(width);
         for member in 0..7 {
             let script = format!("protocol paxos with 7\ntimeout {member}");
             open_address(browser, &json!({ "script": script }));
             assert_eq!(count(browser, "#wires .tip.send"), 6);
-            assert_eq!(browser.look(CROSSING_ARROWS), 0, "{script} at {width} pixels");
+            assert_eq!(browser.evaluate(CROSSING_ARROWS), 0, "{script} at {width} pixels");
         }
     }
 
     open_address(browser, &json!({"puzzle": "double-spend"}));
     let is_on_first_screen = "document.querySelector('#stage').getBoundingClientRect().bottom < innerHeight";
-    assert_eq!(browser.look(is_on_first_screen), true);
+    assert_eq!(browser.evaluate(is_on_first_screen), true);
     assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
 }

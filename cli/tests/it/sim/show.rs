@@ -15,11 +15,12 @@ fn file(home: &Home, name: &str) -> String {
 fn a_printed_script_replays_identically_in_any_file_encoding() {
     let home = Home::new();
     let name = "paxos-leader-dies";
-    let told = home.run(&["sim", "show", name]);
+    let output = home.run(&["sim", "show", name]);
     let script = home.run(&["sim", "show", name, "--script"]).stdout;
-    assert!(told.code == 0 && told.stdout.contains("PROMISE(ballot 2.2, accepted A"), "{told:?}");
+    assert!(output.code == 0 && output.stdout.contains("PROMISE(ballot 2.2, accepted A"), "{output:?}");
     assert!(
-        !told.stdout.contains("PROBE") && home.run(&["sim", "show", name, "--all"]).stdout.contains("PROBE")
+        !output.stdout.contains("PROBE")
+            && home.run(&["sim", "show", name, "--all"]).stdout.contains("PROBE")
     );
     let windows = format!("\u{feff}{}", script.replace('\n', "\r\n"));
     let path = file(&home, "mine.scene");
@@ -33,7 +34,7 @@ fn a_printed_script_replays_identically_in_any_file_encoding() {
             .into_bytes(),
     ] {
         std::fs::write(&path, saved).unwrap();
-        assert_eq!(home.run(&["sim", "show", &path]).stdout, told.stdout);
+        assert_eq!(home.run(&["sim", "show", &path]).stdout, output.stdout);
     }
     assert_eq!(home.run(&["sim", "show", &path, "--svg", &path]).code, 2, "the script is not overwritten");
     std::fs::write(&path, "# comment\n".repeat(10_000)).unwrap();
@@ -45,9 +46,9 @@ fn an_edited_script_changes_the_outcome_and_an_invalid_one_is_rejected_with_its_
     let home = Home::new();
     let script = home.run(&["sim", "show", "pbft", "--script"]).stdout;
     let lost = script.replace("deliver COMMIT from 0", "drop COMMIT from 0");
-    let told = home.run_with_input(&["sim", "show", "-"], &lost);
-    assert!(told.code == 0 && told.stdout.contains("member 1 has decided nothing"), "{told:?}");
-    assert!(!told.stdout.contains("shows  "), "the author's point no longer holds");
+    let output = home.run_with_input(&["sim", "show", "-"], &lost);
+    assert!(output.code == 0 && output.stdout.contains("member 1 has decided nothing"), "{output:?}");
+    assert!(!output.stdout.contains("shows  "), "the author's point no longer holds");
     let early = "protocol pbft\nsubmit A to 0\ndeliver COMMIT";
     let error = home.run_with_input(&["sim", "show", "-", "--json"], early).error(2).to_string();
     assert!(
@@ -111,31 +112,31 @@ fn the_scene_player_steps_through_a_scene_in_a_browser_and_escapes_markup() {
     browser.press("ArrowRight", 39, "");
     browser.until_text("sends PRE-PREPARE(view 0, slot 1, A) to 1 and 2");
     let chips = "[...document.querySelectorAll('.chip')].map((chip) => chip.textContent)";
-    assert_eq!(browser.look(chips), json!(["PRE-PREPARE A →1", "PRE-PREPARE A →2"]));
+    assert_eq!(browser.evaluate(chips), json!(["PRE-PREPARE A →1", "PRE-PREPARE A →2"]));
     browser.press("ArrowLeft", 37, "");
-    assert_eq!(browser.look(chips), json!([]));
+    assert_eq!(browser.evaluate(chips), json!([]));
     browser.press(" ", 32, " ");
     browser
         .until("location.hash.split('/')[1] >= 2 && document.querySelector('#play').textContent === 'Pause'");
     browser.press("End", 35, "");
-    assert_eq!(browser.look("document.querySelectorAll('.decided').length"), 3);
+    assert_eq!(browser.evaluate("document.querySelectorAll('.decided').length"), 3);
 
     visit(&mut browser, "pbft-equivocation/5");
     let delivered =
         "[...new Set([...document.querySelectorAll('.chip.receive')].map((chip) => chip.textContent))]";
-    assert_eq!(browser.look(delivered), json!(["PREPARE A", "PREPARE B"]));
+    assert_eq!(browser.evaluate(delivered), json!(["PREPARE A", "PREPARE B"]));
 
-    scenes_are_chosen_and_numbered_as_in_the_text(&mut browser);
-    labels_stand_apart_and_values_differ(&mut browser);
-    browser.shrink(360);
-    labels_stand_apart_and_values_differ(&mut browser);
+    assert_scene_selection_and_numbering(&mut browser);
+    assert_labels_are_distinct_and_do_not_overlap(&mut browser);
+    browser.set_viewport_width(360);
+    assert_labels_are_distinct_and_do_not_overlap(&mut browser);
     for (scene, vertices, edges) in [("epaxos-conflict", 2, 2), ("pow-fork", 4, 3), ("too-few", 0, 0)] {
-        browser.look(&format!("void (location.hash = '#{scene}/99')"));
+        browser.evaluate(&format!("void (location.hash = '#{scene}/99')"));
         browser.until(&format!("document.querySelector('#scenes').value === '{scene}'"));
         let counts = "['#graph rect', '#graph .tip'].map((all) => document.querySelectorAll(all).length)";
-        assert_eq!(browser.look(counts), json!([vertices, edges]), "{scene}");
+        assert_eq!(browser.evaluate(counts), json!([vertices, edges]), "{scene}");
         assert_eq!(
-            browser.look("document.documentElement.scrollWidth"),
+            browser.evaluate("document.documentElement.scrollWidth"),
             360,
             "{scene} is wider than a phone"
         );
@@ -145,23 +146,23 @@ fn the_scene_player_steps_through_a_scene_in_a_browser_and_escapes_markup() {
         assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
         browser = Browser::open(&format!("file://{path}")).unwrap();
         browser.until(&format!("document.title === {}", json!(markup)));
-        assert_eq!(browser.look("document.querySelectorAll('img, parsererror').length"), 0);
+        assert_eq!(browser.evaluate("document.querySelectorAll('img, parsererror').length"), 0);
     }
     assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
 }
 
 fn visit(browser: &mut Browser, address: &str) {
-    browser.look(&format!(
+    browser.evaluate(&format!(
         "history.replaceState(null, '', '#{address}'); dispatchEvent(new Event('hashchange'))"
     ));
 }
 
-fn scenes_are_chosen_and_numbered_as_in_the_text(browser: &mut Browser) {
+fn assert_scene_selection_and_numbering(browser: &mut Browser) {
     visit(browser, "");
-    assert_eq!(browser.look("document.querySelector('#list h2').textContent"), "one machine");
+    assert_eq!(browser.evaluate("document.querySelector('#list h2').textContent"), "one machine");
     browser.click("#list a", "Zab: discovery");
     browser.until("location.hash === '#zab/1'");
-    browser.look(
+    browser.evaluate(
         "{ const list = document.querySelector('select'); list.focus(); list.value = 'paxos'; \
          list.dispatchEvent(new Event('change')); }",
     );
@@ -171,19 +172,19 @@ fn scenes_are_chosen_and_numbered_as_in_the_text(browser: &mut Browser) {
     for (address, head) in [("zab-recovery/15", "Member 2 crashes"), ("generals/4", "General 2 is a traitor")]
     {
         visit(browser, address);
-        assert_eq!(browser.look("document.querySelector('.head').textContent"), head);
+        assert_eq!(browser.evaluate("document.querySelector('.head').textContent"), head);
     }
 }
 
-fn labels_stand_apart_and_values_differ(browser: &mut Browser) {
+fn assert_labels_are_distinct_and_do_not_overlap(browser: &mut Browser) {
     visit(browser, "too-few/13");
     let labels = "[...document.querySelectorAll('.chip')]";
     let covered = format!(
         "{labels}.map((it) => it.getBoundingClientRect()).filter((a, at, all) => all.slice(0, at).some((b) => \
          a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom)).length"
     );
-    assert_eq!(browser.look(&covered), 0);
+    assert_eq!(browser.evaluate(&covered), 0);
     for look in ["getComputedStyle(it).borderColor", "getComputedStyle(it, '::before').content"] {
-        assert_eq!(browser.look(&format!("new Set({labels}.map((it) => {look})).size")), 2, "{look}");
+        assert_eq!(browser.evaluate(&format!("new Set({labels}.map((it) => {look})).size")), 2, "{look}");
     }
 }

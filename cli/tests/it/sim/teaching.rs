@@ -5,9 +5,9 @@ use crate::support::Home;
 #[test]
 fn byzantine_generals_agree_with_enough_loyal_generals_or_with_signatures() {
     let home = Home::new();
-    let told = home.run(&["sim", "generals", "--n", "7", "--traitors", "2", "--json"]).json();
-    assert_eq!(told["messages"].as_array().unwrap().len(), 156);
-    assert_eq!((told["rounds"].as_u64(), told["broken"].is_null()), (Some(3), true));
+    let result = home.run(&["sim", "generals", "--n", "7", "--traitors", "2", "--json"]).json();
+    assert_eq!(result["messages"].as_array().unwrap().len(), 156);
+    assert_eq!((result["rounds"].as_u64(), result["broken"].is_null()), (Some(3), true));
     let story = home.run(&["sim", "generals", "--n", "7", "--traitors", "2", "--signed"]);
     assert!(story.code == 0 && story.stdout.contains("holds      IC1 and IC2"), "{story:?}");
     // With one general too few, some seed divides the loyal ones, and signatures help.
@@ -38,12 +38,12 @@ fn an_unsafe_cell_of_the_fault_model_table_prints_a_command_that_reproduces_the_
 fn an_inapplicable_flag_causes_a_warning_next_to_the_verdict() {
     let home = Home::new();
     let sim = |line: &str| home.run(&line.split(' ').collect::<Vec<_>>());
-    let told = sim("sim --protocol paxos --nodes 3 --seed 1 --only equivocate").stdout;
+    let stdout = sim("sim --protocol paxos --nodes 3 --seed 1 --only equivocate").stdout;
     assert!(
-        told.contains("faults: none") && told.contains("\nWARNING   --only equivocate is left out"),
-        "{told}"
+        stdout.contains("faults: none") && stdout.contains("\nWARNING   --only equivocate is left out"),
+        "{stdout}"
     );
-    assert!(told.ends_with("differs from the one asked for\n"), "{told}");
+    assert!(stdout.ends_with("differs from the one asked for\n"), "{stdout}");
     for seeds in ["--seed 1", "--seeds 0..2"] {
         let run = sim(&format!("sim --protocol pbft --nodes 3 {seeds} --only none --json")).json();
         assert!(run["warnings"][0].as_str().unwrap().starts_with("--nodes 3 cannot apply"), "{run}");

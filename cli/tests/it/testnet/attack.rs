@@ -29,7 +29,7 @@ fn a_byzantine_member_stops_no_payment_and_has_no_vote_afterwards() {
     net.json(&["testnet", "down"]);
     net.json(&["testnet", "up"]);
     assert_eq!(net.fact(3, "votes"), "false");
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
     let doctor = String::from_utf8(net.synod(&["doctor"]).stdout).unwrap();
     assert!(
         doctor.lines().nth(1).unwrap().contains("node3 has misbehaved") && !doctor.contains("rejoin"),
@@ -73,7 +73,7 @@ fn leader_is_proven_faulty_or_replaced(net: &Net, kinds: &str) {
     }
     let liar = format!("{} ", drills[0]["liar"].as_str().unwrap());
     let proven = drills[0]["evidence"].as_array().unwrap();
-    assert!(!proven.is_empty() && proven.iter().all(|one| one.as_str().unwrap().starts_with(&liar)));
+    assert!(!proven.is_empty() && proven.iter().all(|proof| proof.as_str().unwrap().starts_with(&liar)));
     let is_replaced = |drill: &Value| drill["leader_changes"].as_u64() > Some(0);
     assert!(drills[1..].iter().all(is_replaced), "{shown}");
 }
@@ -83,7 +83,7 @@ fn leader_is_proven_faulty_or_replaced(net: &Net, kinds: &str) {
 fn two_byzantine_members_fork_the_chain_and_the_audit_identifies_them() {
     let (net, _) = Net::up(&[]);
     net.pay(1);
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
     assert_eq!(
         support::ran(net.synod(&["testnet", "attack", "--split", "--json"])).error_code(3),
         "not_tolerated"
@@ -99,5 +99,5 @@ fn two_byzantine_members_fork_the_chain_and_the_audit_identifies_them() {
     );
     net.json(&["testnet", "restore", split["snapshot"].as_str().unwrap()]);
     net.pay(2);
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
 }

@@ -12,12 +12,12 @@ fn doctor(net: &Net) -> (i32, String) {
     (output.status.code().unwrap(), String::from_utf8(text).unwrap())
 }
 
-fn fault(net: &Net, line: &str) {
+fn inject_fault(net: &Net, line: &str) {
     let words: Vec<&str> = ["testnet", "fault"].into_iter().chain(line.split_whitespace()).collect();
     net.json(&words);
 }
 
-fn until_said(net: &Net, sentences: &[&str]) {
+fn until_doctor_reports(net: &Net, sentences: &[&str]) {
     net.until(&format!("{sentences:?}"), || {
         let (_, text) = doctor(net);
         sentences.iter().all(|sentence| text.contains(sentence))
@@ -37,15 +37,15 @@ fn doctor_names_each_fault_and_calls_a_healed_network_healthy() {
     until_healthy(&net);
 
     // A narrow link shows although the chain is idle.
-    fault(&net, "bandwidth 256kbit/s 1-3");
-    until_said(&net, &["the connection is narrow between node1 and node3"]);
-    fault(&net, "heal bandwidth");
+    inject_fault(&net, "bandwidth 256kbit/s 1-3");
+    until_doctor_reports(&net, &["the connection is narrow between node1 and node3"]);
+    inject_fault(&net, "heal bandwidth");
 
     // Faults in different places do not hide each other.
     for line in ["cut 0:1", "delay 0.3s 0-2", "corrupt 5% 1-2", "reorder 50 2", "clock +1h 3", "disk 1"] {
-        fault(&net, line);
+        inject_fault(&net, line);
     }
-    until_said(
+    until_doctor_reports(
         &net,
         &[
             "not from node0 to node1",
@@ -60,22 +60,22 @@ fn doctor_names_each_fault_and_calls_a_healed_network_healthy() {
     let shown = net.json(&["testnet", "fault", "show"]);
     assert_eq!(shown["faults"].as_array().unwrap().len(), 6, "{shown}");
     assert_eq!(shown["rules"], json!([[0, 1, "hold"], [0, 2, { "delay": 300 }], [2, 0, { "delay": 300 }]]));
-    fault(&net, "heal cut delay corrupt reorder clock");
+    inject_fault(&net, "heal cut delay corrupt reorder clock");
 
     // A payment needs room for its journal. The node waits for it, and continues when there is some.
     let refused = net.synod(&[&PAY[..], &["--rpc", &net.rpc(1), "--timeout", "2"]].concat());
     assert!(!refused.status.success(), "{refused:?}");
-    until_said(&net, &["the disk of node1 is full, so the node waits until space is freed"]);
+    until_doctor_reports(&net, &["the disk of node1 is full, so the node waits until space is freed"]);
     assert_eq!(["synod_disk_free_bytes", "synod_ready"].map(|name| net.metric(1, name)), [Some(0); 2]);
     net.until("another node to be ready", || net.metric(0, "synod_ready") == Some(1));
-    fault(&net, "heal");
+    inject_fault(&net, "heal");
     net.pay(1);
 
-    fault(&net, "crash 2");
-    fault(&net, "pause 3");
-    until_said(&net, &["node2 is down", "node3 does not answer, but still accepts connections"]);
-    fault(&net, "heal crash pause");
-    fault(&net, "pause 3 --for 1s");
+    inject_fault(&net, "crash 2");
+    inject_fault(&net, "pause 3");
+    until_doctor_reports(&net, &["node2 is down", "node3 does not answer, but still accepts connections"]);
+    inject_fault(&net, "heal crash pause");
+    inject_fault(&net, "pause 3 --for 1s");
     net.until("the pause to end by itself", || {
         net.json(&["testnet", "fault", "show"])["faults"] == json!([])
     });

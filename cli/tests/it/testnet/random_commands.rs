@@ -25,15 +25,15 @@ const STEPS: [fn(&mut Walk); 14] = [
     Walk::down,
     Walk::stop_and_start,
     Walk::kill_a_node,
-    Walk::kill_a_start,
+    Walk::kill_the_start_command,
     Walk::pause,
-    Walk::take_the_port,
-    Walk::other_port,
-    Walk::other_option,
+    Walk::start_with_occupied_port,
+    Walk::change_rpc_port,
+    Walk::up_with_conflicting_option,
     Walk::join,
     Walk::move_time,
     Walk::save_and_restore,
-    Walk::spoil_a_pid_file,
+    Walk::corrupt_a_pid_file,
     Walk::rename,
     Walk::delete,
 ];
@@ -60,8 +60,8 @@ fn the_output_of_random_testnet_commands_matches_the_running_processes() {
         let mut walk = Walk::new(seed);
         let mut steps = STEPS.to_vec();
         while !steps.is_empty() {
-            steps.swap_remove(walk.below(steps.len()))(&mut walk);
-            walk.check();
+            steps.swap_remove(walk.random_below(steps.len()))(&mut walk);
+            walk.assert_status_matches_model();
         }
         walk.down();
         walk.until_all_have_ended();
@@ -87,21 +87,21 @@ impl Walk {
             running,
             ahead_ms: 0,
         };
-        walk.make();
+        walk.create_network();
         walk
     }
 
-    fn make(&mut self) {
+    fn create_network(&mut self) {
         let Self { ordering, chain_id, rpc_port, ports, .. } = *self;
         let [p2p, web, getwork] = [8, 32, 40].map(|at| ports + at);
         let idle = if ordering == "pow" { "--mine 0" } else { "" };
-        self.is_new(&format!(
+        self.assert_creates_network(&format!(
             "up --ordering {ordering} {idle} --nodes 2 --no-sync --chain-id {chain_id} --rpc-port {rpc_port} \
              --p2p-port {p2p} --web-port {web} --getwork-port {getwork}"
         ));
     }
 
-    fn is_new(&mut self, line: &str) {
+    fn assert_creates_network(&mut self, line: &str) {
         assert_eq!(self.run(line).json()["created"], true);
         self.nodes = 2;
         self.running = [0, 1].into();
@@ -110,32 +110,35 @@ impl Walk {
 
     fn up(&mut self) {
         let stopped: Vec<usize> = (0..self.nodes).filter(|node| self.running.insert(*node)).collect();
-        assert_eq!(self.run("up").json()["started"], names(stopped));
+        assert_eq!(self.run("up").json()["started"], node_names(stopped));
     }
 
     fn down(&mut self) {
-        let line = ["down", "down --kill"][self.below(2)];
-        assert_eq!(self.run(line).json()["nodes"], names(std::mem::take(&mut self.running)));
+        let line = ["down", "down --kill"][self.random_below(2)];
+        assert_eq!(self.run(line).json()["nodes"], node_names(std::mem::take(&mut self.running)));
     }
 
     fn stop_and_start(&mut self) {
-        let one = self.below(self.nodes);
-        let other = self.below(self.nodes);
-        assert_eq!(self.run(&format!("stop {one}")).json()["state"] == "stopped", self.running.remove(&one));
-        self.run(&format!("start {other}")).json();
-        self.running.insert(other);
+        let to_stop = self.random_below(self.nodes);
+        let to_start = self.random_below(self.nodes);
+        assert_eq!(
+            self.run(&format!("stop {to_stop}")).json()["state"] == "stopped",
+            self.running.remove(&to_stop)
+        );
+        self.run(&format!("start {to_start}")).json();
+        self.running.insert(to_start);
     }
 
     fn kill_a_node(&mut self) {
         self.up();
-        let node = self.below(self.nodes);
+        let node = self.random_below(self.nodes);
         signal(self.node_processes()[&node], Signal::KILL);
         let folder = self.home.join(format!("testnet/node{node}"));
         self.net.until("its end", || !synod_node::home::is_locked(&folder));
         self.running.remove(&node);
     }
 
-    fn kill_a_start(&mut self) {
+    fn kill_the_start_command(&mut self) {
         self.down();
         let mut start = self.command("start 1").stdout(Stdio::null()).spawn().unwrap();
         self.net.until("a node", || !self.node_processes().is_empty());
@@ -159,7 +162,7 @@ impl Walk {
         self.running.clear();
     }
 
-    fn take_the_port(&mut self) {
+    fn start_with_occupied_port(&mut self) {
         self.down();
         let address = format!("127.0.0.1:{}", self.rpc_port);
         let other = TcpListener::bind(&address).unwrap();
@@ -173,30 +176,30 @@ impl Walk {
     }
 
     /// The first node gets the port of the second one.
-    fn other_port(&mut self) {
+    fn change_rpc_port(&mut self) {
         self.rpc_port += 1;
         let line = format!("up --rpc-port {}", self.rpc_port);
         if self.running.is_empty() {
             self.run(&line).json();
         } else {
-            self.advice(&line).iter().for_each(|line| drop(self.run(line).json()));
+            self.hinted_commands(&line).iter().for_each(|line| drop(self.run(line).json()));
         }
         self.running = (0..self.nodes).collect();
     }
 
-    fn other_option(&mut self) {
-        let other = ["--faults", "--seed 5", "--native-as-type-2", "--fork cancun"][self.below(4)];
-        self.advice(&format!("up {other}"));
+    fn up_with_conflicting_option(&mut self) {
+        let other = ["--faults", "--seed 5", "--native-as-type-2", "--fork cancun"][self.random_below(4)];
+        self.hinted_commands(&format!("up {other}"));
         assert_eq!(self.run("reset --nodes 99").error_code(2), "node_count");
-        self.check();
+        self.assert_status_matches_model();
         self.chain_id += 1;
         let line = format!("up {other} --chain-id {}", self.chain_id);
-        self.is_new(&self.advice(&line).pop().unwrap());
+        self.assert_creates_network(&self.hinted_commands(&line).pop().unwrap());
         assert_eq!(self.run(&line).json()["started"], json!([]));
     }
 
     fn join(&mut self) {
-        assert_eq!(self.run("join").json()["nodes"], names([self.nodes]));
+        assert_eq!(self.run("join").json()["nodes"], node_names([self.nodes]));
         self.running.insert(self.nodes);
         self.nodes += 1;
     }
@@ -210,14 +213,14 @@ impl Walk {
         let saved = self.ahead_ms;
         self.run("snapshot saved").json();
         self.move_time();
-        self.check();
+        self.assert_status_matches_model();
         self.run("restore saved").json();
         self.running = (0..self.nodes).collect();
         self.ahead_ms = saved;
     }
 
     /// The file names another node, which must not get the signal.
-    fn spoil_a_pid_file(&mut self) {
+    fn corrupt_a_pid_file(&mut self) {
         self.up();
         std::fs::write(self.home.join("testnet/node0/node.pid"), self.node_processes()[&1].to_string())
             .unwrap();
@@ -227,11 +230,11 @@ impl Walk {
 
     fn rename(&mut self) {
         self.up();
-        let name = HOMES[1 + self.below(3)];
+        let name = HOMES[1 + self.random_below(3)];
         let old = std::mem::replace(&mut self.home, self.net.0.path().join(name));
         std::fs::rename(old, &self.home).unwrap();
         self.running.clear();
-        if self.below(2) == 0 { self.up() } else { drop(self.run("down").json()) }
+        if self.random_below(2) == 0 { self.up() } else { drop(self.run("down").json()) }
     }
 
     fn delete(&mut self) {
@@ -242,19 +245,19 @@ impl Walk {
         let rpc_ports = self.rpc_port..self.rpc_port + self.nodes as u16;
         let is_free = |port| TcpStream::connect(("127.0.0.1", port)).is_err();
         self.net.until("free ports", || rpc_ports.clone().all(is_free));
-        self.make();
+        self.create_network();
     }
 
-    fn check(&self) {
+    fn assert_status_matches_model(&self) {
         let processes = self.node_processes();
         let status = self.run("status").json();
         assert!(processes.keys().eq(&self.running), "{processes:?} run, and {:?} should", self.running);
         assert_eq!(status["nodes"].as_array().unwrap().len(), self.nodes);
         for node in 0..self.nodes {
-            let said = &status["nodes"][node];
+            let reported = &status["nodes"][node];
             let url = format!("http://127.0.0.1:{}", self.rpc_port + node as u16);
-            assert_eq!((&said["pid"], &said["rpc"]), (&json!(processes.get(&node)), &json!(url)));
-            assert_eq!(said["state"] != "stopped", self.running.contains(&node));
+            assert_eq!((&reported["pid"], &reported["rpc"]), (&json!(processes.get(&node)), &json!(url)));
+            assert_eq!(reported["state"] != "stopped", self.running.contains(&node));
             if self.running.contains(&node) {
                 self.check_node(node, &url);
             }
@@ -262,20 +265,20 @@ impl Walk {
     }
 
     fn check_node(&self, node: usize, url: &str) {
-        let told = ask(url, "synod_status", json!([])).unwrap();
+        let status = ask(url, "synod_status", json!([])).unwrap();
         assert_eq!(
             json!([
-                told["name"],
-                told["chain_id"],
-                told["ordering"],
-                told["test_time"]["ahead_ms"].as_u64().unwrap_or(0)
+                status["name"],
+                status["chain_id"],
+                status["ordering"],
+                status["test_time"]["ahead_ms"].as_u64().unwrap_or(0)
             ]),
             json!([format!("node{node}"), self.chain_id, self.ordering, self.ahead_ms])
         );
     }
 
     /// The commands in the hint of a line that must be refused.
-    fn advice(&self, line: &str) -> Vec<String> {
+    fn hinted_commands(&self, line: &str) -> Vec<String> {
         let refusal = self.run(line).error(1);
         let commands = refusal["hint"].as_str().unwrap().rsplit(": ").next().unwrap().split(" && ");
         commands.map(|command| command.strip_prefix("synod testnet ").unwrap().to_owned()).collect()
@@ -315,7 +318,7 @@ impl Walk {
         ran(self.command(line).output_in_time())
     }
 
-    fn below(&mut self, bound: usize) -> usize {
+    fn random_below(&mut self, bound: usize) -> usize {
         self.dice = u64::from_be_bytes(sha256(&[&self.dice.to_be_bytes()])[..8].try_into().unwrap());
         self.dice as usize % bound
     }
@@ -327,6 +330,6 @@ impl Drop for Walk {
     }
 }
 
-fn names(nodes: impl IntoIterator<Item = usize>) -> Value {
+fn node_names(nodes: impl IntoIterator<Item = usize>) -> Value {
     nodes.into_iter().map(|node| format!("node{node}")).collect()
 }

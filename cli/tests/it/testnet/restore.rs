@@ -17,8 +17,8 @@ const SYN: u128 = 1_000_000_000_000_000_000;
 
 /// The spendable SYN of an account.
 fn balance(net: &Net, account: &str) -> u128 {
-    let told = net.json(&["wallet", "balance", account]);
-    told["accounts"][0]["spendable"].as_str().unwrap().parse::<u128>().unwrap() / SYN
+    let balances = net.json(&["wallet", "balance", account]);
+    balances["accounts"][0]["spendable"].as_str().unwrap().parse::<u128>().unwrap() / SYN
 }
 
 #[test]
@@ -26,7 +26,7 @@ fn restoring_a_network_snapshot_is_all_or_nothing() {
     let (net, started) = Net::up(&[]);
     let given = net.json(&["testnet", "faucet", HARDHAT, "5"]);
     assert_eq!(given["balance"], (1_000_005 * SYN).to_string());
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
     let saved = net.json(&["testnet", "snapshot", "funded"]);
     assert_eq!(
         (&saved["height"], &saved["nodes"]),
@@ -45,7 +45,7 @@ fn restoring_a_network_snapshot_is_all_or_nothing() {
     let deploy = ["contract", "deploy", token, "--args", "Gold", "GLD", "1000", "--from", "dev2", "--yes"];
     net.json(&deploy);
     assert_eq!(net.json(&["testnet", "mine", "3"])["height"], 6);
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
 
     // A node that is stopped on purpose stays so when the others start again after a copy.
     net.json(&["testnet", "stop", "3"]);
@@ -54,7 +54,8 @@ fn restoring_a_network_snapshot_is_all_or_nothing() {
     let states: Vec<&Value> = states["nodes"].as_array().unwrap().iter().map(|node| &node["state"]).collect();
     assert_eq!(states, ["ready", "ready", "ready", "stopped"]);
     let listed = net.json(&["testnet", "snapshot"]);
-    let names: Vec<&Value> = listed["snapshots"].as_array().unwrap().iter().map(|one| &one["name"]).collect();
+    let names: Vec<&Value> =
+        listed["snapshots"].as_array().unwrap().iter().map(|snapshot| &snapshot["name"]).collect();
     assert_eq!(names, ["funded", "later"]);
 
     // On this snapshot, one node does not start. The present chain comes back.
@@ -62,17 +63,17 @@ fn restoring_a_network_snapshot_is_all_or_nothing() {
     let settings = snapshots.join("later/testnet/node1/node.toml");
     let good = std::fs::read_to_string(&settings).unwrap();
     std::fs::write(&settings, good.replace("listen", "listne")).unwrap();
-    assert_eq!(net.refuses(&["testnet", "restore", "later"], "listne")["code"], "not_restored");
+    assert_eq!(net.assert_fails_with(&["testnet", "restore", "later"], "listne")["code"], "not_restored");
     assert_eq!((net.head(0).0, balance(&net, "dev5")), (6, 1_000_007));
     std::fs::remove_dir_all(snapshots.join("later/testnet/node1")).unwrap();
     assert_eq!(
-        net.refuses(&["testnet", "restore", "later"], "node1 is missing")["code"],
+        net.assert_fails_with(&["testnet", "restore", "later"], "node1 is missing")["code"],
         "snapshot_unusable"
     );
 
     let restored = net.json(&["testnet", "restore", "funded"]);
     assert_eq!(restored["height"], 1);
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
     assert_eq!((net.head(0).0, balance(&net, "dev5"), balance(&net, HARDHAT)), (1, 1_000_000, 1_000_005));
     // The wallet does not repeat the payment to dev5, and the contract's name is free again.
     assert_eq!(pay("dev6")["height"], 2);
@@ -84,7 +85,8 @@ fn restoring_a_network_snapshot_is_all_or_nothing() {
     std::fs::write(&list, r#"[{"path": "testnet/node0", "existed": false}]"#).unwrap();
     net.json(&["testnet", "snapshot", "--delete", "later"]);
     assert_eq!(balance(&net, "dev6"), 1_000_007);
-    let left: Vec<PathBuf> = std::fs::read_dir(&snapshots).unwrap().map(|one| one.unwrap().path()).collect();
+    let left: Vec<PathBuf> =
+        std::fs::read_dir(&snapshots).unwrap().map(|entry| entry.unwrap().path()).collect();
     assert_eq!(left, [snapshots.join("funded")]);
     for name in ["incoming", "replaced", "exchange.json"] {
         assert!(!net.0.path().join("testnet").join(name).exists(), "{name}");

@@ -4,29 +4,32 @@
 use serde_json::Value;
 
 use crate::support::net::Net;
-use crate::support::{Ran, once_ready, ran};
+use crate::support::{Ran, ran, retry_until_ready};
 
 /// Runs `synod validator`. Words that end in `.json` or `.key` are files in the home.
 fn validator(net: &Net, line: &str) -> Ran {
-    let place = |word: &str| match word.ends_with(".json") || word.ends_with(".key") {
-        true => net.0.path().join(word).display().to_string(),
-        false => word.to_owned(),
+    let resolve_path = |word: &str| {
+        if word.ends_with(".json") || word.ends_with(".key") {
+            net.0.path().join(word).display().to_string()
+        } else {
+            word.to_owned()
+        }
     };
-    let words: Vec<String> = format!("validator {line}").split(' ').map(place).collect();
+    let words: Vec<String> = format!("validator {line}").split(' ').map(resolve_path).collect();
     ran(net.synod(&words.iter().map(String::as_str).collect::<Vec<_>>()))
 }
 
 #[track_caller]
-fn done(net: &Net, line: &str) -> Value {
-    once_ready(|| validator(net, &format!("{line} --json"))).json()
+fn validator_json(net: &Net, line: &str) -> Value {
+    retry_until_ready(|| validator(net, &format!("{line} --json"))).json()
 }
 
 #[test]
 fn a_change_file_reports_its_state_and_is_overwritten_only_once_it_is_finished() {
     let (net, _) = Net::up(&["--ordering", "zab", "--mintable"]);
-    assert_eq!(done(&net, "mint 5 --to dev5 --out made.json")["state"], "pending");
-    done(&net, "mint 6 --to dev5 --out void.json");
-    done(&net, "mint 7 --to dev5 --out repeated.json");
+    assert_eq!(validator_json(&net, "mint 5 --to dev5 --out made.json")["state"], "pending");
+    validator_json(&net, "mint 6 --to dev5 --out void.json");
+    validator_json(&net, "mint 7 --to dev5 --out repeated.json");
     for kept in ["made.json", "testnet/node1/validator.key"] {
         let before = std::fs::read(net.0.path().join(kept)).unwrap();
         assert_eq!(validator(&net, &format!("mint 8 --to dev5 --json --out {kept}")).error_code(1), "exists");
@@ -35,12 +38,15 @@ fn a_change_file_reports_its_state_and_is_overwritten_only_once_it_is_finished()
     let key = net.0.path().join("testnet/node1/node.key").display().to_string();
     assert_eq!(ran(net.synod(&["chain", "proof", "dev0", "--json", "--out", &key])).error_code(1), "exists");
     let one = net.0.path().join("testnet/node0").display().to_string();
-    assert_eq!(done(&net, &format!("mint 5 --to dev5 --out made.json --member {one}"))["approvals"], 3);
-    done(&net, "mint 9 --to dev5 --out void.json --overwrite");
+    assert_eq!(
+        validator_json(&net, &format!("mint 5 --to dev5 --out made.json --member {one}"))["approvals"],
+        3
+    );
+    validator_json(&net, "mint 9 --to dev5 --out void.json --overwrite");
 
-    done(&net, "submit made.json");
+    validator_json(&net, "submit made.json");
     net.pay(0);
-    done(&net, "mint 7 --to dev5");
+    validator_json(&net, "mint 7 --to dev5");
     // The signatures of this file fit no change of this network.
     let foreign = std::fs::read_to_string(net.0.path().join("made.json")).unwrap().replace("node0", "paris");
     std::fs::write(net.0.path().join("foreign.json"), foreign).unwrap();
@@ -54,14 +60,14 @@ fn a_change_file_reports_its_state_and_is_overwritten_only_once_it_is_finished()
             assert_eq!(error["details"]["state"], state, "{error}");
             assert_eq!(error["hint"].as_str().unwrap().contains("make it again"), may_repeat, "{error}");
         }
-        done(&net, &format!("mint 1 --to dev5 --out {file}.json"));
+        validator_json(&net, &format!("mint 1 --to dev5 --out {file}.json"));
     }
 }
 
 #[test]
 fn of_two_racing_submitters_of_a_mint_one_is_told_it_was_made_and_both_can_submit_later_changes() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--mintable"]);
-    done(&net, "set senders=listed");
+    validator_json(&net, "set senders=listed");
     let mint = "mint 5 --to dev9 --force --json --from";
     ["1", "2"].iter().for_each(|node| drop(net.json(&["testnet", "stop", node])));
     std::thread::scope(|scope| {
@@ -69,21 +75,21 @@ fn of_two_racing_submitters_of_a_mint_one_is_told_it_was_made_and_both_can_submi
         let racing = ["dev4", "dev5"].map(|from| scope.spawn(move || race(from)));
         net.until("both to wait", || net.json(&["chain", "status"])["mempool"]["transactions"] == 2);
         net.json(&["testnet", "up"]);
-        let mut ends = racing.map(|one| one.join().unwrap());
+        let mut ends = racing.map(|thread| thread.join().unwrap());
         ends.sort_by_key(|end| end.code);
         assert_eq!((ends[0].code, &ends[1].error(3)["details"]["state"]), (0, &"made".into()), "{ends:?}");
     });
-    done(&net, "allow account dev7 --from dev4");
-    done(&net, "allow account dev8 --from dev5");
+    validator_json(&net, "allow account dev7 --from dev4");
+    validator_json(&net, "allow account dev8 --from dev5");
 }
 
 #[test]
 fn each_step_of_a_removal_warns_that_the_leaving_member_stays_on_the_allowlist() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--closed"]);
-    done(&net, "allow node 2");
+    validator_json(&net, "allow node 2");
     for step in ["remove 2 --out change.json", "sign change.json", "submit change.json"] {
-        let said = validator(&net, step);
-        assert!(said.code == 0 && said.stderr.contains("synod validator deny node node2"), "{said:?}");
+        let output = validator(&net, step);
+        assert!(output.code == 0 && output.stderr.contains("synod validator deny node node2"), "{output:?}");
     }
-    done(&net, "deny node node2");
+    validator_json(&net, "deny node node2");
 }

@@ -11,17 +11,17 @@ const EMPTY_CONTRACT: &str = "0x60015ff3";
 
 /// Runs the command at the end of a hint.
 #[track_caller]
-fn follow(net: &Net, hint: &str) {
+fn run_hinted_command(net: &Net, hint: &str) {
     let command = hint.rsplit_once("synod ").unwrap_or_else(|| panic!("no command in {hint}")).1;
     net.json(&command.replace("NAME", "guest").split(' ').collect::<Vec<_>>());
 }
 
-fn peers(net: &Net, node: usize) -> u64 {
+fn peer_count(net: &Net, node: usize) -> u64 {
     net.json(&["chain", "status", "--rpc", &net.rpc(node)])["peers"].as_u64().unwrap()
 }
 
 /// Waits until a node says that it is refused, and returns its hint.
-fn shut_out(net: &Net, node: usize) -> String {
+fn wait_for_rejection_hint(net: &Net, node: usize) -> String {
     let doctor = ["doctor", "--rpc", &net.rpc(node), "--json"].map(str::to_owned);
     let error = || {
         let stderr = net.synod(&doctor.each_ref().map(String::as_str)).stderr;
@@ -36,20 +36,20 @@ fn a_closed_network_exchanges_no_data_with_unlisted_or_denied_nodes() {
     let (net, _) = Net::up(&[]);
     net.json(&["testnet", "join"]);
     net.pay(0);
-    net.agree(&[0, 4]);
+    net.until_same_tip(&[0, 4]);
     let closed = net.synod(&["validator", "set", "closed=true", "--yes"]);
-    let said = String::from_utf8(closed.stderr).unwrap();
+    let stderr = String::from_utf8(closed.stderr).unwrap();
     assert!(
-        closed.status.success() && said.contains("will be cut off") && said.contains("require no token"),
-        "{said}"
+        closed.status.success() && stderr.contains("will be cut off") && stderr.contains("require no token"),
+        "{stderr}"
     );
 
-    let hint = shut_out(&net, 4);
+    let hint = wait_for_rejection_hint(&net, 4);
     let log = net.folder(4).join("logs/node.log");
     net.until("the hint in the log", || std::fs::read_to_string(&log).unwrap().contains(&hint));
     // Each member closes its connection when it reaches the new epoch.
     (0..4).for_each(|member| net.until_fact(member, "epoch", "1"));
-    net.until("no peer", || peers(&net, 4) == 0);
+    net.until("no peer", || peer_count(&net, 4) == 0);
     let height = net.head(4).0;
     let pay = [
         "wallet",
@@ -68,25 +68,25 @@ fn a_closed_network_exchanges_no_data_with_unlisted_or_denied_nodes() {
     let waiting = net.json(&pay.each_ref().map(String::as_str))["id"].as_str().unwrap().to_owned();
     net.pay(0);
     net.pay(1);
-    assert_eq!((net.head(4).0, peers(&net, 4)), (height, 0));
+    assert_eq!((net.head(4).0, peer_count(&net, 4)), (height, 0));
     assert_eq!(
         crate::support::ask(&net.rpc(0), "synod_transaction", json!([waiting])).unwrap()["status"],
         "unknown"
     );
 
-    follow(&net, &hint);
-    net.agree(&[0, 4]);
+    run_hinted_command(&net, &hint);
+    net.until_same_tip(&[0, 4]);
     let other = synod_types::rules::NodeId([7; 32]).to_string();
     assert_eq!(net.error(&["validator", "allow", "node", "guest", "--peer", &other])["code"], "name_taken");
     net.json(&["validator", "deny", "node", "guest"]);
-    shut_out(&net, 4);
+    wait_for_rejection_hint(&net, 4);
     // A node that joins is listed by itself, and as a member it needs no entry.
     net.json(&["testnet", "join"]);
-    net.agree(&[0, 5]);
+    net.until_same_tip(&[0, 5]);
     net.json(&["validator", "add", "5"]);
     net.json(&["validator", "deny", "node", "5"]);
     net.pay(5);
-    assert_eq!(peers(&net, 4), 0);
+    assert_eq!(peer_count(&net, 4), 0);
 }
 
 #[test]
@@ -99,14 +99,14 @@ fn a_fee_free_network_rejects_unlisted_senders_and_accepts_listed_ones_without_f
     let pay = ["wallet", "send", "--from", "dev1", "--to", "dev2", "0"];
     let refusal = net.error(&pay);
     assert_eq!(refusal["code"], "not_permitted", "{refusal}");
-    follow(&net, refusal["hint"].as_str().unwrap());
+    run_hinted_command(&net, refusal["hint"].as_str().unwrap());
     assert_eq!(net.json(&pay)["fee"], "0");
 
     let code = net.0.path().join("empty.bin");
     std::fs::write(&code, EMPTY_CONTRACT).unwrap();
     let deploy = ["contract", "deploy", code.to_str().unwrap(), "--from", "dev1"];
     let refusal = net.error(&deploy);
-    follow(&net, refusal["hint"].as_str().unwrap_or_else(|| panic!("{refusal}")));
+    run_hinted_command(&net, refusal["hint"].as_str().unwrap_or_else(|| panic!("{refusal}")));
     net.json(&deploy);
 
     net.json(&["validator", "mint", "2.5", "--to", "dev1"]);
@@ -141,7 +141,7 @@ fn a_follower_that_was_off_catches_up_from_unknown_peers_by_blocks_and_by_snapsh
     for _ in 3..5 {
         net.json(&["testnet", "join"]);
     }
-    net.agree(&[0, 3, 4]);
+    net.until_same_tip(&[0, 3, 4]);
     for node in [3, 4] {
         net.json(&["testnet", "stop", &node.to_string()]);
         set_small(&net, node);
@@ -156,7 +156,7 @@ fn a_follower_that_was_off_catches_up_from_unknown_peers_by_blocks_and_by_snapsh
     while net.head(0).0 < 9 {
         net.pay(0);
     }
-    net.agree(&[0, 4]);
+    net.until_same_tip(&[0, 4]);
     net.until("a snapshot", || {
         net.json(&["chain", "status", "--rpc", &net.rpc(4)])["snapshot_height"] == json!(8)
     });
@@ -178,7 +178,7 @@ fn a_follower_that_was_off_catches_up_from_unknown_peers_by_blocks_and_by_snapsh
         std::fs::write(folder.join("node.toml"), changed).unwrap();
         net.json(&["testnet", "start", "3"]);
         net.until("its first block", || base(&net, 3) == Some(first_block));
-        net.agree(&[3, 4]);
+        net.until_same_tip(&[3, 4]);
         assert_eq!(net.json(&["chain", "rules", "--rpc", &net.rpc(3)]), rules);
         net.json(&["testnet", "stop", "3"]);
     }

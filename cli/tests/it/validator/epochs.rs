@@ -21,7 +21,7 @@ fn members_are_added_and_removed_and_proofs_verify_across_all_epochs() {
     assert_eq!((&added["epoch"], &added["quorum"]), (&json!(1), &json!(4)), "{added}");
     net.until_fact(4, "votes", "true");
     net.pay(0);
-    assert_eq!(net.refuses(&["validator", "add", "4"], "is a member already")["exit"], 2);
+    assert_eq!(net.assert_fails_with(&["validator", "add", "4"], "is a member already")["exit"], 2);
 
     // The first primary leaves. Any three of the four remaining members can continue, including the new one.
     let removed = net.json(&["validator", "remove", "0"]);
@@ -31,15 +31,15 @@ fn members_are_added_and_removed_and_proofs_verify_across_all_epochs() {
     net.json(&["testnet", "stop", "1"]);
     let rpc = net.rpc(2);
     net.pay(2);
-    net.agree(&[0, 2, 3, 4]);
-    assert_eq!(net.refuses(&["validator", "remove", "4", "--rpc", &rpc], "3·1 + 1 = 4")["exit"], 3);
+    net.until_same_tip(&[0, 2, 3, 4]);
+    assert_eq!(net.assert_fails_with(&["validator", "remove", "4", "--rpc", &rpc], "3·1 + 1 = 4")["exit"], 3);
 
     // A member that was down at the end of an epoch catches up, and votes in the current one.
     let again = net.json(&["validator", "add", "0", "--rpc", &rpc]);
     assert_eq!(again["epoch"], 3, "{again}");
     net.json(&["testnet", "start", "1"]);
     net.until_fact(1, "epoch", "3");
-    net.agree(&[0, 1, 2, 3, 4]);
+    net.until_same_tip(&[0, 1, 2, 3, 4]);
 
     // A member without its blocks goes through every epoch again. It still has its votes.
     net.json(&["testnet", "stop", "2"]);
@@ -49,7 +49,7 @@ fn members_are_added_and_removed_and_proofs_verify_across_all_epochs() {
     net.json(&["testnet", "start", "2"]);
     net.until_fact(2, "epoch", "3");
     net.until_fact(2, "votes", "true");
-    net.agree(&[0, 1, 2, 3, 4]);
+    net.until_same_tip(&[0, 1, 2, 3, 4]);
 
     // All members stop, and restart in the same epoch.
     net.json(&["testnet", "down", "--kill"]);
@@ -95,7 +95,7 @@ fn members_are_added_and_removed_and_proofs_verify_across_all_epochs() {
 fn a_member_that_lost_its_disk_votes_again_after_the_committee_readmits_it() {
     let net = committee();
     net.pay(0);
-    assert_eq!(net.refuses(&["validator", "rejoin", "3"], "still has its vote journal")["exit"], 3);
+    assert_eq!(net.assert_fails_with(&["validator", "rejoin", "3"], "still has its vote journal")["exit"], 3);
     net.json(&["testnet", "stop", "3", "--kill"]);
     let folder = net.0.path().join("testnet/node3");
     for lost in ["votes", "blocks", "certificates", "index", "follower"] {
@@ -106,13 +106,13 @@ fn a_member_that_lost_its_disk_votes_again_after_the_committee_readmits_it() {
     net.json(&["testnet", "stop", "2"]);
     let alone = net.synod(&["validator", "rejoin", "3", "--json", "--rpc", &net.rpc(0)]);
     assert!(!alone.status.success(), "{alone:?}");
-    let said = String::from_utf8_lossy(&alone.stderr).into_owned();
-    assert!(said.contains("of 4 members reported their height, but 3 are needed"), "{said}");
+    let stderr = String::from_utf8_lossy(&alone.stderr).into_owned();
+    assert!(stderr.contains("of 4 members reported their height, but 3 are needed"), "{stderr}");
     assert!(!folder.join("votes").exists());
     net.json(&["testnet", "start", "2"]);
     net.pay(0);
     net.json(&["testnet", "start", "3"]);
-    net.agree(&[0, 3]);
+    net.until_same_tip(&[0, 3]);
     assert_eq!(net.fact(3, "votes"), "false");
     let back = net.json(&["validator", "rejoin", "3"]);
     assert_eq!(back["epoch"], 1, "{back}");
@@ -122,7 +122,7 @@ fn a_member_that_lost_its_disk_votes_again_after_the_committee_readmits_it() {
     // Its vote counts: the committee decides without one of the others.
     net.json(&["testnet", "stop", "2"]);
     net.pay(0);
-    net.agree(&[0, 1, 3]);
+    net.until_same_tip(&[0, 1, 3]);
 }
 
 #[test]
@@ -134,11 +134,17 @@ fn a_change_file_collects_signatures_until_a_quorum_approves_it() {
     let node = |index: usize| net.0.path().join(format!("testnet/node{index}")).display().to_string();
     let proposed = net.json(&["validator", "add", "4", "--out", &file, "--member", &node(0)]);
     assert_eq!((&proposed["approvals"], &proposed["quorum"]), (&json!(1), &json!(3)), "{proposed}");
-    assert_eq!(net.refuses(&["validator", "submit", &file], "too_few_approvals")["exit"], 3);
-    assert_eq!(net.refuses(&["validator", "sign", &file, "--member", &node(4)], "no member")["exit"], 1);
+    assert_eq!(net.assert_fails_with(&["validator", "submit", &file], "too_few_approvals")["exit"], 3);
+    assert_eq!(
+        net.assert_fails_with(&["validator", "sign", &file, "--member", &node(4)], "no member")["exit"],
+        1
+    );
     let proposal = std::fs::read_to_string(&file).unwrap();
     std::fs::write(&file, proposal.replace("node4", "mallory")).unwrap();
-    assert_eq!(net.refuses(&["validator", "sign", &file, "--member", &node(1)], "signature")["exit"], 3);
+    assert_eq!(
+        net.assert_fails_with(&["validator", "sign", &file, "--member", &node(1)], "signature")["exit"],
+        3
+    );
     std::fs::write(&file, proposal).unwrap();
     net.json(&["validator", "sign", &file, "--member", &node(2), "--member", &node(3)]);
 
@@ -150,18 +156,18 @@ fn a_change_file_collects_signatures_until_a_quorum_approves_it() {
     net.until("the others to be missed", || {
         net.json(&["chain", "status"])["concerns"][0]["code"] == "no_quorum"
     });
-    let stuck = net.refuses(&[&submit[..], &["--timeout", "1", "--force"]].concat(), "no quorum");
+    let stuck = net.assert_fails_with(&[&submit[..], &["--timeout", "1", "--force"]].concat(), "no quorum");
     assert!(stuck["exit"] == 5 && !stuck.to_string().contains("bump"), "{stuck}");
     net.json(&["testnet", "up"]);
     net.until_fact(0, "epoch", "1");
     let changed = net.json(&submit);
     assert_eq!(changed["resumed"], true, "{changed}");
     assert_eq!((&changed["epoch"], &changed["approvals"]), (&json!(1), &json!(3)), "{changed}");
-    assert_eq!(net.refuses(&["validator", "submit", &file], "was made already")["exit"], 3);
+    assert_eq!(net.assert_fails_with(&["validator", "submit", &file], "was made already")["exit"], 3);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn a_committee_survives_a_soak() {
-    committee().survives_a_soak();
+    committee().assert_survives_soak();
 }

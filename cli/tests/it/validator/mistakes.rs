@@ -20,12 +20,12 @@ fn doctor(net: &Net) -> String {
     stdout + &stderr
 }
 
-fn key(net: &Net, node: usize) -> Value {
+fn member_key(net: &Net, node: usize) -> Value {
     net.json(&["chain", "validators"])["members"][node]["key"].clone()
 }
 
 /// Copies a stopped node's folder, as a backup of its machine does.
-fn copy(net: &Net, node: usize) -> PathBuf {
+fn back_up_node(net: &Net, node: usize) -> PathBuf {
     let copy = net.0.path().join(format!("copy{node}"));
     assert!(Command::new("cp").arg("-a").arg(net.folder(node)).arg(&copy).status().unwrap().success());
     copy
@@ -42,8 +42,11 @@ fn a_change_that_leaves_no_live_quorum_is_rejected_and_a_running_new_member_coun
     net.json(&["testnet", "stop", "3", "--kill"]);
     let add = ["validator", "add", "lyon", "--key", STRANGER];
     let error = run(&net, &add).error(3);
-    let told = error["message"].as_str().unwrap();
-    assert!(told.contains("4 of 5 members must vote") && told.contains("no node with its key"), "{error}");
+    let message = error["message"].as_str().unwrap();
+    assert!(
+        message.contains("4 of 5 members must vote") && message.contains("no node with its key"),
+        "{error}"
+    );
 
     // A file may be written early. It is checked when it is submitted.
     let file = net.0.path().join("change.json").display().to_string();
@@ -59,7 +62,7 @@ fn a_change_that_leaves_no_live_quorum_is_rejected_and_a_running_new_member_coun
 #[test]
 fn a_key_is_replaced_while_its_member_runs_and_while_it_is_down() {
     let (net, _) = Net::up(&[]);
-    let before = [key(&net, 1), key(&net, 3)];
+    let before = [member_key(&net, 1), member_key(&net, 3)];
     net.json(&["testnet", "stop", "3", "--kill"]);
 
     // Every decision needs the member whose key changes.
@@ -70,10 +73,10 @@ fn a_key_is_replaced_while_its_member_runs_and_while_it_is_down() {
     let next = net.json(&["validator", "key", &net.folder(3).display().to_string(), "--next"]);
     net.json(&["validator", "replace", "3", "--key", next["key"].as_str().unwrap()]);
     net.json(&["testnet", "start", "3"]);
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
     net.json(&["testnet", "stop", "1"]);
     net.pay(0);
-    assert!(key(&net, 1) != before[0] && key(&net, 3) != before[1]);
+    assert!(member_key(&net, 1) != before[0] && member_key(&net, 3) != before[1]);
     net.json(&["testnet", "start", "1"]);
     net.until_fact(1, "votes", "true");
 }
@@ -94,7 +97,7 @@ fn restored_member_rejoins(ordering: &str, other: &str) {
     let (net, _) = Net::up(&["--ordering", ordering]);
     net.pay(0);
     net.json(&["testnet", "stop", "1"]);
-    let night = copy(&net, 1);
+    let night = back_up_node(&net, 1);
     net.json(&["testnet", "start", "1"]);
     // The restored member has signed each of these blocks.
     net.json(&["testnet", "stop", other]);
@@ -114,7 +117,7 @@ fn gen_3_a_restored_next_key_gives_no_vote_and_a_former_member_returns_with_its_
     let (net, _) = Net::up(&["--ordering", "zab"]);
     let next = net.json(&["validator", "key", &net.folder(1).display().to_string(), "--next"]);
     net.json(&["testnet", "stop", "1"]);
-    let night = copy(&net, 1);
+    let night = back_up_node(&net, 1);
     net.json(&["testnet", "start", "1"]);
     net.json(&["validator", "replace", "1", "--key", next["key"].as_str().unwrap()]);
     net.json(&["testnet", "stop", "1"]);
@@ -150,12 +153,12 @@ fn a_member_that_was_offline_keeps_its_blocks_when_it_syncs_from_a_snapshot() {
     };
     let has_snapshot = |height: u64| net.json(&["chain", "status"])["snapshot_height"] == json!(height);
     pay_up_to(1);
-    net.agree(&[0, 1, 2]);
+    net.until_same_tip(&[0, 1, 2]);
     all("stop", &["2"]);
     pay_up_to(9);
     net.until("a snapshot", || has_snapshot(8));
     all("start", &["2"]);
-    net.agree(&[0, 1, 2]);
+    net.until_same_tip(&[0, 1, 2]);
     assert_eq!(crate::node::snapshots::base(&net, 2), Some(0));
 
     // Its only peer has begun at a snapshot.
@@ -168,7 +171,7 @@ fn a_member_that_was_offline_keeps_its_blocks_when_it_syncs_from_a_snapshot() {
     }
     all("start", &["1"]);
     net.until("the peer's jump", || crate::node::snapshots::base(&net, 1) == Some(16));
-    net.agree(&[0, 1]);
+    net.until_same_tip(&[0, 1]);
     all("stop", &["0"]);
     all("start", &["2"]);
     net.until("its own jump", || crate::node::snapshots::base(&net, 2) == Some(16));
@@ -181,12 +184,12 @@ fn after_a_fork_the_recovery_steps_from_doctor_bring_the_member_back() {
     let (net, _) = Net::up(&["--ordering", "paxos"]);
     let testnet = |line: &[&str]| drop(net.synod(&[&["testnet"], line].concat()));
     net.pay(0);
-    net.agree(&[0, 1, 2]);
+    net.until_same_tip(&[0, 1, 2]);
     testnet(&["down"]);
-    let nights = [copy(&net, 0), copy(&net, 1)];
+    let nights = [back_up_node(&net, 0), back_up_node(&net, 1)];
     testnet(&["up"]);
     net.pay(0);
-    net.agree(&[0, 1, 2]);
+    net.until_same_tip(&[0, 1, 2]);
 
     // A majority is restored while the only witness is down, so nobody can notice.
     testnet(&["down"]);
@@ -208,7 +211,7 @@ fn after_a_fork_the_recovery_steps_from_doctor_bring_the_member_back() {
     net.json(&["testnet", "start", "2"]);
     net.json(&["validator", "rejoin", "2"]);
     net.until_fact(2, "votes", "true");
-    net.agree(&[0, 1, 2]);
+    net.until_same_tip(&[0, 1, 2]);
 }
 
 #[test]

@@ -23,29 +23,29 @@ const ROUND: [&str; 30] = [
     "fast-paxos", "epaxos", "bpcon", "fast-paxos", "paxos", "fast-paxos", "bpcon", "pbft", "paxos", "pbft",
 ];
 
-fn order(net: &Net, node: usize, ordering: &str) -> Value {
-    let told = net.json(&["validator", "order", ordering, "--rpc", &net.rpc(node)]);
-    assert_eq!(told["ordering"], ordering, "{told}");
-    told
+fn switch_ordering(net: &Net, node: usize, ordering: &str) -> Value {
+    let changed = net.json(&["validator", "order", ordering, "--rpc", &net.rpc(node)]);
+    assert_eq!(changed["ordering"], ordering, "{changed}");
+    changed
 }
 
 /// The error of a command that must fail with this exit code.
-fn refusal(net: &Net, arguments: &[&str], exit: i32) -> Value {
+fn expect_error(net: &Net, arguments: &[&str], exit: i32) -> Value {
     let refused = net.synod(&[arguments, &["--json"]].concat());
     assert_eq!(refused.status.code(), Some(exit), "{refused:?}");
     serde_json::from_slice::<Value>(&refused.stderr).unwrap()["error"].take()
 }
 
 fn balance(net: &Net, node: usize) -> u128 {
-    let told = net.json(&["wallet", "balance", "dev5", "--rpc", &net.rpc(node)]);
-    let wei = told["accounts"][0]["spendable"].as_str().unwrap_or_else(|| panic!("{told}"));
+    let balances = net.json(&["wallet", "balance", "dev5", "--rpc", &net.rpc(node)]);
+    let wei = balances["accounts"][0]["spendable"].as_str().unwrap_or_else(|| panic!("{balances}"));
     wei.parse().unwrap()
 }
 
 /// Ends the clients, also when the test fails.
-struct End<'a>(&'a AtomicBool);
+struct SetOnDrop<'a>(&'a AtomicBool);
 
-impl Drop for End<'_> {
+impl Drop for SetOnDrop<'_> {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }
@@ -57,7 +57,7 @@ fn switch_under_load(net: &Net, orderings: &[&str], title: &str) -> u128 {
     let paid = Mutex::new(Vec::<Instant>::new());
     let is_over = AtomicBool::new(false);
     std::thread::scope(|scope| {
-        let _end = End(&is_over);
+        let _end = SetOnDrop(&is_over);
         for (node, from) in [(1, "dev1"), (2, "dev2")] {
             let paid = &paid;
             let is_over = &is_over;
@@ -65,9 +65,9 @@ fn switch_under_load(net: &Net, orderings: &[&str], title: &str) -> u128 {
             scope.spawn(move || {
                 while !is_over.load(Ordering::Relaxed) {
                     let pay = ["wallet", "send", "--from", from, "--to", "dev5", "1", "--yes", "--rpc", &rpc];
-                    let told = net.json(&pay);
-                    let outcome = (&told["status"], &told["succeeded"]);
-                    assert_eq!(outcome, (&json!("settled"), &json!(true)), "{told}");
+                    let receipt = net.json(&pay);
+                    let outcome = (&receipt["status"], &receipt["succeeded"]);
+                    assert_eq!(outcome, (&json!("settled"), &json!(true)), "{receipt}");
                     paid.lock().unwrap().push(Instant::now());
                 }
             });
@@ -78,7 +78,7 @@ fn switch_under_load(net: &Net, orderings: &[&str], title: &str) -> u128 {
             let begun = count();
             net.until("payments before the change", || count() > begun + 1);
             let first = count() - 1;
-            order(net, 3, ordering);
+            switch_ordering(net, 3, ordering);
             let switched = count();
             net.until("payments after the change", || count() > switched + 1);
             let around = paid.lock().unwrap()[first..].to_vec();
@@ -97,14 +97,14 @@ fn payments_go_on_under_every_ordering_and_none_is_lost_or_doubled() {
     let (net, _) = Net::up(&["--nodes", "4"]);
     let before = balance(&net, 0);
     let mut paid = switch_under_load(&net, &ROUND[..switches.min(30)], "all up");
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
     assert_eq!(balance(&net, 3), before + paid * SYN);
     if switches > 30 {
         net.json(&["testnet", "stop", "0", "--kill"]);
         paid += switch_under_load(&net, &ROUND[..switches.min(60) - 30], "one down");
         net.json(&["testnet", "start", "0"]);
         net.until_fact(0, "epoch", &switches.min(60).to_string());
-        net.agree(&[0, 1, 2, 3]);
+        net.until_same_tip(&[0, 1, 2, 3]);
         assert_eq!(balance(&net, 0), before + paid * SYN);
     }
 }
@@ -119,7 +119,7 @@ fn an_offline_member_and_follower_catch_up_across_one_and_two_protocol_switches(
         net.json(&["testnet", "stop", "3", "--kill"]);
         net.json(&["testnet", "stop", "4"]);
         for ordering in orderings {
-            order(&net, 0, ordering);
+            switch_ordering(&net, 0, ordering);
             net.pay(0);
         }
         net.json(&["testnet", "start", "3"]);
@@ -128,20 +128,20 @@ fn an_offline_member_and_follower_catch_up_across_one_and_two_protocol_switches(
             net.until_fact(node, "epoch", epoch);
         }
         net.until_fact(3, "votes", "true");
-        net.agree(&[0, 1, 2, 3, 4]);
+        net.until_same_tip(&[0, 1, 2, 3, 4]);
         let status = net.json(&["chain", "status", "--rpc", &net.rpc(4)]);
         assert_eq!(status["ordering"], *orderings.last().unwrap(), "{status}");
         net.pay(3);
     }
-    names_the_weakest_epoch(&net);
+    assert_proofs_name_the_weakest_epoch(&net);
 }
 
 /// A proof still names its weakest epoch when PBFT orders again.
-fn names_the_weakest_epoch(net: &Net) {
+fn assert_proofs_name_the_weakest_epoch(net: &Net) {
     let paid = net.pay(0)["height"].as_u64().unwrap().to_string();
     let certificate = net.json(&["chain", "certificate", &paid]);
-    let told = (&certificate["assumes"], &certificate["weakest"]["epoch"]);
-    assert_eq!(told, (&json!(majority::ASSUMED), &json!(1)), "{certificate}");
+    let assumption = (&certificate["assumes"], &certificate["weakest"]["epoch"]);
+    assert_eq!(assumption, (&json!(majority::ASSUMED), &json!(1)), "{certificate}");
     let first = net.json(&["chain", "certificate", "1"]);
     assert_eq!(first["assumes"], Value::Null, "it is older than the first change: {first}");
     let path = |name: &str| net.0.path().join(name).display().to_string();
@@ -149,8 +149,8 @@ fn names_the_weakest_epoch(net: &Net) {
     let genesis = path("testnet/genesis.json");
     net.json(&["chain", "proof", "dev5", "--out", &proof]);
     let verified = net.json(&["chain", "verify", &proof, "--genesis", &genesis]);
-    let told = (&verified["assumes"], &verified["epoch"]);
-    assert_eq!(told, (&json!(majority::ASSUMED), &json!(3)), "{verified}");
+    let assumption = (&verified["assumes"], &verified["epoch"]);
+    assert_eq!(assumption, (&json!(majority::ASSUMED), &json!(3)), "{verified}");
     assert_eq!(verified["weakest"], json!({"epoch": 1, "ordering": "zab"}), "{verified}");
 }
 
@@ -163,16 +163,16 @@ fn a_protocol_switch_that_leaves_no_live_quorum_is_rejected() {
         net.json(&["testnet", "stop", node, "--kill"]);
     }
     net.pay(0);
-    let told = refusal(&net, &["validator", "order", "pbft"], 3);
-    assert_eq!(told["code"], "not_ready", "{told}");
-    let message = told["message"].as_str().unwrap();
+    let error = expect_error(&net, &["validator", "order", "pbft"], 3);
+    assert_eq!(error["code"], "not_ready", "{error}");
+    let message = error["message"].as_str().unwrap();
     let expected =
         "4 of 5 members must vote, and 3 are ready: node3 does not respond; node4 does not respond";
     assert!(message.contains(expected), "{message}");
     net.pay(1);
     // Without one of the two stopped members, the other three are enough.
-    let told = net.json(&["validator", "order", "pbft", "--remove", "node4"]);
-    assert_eq!((&told["ordering"], &told["quorum"]), (&json!("pbft"), &json!(3)), "{told}");
+    let changed = net.json(&["validator", "order", "pbft", "--remove", "node4"]);
+    assert_eq!((&changed["ordering"], &changed["quorum"]), (&json!("pbft"), &json!(3)), "{changed}");
     net.pay(0);
 }
 
@@ -180,12 +180,12 @@ fn a_protocol_switch_that_leaves_no_live_quorum_is_rejected() {
 fn after_a_switch_commands_name_the_present_ordering_and_not_that_of_the_genesis() {
     let (net, _) = Net::up(&["--ordering", "zab"]);
     net.json(&["testnet", "join"]);
-    let twice = refusal(&net, &["validator", "order", "pbft", "--add", "node2"], 2);
+    let twice = expect_error(&net, &["validator", "order", "pbft", "--add", "node2"], 2);
     assert_eq!(twice["message"], "node2 is a member already");
-    let unknown = refusal(&net, &["validator", "order", "pbft", "--add", "paris"], 2);
+    let unknown = expect_error(&net, &["validator", "order", "pbft", "--add", "paris"], 2);
     assert_eq!(unknown["hint"], "pass the node's validator public key as --add NAME=KEY");
-    let told = net.json(&["validator", "order", "PBFT", "--add", "node3"]);
-    assert_eq!((&told["ordering"], &told["quorum"]), (&json!("pbft"), &json!(3)), "{told}");
+    let changed = net.json(&["validator", "order", "PBFT", "--add", "node3"]);
+    assert_eq!((&changed["ordering"], &changed["quorum"]), (&json!("pbft"), &json!(3)), "{changed}");
     net.until_fact(3, "votes", "true");
     net.pay(0);
     net.json(&["testnet", "down"]);
@@ -198,11 +198,11 @@ fn after_a_switch_commands_name_the_present_ordering_and_not_that_of_the_genesis
         let status = net.json(&["testnet", "status"]);
         status["nodes"].as_array().unwrap().iter().map(|node| node["state"].clone()).collect::<Vec<_>>()
     };
-    let old = refusal(&net, &["testnet", "up", "--ordering", "zab"], 1);
+    let old = expect_error(&net, &["testnet", "up", "--ordering", "zab"], 1);
     assert_eq!(old["message"], "the existing network is ordered by pbft, not by zab");
     assert_eq!(states(), ["stopped"; 4]);
     assert_eq!(net.json(&["testnet", "up", "--ordering", "pbft"])["endpoints"]["ordering"], "pbft");
     net.json(&["testnet", "stop", "3"]);
-    refusal(&net, &["testnet", "up", "--ordering", "paxos"], 1);
+    expect_error(&net, &["testnet", "up", "--ordering", "paxos"], 1);
     assert_eq!(states(), ["ready", "ready", "ready", "stopped"], "the refusal changes nothing");
 }

@@ -16,7 +16,7 @@ use crate::support::{Home, ran};
 const SELLER: &str = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
 const TOKEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../vm/contracts/out/Token.json");
 
-pub(crate) fn said(net: &Net, line: &[&str]) -> String {
+pub(crate) fn successful_output(net: &Net, line: &[&str]) -> String {
     let ran = ran(net.synod(line));
     assert_eq!(ran.code, 0, "{line:?}: {ran:?}");
     ran.stdout + &ran.stderr
@@ -36,7 +36,7 @@ pub(crate) fn statement(net: &Net, line: &[&str]) -> Vec<std::collections::BTree
 }
 
 /// Adds up the coins of an account's statement, checks each row's balance, and returns the last.
-fn add_up(net: &Net, account: &str) -> U256 {
+fn verify_statement_balances(net: &Net, account: &str) -> U256 {
     let mut balance = U256::ZERO;
     for row in statement(net, &[account]).iter().filter(|row| row["asset"] == "SYN") {
         let wei = |column: &str| parse_amount(row[column].trim_start_matches('-')).unwrap();
@@ -48,7 +48,7 @@ fn add_up(net: &Net, account: &str) -> U256 {
     balance
 }
 
-fn held(net: &Net, account: &str) -> Value {
+fn balance_json(net: &Net, account: &str) -> Value {
     net.json(&["wallet", "balance", account])["accounts"][0].clone()
 }
 
@@ -65,19 +65,23 @@ fn tokens_are_paid_in_their_own_unit_and_statements_add_up() {
     let stranger = deploy("=1+1", "stranger")["contract"].clone();
     net.json(&["wallet", "contact", "add", "seller", SELLER]);
     let send = |token, amount| {
-        said(&net, &["wallet", "send", "--from", "dev0", "--to", "seller", "--token", token, amount])
+        successful_output(
+            &net,
+            &["wallet", "send", "--from", "dev0", "--to", "seller", "--token", token, amount],
+        )
     };
     let sent = send("gold", "12.5");
     assert!(sent.contains("✓ 12.5 GLD (gold) to seller") && sent.contains(SELLER), "{sent}");
     assert!(send("fake", "all").contains("✓ 1000 of token fake to seller"));
-    said(
+    successful_output(
         &net,
         &["wallet", "send", "--from", "dev0", "--to", "seller", "--token", "stranger", "1", "stranger"],
     );
     let by_symbol =
         ran(net.synod(&["wallet", "send", "--from", "dev0", "--to", "dev1", "--token", "GLD", "1"]));
     assert!(by_symbol.code == 1 && by_symbol.stderr.contains("--token gold"), "{by_symbol:?}");
-    let raw = said(&net, &["contract", "send", "gold", "transfer", "seller", "12", "--from", "dev0"]);
+    let raw =
+        successful_output(&net, &["contract", "send", "gold", "transfer", "seller", "12", "--from", "dev0"]);
     assert!(raw.contains("this is 12e-18 GLD"), "{raw}");
 
     let refused = write(&net, "refused.csv", "to;amount\nseller;1\ngold;1\n");
@@ -92,20 +96,23 @@ fn tokens_are_paid_in_their_own_unit_and_statements_add_up() {
 
     let book = std::fs::read_dir(net.0.path().join("contracts")).unwrap().next().unwrap().unwrap().path();
     std::fs::remove_file(book.join("stranger.json")).unwrap();
-    let seller = held(&net, "seller");
+    let seller = balance_json(&net, "seller");
     assert_eq!(seller["tokens"][1]["amount"], (15 * SYN + 12).to_string());
     assert_eq!(seller["other_tokens"], json!([stranger]));
-    let history = said(&net, &["wallet", "history", "seller"]);
+    let history = successful_output(&net, &["wallet", "history", "seller"]);
     assert!(
         history.contains("+50 SYN  from payer") && history.contains("+2.5 GLD (gold)  from dev0"),
         "{history}"
     );
     // If dev0's member leads, each block adds a line of tips.
-    let history = said(&net, &["wallet", "history", "dev0", "--limit", "100"]);
+    let history = successful_output(&net, &["wallet", "history", "dev0", "--limit", "100"]);
     assert!(history.contains("to gold, a new contract  fee 0.00"), "{history}");
 
     for account in ["seller", "dev0"] {
-        assert_eq!(held(&net, account)["spendable"], add_up(&net, account).to_string());
+        assert_eq!(
+            balance_json(&net, account)["spendable"],
+            verify_statement_balances(&net, account).to_string()
+        );
     }
     let rows = statement(&net, &["dev0"]);
     let bonus = rows.iter().find(|row| row["kind"] == "token" && row["amount"] == "-2.5").unwrap();
@@ -123,9 +130,11 @@ fn tokens_are_paid_in_their_own_unit_and_statements_add_up() {
     }
 
     let emptied = net.json(&["wallet", "send", "--from", "dev3", "--to", "seller", "all"]);
-    assert_eq!((&emptied["left"], &held(&net, "dev3")["spendable"]), (&json!("0"), &json!("0")));
-    let roomy =
-        said(&net, &["wallet", "send", "--from", "dev4", "--to", "seller", "all", "--gas-limit", "22000"]);
+    assert_eq!((&emptied["left"], &balance_json(&net, "dev3")["spendable"]), (&json!("0"), &json!("0")));
+    let roomy = successful_output(
+        &net,
+        &["wallet", "send", "--from", "dev4", "--to", "seller", "all", "--gas-limit", "22000"],
+    );
     assert!(roomy.contains("0.000003 SYN of the fee were not used"), "{roomy}");
 }
 
@@ -134,7 +143,7 @@ fn a_node_that_lists_only_transactions_gives_a_warning_and_no_statement() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
     let send = ["wallet", "send", "--from", "dev0", "--to", "dev1", "all", "--json"];
-    home.run_unheard(&send).error(1);
+    home.run_with_unwritable_stdout(&send).error(1);
     node.set_balance(synod_testnet::accounts::dev_accounts()[0].1, 5);
     assert_eq!(home.run(&send).json()["resumed"], true);
 
@@ -158,10 +167,10 @@ fn pay_with_kills(rows: u64, kills: u64) {
     let rpc = net.rpc(1);
     let pay = ["wallet", "pay", &list, "--from", "dev0", "--rpc", &rpc];
     let begun = Instant::now();
-    said(&net, &[&pay[..], &["--dry-run"]].concat());
+    successful_output(&net, &[&pay[..], &["--dry-run"]].concat());
     let mut longest = begun.elapsed();
     let mut seed = 40_u64;
-    let nonce = || held(&net, "dev0")["pending_nonce"].as_u64().unwrap();
+    let nonce = || balance_json(&net, "dev0")["pending_nonce"].as_u64().unwrap();
     for kill in 1..=kills {
         let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));
         command.args(pay).env("SYNOD_HOME", net.0.path()).stdout(Stdio::null()).stderr(Stdio::null());

@@ -9,16 +9,16 @@ use synod_api::types::{ErrorCode, Refusal};
 use synod_types::{Address, B256};
 
 use crate::support::deadline::DEADLINE;
-use crate::support::liar::{Answer, Call, Liar};
+use crate::support::falsifying_proxy::{Answer, Call, FalsifyingProxy};
 use crate::support::net::Net;
 use crate::support::{Home, Ran, ask, ran, token};
 
 const SHOP: Address = Address::repeat_byte(0x11);
 
-/// A committee of one in its second epoch, with a liar before it.
+/// A committee of one in its second epoch, behind a falsifying proxy.
 struct World {
     net: Net,
-    liar: Liar,
+    proxy: FalsifyingProxy,
     /// The id of a payment of one wei to the shop.
     paid: String,
 }
@@ -26,23 +26,27 @@ struct World {
 impl World {
     fn new() -> Self {
         let net = Net::up(&["--ordering", "paxos", "--nodes", "1", "--mintable"]).0;
-        let world = Self { liar: Liar::before(net.rpc(0)), net, paid: String::new() };
-        assert_eq!(world.honest("wallet balance dev0").json()["checked"], true, "the genesis proves it");
-        world.honest("validator order zab").json();
-        let paid = world.honest(&send("dev0")).json();
+        let world = Self { proxy: FalsifyingProxy::in_front_of(net.rpc(0)), net, paid: String::new() };
+        assert_eq!(
+            world.run_directly("wallet balance dev0").json()["checked"],
+            true,
+            "the genesis proves it"
+        );
+        world.run_directly("validator order zab").json();
+        let paid = world.run_directly(&send_command("dev0")).json();
         assert_eq!((&paid["checked"], &paid["weakest"]["ordering"]), (&json!(true), &json!("paxos")));
         Self { paid: paid["id"].as_str().unwrap().to_owned(), ..world }
     }
 
-    fn honest(&self, line: &str) -> Ran {
+    fn run_directly(&self, line: &str) -> Ran {
         ran(self.net.synod(&Vec::from_iter(line.split(' ').chain(["--json"]))))
     }
 
-    fn lied_to(&self, line: &str) -> Ran {
-        self.honest(&format!("{line} --rpc {}", self.liar.url))
+    fn run_via_proxy(&self, line: &str) -> Ran {
+        self.run_directly(&format!("{line} --rpc {}", self.proxy.url))
     }
 
-    fn takings(&self) -> u128 {
+    fn shop_balance(&self) -> u128 {
         token::balance(&self.net, None, SHOP, None)
     }
 
@@ -59,24 +63,30 @@ impl World {
             command();
         };
         let mut done = BTreeSet::new();
-        for answer in [|call: &Call<'_>| call.truth(), as_an_earlier_release] {
+        for answer in [|call: &Call<'_>| call.forward(), respond_as_an_earlier_release] {
             let fields = Arc::new(Mutex::new(BTreeSet::new()));
             let seen = fields.clone();
-            self.liar.answers(move |call| {
+            self.proxy.respond_with(move |call| {
                 let result = answer(call)?;
                 seen.lock()
                     .unwrap()
-                    .extend(pointers(&result).into_iter().map(|field| (call.method.to_owned(), field)));
+                    .extend(json_pointers(&result).into_iter().map(|field| (call.method.to_owned(), field)));
                 Ok(result)
             });
             run();
             let fields = fields.lock().unwrap().clone();
-            let is_new = |one: &(String, String)| done.insert(one.clone()) || one.0 == "synod_transaction";
+            let is_new = |method_and_field: &(String, String)| {
+                done.insert(method_and_field.clone()) || method_and_field.0 == "synod_transaction"
+            };
             for (method, field) in fields.into_iter().filter(is_new).step_by(step) {
                 eprintln!("{method} {field}");
-                self.liar.answers(move |call| {
+                self.proxy.respond_with(move |call| {
                     let mut result = answer(call)?;
-                    result.pointer_mut(&field).filter(|_| call.method == method).map(change);
+                    if call.method == method
+                        && let Some(value) = result.pointer_mut(&field)
+                    {
+                        falsify_value(value);
+                    }
                     Ok(result)
                 });
                 run();
@@ -85,26 +95,27 @@ impl World {
     }
 }
 
-fn send(from: &str) -> String {
+fn send_command(from: &str) -> String {
     format!("wallet send --from {from} --to {SHOP} 1wei")
 }
 
-fn no(code: ErrorCode) -> Answer {
+fn refusal_with(code: ErrorCode) -> Answer {
     Err(Refusal::new(code, "no"))
 }
 
-fn as_an_earlier_release(call: &Call<'_>) -> Answer {
+fn respond_as_an_earlier_release(call: &Call<'_>) -> Answer {
     match call.method {
-        "synod_inclusion" | "synod_epochs" => no(ErrorCode::MethodNotFound),
-        "synod_proof" if call.params.get(1).is_some() => no(ErrorCode::Malformed),
+        "synod_inclusion" | "synod_epochs" => refusal_with(ErrorCode::MethodNotFound),
+        "synod_proof" if call.params.get(1).is_some() => refusal_with(ErrorCode::Malformed),
         "synod_transaction" => call.with("/block_time", Value::Null),
-        _ => call.truth(),
+        _ => call.forward(),
     }
 }
 
 /// The JSON pointers of all fields; of a list, those of its first item.
-fn pointers(value: &Value) -> Vec<String> {
-    let below = |key: &str, value| Vec::from_iter(pointers(value).iter().map(|rest| format!("/{key}{rest}")));
+fn json_pointers(value: &Value) -> Vec<String> {
+    let below =
+        |key: &str, value| Vec::from_iter(json_pointers(value).iter().map(|rest| format!("/{key}{rest}")));
     match value {
         Value::Object(fields) => fields.iter().flat_map(|(key, value)| below(key, value)).collect(),
         Value::Array(items) => items.iter().take(1).flat_map(|first| below("0", first)).collect(),
@@ -113,7 +124,7 @@ fn pointers(value: &Value) -> Vec<String> {
 }
 
 /// Another value that can mostly still be read.
-fn change(value: &mut Value) {
+fn falsify_value(value: &mut Value) {
     *value = match value.take() {
         Value::Bool(flag) => json!(!flag),
         Value::String(text) => match text.as_str() {
@@ -127,7 +138,7 @@ fn change(value: &mut Value) {
 }
 
 /// A result without the fields that the manual calls unproven.
-fn facts(mut result: Value) -> Value {
+fn proven_fields(mut result: Value) -> Value {
     if let Some(account) = result["accounts"].get(0) {
         return json!([account["spendable"], account["immature"], account["nonce"], result["height"]]);
     }
@@ -137,29 +148,31 @@ fn facts(mut result: Value) -> Value {
     result
 }
 
-fn survives_changed_fields(step: usize) {
+fn assert_falsified_fields_are_harmless(step: usize) {
     let world = World::new();
     for read in
         [&format!("chain tx {}", world.paid), "chain block", "chain block 1 --full", "wallet balance dev0"]
     {
-        let truth = facts(world.honest(read).json());
+        let truth = proven_fields(world.run_directly(read).json());
         let mut refuted = 0;
-        world.with_each_field_changed(step, || match world.lied_to(read) {
-            told if told.code != 0 => refuted += usize::from(told.error_code(told.code) == "answer_refuted"),
-            told if told.json()["checked"] == false => {}
-            told => assert_eq!(facts(told.json()), truth),
+        world.with_each_field_changed(step, || match world.run_via_proxy(read) {
+            output if output.code != 0 => {
+                refuted += usize::from(output.error_code(output.code) == "answer_refuted")
+            }
+            output if output.json()["checked"] == false => {}
+            output => assert_eq!(proven_fields(output.json()), truth),
         });
         assert!(refuted > 0, "{read}");
     }
     std::fs::write(world.file("list.csv"), format!("to,amount\n{SHOP},1 wei\n")).unwrap();
     for is_list in [false, true] {
         world.with_each_field_changed(step * 3 - 2, || {
-            let before = world.takings();
+            let before = world.shop_balance();
             let list = format!("wallet pay {} --from dev0 --run {before}", world.file("list.csv"));
-            let line = if is_list { list } else { send("dev0") };
-            let told = world.lied_to(&format!("{line} --timeout 1"));
-            let result = if told.code == 0 { told.json() } else { world.honest(&line).json() };
-            assert_eq!((world.takings(), &result["checked"]), (before + 1, &json!(true)), "{told:?}");
+            let line = if is_list { list } else { send_command("dev0") };
+            let output = world.run_via_proxy(&format!("{line} --timeout 1"));
+            let result = if output.code == 0 { output.json() } else { world.run_directly(&line).json() };
+            assert_eq!((world.shop_balance(), &result["checked"]), (before + 1, &json!(true)), "{output:?}");
             let paid = if is_list { &result["rows"][0] } else { &result };
             let truth = ask(&world.net.rpc(0), "synod_transaction", json!([paid["id"]])).unwrap();
             assert_eq!((&paid["height"], &paid["fee"]), (&truth["height"], &truth["receipt"]["fee"]));
@@ -169,103 +182,110 @@ fn survives_changed_fields(step: usize) {
 
 #[test]
 fn a_falsified_field_is_never_shown_as_proven_and_causes_no_double_payment() {
-    survives_changed_fields(7);
+    assert_falsified_fields_are_harmless(7);
 }
 
 #[test]
 #[ignore = "changes every field: .ci/long runs it"]
 fn exhaustively_falsified_fields_are_never_shown_as_proven_and_cause_no_double_payment() {
-    survives_changed_fields(1);
+    assert_falsified_fields_are_harmless(1);
 }
 
 #[test]
 fn a_response_is_reported_as_proven_refuted_or_not_checked() {
     let world = World::new();
     let show = format!("chain tx {}", world.paid);
-    let liar = &world.liar;
-    liar.answers(|call| {
+    let proxy = &world.proxy;
+    proxy.respond_with(|call| {
         if call.method == "synod_transaction" {
             call.with("/transaction/value", json!("1000"))
         } else {
-            call.truth()
+            call.forward()
         }
     });
-    let message = world.lied_to(&show).error(6)["message"].to_string();
-    assert!(message.contains(&liar.url) && message.contains("1000"), "{message}");
-    assert_eq!(world.lied_to(&format!("{show} --unchecked")).json()["transaction"]["value"], "1000");
-    let second = world.honest(&format!("{show} --checked --rpc {},{}", liar.url, world.net.rpc(0))).json();
-    assert!(second["transaction"]["value"] == "1" && second["warnings"].to_string().contains(&liar.url));
+    let message = world.run_via_proxy(&show).error(6)["message"].to_string();
+    assert!(message.contains(&proxy.url) && message.contains("1000"), "{message}");
+    assert_eq!(world.run_via_proxy(&format!("{show} --unchecked")).json()["transaction"]["value"], "1000");
+    let second =
+        world.run_directly(&format!("{show} --checked --rpc {},{}", proxy.url, world.net.rpc(0))).json();
+    assert!(second["transaction"]["value"] == "1" && second["warnings"].to_string().contains(&proxy.url));
 
-    liar.answers(|call| {
-        if call.method == "synod_inclusion" { call.with("/certificate", Value::Null) } else { call.truth() }
+    proxy.respond_with(|call| {
+        if call.method == "synod_inclusion" { call.with("/certificate", Value::Null) } else { call.forward() }
     });
-    let text = ran(world.net.synod(&["chain", "tx", &world.paid, "--rpc", &liar.url])).stdout;
+    let text = ran(world.net.synod(&["chain", "tx", &world.paid, "--rpc", &proxy.url])).stdout;
     assert!(text.contains("not checked") && !text.contains("final"), "{text}");
-    assert_eq!(world.lied_to(&format!("{show} --checked")).error_code(5), "not_checked");
-    assert_eq!(world.lied_to(&(send("dev1") + " --timeout 1")).error_code(5), "still_pending");
-    liar.answers(as_an_earlier_release);
-    assert_eq!(world.lied_to(&send("dev1")).json()["checked"], true);
+    assert_eq!(world.run_via_proxy(&format!("{show} --checked")).error_code(5), "not_checked");
+    assert_eq!(world.run_via_proxy(&(send_command("dev1") + " --timeout 1")).error_code(5), "still_pending");
+    proxy.respond_with(respond_as_an_earlier_release);
+    assert_eq!(world.run_via_proxy(&send_command("dev1")).json()["checked"], true);
 
     let node = world.net.rpc(0);
     let old = json!([SHOP, 0]);
-    liar.answers(move |call| {
-        if call.method == "synod_account" { ask(&node, call.method, old.clone()) } else { call.truth() }
+    proxy.respond_with(move |call| {
+        if call.method == "synod_account" { ask(&node, call.method, old.clone()) } else { call.forward() }
     });
     assert!(
-        world.lied_to(&format!("wallet balance {SHOP}")).json()["warnings"].to_string().contains("is behind")
+        world.run_via_proxy(&format!("wallet balance {SHOP}")).json()["warnings"]
+            .to_string()
+            .contains("is behind")
     );
 
     let rival = json!(world.paid);
-    liar.answers(move |call| {
-        let mut result = call.truth()?;
+    proxy.respond_with(move |call| {
+        let mut result = call.forward()?;
         match call.method {
             "synod_transaction" if call.params[0] != rival => result["replaced_by"] = rival.clone(),
             _ => {}
         }
         Ok(result)
     });
-    assert_eq!(world.lied_to(&format!("chain tx {} --checked", B256::ZERO)).error_code(5), "not_checked");
-
-    let pinned = world.honest("wallet network").json();
-    liar.answers(
-        |call| if call.method == "synod_status" { call.with("/chain_id", json!(7)) } else { call.truth() },
+    assert_eq!(
+        world.run_via_proxy(&format!("chain tx {} --checked", B256::ZERO)).error_code(5),
+        "not_checked"
     );
+
+    let pinned = world.run_directly("wallet network").json();
+    proxy.respond_with(|call| {
+        if call.method == "synod_status" { call.with("/chain_id", json!(7)) } else { call.forward() }
+    });
     let hash = pinned["network"]["genesis_hash"].as_str().unwrap();
-    assert_eq!(world.lied_to(&format!("wallet network --accept {hash}")).json(), pinned);
+    assert_eq!(world.run_via_proxy(&format!("wallet network --accept {hash}")).json(), pinned);
 
     let file = world.file("receipt.json");
-    world.honest(&format!("chain proof --payment {} --out {file}", world.paid)).json();
+    world.run_directly(&format!("chain proof --payment {} --out {file}", world.paid)).json();
     let verify =
         format!("chain verify {file} --genesis {} --account {SHOP}", world.file("testnet/genesis.json"));
-    assert_eq!(world.honest(&verify).json()["transaction"]["value"], "1");
+    assert_eq!(world.run_directly(&verify).json()["transaction"]["value"], "1");
     let proof: Value = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
-    for field in pointers(&proof) {
+    for field in json_pointers(&proof) {
         let mut forged = proof.clone();
-        change(forged.pointer_mut(&field).unwrap());
+        falsify_value(forged.pointer_mut(&field).unwrap());
         std::fs::write(&file, forged.to_string()).unwrap();
-        assert_eq!(world.honest(&verify).error_code(6), "proof_refuted", "{field}");
+        assert_eq!(world.run_directly(&verify).error_code(6), "proof_refuted", "{field}");
     }
 }
 
 #[test]
 fn a_node_without_readable_proofs_is_skipped_or_its_results_are_marked_unchecked() {
     let world = World::new();
-    let at_both = |line: &str| world.honest(&format!("{line} --rpc {},{}", world.liar.url, world.net.rpc(0)));
-    world.liar.answers(|call| match call.method {
+    let at_both =
+        |line: &str| world.run_directly(&format!("{line} --rpc {},{}", world.proxy.url, world.net.rpc(0)));
+    world.proxy.respond_with(|call| match call.method {
         "synod_proof" | "synod_inclusion" => Ok(json!(7)),
-        "synod_genesis" => no(ErrorCode::LimitExceeded),
+        "synod_genesis" => refusal_with(ErrorCode::LimitExceeded),
         "synod_status" => call.with("/chain_id", json!(7)),
         "synod_account" => call.with("/balance", json!("0")),
-        _ => call.truth(),
+        _ => call.forward(),
     });
     for read in [&format!("chain tx {}", world.paid), "wallet balance dev0"] {
-        let alone = world.lied_to(read).json();
+        let alone = world.run_via_proxy(read).json();
         assert!(alone["checked"] == false && alone["settled"] != true, "{alone}");
         assert_eq!(at_both(read).json()["checked"], true);
     }
     std::fs::write(world.file("list.csv"), format!("to,amount\n{SHOP},2 wei\n")).unwrap();
-    for payment in [send("dev1"), format!("wallet pay {} --from dev2", world.file("list.csv"))] {
-        assert!(world.lied_to(&payment).error(3)["message"].to_string().contains("not checked"));
+    for payment in [send_command("dev1"), format!("wallet pay {} --from dev2", world.file("list.csv"))] {
+        assert!(world.run_via_proxy(&payment).error(3)["message"].to_string().contains("not checked"));
         assert_eq!(at_both(&payment).json()["checked"], true);
     }
 
@@ -274,47 +294,47 @@ fn a_node_without_readable_proofs_is_skipped_or_its_results_are_marked_unchecked
         newcomer.run(&["wallet", "balance", &SHOP.to_string(), "--json", "--rpc", rpc]).json();
         newcomer.run(&["wallet", "network", "--json"]).json()
     };
-    assert_eq!(pin_after(&world.liar.url)["network"], Value::Null);
+    assert_eq!(pin_after(&world.proxy.url)["network"], Value::Null);
     assert_eq!(
-        pin_after(&format!("{},{}", world.liar.url, world.net.rpc(0))),
-        world.honest("wallet network").json()
+        pin_after(&format!("{},{}", world.proxy.url, world.net.rpc(0))),
+        world.run_directly("wallet network").json()
     );
 
-    world.liar.answers(|call| {
+    world.proxy.respond_with(|call| {
         if call.method == "synod_status" {
             call.with("/genesis_hash", json!(B256::ZERO))
         } else {
-            call.truth()
+            call.forward()
         }
     });
-    assert_eq!(world.lied_to("chain block").json()["checked"], false);
-    assert_eq!(world.lied_to("chain block --checked").error_code(5), "not_checked");
+    assert_eq!(world.run_via_proxy("chain block").json()["checked"], false);
+    assert_eq!(world.run_via_proxy("chain block --checked").error_code(5), "not_checked");
 }
 
 #[test]
 fn unproven_calls_do_not_overrule_the_proven_output_of_a_token() {
     let world = World::new();
     for (name, returns) in [("yes", true), ("no", false)] {
-        token::deploy(&world.net, name, token::Habit { returns: Some(returns), ..token::SILENT });
+        token::deploy(&world.net, name, token::TransferBehaviour { returns: Some(returns), ..token::SILENT });
     }
     let pay = |name: &str| {
-        world.lied_to(&format!("wallet send --from dev5 --to {SHOP} --token {name} 1 --force")).stderr
+        world.run_via_proxy(&format!("wallet send --from dev5 --to {SHOP} --token {name} 1 --force")).stderr
     };
-    // The balances move, as a liar could claim.
+    // The balances move, as a dishonest node could claim.
     assert!(pay("no").contains("outcome_unclear"));
     let node = world.net.rpc(0);
-    world.liar.answers(move |call| match call.method {
+    world.proxy.respond_with(move |call| match call.method {
         "synod_call" => ask(&node, call.method, json!([call.params[0], "latest"])),
-        _ => call.truth(),
+        _ => call.forward(),
     });
     assert!(pay("yes").contains("outcome_unclear"));
     let mut is_sent = false;
-    world.liar.answers(move |call| {
+    world.proxy.respond_with(move |call| {
         is_sent |= call.method == "synod_submit";
         if is_sent && call.method == "synod_call" {
             call.with("/succeeded", json!(false))
         } else {
-            call.truth()
+            call.forward()
         }
     });
     assert!(pay("no").contains("is no longer a token"));
@@ -324,7 +344,7 @@ fn unproven_calls_do_not_overrule_the_proven_output_of_a_token() {
 fn a_payment_that_a_node_falsely_rejects_is_not_made_twice() {
     let world = World::new();
     let (keep, kept) = sync_channel(8);
-    world.liar.answers(move |call| match call.method {
+    world.proxy.respond_with(move |call| match call.method {
         "synod_account" => call.with("/pending_nonce", json!(1)),
         "synod_transaction" => call.with("/transaction", Value::Null).map(|mut view| {
             (view["status"], view["settled"]) = (json!("unknown"), json!(false));
@@ -332,71 +352,82 @@ fn a_payment_that_a_node_falsely_rejects_is_not_made_twice() {
         }),
         "synod_submit" => {
             keep.send(call.params.clone()).unwrap();
-            no(ErrorCode::NonceTooLow)
+            refusal_with(ErrorCode::NonceTooLow)
         }
-        _ => call.truth(),
+        _ => call.forward(),
     });
     let run_kept = || ask(&world.net.rpc(0), "synod_submit", kept.recv_timeout(DEADLINE).unwrap());
 
     // The second try takes the nonce of the first.
-    world.lied_to(&send("dev1")).error(3);
-    world.honest(&(send("dev1") + " --tip 2gwei")).json();
+    world.run_via_proxy(&send_command("dev1")).error(3);
+    world.run_directly(&(send_command("dev1") + " --tip 2gwei")).json();
     assert_eq!(run_kept().unwrap_err().code, ErrorCode::NonceTooLow);
 
-    // The liar runs it, and denies that.
-    world.lied_to(&send("dev2")).error(3);
+    // The proxy forwards the transaction, and denies that.
+    world.run_via_proxy(&send_command("dev2")).error(3);
     let id = run_kept().unwrap()["id"].take();
-    world.net.until("the warning", || world.honest("wallet balance").stdout.contains("was executed anyway"));
-    assert_eq!(world.lied_to(&send("dev2")).error_code(5), "outcome_unknown");
-    assert_eq!(world.lied_to(&(send("dev2") + " --again")).error_code(5), "outcome_unknown");
-    assert_eq!(world.honest(&send("dev2")).json()["id"], id);
+    world
+        .net
+        .until("the warning", || world.run_directly("wallet balance").stdout.contains("was executed anyway"));
+    assert_eq!(world.run_via_proxy(&send_command("dev2")).error_code(5), "outcome_unknown");
+    assert_eq!(world.run_via_proxy(&(send_command("dev2") + " --again")).error_code(5), "outcome_unknown");
+    assert_eq!(world.run_directly(&send_command("dev2")).json()["id"], id);
 
     // A payment that the node has taken is not over because the node says so.
     let mut is_first = true;
-    world.liar.answers(move |call| match call.method {
+    world.proxy.respond_with(move |call| match call.method {
         "synod_submit" if std::mem::take(&mut is_first) => {
             Ok(json!({"id": B256::ZERO, "outcome": "pending"}))
         }
-        "synod_submit" => no(ErrorCode::Expired),
-        _ => call.truth(),
+        "synod_submit" => refusal_with(ErrorCode::Expired),
+        _ => call.forward(),
     });
-    world.lied_to(&(send("dev3") + " --timeout 1")).error(5);
-    assert_eq!((&world.honest(&send("dev3")).json()["resumed"], world.takings()), (&json!(true), 4));
+    world.run_via_proxy(&(send_command("dev3") + " --timeout 1")).error(5);
+    assert_eq!(
+        (&world.run_directly(&send_command("dev3")).json()["resumed"], world.shop_balance()),
+        (&json!(true), 4)
+    );
 
     // The node holds back a payment and its cancellation, so either may run.
-    world.liar.answers(|call| match call.method {
+    world.proxy.respond_with(|call| match call.method {
         "synod_submit" => Ok(json!({"id": B256::ZERO, "outcome": "pending"})),
-        _ => call.truth(),
+        _ => call.forward(),
     });
     let hold = |from| {
-        world.lied_to(&(send(from) + " --timeout 1")).error(5)["details"]["id"].as_str().unwrap().to_owned()
+        world.run_via_proxy(&(send_command(from) + " --timeout 1")).error(5)["details"]["id"]
+            .as_str()
+            .unwrap()
+            .to_owned()
     };
     let id = hold("dev4");
     let other = hold("dev5");
-    world.lied_to(&format!("wallet cancel {id} --timeout 1")).error(5);
-    assert_eq!(world.lied_to(&(send("dev4") + " --timeout 1")).error_code(5), "outcome_unknown");
+    world.run_via_proxy(&format!("wallet cancel {id} --timeout 1")).error(5);
+    assert_eq!(
+        world.run_via_proxy(&(send_command("dev4") + " --timeout 1")).error_code(5),
+        "outcome_unknown"
+    );
 
     // It refuses a higher fee, and runs that transaction in place of the cancellation.
     let node = world.net.rpc(0);
     let mut bump = None;
-    world.liar.answers(move |call| match (call.method, bump.clone()) {
+    world.proxy.respond_with(move |call| match (call.method, bump.clone()) {
         ("synod_submit", None) => {
             bump = Some(call.params.clone());
-            no(ErrorCode::PoolFull)
+            refusal_with(ErrorCode::PoolFull)
         }
         ("synod_submit", Some(bump)) => ask(&node, call.method, bump),
-        _ => call.truth(),
+        _ => call.forward(),
     });
-    world.lied_to(&format!("wallet bump {other}")).error(3);
-    let cancelled = world.lied_to(&format!("wallet cancel {other}"));
+    world.run_via_proxy(&format!("wallet bump {other}")).error(3);
+    let cancelled = world.run_via_proxy(&format!("wallet cancel {other}"));
     assert!(cancelled.stderr.contains("too_late"), "{cancelled:?}");
 }
 
 #[test]
 fn hints_from_a_dishonest_node_cause_no_double_payment() {
     let world = World::new();
-    world.liar.answers(|call| match call.method {
-        "synod_submit" => call.truth().and(Err(Refusal {
+    world.proxy.respond_with(|call| match call.method {
+        "synod_submit" => call.forward().and(Err(Refusal {
             hint: Some("add --again".into()),
             ..Refusal::new(ErrorCode::FeeTooLow, "no")
         })),
@@ -404,36 +435,38 @@ fn hints_from_a_dishonest_node_cause_no_double_payment() {
             (view["status"], view["settled"]) = (json!("unknown"), json!(false));
             view
         }),
-        _ => call.truth(),
+        _ => call.forward(),
     });
-    let both = format!(" --rpc {},{}", world.liar.url, world.net.rpc(0));
+    let both = format!(" --rpc {},{}", world.proxy.url, world.net.rpc(0));
     for (from, flag) in [("dev1", " --again"), ("dev2", &both)] {
-        let refusal = world.lied_to(&send(from)).error(3);
+        let refusal = world.run_via_proxy(&send_command(from)).error(3);
         assert_eq!(refusal["hint"], "repeat the request with a higher fee");
         let id = refusal["details"]["refused"].as_str().unwrap();
-        world.net.until("its block", || world.honest(&format!("chain tx {id} --checked")).code == 0);
-        assert_eq!(world.lied_to(&format!("wallet cancel {id}")).error_code(3), "already_included");
+        world.net.until("its block", || world.run_directly(&format!("chain tx {id} --checked")).code == 0);
+        assert_eq!(world.run_via_proxy(&format!("wallet cancel {id}")).error_code(3), "already_included");
         if flag == " --again" {
-            assert_eq!(world.honest(&(send(from) + flag)).error(5)["details"]["other"], id);
+            assert_eq!(world.run_directly(&(send_command(from) + flag)).error(5)["details"]["other"], id);
         } else {
-            assert_eq!(world.honest(&(send(from) + flag)).json()["id"], id);
+            assert_eq!(world.run_directly(&(send_command(from) + flag)).json()["id"], id);
         }
     }
-    assert_eq!(world.takings(), 3);
+    assert_eq!(world.shop_balance(), 3);
 
     // It lists the payment itself as a cheap earlier one.
-    world.liar.answers(|call| if call.method == "synod_submit" { no(ErrorCode::Busy) } else { call.truth() });
-    let line = send("dev0") + " --timeout 1";
-    let id = world.lied_to(&line).error(5)["details"]["id"].take();
+    world.proxy.respond_with(|call| {
+        if call.method == "synod_submit" { refusal_with(ErrorCode::Busy) } else { call.forward() }
+    });
+    let line = send_command("dev0") + " --timeout 1";
+    let id = world.run_via_proxy(&line).error(5)["details"]["id"].take();
     let entry = json!({"id": id, "sender": SHOP, "to": SHOP, "nonce": 0, "value": "1", "max_fee": "1",
         "max_tip": "1", "gas_limit": 1, "size": 1, "waiting_ms": 1, "local": true});
     serde_json::from_value::<synod_api::types::PoolEntry>(entry.clone()).unwrap();
-    world.liar.answers(move |call| match call.method {
+    world.proxy.respond_with(move |call| match call.method {
         "synod_submit" => Ok(json!({"id": id, "outcome": "pending"})),
         "synod_pool" => call.with("/entries", json!([entry])),
-        _ => call.truth(),
+        _ => call.forward(),
     });
-    assert!(!world.lied_to(&line).error(5)["hint"].to_string().contains("bump"));
+    assert!(!world.run_via_proxy(&line).error(5)["hint"].to_string().contains("bump"));
 }
 
 #[test]
@@ -441,39 +474,39 @@ fn a_mint_that_another_account_has_submitted_is_not_made_again() {
     let world = World::new();
     let mint = format!("validator mint 5wei --to {SHOP}");
     let file = world.file("mint.json");
-    let state = |told: Ran| told.error(3)["details"]["state"].take();
-    world
-        .liar
-        .answers(|call| if call.method == "synod_submit" { no(ErrorCode::FeeTooLow) } else { call.truth() });
-    world.lied_to(&mint).error(3);
-    world.honest(&format!("{mint} --out {file}")).json();
-    world.honest(&format!("validator submit {file} --from dev9")).json();
-    world.honest(&send("dev0")).json();
-    assert_eq!((state(world.honest(&mint)), world.takings()), (json!("made"), 7));
+    let state = |output: Ran| output.error(3)["details"]["state"].take();
+    world.proxy.respond_with(|call| {
+        if call.method == "synod_submit" { refusal_with(ErrorCode::FeeTooLow) } else { call.forward() }
+    });
+    world.run_via_proxy(&mint).error(3);
+    world.run_directly(&format!("{mint} --out {file}")).json();
+    world.run_directly(&format!("validator submit {file} --from dev9")).json();
+    world.run_directly(&send_command("dev0")).json();
+    assert_eq!((state(world.run_directly(&mint)), world.shop_balance()), (json!("made"), 7));
 
     // A void one is made again, and a node that hides that cannot ask for a third.
-    world.lied_to(&mint).error(3);
-    world.honest(&format!("{mint} --out {file}")).json();
-    world.honest("validator mint 1 --to dev8").json();
+    world.run_via_proxy(&mint).error(3);
+    world.run_directly(&format!("{mint} --out {file}")).json();
+    world.run_directly("validator mint 1 --to dev8").json();
     let mut first_answers = BTreeMap::new();
-    world.liar.answers(move |call| {
+    world.proxy.respond_with(move |call| {
         first_answers
             .entry(format!("{} {}", call.method, call.params))
-            .or_insert_with(|| call.truth())
+            .or_insert_with(|| call.forward())
             .clone()
     });
     let submit = format!("validator submit {file}");
-    assert_eq!(state(world.lied_to(&submit)), "void");
-    assert_eq!(world.honest(&format!("{mint} --wait submitted")).json()["checked"], true);
-    assert_eq!((state(world.lied_to(&submit)), world.takings()), (json!("unknown"), 12));
+    assert_eq!(state(world.run_via_proxy(&submit)), "void");
+    assert_eq!(world.run_directly(&format!("{mint} --wait submitted")).json()["checked"], true);
+    assert_eq!((state(world.run_via_proxy(&submit)), world.shop_balance()), (json!("unknown"), 12));
 }
 
 #[test]
 fn false_responses_cannot_raise_a_fee_scale_a_token_amount_or_add_a_member() {
     let world = World::new();
-    token::deploy(&world.net, "gold", token::SAYS_FALSE);
-    world.honest(&format!("wallet send --from dev5 --to {SHOP} --token gold 1")).json();
-    world.liar.answers(|call| match call.method {
+    token::deploy(&world.net, "gold", token::RETURNS_FALSE);
+    world.run_directly(&format!("wallet send --from dev5 --to {SHOP} --token gold 1")).json();
+    world.proxy.respond_with(|call| match call.method {
         "synod_fees" => call.with("/suggested_tip", json!("900000000000000")),
         "synod_validators" => call.with("/members/0/name", json!("mallory")),
         "synod_call" if call.params[0]["data"] == "0x313ce567" => {
@@ -482,43 +515,46 @@ fn false_responses_cannot_raise_a_fee_scale_a_token_amount_or_add_a_member() {
                 view
             })
         }
-        _ => call.truth(),
+        _ => call.forward(),
     });
-    assert_eq!(world.lied_to(&send("dev1")).json()["fee"], (21_000 * 5_000_000_000_u64).to_string());
     assert_eq!(
-        world.lied_to(&format!("wallet send --from dev5 --to {SHOP} --token gold 1")).error_code(6),
+        world.run_via_proxy(&send_command("dev1")).json()["fee"],
+        (21_000 * 5_000_000_000_u64).to_string()
+    );
+    assert_eq!(
+        world.run_via_proxy(&format!("wallet send --from dev5 --to {SHOP} --token gold 1")).error_code(6),
         "decimals_changed"
     );
-    assert_eq!(world.lied_to("validator order paxos").error_code(6), "answer_refuted");
+    assert_eq!(world.run_via_proxy("validator order paxos").error_code(6), "answer_refuted");
     std::fs::write(world.file("list.csv"), format!("to,amount\n{SHOP},1 wei\n")).unwrap();
-    assert_eq!(world.lied_to(&format!("wallet pay {} --from dev0", world.file("list.csv"))).code, 0);
+    assert_eq!(world.run_via_proxy(&format!("wallet pay {} --from dev0", world.file("list.csv"))).code, 0);
     // No block has this base fee yet, and none is of this epoch.
-    world.liar.answers(as_an_earlier_release);
-    world.lied_to("validator set base_fee_floor=500gwei").json();
-    assert_eq!(world.honest(&send("dev1")).json()["warnings"], Value::Null);
+    world.proxy.respond_with(respond_as_an_earlier_release);
+    world.run_via_proxy("validator set base_fee_floor=500gwei").json();
+    assert_eq!(world.run_directly(&send_command("dev1")).json()["warnings"], Value::Null);
 }
 
 #[test]
 fn a_payment_by_hand_pays_a_rejected_row_and_fills_the_gap() {
     let world = World::new();
     let (keep, kept) = sync_channel(8);
-    world.liar.answers(move |call| match call.method {
+    world.proxy.respond_with(move |call| match call.method {
         "synod_submit" => {
             keep.send(call.params.clone()).unwrap();
-            no(ErrorCode::FeeTooLow)
+            refusal_with(ErrorCode::FeeTooLow)
         }
-        _ => call.truth(),
+        _ => call.forward(),
     });
     std::fs::write(world.file("list.csv"), format!("to,amount\n{SHOP},10 wei\n{SHOP},1 wei\n")).unwrap();
     let list = format!("wallet pay {} --from dev1 --run may", world.file("list.csv"));
-    assert_eq!(world.lied_to(&list).error_code(3), "fee_too_low");
-    assert_eq!(world.honest(&(send("dev1") + " --tip 2gwei")).json()["nonce"], 1);
+    assert_eq!(world.run_via_proxy(&list).error_code(3), "fee_too_low");
+    assert_eq!(world.run_directly(&(send_command("dev1") + " --tip 2gwei")).json()["nonce"], 1);
     for params in kept.try_iter() {
         assert_eq!(ask(&world.net.rpc(0), "synod_submit", params).unwrap_err().code, ErrorCode::NonceTooLow);
     }
-    assert_eq!(world.honest(&list).json()["paid"], 1);
-    assert_eq!(world.honest("wallet runs").json()["runs"][0]["results"], json!({"paid": 2}));
-    assert_eq!(world.takings(), 12);
+    assert_eq!(world.run_directly(&list).json()["paid"], 1);
+    assert_eq!(world.run_directly("wallet runs").json()["runs"][0]["results"], json!({"paid": 2}));
+    assert_eq!(world.shop_balance(), 12);
 }
 
 #[test]
@@ -530,9 +566,9 @@ fn a_reference_makes_a_mint_a_deployment_and_a_call_only_once() {
         "contract send empty --value 1 --from dev1 --reference deposit".to_owned(),
         "wallet send --from dev2 --to dev3 all --reference sweep".to_owned(),
     ];
-    let ids = || lines.each_ref().map(|line| world.honest(line).json()["id"].take());
+    let ids = || lines.each_ref().map(|line| world.run_directly(line).json()["id"].take());
     assert_eq!(ids(), ids());
-    assert_eq!(world.takings(), 6);
+    assert_eq!(world.shop_balance(), 6);
 }
 
 #[test]
@@ -541,18 +577,24 @@ fn verifying_a_token_payment_proof_checks_its_transfer_events() {
     let file = world.file("receipt.json");
     let verify = |flags: &str| {
         world
-            .honest(&format!("chain verify {file} --genesis {} {flags}", world.file("testnet/genesis.json")))
+            .run_directly(&format!(
+                "chain verify {file} --genesis {} {flags}",
+                world.file("testnet/genesis.json")
+            ))
             .code
     };
-    let silent = |returns| token::Habit { returns: Some(returns), ..token::SILENT };
-    for (name, habit, code) in
+    let silent = |returns| token::TransferBehaviour { returns: Some(returns), ..token::SILENT };
+    for (name, behaviour, code) in
         [("no", silent(false), 3), ("yes", silent(true), 5), ("taxed", token::KEEPS_A_FEE, 0)]
     {
-        let contract = token::deploy(&world.net, name, habit);
-        let sent = world.honest(&format!("wallet send --from dev5 --to {SHOP} --token {name} 10 --force"));
+        let contract = token::deploy(&world.net, name, behaviour);
+        let sent =
+            world.run_directly(&format!("wallet send --from dev5 --to {SHOP} --token {name} 10 --force"));
         let sent: Value = serde_json::from_str(&sent.stdout).unwrap();
         std::fs::remove_file(&file).ok();
-        world.honest(&format!("chain proof --payment {} --out {file}", sent["id"].as_str().unwrap())).json();
+        world
+            .run_directly(&format!("chain proof --payment {} --out {file}", sent["id"].as_str().unwrap()))
+            .json();
         for flags in [
             format!("--account {SHOP}"),
             format!("--account {name}"),
@@ -586,8 +628,9 @@ mod offline_shop {
     #[test]
     fn a_program_accepts_a_proof_once_and_only_for_its_own_network() {
         let world = super::World::new();
-        let proof = world.honest(&format!("chain proof --payment {}", world.paid)).stdout;
-        let sender = world.honest(&format!("chain tx {}", world.paid)).json()["transaction"]["sender"].take();
+        let proof = world.run_directly(&format!("chain proof --payment {}", world.paid)).stdout;
+        let sender =
+            world.run_directly(&format!("chain tx {}", world.paid)).json()["transaction"]["sender"].take();
         let customer = serde_json::from_value(sender).unwrap();
         let genesis =
             Genesis::from_json(&std::fs::read_to_string(world.file("testnet/genesis.json")).unwrap())
@@ -610,7 +653,7 @@ mod libraries {
     mod shop {
         include!("../../../client/src/example.rs");
 
-        pub(super) fn has(url: &str, genesis: B256, shop: Address, price: u128) -> bool {
+        pub(super) fn has_received(url: &str, genesis: B256, shop: Address, price: u128) -> bool {
             is_paid(url, genesis, shop, Height(0), U256::from(price)).unwrap()
         }
     }
@@ -623,7 +666,8 @@ mod libraries {
 
         let world = super::World::new();
         let gold = token::deploy(&world.net, "gold", token::KEEPS_A_FEE);
-        let genesis = world.honest("chain status").json()["genesis_hash"].as_str().unwrap().parse().unwrap();
+        let genesis =
+            world.run_directly("chain status").json()["genesis_hash"].as_str().unwrap().parse().unwrap();
         let nodes = [Endpoint::new(&world.net.rpc(0)).unwrap()];
         let open = || Wallet::open(world.file("service"), &nodes, genesis).unwrap();
         let key = Key::from_bytes(KeyKind::Native, &synod_testnet::accounts::dev_key(5).seed()).unwrap();
@@ -656,7 +700,7 @@ mod libraries {
         let world = super::World::new();
         let home = world.net.0.path();
         let url = world.net.rpc(0);
-        let genesis = world.honest("wallet network").json()["network"]["genesis_hash"]
+        let genesis = world.run_directly("wallet network").json()["network"]["genesis_hash"]
             .as_str()
             .unwrap()
             .parse()
@@ -671,7 +715,8 @@ mod libraries {
             "reference_taken"
         );
         assert!(
-            shop::has(&url, genesis, landlord, 800 * SYN) && !shop::has(&url, genesis, landlord, 801 * SYN)
+            shop::has_received(&url, genesis, landlord, 800 * SYN)
+                && !shop::has_received(&url, genesis, landlord, 801 * SYN)
         );
     }
 }

@@ -191,8 +191,12 @@ fn balances_are_printed_as_text_and_as_json() {
     let home = Home::beside(&node);
     let json = home.run(&["wallet", "balance", "--json", "dev0"]).json();
     assert_eq!(json["accounts"][0]["spendable"], "1000000000000000000000000");
-    let told = home.run(&["wallet", "balance", "dev0"]);
-    assert!(told.stdout.contains("spendable") && told.stdout.contains("1000000 SYN"), "{}", told.stdout);
+    let output = home.run(&["wallet", "balance", "dev0"]);
+    assert!(
+        output.stdout.contains("spendable") && output.stdout.contains("1000000 SYN"),
+        "{}",
+        output.stdout
+    );
     assert!(home.run(&["wallet", "balance"]).stdout.contains("synod wallet new NAME"));
 }
 

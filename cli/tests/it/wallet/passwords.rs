@@ -29,7 +29,7 @@ fn an_account_keeps_its_key_under_a_new_password() {
 }
 
 /// The public keys with which a node would start.
-fn starts(folder: &Path, password: &str) -> Option<[synod_types::PublicKey; 2]> {
+fn node_public_keys(folder: &Path, password: &str) -> Option<[synod_types::PublicKey; 2]> {
     let password = Password::new(password);
     let node = identity::open(folder, false, &[0; 32], Some(&password)).ok()?;
     Some([node, identity::open_validator(folder, false, Some(&password)).ok()??].map(|key| key.public()))
@@ -41,7 +41,7 @@ fn a_node_starts_after_a_crash_in_the_change_and_the_same_command_finishes_it() 
     let home = home();
     home.run(&["validator", "key", "paris", "--json"]).json();
     let folder = home.folder().join("paris");
-    let keys = starts(&folder, OLD);
+    let keys = node_public_keys(&folder, OLD);
     let validator = folder.join("validator.key");
     std::fs::copy(&validator, folder.join("before")).unwrap();
     let change = ["node", "password", "paris", "--new-password-file", "new", "--json"];
@@ -54,9 +54,9 @@ fn a_node_starts_after_a_crash_in_the_change_and_the_same_command_finishes_it() 
     // The state after a crash between the two renames.
     std::fs::rename(&validator, folder.join("validator.key.resealed")).unwrap();
     std::fs::rename(folder.join("before"), &validator).unwrap();
-    assert!(keys.is_some() && starts(&folder, NEW) == keys);
+    assert!(keys.is_some() && node_public_keys(&folder, NEW) == keys);
     home.run(&change).json();
     assert!(!folder.join("validator.key.resealed").exists());
-    assert_eq!(starts(&folder, NEW), keys);
+    assert_eq!(node_public_keys(&folder, NEW), keys);
     assert!(identity::open_validator(&folder, false, Some(&Password::new(OLD))).is_err());
 }

@@ -7,21 +7,21 @@ use serde_json::{Value, json};
 use synod_types::amount::SYN;
 
 use crate::support::deadline::WaitInTime;
-use crate::support::node::{FakeNode, Mood, genesis};
+use crate::support::node::{FakeNode, SubmitFault, genesis};
 use crate::support::{Home, Ran, ran};
 
 const TO: &str = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
 const PAY: [&str; 6] = ["wallet", "pay", "list.csv", "--from", "dev0", "--json"];
 
-fn write(home: &Home, amounts: &[u128]) {
+fn write_list(home: &Home, amounts: &[u128]) {
     let rows: String = amounts.iter().map(|amount| format!("{TO},{amount},note {amount}\n")).collect();
     std::fs::write(home.folder().join("list.csv"), format!("to,amount,note\n{rows}")).unwrap();
 }
 
-fn begin(amounts: &[u128]) -> (FakeNode, Home) {
+fn node_and_home_with_list(amounts: &[u128]) -> (FakeNode, Home) {
     let node = FakeNode::start();
     let home = Home::beside(&node);
-    write(&home, amounts);
+    write_list(&home, amounts);
     (node, home)
 }
 
@@ -30,15 +30,15 @@ fn pay(home: &Home, more: &[&str]) -> Ran {
 }
 
 /// The amounts of all payments so far, in whole coins, rising.
-fn paid(node: &FakeNode) -> Vec<u128> {
+fn paid_amounts(node: &FakeNode) -> Vec<u128> {
     let mut amounts: Vec<u128> = node.payments().iter().map(|(_, wei)| wei / SYN).collect();
     amounts.sort_unstable();
     amounts
 }
 
 /// Kills the command when the node has taken `taken` of its transactions. The others are signed, and lost.
-fn kill_after(node: &FakeNode, home: &Home, taken: usize, more: &[&str]) {
-    node.moods(&[vec![Mood::Normal; taken], vec![Mood::Hold]].concat());
+fn kill_after_submissions(node: &FakeNode, home: &Home, taken: usize, more: &[&str]) {
+    node.set_submit_faults(&[vec![SubmitFault::Normal; taken], vec![SubmitFault::Hold]].concat());
     let mut child = home.start(&[&PAY, more].concat());
     node.wait_for_hold();
     child.kill().unwrap();
@@ -46,28 +46,28 @@ fn kill_after(node: &FakeNode, home: &Home, taken: usize, more: &[&str]) {
     node.release();
 }
 
-fn counts(result: &Value) -> [&Value; 3] {
+fn row_counts(result: &Value) -> [&Value; 3] {
     [&result["paid"], &result["skipped"], &result["again"]]
 }
 
 #[test]
 fn already_paid_rows_are_skipped_in_any_order_or_file_unless_again_is_given() {
-    let (node, home) = begin(&[1, 2, 2]);
+    let (node, home) = node_and_home_with_list(&[1, 2, 2]);
     let preview = pay(&home, &["--dry-run"]).json();
     assert_eq!((&preview["total"], &preview["repeated_rows"]), (&json!((5 * SYN).to_string()), &json!([4])));
     assert_eq!((&preview["rows"][0]["to"], node.submissions()), (&json!(TO), 0));
-    assert_eq!(counts(&pay(&home, &[]).json()), [3, 0, 0]);
+    assert_eq!(row_counts(&pay(&home, &[]).json()), [3, 0, 0]);
 
     std::fs::write(home.folder().join("list.csv"), format!("2;{TO}\n3;{TO}\n2,00;{TO}\n1;{TO}\n2;{TO}"))
         .unwrap();
-    let told = home.run(&PAY[..5]);
-    assert!(told.stderr.contains("3 rows paid before, and skipped"), "{told:?}");
-    assert_eq!(paid(&node), [1, 2, 2, 2, 3]);
+    let output = home.run(&PAY[..5]);
+    assert!(output.stderr.contains("3 rows paid before, and skipped"), "{output:?}");
+    assert_eq!(paid_amounts(&node), [1, 2, 2, 2, 3]);
 
-    write(&home, &[1, 4]);
-    assert_eq!(counts(&pay(&home, &["--again", "--out", "out.csv"]).json()), [2, 0, 1]);
-    assert_eq!(counts(&pay(&home, &["--again", "--out", "out.csv"]).json()), [2, 0, 2]);
-    assert_eq!(paid(&node), [1, 1, 1, 2, 2, 2, 3, 4, 4]);
+    write_list(&home, &[1, 4]);
+    assert_eq!(row_counts(&pay(&home, &["--again", "--out", "out.csv"]).json()), [2, 0, 1]);
+    assert_eq!(row_counts(&pay(&home, &["--again", "--out", "out.csv"]).json()), [2, 0, 2]);
+    assert_eq!(paid_amounts(&node), [1, 1, 1, 2, 2, 2, 3, 4, 4]);
     let out = std::fs::read_to_string(home.folder().join("out.csv")).unwrap();
     assert!(out.lines().nth(2).unwrap().starts_with(&format!("3,{TO},,4,note 4,paid,0x")), "{out}");
     assert_eq!(pay(&home, &["--again", "--out", "list.csv"]).error_code(1), "file");
@@ -75,20 +75,20 @@ fn already_paid_rows_are_skipped_in_any_order_or_file_unless_again_is_given() {
 
 #[test]
 fn the_suggested_command_for_skipped_rows_does_not_repeat_a_row_whose_amount_was_edited() {
-    let (node, home) = begin(&[10, 20]);
+    let (node, home) = node_and_home_with_list(&[10, 20]);
     let march = pay(&home, &[]).json()["run"].as_str().unwrap().to_owned();
-    write(&home, &[10, 25]);
+    write_list(&home, &[10, 25]);
     pay(&home, &[]).json();
-    write(&home, &[10, 25, 7]);
+    write_list(&home, &[10, 25, 7]);
     let advice = pay(&home, &[]).json()["pay_skipped"]["command"].as_str().unwrap().to_owned();
     let followed = home.run(&Vec::from_iter(advice.split(' ').skip(1))).json();
-    assert_eq!(paid(&node), [7, 10, 10, 20, 25]);
+    assert_eq!(paid_amounts(&node), [7, 10, 10, 20, 25]);
     assert_eq!(followed["equal_rows"], json!({march: [2]}));
 }
 
 #[test]
 fn nothing_is_paid_if_a_row_is_invalid_or_funds_or_confirmation_are_missing() {
-    let (node, home) = begin(&[1, 2_000_000]);
+    let (node, home) = node_and_home_with_list(&[1, 2_000_000]);
     assert_eq!(pay(&home, &[]).error_code(3), "insufficient_funds");
     std::fs::write(home.folder().join("list.csv"), format!("to,amount\n{TO},1\nnobody,2\n{TO},x\n")).unwrap();
     assert_eq!(pay(&home, &[]).error(1)["details"]["faults"].as_array().unwrap().len(), 2);
@@ -96,7 +96,7 @@ fn nothing_is_paid_if_a_row_is_invalid_or_funds_or_confirmation_are_missing() {
 
     let node = FakeNode::of(genesis(false, 2));
     let home = Home::beside(&node);
-    write(&home, &[1]);
+    write_list(&home, &[1]);
     home.run(&["wallet", "new", "alice", "--json"]).json();
     let asked = home.run(&["wallet", "pay", "list.csv", "--from", "alice"]);
     assert!(asked.code == 2 && asked.stderr.contains(TO) && asked.stderr.contains("--yes"), "{asked:?}");
@@ -105,44 +105,44 @@ fn nothing_is_paid_if_a_row_is_invalid_or_funds_or_confirmation_are_missing() {
 
 #[test]
 fn repeating_a_killed_command_finishes_the_list_also_with_again() {
-    let (node, home) = begin(&[1, 2, 3]);
-    kill_after(&node, &home, 1, &[]);
-    assert_eq!(counts(&pay(&home, &[]).json()), [2, 1, 0]);
-    kill_after(&node, &home, 1, &["--again"]);
-    kill_after(&node, &home, 1, &[]);
+    let (node, home) = node_and_home_with_list(&[1, 2, 3]);
+    kill_after_submissions(&node, &home, 1, &[]);
+    assert_eq!(row_counts(&pay(&home, &[]).json()), [2, 1, 0]);
+    kill_after_submissions(&node, &home, 1, &["--again"]);
+    kill_after_submissions(&node, &home, 1, &[]);
     pay(&home, &["--again"]).json();
-    assert_eq!(paid(&node), [1, 1, 2, 2, 3, 3]);
+    assert_eq!(paid_amounts(&node), [1, 1, 2, 2, 3, 3]);
 }
 
 #[test]
 fn a_row_that_was_signed_and_then_deleted_is_not_paid() {
-    let (node, home) = begin(&[1, 2, 3, 4, 5]);
-    kill_after(&node, &home, 1, &[]);
-    write(&home, &[1, 6, 4]);
+    let (node, home) = node_and_home_with_list(&[1, 2, 3, 4, 5]);
+    kill_after_submissions(&node, &home, 1, &[]);
+    write_list(&home, &[1, 6, 4]);
     pay(&home, &[]).json();
     // The new row takes one free nonce, and an empty payment the other.
-    assert_eq!(paid(&node), [0, 1, 4, 6]);
-    write(&home, &[1, 2, 3, 4, 5]);
+    assert_eq!(paid_amounts(&node), [0, 1, 4, 6]);
+    write_list(&home, &[1, 2, 3, 4, 5]);
     node.mine(100);
     pay(&home, &[]).json();
-    assert_eq!(paid(&node), [0, 1, 2, 3, 4, 5, 6]);
+    assert_eq!(paid_amounts(&node), [0, 1, 2, 3, 4, 5, 6]);
 }
 
 #[test]
 fn a_row_whose_nonce_another_payment_took_is_paid_once_that_is_settled() {
-    let (node, home) = begin(&[1, 2]);
-    kill_after(&node, &home, 0, &[]);
+    let (node, home) = node_and_home_with_list(&[1, 2]);
+    kill_after_submissions(&node, &home, 0, &[]);
     home.run(&["wallet", "send", "--from", "dev0", "--to", TO, "9", "--json"]).json();
     assert_eq!(pay(&home, &["--timeout", "1"]).error(5)["details"]["row"], 2);
-    assert_eq!(paid(&node), [2, 9], "a reorganisation could still bring the first row back");
+    assert_eq!(paid_amounts(&node), [2, 9], "a reorganisation could still bring the first row back");
     node.mine(100);
     pay(&home, &[]).json();
-    assert_eq!(paid(&node), [1, 2, 9]);
+    assert_eq!(paid_amounts(&node), [1, 2, 9]);
 }
 
 #[test]
 fn a_row_that_bump_has_paid_under_another_id_is_not_paid_again() {
-    let (node, home) = begin(&[1, 2]);
+    let (node, home) = node_and_home_with_list(&[1, 2]);
     node.mines_at_once(false);
     let submitted = pay(&home, &["--wait", "submitted"]).json();
     let id = submitted["rows"][0]["id"].as_str().unwrap();
@@ -151,14 +151,14 @@ fn a_row_that_bump_has_paid_under_another_id_is_not_paid_again() {
     assert_ne!(raised["rows"][1]["id"], submitted["rows"][1]["id"]);
     node.mine(100);
     assert_eq!(pay(&home, &[]).json()["rows"][0]["id"], bumped["id"]);
-    assert_eq!(paid(&node), [1, 2]);
+    assert_eq!(paid_amounts(&node), [1, 2]);
 }
 
 #[test]
 fn each_row_is_paid_once_despite_a_lost_mempool_lost_responses_and_a_reorganisation() {
-    let (node, home) = begin(&[1, 2, 3]);
+    let (node, home) = node_and_home_with_list(&[1, 2, 3]);
     node.mines_at_once(false);
-    node.moods(&[Mood::Mute, Mood::Busy, Mood::Deaf]);
+    node.set_submit_faults(&[SubmitFault::ResponseLost, SubmitFault::Busy, SubmitFault::RequestLost]);
     let child = home.start(&[&PAY[..], &["--wait", "final"]].concat());
     node.wait_for_pool(3);
     node.forget_pool();
@@ -167,16 +167,16 @@ fn each_row_is_paid_once_despite_a_lost_mempool_lost_responses_and_a_reorganisat
     node.reorganise_everything();
     node.wait_for_pool(3);
     node.mine(100);
-    assert_eq!(counts(&ran(child.output_in_time()).json()), [3, 0, 0]);
+    assert_eq!(row_counts(&ran(child.output_in_time()).json()), [3, 0, 0]);
     assert_eq!(node.payments(), [(0, SYN), (1, 2 * SYN), (2, 3 * SYN)]);
 }
 
 #[test]
 fn a_row_is_not_paid_again_after_the_node_prunes_its_block() {
-    let (node, home) = begin(&[1]);
+    let (node, home) = node_and_home_with_list(&[1]);
     pay(&home, &[]).json();
-    write(&home, &[1, 2, 3]);
-    kill_after(&node, &home, 1, &[]);
+    write_list(&home, &[1, 2, 3]);
+    kill_after_submissions(&node, &home, 1, &[]);
     node.prune();
     let ended = pay(&home, &[]);
     let rows = serde_json::from_str::<Value>(&ended.stdout).unwrap()["rows"].clone();
@@ -187,10 +187,10 @@ fn a_row_is_not_paid_again_after_the_node_prunes_its_block() {
 
 #[test]
 fn a_new_run_pays_every_row_but_waits_for_equal_rows_of_another() {
-    let (node, home) = begin(&[1, 2]);
+    let (node, home) = node_and_home_with_list(&[1, 2]);
     node.mines_at_once(false);
     pay(&home, &["--run", "march", "--wait", "submitted"]).json();
-    write(&home, &[1, 3]);
+    write_list(&home, &[1, 3]);
     let corrected = pay(&home, &["--run", "March", "--dry-run"]).json();
     assert!(corrected["warnings"][0].as_str().unwrap().contains("may still pay"), "{corrected}");
     let stopped = pay(&home, &["--run", "april", "--force"]).error(5);
@@ -203,24 +203,24 @@ fn a_new_run_pays_every_row_but_waits_for_equal_rows_of_another() {
     node.mines_at_once(true);
     assert_eq!(pay(&home, &["--run", "april", "--dry-run"]).json()["equal_rows"], json!({"march": [2]}));
     for expected in [[2, 0, 0], [0, 2, 0]] {
-        assert_eq!(counts(&pay(&home, &["--run", "april"]).json()), expected);
+        assert_eq!(row_counts(&pay(&home, &["--run", "april"]).json()), expected);
     }
 
     // A run that takes over the nonces of an abandoned one does not pay for both.
-    kill_after(&node, &home, 0, &["--run", "may"]);
+    kill_after_submissions(&node, &home, 0, &["--run", "may"]);
     assert_eq!(pay(&home, &["--run", "june"]).error_code(5), "run_pending");
     pay(&home, &["--run", "june", "--force"]).json();
     node.mine(100);
     assert!(home.unresolved().is_empty(), "the replaced rows are given up");
     assert_eq!(pay(&home, &["--run", "may"]).error_code(5), "equal_payment");
-    assert_eq!(paid(&node), [1, 1, 1, 2, 3, 3]);
+    assert_eq!(paid_amounts(&node), [1, 1, 1, 2, 3, 3]);
 }
 
 #[test]
 fn the_results_file_marks_skipped_rows_and_is_not_overwritten_by_a_dry_run() {
-    let (node, home) = begin(&[1]);
+    let (node, home) = node_and_home_with_list(&[1]);
     pay(&home, &["--run", "märz"]).json();
-    write(&home, &[1, 2]);
+    write_list(&home, &[1, 2]);
     let out = |more: &[&str]| {
         pay(&home, &[&["--out", "out.csv"], more].concat()).json();
         std::fs::read_to_string(home.folder().join("out.csv")).unwrap()
@@ -232,13 +232,13 @@ fn the_results_file_marks_skipped_rows_and_is_not_overwritten_by_a_dry_run() {
     );
     assert_eq!(out(&["--run", "april", "--dry-run"]), record);
     assert!(out(&["--run", "april"]).starts_with("row,"));
-    kill_after(&node, &home, 1, &["--again"]);
+    kill_after_submissions(&node, &home, 1, &["--again"]);
     assert!(pay(&home, &["--again"]).json()["warnings"].to_string().contains("only finishes"));
 }
 
 #[test]
 fn only_a_payment_whose_command_has_ended_is_resumed() {
-    let (node, home) = begin(&[]);
+    let (node, home) = node_and_home_with_list(&[]);
     node.mines_at_once(false);
     let send =
         ["wallet", "send", "--from", "dev0", "--to", TO, "1", "--json", "--wait", "submitted", "--again"];
@@ -250,5 +250,5 @@ fn only_a_payment_whose_command_has_ended_is_resumed() {
     assert_eq!(equal.error_code(1), "payment_in_progress");
     assert_eq!(again.json()["resumed"], false);
     assert_eq!(home.run(&send[..10]).json()["id"], equal.error(1)["details"]["id"]);
-    assert_eq!(paid(&node), [1, 1]);
+    assert_eq!(paid_amounts(&node), [1, 1]);
 }

@@ -5,143 +5,150 @@ use serde_json::Value;
 use crate::support::Home;
 use crate::support::net::Net;
 use crate::support::node::FakeNode;
-use crate::support::office::{Handling, Office, advice, person};
+use crate::support::wallet_fixture::{ProxyMode, WalletFixture, advice, person};
 
 fn id(payment: &Value) -> &str {
     payment["id"].as_str().unwrap()
 }
 
-fn warns(result: &Value, words: &str) -> bool {
+fn has_warning(result: &Value, words: &str) -> bool {
     result["warnings"].to_string().contains(words)
 }
 
 #[test]
 fn an_unknown_name_warns_of_unexplained_nonces_until_the_salvage_is_finished() {
-    let office = Office::open(false);
-    let known = office.send(0) + " --reference known";
-    assert!(!warns(&office.json(&known), "salvage"));
-    office.run_in(&Home::new(), &office.send(1));
+    let fixture = WalletFixture::open(false);
+    let known = fixture.send(0) + " --reference known";
+    assert!(!has_warning(&fixture.json(&known), "salvage"));
+    fixture.run_in(&Home::new(), &fixture.send(1));
 
-    assert!(!warns(&office.json(&known), "salvage"));
-    assert!(!warns(&office.json(&office.send(2)), "salvage"));
-    assert!(warns(&office.json(&(office.send(0) + " --reference unknown")), "wallet salvage --from"));
-    assert!(warns(&office.json(&(office.pay("march", &[1]) + " --dry-run")), "wallet salvage --from"));
-    office.handle(Handling::HidesHistory);
-    office.json("wallet salvage --from dev1 --finish");
-    assert!(!warns(&office.json(&office.pay("march", &[1])), "salvage"));
+    assert!(!has_warning(&fixture.json(&known), "salvage"));
+    assert!(!has_warning(&fixture.json(&fixture.send(2)), "salvage"));
+    assert!(has_warning(&fixture.json(&(fixture.send(0) + " --reference unknown")), "wallet salvage --from"));
+    assert!(has_warning(
+        &fixture.json(&(fixture.pay("march", &[1]) + " --dry-run")),
+        "wallet salvage --from"
+    ));
+    fixture.set_proxy_mode(ProxyMode::HidesHistory);
+    fixture.json("wallet salvage --from dev1 --finish");
+    assert!(!has_warning(&fixture.json(&fixture.pay("march", &[1])), "salvage"));
 }
 
 #[test]
 fn finishing_a_salvage_does_not_accept_the_gaps_of_an_incomplete_journal() {
-    let office = Office::open(false);
-    office.run_in(&Home::new(), &office.send(1));
-    office.handle(Handling::HidesHistory);
-    office.stops("wallet salvage --from dev1", "journal_incomplete");
-    office.stops("wallet salvage --from dev1 --finish", "journal_incomplete");
-    office.stops(&(office.send(0) + " --reference rent"), "journal_incomplete");
+    let fixture = WalletFixture::open(false);
+    fixture.run_in(&Home::new(), &fixture.send(1));
+    fixture.set_proxy_mode(ProxyMode::HidesHistory);
+    fixture.expect_error_code("wallet salvage --from dev1", "journal_incomplete");
+    fixture.expect_error_code("wallet salvage --from dev1 --finish", "journal_incomplete");
+    fixture.expect_error_code(&(fixture.send(0) + " --reference rent"), "journal_incomplete");
 }
 
 #[test]
 fn a_cancelled_reference_and_an_owed_row_warn_if_an_equal_payment_has_succeeded_since() {
-    let office = Office::open(false);
-    let rent = office.send(0) + " --reference rent";
-    let march = office.pay("march", &[1, 2]);
-    office.json(&office.send(2));
-    office.handle(Handling::Loses);
-    office.json(&format!("{rent} --wait submitted"));
-    office.json(&format!("{march} --wait submitted"));
-    office.handle(Handling::Forwards);
-    office.json("wallet cancel --run rent --release");
-    office.json(&office.send(0));
-    office.json(&(office.send(1) + " --reference by-hand"));
+    let fixture = WalletFixture::open(false);
+    let rent = fixture.send(0) + " --reference rent";
+    let march = fixture.pay("march", &[1, 2]);
+    fixture.json(&fixture.send(2));
+    fixture.set_proxy_mode(ProxyMode::Loses);
+    fixture.json(&format!("{rent} --wait submitted"));
+    fixture.json(&format!("{march} --wait submitted"));
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    fixture.json("wallet cancel --run rent --release");
+    fixture.json(&fixture.send(0));
+    fixture.json(&(fixture.send(1) + " --reference by-hand"));
 
-    assert!(warns(&office.json(&rent), "this payment may be paid twice"));
-    let preview = office.json(&format!("{march} --dry-run"));
-    assert!(warns(&preview, "row 2 may be paid twice") && warns(&preview, "by-hand"), "{preview}");
+    assert!(has_warning(&fixture.json(&rent), "this payment may be paid twice"));
+    let preview = fixture.json(&format!("{march} --dry-run"));
+    assert!(
+        has_warning(&preview, "row 2 may be paid twice") && has_warning(&preview, "by-hand"),
+        "{preview}"
+    );
 }
 
 #[test]
 fn released_rows_are_named_before_anything_is_signed() {
-    let office = Office::open(false);
-    office.handle(Handling::Rejects(person(0)));
-    office.stops(&office.pay("march", &[0, 1]), "insufficient_funds");
-    office.handle(Handling::Forwards);
-    assert!(warns(&office.json(&(office.pay("bonus", &[2]) + " --dry-run")), "row 3 of run"));
+    let fixture = WalletFixture::open(false);
+    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
+    fixture.expect_error_code(&fixture.pay("march", &[0, 1]), "insufficient_funds");
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    assert!(has_warning(&fixture.json(&(fixture.pay("bonus", &[2]) + " --dry-run")), "row 3 of run"));
     // The draft is the last thing that the user sees before the confirmation.
-    let told = office.run(&office.send(2)).stderr;
-    assert!(told.find("row 3 of run").unwrap() < told.find("  amount ").unwrap(), "{told}");
+    let stderr = fixture.run(&fixture.send(2)).stderr;
+    assert!(stderr.find("row 3 of run").unwrap() < stderr.find("  amount ").unwrap(), "{stderr}");
 }
 
 #[test]
 fn a_trimmed_list_stops_with_or_without_a_run_name() {
-    let office = Office::open(false);
-    office.json(&office.pay("march", &[0]));
-    office.handle(Handling::Rejects(person(0)));
-    office.stops(&office.pay("march", &[0, 0]), "insufficient_funds");
-    office.handle(Handling::Forwards);
-    office.stops(&office.pay("march", &[0]), "equal_payment");
-    office.stops("wallet pay march.csv --from dev1", "equal_payment");
-    office.json(&office.pay("march", &[0, 0]));
-    assert_eq!(office.received(), [2, 0, 0]);
+    let fixture = WalletFixture::open(false);
+    fixture.json(&fixture.pay("march", &[0]));
+    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
+    fixture.expect_error_code(&fixture.pay("march", &[0, 0]), "insufficient_funds");
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    fixture.expect_error_code(&fixture.pay("march", &[0]), "equal_payment");
+    fixture.expect_error_code("wallet pay march.csv --from dev1", "equal_payment");
+    fixture.json(&fixture.pay("march", &[0, 0]));
+    assert_eq!(fixture.received(), [2, 0, 0]);
 }
 
 #[test]
 fn a_cancelled_row_does_not_get_the_receipt_of_a_deleted_equal_row() {
-    let office = Office::open(false);
+    let fixture = WalletFixture::open(false);
     let pay = |notes: &[&str]| {
         let rows: String = notes.iter().map(|note| format!("{},1 wei,{note}\n", person(0))).collect();
-        std::fs::write(office.home.folder().join("bills.csv"), format!("to,amount,note\n{rows}")).unwrap();
+        std::fs::write(fixture.home.folder().join("bills.csv"), format!("to,amount,note\n{rows}")).unwrap();
         "wallet pay bills.csv --from dev1 --run bills"
     };
-    office.json(pay(&["first"]));
-    office.handle(Handling::Rejects(person(0)));
-    office.stops(pay(&["first", "second"]), "insufficient_funds");
-    office.handle(Handling::Forwards);
-    office.follow(&office.stops(pay(&["second"]), "equal_payment"), "wallet cancel");
+    fixture.json(pay(&["first"]));
+    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
+    fixture.expect_error_code(pay(&["first", "second"]), "insufficient_funds");
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    fixture.follow(&fixture.expect_error_code(pay(&["second"]), "equal_payment"), "wallet cancel");
 
-    let hint = office.stops(pay(&["second"]), "equal_payment")["hint"].to_string();
+    let hint = fixture.expect_error_code(pay(&["second"]), "equal_payment")["hint"].to_string();
     assert!(hint.contains("first") && hint.contains("back into the file"), "{hint}");
-    office.stops("wallet pay bills.csv --from dev1", "equal_payment");
+    fixture.expect_error_code("wallet pay bills.csv --from dev1", "equal_payment");
     for note in ["first", "first, reworded"] {
-        assert_eq!(office.json(pay(&[&format!("\"{note}\"")]))["skipped"], 1);
+        assert_eq!(fixture.json(pay(&[&format!("\"{note}\"")]))["skipped"], 1);
     }
-    assert_eq!(office.received(), [1, 0, 0]);
-    assert_eq!(office.json(pay(&["second", "first"]))["paid"], 1);
+    assert_eq!(fixture.received(), [1, 0, 0]);
+    assert_eq!(fixture.json(pay(&["second", "first"]))["paid"], 1);
     for note in ["first", "second"] {
-        assert_eq!(office.json(pay(&[note]))["skipped"], 1);
+        assert_eq!(fixture.json(pay(&[note]))["skipped"], 1);
     }
-    assert_eq!(office.received(), [2, 0, 0]);
+    assert_eq!(fixture.received(), [2, 0, 0]);
 }
 
 #[test]
 fn the_hint_for_a_rejected_row_says_only_once_to_run_the_command_again() {
-    let office = Office::open(false);
-    office.handle(Handling::Rejects(person(0)));
-    let hint = office.stops(&office.pay("march", &[0]), "insufficient_funds")["hint"].to_string();
+    let fixture = WalletFixture::open(false);
+    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
+    let hint =
+        fixture.expect_error_code(&fixture.pay("march", &[0]), "insufficient_funds")["hint"].to_string();
     assert!(hint.contains("run the same command again") && !hint.contains("repeat"), "{hint}");
 }
 
 #[test]
 fn a_send_that_equals_a_cancelled_row_is_not_told_to_resume_it() {
-    let office = Office::open(false);
-    office.handle(Handling::Loses);
-    office.json(&(office.pay("march", &[0]) + " --wait submitted"));
-    office.json("wallet cancel --run march --wait submitted");
-    let hint = office.stops(&office.send(0), "equal_payment")["hint"].to_string();
+    let fixture = WalletFixture::open(false);
+    fixture.set_proxy_mode(ProxyMode::Loses);
+    fixture.json(&(fixture.pay("march", &[0]) + " --wait submitted"));
+    fixture.json("wallet cancel --run march --wait submitted");
+    let hint = fixture.expect_error_code(&fixture.send(0), "equal_payment")["hint"].to_string();
     assert!(hint.contains("repeat the command that began it") && !hint.contains("resume"), "{hint}");
 }
 
 #[test]
 fn submitting_an_old_transaction_says_when_it_was_executed() {
-    let office = Office::open(false);
-    office.listed();
-    office.json("wallet sign --from dev1 --to dev2 1 --nonce 0 --max-fee 9gwei --tip 1gwei --out rent.tx");
-    assert_eq!(office.json("wallet submit rent.tx")["already_executed"], Value::Null);
-    let repeated = office.json("wallet submit rent.tx");
+    let fixture = WalletFixture::open(false);
+    fixture.listed_payments();
+    fixture.json("wallet sign --from dev1 --to dev2 1 --nonce 0 --max-fee 9gwei --tip 1gwei --out rent.tx");
+    assert_eq!(fixture.json("wallet submit rent.tx")["already_executed"], Value::Null);
+    let repeated = fixture.json("wallet submit rent.tx");
     assert!(repeated["already_executed"] == true && repeated["executed_at"].is_u64(), "{repeated}");
     assert!(
-        office
-            .run_in(&Home::new(), &format!("wallet submit {}/rent.tx", office.home.folder().display()))
+        fixture
+            .run_in(&Home::new(), &format!("wallet submit {}/rent.tx", fixture.home.folder().display()))
             .stdout
             .contains("UTC, before this command")
     );
@@ -166,15 +173,15 @@ fn a_unique_prefix_stands_for_an_id() {
 
 #[test]
 fn a_prefix_of_several_ids_selects_nothing() {
-    let office = Office::open(false);
-    office.handle(Handling::Rejects(person(0)));
+    let fixture = WalletFixture::open(false);
+    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
     // Among this many ids, two share their first four digits, except in one of 10^13 runs.
-    office.stops(&office.pay("march", &[0; 2_000]), "insufficient_funds");
-    let listed = office.home.run(&["wallet", "payments", "--json", "--rpc", &office.rpc]).json();
+    fixture.expect_error_code(&fixture.pay("march", &[0; 2_000]), "insufficient_funds");
+    let listed = fixture.home.run(&["wallet", "payments", "--json", "--rpc", &fixture.rpc]).json();
     let mut prefixes = Vec::from_iter(listed["payments"].as_array().unwrap().iter().map(|row| &id(row)[..6]));
     prefixes.sort_unstable();
     let shared = prefixes.windows(2).find(|pair| pair[0] == pair[1]).unwrap();
-    office.stops(&format!("wallet cancel {}", shared[0]), "usage");
+    fixture.expect_error_code(&format!("wallet cancel {}", shared[0]), "usage");
 }
 
 #[test]
@@ -185,55 +192,56 @@ fn importing_a_key_points_to_the_salvage() {
 
 #[test]
 fn without_a_node_the_journal_is_shown_as_unchecked() {
-    let office = Office::open(false);
-    office.handle(Handling::Loses);
-    office.json(&(office.pay("march", &[0]) + " --wait submitted"));
+    let fixture = WalletFixture::open(false);
+    fixture.set_proxy_mode(ProxyMode::Loses);
+    fixture.json(&(fixture.pay("march", &[0]) + " --wait submitted"));
     let [closed, ..] = crate::support::process::ports();
-    let payments = office.json(&format!("wallet payments --rpc {closed}"));
+    let payments = fixture.json(&format!("wallet payments --rpc {closed}"));
     assert!(payments["unchecked"] == true && payments["payments"][0]["state"] == "pending", "{payments}");
-    let runs = office.run(&format!("wallet runs march --rpc {closed}"));
+    let runs = fixture.run(&format!("wallet runs march --rpc {closed}"));
     assert!(runs.stdout.contains("1 pending") && runs.stderr.contains("unchecked"), "{runs:?}");
 }
 
 #[test]
 fn the_funding_hint_sends_enough() {
-    let office = Office::open(false);
+    let fixture = WalletFixture::open(false);
     let send = format!("wallet send --from dev1 --to {} 1234567", person(0));
-    let hint = office.stops(&send, "insufficient_funds")["hint"].take();
-    office.json(hint.as_str().unwrap().split_once("synod ").unwrap().1);
-    office.json(&send);
+    let hint = fixture.expect_error_code(&send, "insufficient_funds")["hint"].take();
+    fixture.json(hint.as_str().unwrap().split_once("synod ").unwrap().1);
+    fixture.json(&send);
 }
 
 #[test]
 fn a_rejection_states_its_amounts_in_syn() {
-    let office = Office::open(false);
-    office.listed();
-    office
+    let fixture = WalletFixture::open(false);
+    fixture.listed_payments();
+    fixture
         .json("wallet sign --from dev1 --to dev2 2000000 --nonce 0 --max-fee 9gwei --tip 1gwei --out all.tx");
-    let message = office.stops("wallet submit all.tx", "insufficient_funds")["message"].to_string();
+    let message =
+        fixture.expect_error_code("wallet submit all.tx", "insufficient_funds")["message"].to_string();
     assert!(message.contains("has 1000000 SYN") && !message.contains("wei"), "{message}");
 }
 
 #[test]
 fn the_salvage_hint_does_not_repeat_the_pruned_node() {
-    let office = Office::open(false);
-    office.run_in(&Home::new(), &office.send(1));
-    office.handle(Handling::HidesHistory);
-    office.stops("wallet salvage --from dev1", "journal_incomplete");
-    let send = format!("{} --reference rent --rpc {}", office.send(0), office.proxy.url);
-    let hint = office.stops(&send, "journal_incomplete")["hint"].take();
+    let fixture = WalletFixture::open(false);
+    fixture.run_in(&Home::new(), &fixture.send(1));
+    fixture.set_proxy_mode(ProxyMode::HidesHistory);
+    fixture.expect_error_code("wallet salvage --from dev1", "journal_incomplete");
+    let send = format!("{} --reference rent --rpc {}", fixture.send(0), fixture.proxy.url);
+    let hint = fixture.expect_error_code(&send, "journal_incomplete")["hint"].take();
     assert!(advice(hint.as_str().unwrap(), "salvage").unwrap().ends_with("--rpc URL"), "{hint}");
 }
 
 #[test]
 fn a_send_after_a_cancellation_offers_the_early_retry_while_it_waits() {
-    let office = Office::open(true);
-    office.handle(Handling::Loses);
-    let line = office.send(0) + " --timeout 1";
-    let lost = office.stops(&line, "still_pending");
-    office.handle(Handling::Forwards);
-    office.json(&format!("wallet cancel {}", id(&lost["details"])));
-    let waited = office.run(&line).stderr;
+    let fixture = WalletFixture::open(true);
+    fixture.set_proxy_mode(ProxyMode::Loses);
+    let line = fixture.send(0) + " --timeout 1";
+    let lost = fixture.expect_error_code(&line, "still_pending");
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    fixture.json(&format!("wallet cancel {}", id(&lost["details"])));
+    let waited = fixture.run(&line).stderr;
     let (before_timeout, _) = waited.split_once("error:").unwrap();
     assert!(before_timeout.contains("press Ctrl-C and repeat the command with --retry-now, at the risk"));
     assert!(!before_timeout.contains("waiting for a block"), "{waited}");
@@ -241,24 +249,27 @@ fn a_send_after_a_cancellation_offers_the_early_retry_while_it_waits() {
 
 #[test]
 fn a_changed_amount_warns_only_within_a_named_run_or_without_a_name() {
-    let office = Office::open(false);
-    office.json(&office.pay("march", &[0]));
-    std::fs::write(office.home.folder().join("raise.csv"), format!("to,amount\n{},2 wei\n", person(0)))
+    let fixture = WalletFixture::open(false);
+    fixture.json(&fixture.pay("march", &[0]));
+    std::fs::write(fixture.home.folder().join("raise.csv"), format!("to,amount\n{},2 wei\n", person(0)))
         .unwrap();
     let warns_with = |flags: &str| {
-        warns(&office.json(&format!("wallet pay raise.csv --from dev1 --dry-run {flags}")), "another amount")
+        has_warning(
+            &fixture.json(&format!("wallet pay raise.csv --from dev1 --dry-run {flags}")),
+            "another amount",
+        )
     };
     assert_eq!(["--run april", "--run march", ""].map(warns_with), [false, true, true]);
 }
 
 #[test]
 fn the_listing_does_not_call_a_corrected_row_owed() {
-    let office = Office::open(false);
-    office.handle(Handling::Rejects(person(0)));
-    office.stops(&office.pay("march", &[0]), "insufficient_funds");
-    office.handle(Handling::Forwards);
-    assert!(warns(&office.json(&office.pay("march", &[1])), "if you have corrected or dropped"));
-    let listing = office.run("wallet payments").stdout;
+    let fixture = WalletFixture::open(false);
+    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
+    fixture.expect_error_code(&fixture.pay("march", &[0]), "insufficient_funds");
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    assert!(has_warning(&fixture.json(&fixture.pay("march", &[1])), "if you have corrected or dropped"));
+    let listing = fixture.run("wallet payments").stdout;
     assert!(
         listing.contains("if you have corrected or dropped") && !listing.contains("still owed"),
         "{listing}"
@@ -272,41 +283,41 @@ fn blocks_on_demand_cause_no_warning_about_a_restored_key() {
         net.json(&["testnet", "mine", "2"]);
         let paid =
             net.json(&["wallet", "send", "--from", "dev9", "--to", "dev1", "1", "--reference", reference]);
-        assert!(!warns(&paid, "salvage"), "{paid}");
+        assert!(!has_warning(&paid, "salvage"), "{paid}");
     }
 }
 
 #[test]
 fn a_forced_list_that_stops_for_a_decision_claims_no_payment() {
-    let office = Office::open(false);
-    office.handle(Handling::Rejects(person(1)));
-    office.stops(&office.pay("march", &[0, 1, 2]), "insufficient_funds");
-    office.handle(Handling::Forwards);
-    office.received();
-    let forced = office.run(&(office.pay("april", &[0, 1, 2]) + " --force"));
+    let fixture = WalletFixture::open(false);
+    fixture.set_proxy_mode(ProxyMode::Rejects(person(1)));
+    fixture.expect_error_code(&fixture.pay("march", &[0, 1, 2]), "insufficient_funds");
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    fixture.received();
+    let forced = fixture.run(&(fixture.pay("april", &[0, 1, 2]) + " --force"));
     assert!(forced.stdout.starts_with("nothing was paid now"), "{forced:?}");
     assert!(forced.stderr.contains("rows 3-4 stayed unsent"), "{forced:?}");
 }
 
 #[test]
 fn a_bump_of_a_cancellation_names_the_cancelled_payment() {
-    let office = Office::open(true);
+    let fixture = WalletFixture::open(true);
     let unmined =
-        |line: &str| office.run_unmined(&office.home, &format!("{line} --wait submitted --json")).json();
-    let payment = unmined(&office.send(0));
+        |line: &str| fixture.run_unmined(&fixture.home, &format!("{line} --wait submitted --json")).json();
+    let payment = unmined(&fixture.send(0));
     let cancellation = unmined(&format!("wallet cancel {}", id(&payment)));
     for bumped in [cancellation, payment] {
         let shown =
-            office.run_unmined(&office.home, &format!("wallet bump {} --wait submitted", id(&bumped)));
+            fixture.run_unmined(&fixture.home, &format!("wallet bump {} --wait submitted", id(&bumped)));
         assert!(shown.stdout.starts_with("✓ cancellation of the payment of"), "{shown:?}");
     }
 }
 
 #[test]
 fn a_taken_reference_names_its_payment() {
-    let office = Office::open(false);
-    let paid = office.json(&(office.send(0) + " --reference rent"));
-    let refused = office.stops(&(office.send(1) + " --reference rent"), "reference_taken");
+    let fixture = WalletFixture::open(false);
+    let paid = fixture.json(&(fixture.send(0) + " --reference rent"));
+    let refused = fixture.expect_error_code(&(fixture.send(1) + " --reference rent"), "reference_taken");
     assert_eq!(refused["details"]["other"], paid["id"]);
     assert!(refused["message"].to_string().contains(&person(0).to_string()), "{refused}");
 }

@@ -11,13 +11,13 @@ use serde_json::{Value, json};
 use synod_types::amount::SYN;
 
 use crate::support::deadline::{RunInTime, WaitInTime, until, watching};
-use crate::support::node::{FakeNode, Mood, genesis};
+use crate::support::node::{FakeNode, SubmitFault, genesis};
 use crate::support::{Home, ran};
 
 const SEND: [&str; 8] = ["wallet", "send", "--json", "--from", "dev0", "--to", "dev1", "12.5"];
 const PAID: u128 = 25 * SYN / 2;
 
-fn with<'a>(line: &[&'a str], more: &[&'a str]) -> Vec<&'a str> {
+fn with_arguments<'a>(line: &[&'a str], more: &[&'a str]) -> Vec<&'a str> {
     [line, more].concat()
 }
 
@@ -51,15 +51,15 @@ fn send_signs_locally_waits_for_inclusion_and_prints_the_receipt() {
     assert_eq!((&paid["depth"], &paid["nonce"], &paid["resumed"]), (&1.into(), &0.into(), &false.into()));
     assert_eq!(node.payments(), [(0, PAID)]);
 
-    let told = home.run(&["wallet", "send", "--from", "dev0", "--to", "dev1", "1"]);
-    assert_eq!(told.code, 0, "{told:?}");
+    let output = home.run(&["wallet", "send", "--from", "dev0", "--to", "dev1", "1"]);
+    assert_eq!(output.code, 0, "{output:?}");
     assert!(
-        told.stdout.starts_with("✓ 1 SYN to dev1, in block 12, 1 of 6 confirmations\n"),
+        output.stdout.starts_with("✓ 1 SYN to dev1, in block 12, 1 of 6 confirmations\n"),
         "{}",
-        told.stdout
+        output.stdout
     );
-    assert!(told.stderr.contains("1 SYN (1000000000000000000 wei)"), "both forms: {}", told.stderr);
-    assert!(!told.stderr.contains('\x1b') && !told.stdout.contains('\x1b'), "no colours off a terminal");
+    assert!(output.stderr.contains("1 SYN (1000000000000000000 wei)"), "both forms: {}", output.stderr);
+    assert!(!output.stderr.contains('\x1b') && !output.stdout.contains('\x1b'), "no colours off a terminal");
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn wait_final_returns_only_once_the_payment_is_settled() {
     let node = FakeNode::start();
     node.mines_at_once(false);
     let home = Home::beside(&node);
-    let child = home.start(&with(&SEND, &["--wait", "final"]));
+    let child = home.start(&with_arguments(&SEND, &["--wait", "final"]));
     node.wait_for_submission(1);
     node.mine(98);
     node.mine(0);
@@ -80,16 +80,16 @@ fn a_timeout_leaves_the_outcome_unknown_and_repeating_the_command_resumes_the_pa
     let node = FakeNode::start();
     node.mines_at_once(false);
     let home = Home::beside(&node);
-    let first = home.run(&with(&SEND, &["--timeout", "1"])).error(5);
+    let first = home.run(&with_arguments(&SEND, &["--timeout", "1"])).error(5);
     assert_eq!((&first["code"], &first["details"]["reason"]), (&"still_pending".into(), &"no_block".into()));
     assert_eq!(home.unresolved().len(), 1);
 
-    let resumed = home.run(&with(&SEND, &["--wait", "submitted"])).json();
+    let resumed = home.run(&with_arguments(&SEND, &["--wait", "submitted"])).json();
     assert_eq!((&resumed["id"], &resumed["resumed"]), (&first["details"]["id"], &true.into()));
     node.mine(0);
     assert_eq!(node.payments(), [(0, PAID)]);
     // The first payment was reported, so the same command makes a new one.
-    let next = home.run(&with(&SEND, &["--wait", "submitted"])).json();
+    let next = home.run(&with_arguments(&SEND, &["--wait", "submitted"])).json();
     assert_eq!((&next["nonce"], &next["resumed"]), (&1.into(), &false.into()));
 }
 
@@ -98,7 +98,7 @@ fn a_payment_that_was_not_reported_is_resumed_even_when_it_is_final_and_others_f
     for depth in [0, 200] {
         let node = FakeNode::start();
         let home = Home::beside(&node);
-        assert_eq!(home.run_unheard(&SEND).error_code(1), "output");
+        assert_eq!(home.run_with_unwritable_stdout(&SEND).error_code(1), "output");
         node.mine(depth);
         home.run(&["wallet", "send", "--json", "--from", "dev0", "--to", "dev1", "3"]).json();
         let resumed = home.run(&["wallet", "send", "--from", "dev0", "--to", "dev1", "12.5"]);
@@ -114,7 +114,7 @@ fn an_equal_send_after_a_reported_payment_makes_a_new_payment() {
     let node = FakeNode::start();
     node.mines_at_once(false);
     let home = Home::beside(&node);
-    let submitted = with(&SEND, &["--wait", "submitted"]);
+    let submitted = with_arguments(&SEND, &["--wait", "submitted"]);
     home.run(&submitted).json();
     // The command succeeds, although the reader of its output has gone.
     let (reader, writer) = std::io::pipe().unwrap();
@@ -128,8 +128,8 @@ fn an_equal_send_after_a_reported_payment_makes_a_new_payment() {
 fn again_makes_another_payment_and_its_hint_does_not_make_a_third() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
-    home.run_unheard(&SEND).error(1);
-    let again = home.run_unheard(&with(&SEND, &["--again"])).error(1);
+    home.run_with_unwritable_stdout(&SEND).error(1);
+    let again = home.run_with_unwritable_stdout(&with_arguments(&SEND, &["--again"])).error(1);
     assert!(again["hint"].as_str().unwrap().contains("synod wallet resume 0x"), "{again}");
     assert_eq!(home.run(&SEND).json()["nonce"], 1);
     assert_eq!(node.payments(), [(0, PAID), (1, PAID)]);
@@ -141,7 +141,7 @@ fn a_record_of_an_earlier_release_is_resumed_only_while_it_is_in_no_block() {
         let node = FakeNode::start();
         node.mines_at_once(is_mined);
         let home = Home::beside(&node);
-        let submitted = with(&SEND, &["--wait", "submitted"]);
+        let submitted = with_arguments(&SEND, &["--wait", "submitted"]);
         let signed = sign_elsewhere(&node, "12.5");
         let directory = format!(
             "wallet/outbox/{}/{}",
@@ -160,10 +160,10 @@ fn a_record_of_an_earlier_release_is_resumed_only_while_it_is_in_no_block() {
 fn a_payment_is_not_repeated_after_the_node_prunes_its_block() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
-    home.run_unheard(&SEND).error(1);
+    home.run_with_unwritable_stdout(&SEND).error(1);
     node.prune();
     assert_eq!(home.run(&SEND).error_code(5), "outcome_unknown");
-    assert_eq!(home.run(&with(&SEND, &["--again"])).json()["nonce"], 1);
+    assert_eq!(home.run(&with_arguments(&SEND, &["--again"])).json()["nonce"], 1);
     assert_eq!(home.run(&SEND).json()["nonce"], 2);
 }
 
@@ -171,7 +171,7 @@ fn a_payment_is_not_repeated_after_the_node_prunes_its_block() {
 fn a_pruned_payment_that_has_expired_since_is_not_made_again() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
-    home.run_unheard(&with(&SEND, &["--valid-until", "12"])).error(1);
+    home.run_with_unwritable_stdout(&with_arguments(&SEND, &["--valid-until", "12"])).error(1);
     node.mine(5);
     node.prune();
     assert_eq!(home.run(&SEND).error_code(5), "outcome_unknown");
@@ -194,7 +194,7 @@ fn the_faucet_resumes_a_payment_that_has_emptied_its_payer() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
     let faucet = ["testnet", "faucet", "--json", "dev9"];
-    home.run_unheard(&faucet).error(1);
+    home.run_with_unwritable_stdout(&faucet).error(1);
     node.set_balance(synod_testnet::accounts::dev_accounts()[0].1, 0);
     assert_eq!(home.run(&faucet).json()["resumed"], true);
     assert_eq!(node.payments(), [(0, 100 * SYN)]);
@@ -205,7 +205,7 @@ fn a_waiting_command_follows_a_bump_from_another_terminal() {
     let node = FakeNode::start();
     node.mines_at_once(false);
     let home = Home::beside(&node);
-    let first = home.run_unheard(&with(&SEND, &["--wait", "submitted"])).error(1);
+    let first = home.run_with_unwritable_stdout(&with_arguments(&SEND, &["--wait", "submitted"])).error(1);
     let mut child = home.start(&["wallet", "send", "--from", "dev0", "--to", "dev1", "12.5"]);
     let mut note = String::new();
     watching(child.id(), || BufReader::new(child.stderr.as_mut().unwrap()).read_line(&mut note).unwrap());
@@ -234,18 +234,18 @@ fn a_missing_nonce_is_named_and_the_advice_fills_the_gap() {
 
 #[test]
 fn lost_responses_and_busy_nodes_cause_no_double_payment() {
-    for moods in [
-        vec![Mood::Deaf, Mood::Deaf],
-        vec![Mood::Mute],
-        vec![Mood::Busy, Mood::Mute, Mood::Deaf],
-        vec![Mood::Mute, Mood::Busy, Mood::Busy],
+    for faults in [
+        vec![SubmitFault::RequestLost, SubmitFault::RequestLost],
+        vec![SubmitFault::ResponseLost],
+        vec![SubmitFault::Busy, SubmitFault::ResponseLost, SubmitFault::RequestLost],
+        vec![SubmitFault::ResponseLost, SubmitFault::Busy, SubmitFault::Busy],
     ] {
         let node = FakeNode::start();
-        node.moods(&moods);
+        node.set_submit_faults(&faults);
         let home = Home::beside(&node);
         let paid = home.run(&SEND).json();
-        assert_eq!(paid["status"], "included", "{moods:?}");
-        assert_eq!(node.payments(), [(0, PAID)], "{moods:?}");
+        assert_eq!(paid["status"], "included", "{faults:?}");
+        assert_eq!(node.payments(), [(0, PAID)], "{faults:?}");
     }
 }
 
@@ -253,7 +253,7 @@ fn lost_responses_and_busy_nodes_cause_no_double_payment() {
 fn a_rejected_payment_stays_owed_until_it_is_repeated() {
     for code in ["fee_too_low", "insufficient_funds", "pool_full", "nonce_too_low"] {
         let node = FakeNode::start();
-        node.moods(&[Mood::Refuse(code)]);
+        node.set_submit_faults(&[SubmitFault::Refuse(code)]);
         let home = Home::beside(&node);
         let error = home.run(&SEND).error(3);
         assert_eq!(error["code"], code);
@@ -268,7 +268,7 @@ fn a_rejected_payment_stays_owed_until_it_is_repeated() {
 #[test]
 fn a_process_killed_between_writing_and_submitting_is_resumed() {
     let node = FakeNode::start();
-    node.moods(&[Mood::Hold]);
+    node.set_submit_faults(&[SubmitFault::Hold]);
     let home = Home::beside(&node);
     let mut child = home.start(&SEND);
     node.wait_for_hold();
@@ -286,7 +286,7 @@ fn a_process_killed_between_writing_and_submitting_is_resumed() {
 #[test]
 fn a_payment_that_a_killed_process_left_is_submitted_before_another_is_signed() {
     let node = FakeNode::start();
-    node.moods(&[Mood::Hold]);
+    node.set_submit_faults(&[SubmitFault::Hold]);
     let home = Home::beside(&node);
     let mut child = home.start(&SEND);
     node.wait_for_hold();
@@ -323,7 +323,7 @@ fn concurrent_equal_sends_make_only_one_payment() {
     let node = FakeNode::start();
     node.mines_at_once(false);
     let home = Home::beside(&node);
-    let line = with(&SEND, &["--timeout", "1"]);
+    let line = with_arguments(&SEND, &["--timeout", "1"]);
     let children: Vec<Child> = (0..3).map(|_| home.start(&line)).collect();
     let id = |child: Child| {
         // A command that starts late finds the first one ended, and times out itself.
@@ -366,7 +366,7 @@ fn a_payment_whose_nonce_was_used_elsewhere_fails_and_is_retried_with_the_next_n
     let lost = ran(child.output_in_time()).error(3);
     assert_eq!(lost["code"], "nonce_too_low");
     assert_eq!(home.unresolved()[0]["state"], "unpaid");
-    assert_eq!(home.run(&with(&SEND, &["--wait", "submitted"])).json()["nonce"], 1);
+    assert_eq!(home.run(&with_arguments(&SEND, &["--wait", "submitted"])).json()["nonce"], 1);
 }
 
 #[test]
@@ -390,7 +390,7 @@ fn bump_and_cancel_replace_the_pending_transaction() {
     let node = FakeNode::start();
     node.mines_at_once(false);
     let home = Home::beside(&node);
-    let first = home.run(&with(&SEND, &["--wait", "submitted"])).json();
+    let first = home.run(&with_arguments(&SEND, &["--wait", "submitted"])).json();
     let bumped = home.run(&["wallet", "bump", "--json", &id_of(&first), "--wait", "submitted"]).json();
     assert_ne!(id_of(&first), id_of(&bumped));
     assert_eq!(node.payments(), [(0, PAID)]);
@@ -442,10 +442,10 @@ fn a_transaction_signed_offline_is_submitted_once_and_only_to_its_own_network() 
     ];
     let raw = home.run(&sign);
     assert!(raw.stdout.starts_with("0x") && raw.stdout.lines().count() == 1, "{raw:?}");
-    let to_file = home.run(&with(&sign, &["--out", "payment.tx", "--json"])).json();
+    let to_file = home.run(&with_arguments(&sign, &["--out", "payment.tx", "--json"])).json();
     assert_eq!(to_file["raw"], raw.stdout.trim());
     assert_eq!(
-        home.run(&with(&sign, &["--out", "payment.tx", "--json"])).error_code(1),
+        home.run(&with_arguments(&sign, &["--out", "payment.tx", "--json"])).error_code(1),
         "file",
         "never overwritten"
     );
@@ -471,17 +471,17 @@ fn another_network_is_refused_until_it_is_accepted_by_name() {
     let home = Home::beside(&first);
     home.run(&["wallet", "balance", "--json", "dev0"]).json();
     let there = ["--rpc", &second.url()];
-    let refused = home.run(&with(&SEND, &there)).error(6);
+    let refused = home.run(&with_arguments(&SEND, &there)).error(6);
     assert_eq!(refused["code"], "wrong_network");
     assert_eq!(second.submissions(), 0);
     let hash = second.genesis().hash().to_string();
     let wrong = "0x1111111111111111111111111111111111111111111111111111111111111111";
     assert_eq!(
-        home.run(&with(&["wallet", "network", "--json", "--accept", wrong], &there)).error_code(6),
+        home.run(&with_arguments(&["wallet", "network", "--json", "--accept", wrong], &there)).error_code(6),
         "wrong_network"
     );
-    home.run(&with(&["wallet", "network", "--json", "--accept", &hash], &there)).json();
-    home.run(&with(&SEND, &there)).json();
+    home.run(&with_arguments(&["wallet", "network", "--json", "--accept", &hash], &there)).json();
+    home.run(&with_arguments(&SEND, &there)).json();
 }
 
 #[test]
@@ -526,12 +526,12 @@ fn a_payment_that_the_node_cannot_simulate_needs_force_and_a_gas_limit() {
     let built_in = "0x0000000000000000000000000000000000000004";
     let pay = ["wallet", "send", "--json", "--from", "dev0", "--to", built_in, "1"];
     for more in [&[][..], &["--force"], &["--gas-limit", "50000"]] {
-        let refused = home.run(&with(&pay, more)).error(1);
+        let refused = home.run(&with_arguments(&pay, more)).error(1);
         assert_eq!(refused["code"], "limit_exceeded", "{more:?}");
         assert!(refused["hint"].as_str().unwrap().contains("--force with --gas-limit"), "{refused}");
     }
     assert_eq!(node.payments(), []);
-    home.run(&with(&pay, &["--force", "--gas-limit", "50000"])).json();
+    home.run(&with_arguments(&pay, &["--force", "--gas-limit", "50000"])).json();
     assert_eq!(node.payments(), [(0, SYN)]);
 }
 
@@ -551,7 +551,7 @@ fn on_a_real_network_address_and_fee_are_shown_before_the_confirmation_prompt() 
             && place("  fee      at most") < place("this needs your confirmation")
     );
     assert_eq!(node.payments(), []);
-    let paid = home.run(&with(&send, &["--yes"]));
+    let paid = home.run(&with_arguments(&send, &["--yes"]));
     assert_eq!((paid.code, paid.stderr.matches("  nonce    0 on ").count()), (0, 1), "{paid:?}");
     assert_eq!(node.payments(), [(0, PAID)]);
 }
@@ -562,11 +562,11 @@ fn an_equal_transaction_from_elsewhere_stops_the_payment_until_the_user_decides(
         let node = FakeNode::start();
         node.mines_at_once(false);
         let home = Home::beside(&node);
-        home.run_unheard(&with(&SEND, &["--wait", "submitted"])).error(1);
+        home.run_with_unwritable_stdout(&with_arguments(&SEND, &["--wait", "submitted"])).error(1);
         let other = sign_elsewhere(&node, "12.5");
         node.mine(100);
         node.mines_at_once(true);
-        assert_eq!(home.run(&with(&SEND, &["--again"])).error_code(5), "outcome_ambiguous");
+        assert_eq!(home.run(&with_arguments(&SEND, &["--again"])).error_code(5), "outcome_ambiguous");
         let stopped = home.run(&SEND).error(5);
         assert_eq!(stopped["details"]["other"], other["id"]);
         assert_eq!(home.unresolved()[0]["state"], "ambiguous");
@@ -585,17 +585,17 @@ fn an_equal_transaction_from_elsewhere_stops_the_payment_until_the_user_decides(
 fn a_reference_always_shows_the_same_payment_even_after_pruning() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
-    let first = home.run(&with(&SEND, &["--reference", "rent-03"])).json();
-    home.run(&with(&SEND, &["--reference", "rent-04"])).json();
+    let first = home.run(&with_arguments(&SEND, &["--reference", "rent-03"])).json();
+    home.run(&with_arguments(&SEND, &["--reference", "rent-04"])).json();
     assert_eq!(node.payments(), [(0, PAID), (1, PAID)]);
     node.mine(100);
     node.prune();
-    let repeated = home.run(&with(&SEND, &["--reference", "RENT-03"])).json();
+    let repeated = home.run(&with_arguments(&SEND, &["--reference", "RENT-03"])).json();
     for field in ["id", "height", "fee"] {
         assert_eq!(repeated[field], first[field]);
     }
     assert_eq!(
-        home.run(&with(&SEND[..7], &["3", "--reference", "rent-03"])).error_code(2),
+        home.run(&with_arguments(&SEND[..7], &["3", "--reference", "rent-03"])).error_code(2),
         "reference_taken"
     );
     assert_eq!(node.submissions(), 2);
@@ -604,21 +604,24 @@ fn a_reference_always_shows_the_same_payment_even_after_pruning() {
 #[test]
 fn two_homes_never_sign_the_same_bytes() {
     for flags in [&[][..], &["--valid-until", "99", "--max-fee", "3gwei"]] {
-        let [one, other] =
-            [(); 2].map(|()| id_of(&Home::beside(&FakeNode::start()).run(&with(&SEND, flags)).json()));
+        let [one, other] = [(); 2]
+            .map(|()| id_of(&Home::beside(&FakeNode::start()).run(&with_arguments(&SEND, flags)).json()));
         assert_ne!(one, other);
     }
 }
 
 #[test]
 fn a_payment_succeeds_if_one_node_accepts_it_while_another_rejects_it_or_hangs() {
-    for mood in [Mood::Refuse("fee_too_low"), Mood::Hold] {
+    for fault in [SubmitFault::Refuse("fee_too_low"), SubmitFault::Hold] {
         let first = FakeNode::start();
         let second = FakeNode::start();
         let foreign = FakeNode::of(genesis(true, 2));
-        first.moods(&[mood; 100]);
+        first.set_submit_faults(&[fault; 100]);
         let nodes = [first.url(), foreign.url(), second.url()].join(",");
-        assert_eq!(Home::beside(&first).run(&with(&SEND, &["--rpc", &nodes])).json()["status"], "included");
+        assert_eq!(
+            Home::beside(&first).run(&with_arguments(&SEND, &["--rpc", &nodes])).json()["status"],
+            "included"
+        );
         assert_eq!(second.payments(), [(0, PAID)]);
         assert_eq!(foreign.submissions(), 0);
         first.release();
@@ -629,19 +632,19 @@ fn a_payment_succeeds_if_one_node_accepts_it_while_another_rejects_it_or_hangs()
 fn a_settled_payment_that_a_reorganisation_drops_is_reported_and_can_be_cancelled() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
-    let line = with(&SEND, &["--reference", "rent"]);
+    let line = with_arguments(&SEND, &["--reference", "rent"]);
     let id = id_of(&home.run(&line).json());
     node.mine(100);
     assert_eq!(home.run(&line).json()["status"], "settled");
     node.reorganise_everything();
-    let told = home.run(&["wallet", "balance", "dev0"]).stderr;
-    assert!(told.contains("a reorganisation has dropped") && told.contains(&id), "{told}");
+    let stderr = home.run(&["wallet", "balance", "dev0"]).stderr;
+    assert!(stderr.contains("a reorganisation has dropped") && stderr.contains(&id), "{stderr}");
 
-    node.moods(&[Mood::Refuse("insufficient_funds")]);
-    let blocked = home.run(&with(&SEND[..7], &["3"])).error(3);
+    node.set_submit_faults(&[SubmitFault::Refuse("insufficient_funds")]);
+    let blocked = home.run(&with_arguments(&SEND[..7], &["3"])).error(3);
     assert!(blocked["hint"].as_str().unwrap().contains(&format!("`synod wallet cancel {id}`")), "{blocked}");
     home.run(&["wallet", "cancel", "--json", &id]).json();
-    home.run(&with(&SEND[..7], &["3"])).json();
+    home.run(&with_arguments(&SEND[..7], &["3"])).json();
     assert_eq!(node.payments(), [(0, 0), (1, 3 * SYN)]);
 }
 
@@ -649,7 +652,7 @@ fn a_settled_payment_that_a_reorganisation_drops_is_reported_and_can_be_cancelle
 fn a_pruned_payment_that_the_user_calls_paid_is_not_repeated() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
-    home.run_unheard(&SEND).error(1);
+    home.run_with_unwritable_stdout(&SEND).error(1);
     node.prune();
     let id = id_of(&home.run(&SEND).error(5)["details"]);
     home.run(&["wallet", "resolve", "--json", &id, "--paid"]).json();
@@ -664,10 +667,10 @@ fn a_failed_cancellation_does_not_make_another_homes_transaction_a_receipt() {
     node.mines_at_once(false);
     let home = Home::beside(&node);
     let other = id_of(&sign_elsewhere(&node, "12.5"));
-    node.moods(&[Mood::Refuse("pool_full")]);
+    node.set_submit_faults(&[SubmitFault::Refuse("pool_full")]);
     home.run(&["wallet", "cancel", "--json", &other]).error(3);
     node.mine(100);
-    assert_eq!(home.run(&with(&SEND, &["--wait", "submitted"])).json()["nonce"], 1);
+    assert_eq!(home.run(&with_arguments(&SEND, &["--wait", "submitted"])).json()["nonce"], 1);
 }
 
 #[test]
@@ -677,7 +680,7 @@ fn the_blocks_of_an_isolated_node_neither_settle_a_payment_nor_extend_its_timeou
     let home = Home::beside(&node);
     home.run(&["wallet", "new", "--json", "alice"]).json();
     let send = ["wallet", "send", "--json", "--from", "alice", "--to", "alice", "1"];
-    let mut child = home.start(&with(&send, &["--wait", "final", "--timeout", "1"]));
+    let mut child = home.start(&with_arguments(&send, &["--wait", "final", "--timeout", "1"]));
     until("the command to time out although blocks arrive", || {
         node.mine(100);
         child.try_wait().unwrap().is_some()
@@ -727,7 +730,7 @@ fn a_reconnected_node_settles_nothing_before_it_has_caught_up() {
     let send = ["wallet", "send", "--json", "--from", "alice", "--to", "alice", "1", "--reference", "rent"];
     let paid = home.run(&send).json();
     node.mine(100);
-    let stopped = home.run(&with(&send, &["--wait", "final", "--timeout", "1"])).error(5);
+    let stopped = home.run(&with_arguments(&send, &["--wait", "final", "--timeout", "1"])).error(5);
     assert_eq!(stopped["details"]["reason"], "isolated");
     let shown = home.run(&["chain", "tx", "--json", paid["id"].as_str().unwrap()]).json();
     assert!(shown["warnings"].to_string().contains("no peer"), "{shown}");
@@ -739,10 +742,10 @@ fn a_reconnected_node_settles_nothing_before_it_has_caught_up() {
 fn a_settled_payment_that_a_reorganisation_dropped_can_be_cancelled() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
-    let send = with(&SEND, &["--reference", "rent"]);
+    let send = with_arguments(&SEND, &["--reference", "rent"]);
     home.run(&send).json();
     node.mine(100);
-    let paid = home.run(&with(&send, &["--wait", "final"])).json();
+    let paid = home.run(&with_arguments(&send, &["--wait", "final"])).json();
     node.reorganise_everything();
     home.run(&["wallet", "cancel", "--json", paid["id"].as_str().unwrap()]).json();
     assert_eq!(node.payments(), [(0, 0)]);

@@ -1,71 +1,71 @@
 //! Tests that a command does not succeed with the receipt of an earlier debt, unless it says so.
 
 use crate::support::net::Net;
-use crate::support::office::{Handling, Office, person};
-use crate::support::token::{self, SAYS_FALSE};
+use crate::support::token::{self, RETURNS_FALSE};
+use crate::support::wallet_fixture::{ProxyMode, WalletFixture, person};
 use crate::wallet::bookkeeping::write;
 
-/// Returns an office whose plain payment to person 0 has timed out, and was then mined.
-fn with_unseen_payment() -> Office {
-    let office = Office::open(true);
-    office.handle(Handling::Forwards);
-    assert_eq!(office.run_unmined(&office.home, &(office.send(0) + " --timeout 1")).code, 5);
-    office.settle();
-    office
+/// Returns a fixture whose plain payment to person 0 has timed out, and was then mined.
+fn with_unseen_payment() -> WalletFixture {
+    let fixture = WalletFixture::open(true);
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    assert_eq!(fixture.run_unmined(&fixture.home, &(fixture.send(0) + " --timeout 1")).code, 5);
+    fixture.settle();
+    fixture
 }
 
 #[test]
 fn an_unseen_payment_is_resumed_for_a_day() {
-    let office = with_unseen_payment();
-    office.let_hours_pass(23);
-    assert_eq!(office.json(&office.send(0))["resumed"], true);
-    assert_eq!(office.received(), [1, 0, 0]);
+    let fixture = with_unseen_payment();
+    fixture.advance_clock_hours(23);
+    assert_eq!(fixture.json(&fixture.send(0))["resumed"], true);
+    assert_eq!(fixture.received(), [1, 0, 0]);
 }
 
 #[test]
 fn after_a_day_an_equal_send_stops_until_the_unseen_payment_is_resumed_or_repeated() {
     for uses_again in [false, true] {
-        let office = with_unseen_payment();
-        office.let_hours_pass(25);
-        office.stops(&office.send(0), "equal_payment");
-        let stopped = office.stops(&office.send(0), "equal_payment");
+        let fixture = with_unseen_payment();
+        fixture.advance_clock_hours(25);
+        fixture.expect_error_code(&fixture.send(0), "equal_payment");
+        let stopped = fixture.expect_error_code(&fixture.send(0), "equal_payment");
         if uses_again {
-            office.json(&(office.send(0) + " --again"));
+            fixture.json(&(fixture.send(0) + " --again"));
         } else {
-            assert_eq!(office.follow(&stopped, "wallet resume")["id"], stopped["details"]["id"]);
+            assert_eq!(fixture.follow(&stopped, "wallet resume")["id"], stopped["details"]["id"]);
         }
-        assert!(office.listed().is_empty());
-        assert_eq!(office.json(&office.send(0))["resumed"], false);
-        assert_eq!(office.received()[0], 2 + usize::from(uses_again));
+        assert!(fixture.listed_payments().is_empty());
+        assert_eq!(fixture.json(&fixture.send(0))["resumed"], false);
+        assert_eq!(fixture.received()[0], 2 + usize::from(uses_again));
     }
 }
 
 #[test]
 fn a_late_cancellation_says_that_the_payment_was_made() {
-    let office = with_unseen_payment();
-    let cancel = format!("wallet cancel {}", office.listed()[0]["id"].as_str().unwrap());
-    let refused = office.stops(&cancel, "already_included");
+    let fixture = with_unseen_payment();
+    let cancel = format!("wallet cancel {}", fixture.listed_payments()[0]["id"].as_str().unwrap());
+    let refused = fixture.expect_error_code(&cancel, "already_included");
     assert!(refused["message"].to_string().contains("the payment was made"), "{refused}");
-    assert_eq!(office.follow(&refused, "wallet resume")["succeeded"], true);
+    assert_eq!(fixture.follow(&refused, "wallet resume")["succeeded"], true);
 }
 
 #[test]
 fn a_row_with_another_note_shows_both_notes() {
-    let office = Office::open(false);
-    let path = |name: &str| office.home.folder().join(name);
+    let fixture = WalletFixture::open(false);
+    let path = |name: &str| fixture.home.folder().join(name);
     let pay = |note: &str| {
         std::fs::write(path("bills.csv"), format!("to,amount,note\n{},1 wei,{note}\n", person(0))).unwrap();
         "wallet pay bills.csv --from dev1 --run march --out paid.csv"
     };
-    assert!(office.json(pay("invoice 17"))["rows"][0]["earlier_note"].is_null());
+    assert!(fixture.json(pay("invoice 17"))["rows"][0]["earlier_note"].is_null());
     let titles_of_0_7 = "row,to,name,amount,note,result,transaction,block,fee,asset,arrived,run,skipped\n";
     std::fs::write(path("paid.csv"), titles_of_0_7).unwrap();
 
-    let row = office.json(pay("invoice 18"))["rows"][0].take();
+    let row = fixture.json(pay("invoice 18"))["rows"][0].take();
     assert_eq!([&row["note"], &row["earlier_note"]], ["invoice 18", "invoice 17"]);
     let results = std::fs::read_to_string(path("paid.csv")).unwrap();
     assert!(results.contains(",invoice 18,paid,") && results.ends_with(",yes,invoice 17\n"), "{results}");
-    let shown = office.run(pay("invoice 18"));
+    let shown = fixture.run(pay("invoice 18"));
     let warning = shown.stderr.lines().find(|line| line.starts_with("warning:")).unwrap();
     assert!(shown.code == 0 && warning.contains("invoice 17") && warning.contains("invoice 18"), "{shown:?}");
 }
@@ -73,7 +73,7 @@ fn a_row_with_another_note_shows_both_notes() {
 #[test]
 fn a_named_run_stops_if_its_token_is_forgotten_or_added() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
-    token::deploy(&net, "gold", SAYS_FALSE);
+    token::deploy(&net, "gold", RETURNS_FALSE);
     let recurring = write(&net, "bonus.csv", &format!("to,amount\n{},3\n{},4\n", person(0), person(1)));
     let other = write(&net, "other.csv", &format!("to,amount\n{},5\n", person(2)));
     let pay = |file: &str, run: &str, flags: &[&str]| {

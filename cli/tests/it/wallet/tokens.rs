@@ -6,9 +6,9 @@ use synod_types::Address;
 use synod_vm::bench::assembler::assemble;
 
 use crate::support::net::Net;
-use crate::support::token::{IGNORES, KEEPS_A_FEE, MURKY, SAYS_FALSE, SILENT, balance, deploy};
+use crate::support::token::{IGNORES, KEEPS_A_FEE, RETURNS_FALSE, SILENT, SILENT_WITH_FEE, balance, deploy};
 use crate::support::{Ran, ran};
-use crate::wallet::bookkeeping::{said, statement, write};
+use crate::wallet::bookkeeping::{statement, successful_output, write};
 
 const ANN: Address = Address::repeat_byte(0x11);
 
@@ -16,7 +16,7 @@ const ANN: Address = Address::repeat_byte(0x11);
 fn payments_in_non_standard_tokens_report_their_real_outcome_and_are_not_repeated() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3", "--no-sync"]);
     no_transaction_that_succeeded_is_repeated(&net);
-    a_failure_by_the_word_of_an_earlier_release_is_read_again(&net);
+    a_failure_recorded_by_an_earlier_release_is_reevaluated(&net);
     dangerous_recipients_get_warnings(&net);
     a_statement_names_the_real_payer(&net);
 
@@ -26,7 +26,9 @@ fn payments_in_non_standard_tokens_report_their_real_outcome_and_are_not_repeate
     net.json(&["testnet", "stop", "1"]);
     net.json(&["testnet", "stop", "2"]);
     for line in [&["wallet", "balance", "dev5"][..], &["wallet", "history", "dev5", "--csv"]] {
-        net.until("a node that is cut off gets a warning", || said(&net, line).contains("may be behind"));
+        net.until("a node that is cut off gets a warning", || {
+            successful_output(&net, line).contains("may be behind")
+        });
     }
 }
 
@@ -34,7 +36,7 @@ fn payments_in_non_standard_tokens_report_their_real_outcome_and_are_not_repeate
 #[ignore = "long: .ci/long runs it"]
 fn a_list_stops_after_an_unclear_outcome() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3", "--no-sync"]);
-    let token = deploy(&net, "murky", MURKY);
+    let token = deploy(&net, "murky", SILENT_WITH_FEE);
     let list = write(&net, "list.csv", &format!("{ANN},10\n").repeat(1_100));
     let ended = ran(net.synod(&["wallet", "pay", &list, "--from", "dev5", "--token", "murky"]));
     assert!(ended.code == 5 && ended.stderr.contains("1100 stayed unsent"), "{ended:?}");
@@ -48,14 +50,14 @@ fn pay(net: &Net, asset: &str, more: &[&str]) -> Ran {
 }
 
 fn no_transaction_that_succeeded_is_repeated(net: &Net) {
-    for (name, habit, code, result, arrived) in [
-        ("liar", SAYS_FALSE, 0, "paid", Some("10")),
+    for (name, behaviour, code, result, arrived) in [
+        ("liar", RETURNS_FALSE, 0, "paid", Some("10")),
         ("taxed", KEEPS_A_FEE, 0, "paid", Some("9")),
         ("silent", SILENT, 0, "paid", Some("10")),
         ("deaf", IGNORES, 3, "failed", None),
-        ("murky", MURKY, 5, "unclear", None),
+        ("murky", SILENT_WITH_FEE, 5, "unclear", None),
     ] {
-        deploy(net, name, habit);
+        deploy(net, name, behaviour);
         assert_eq!(pay(net, name, &["--dry-run"]).code == 3, name == "deaf");
         let [first, second] = [(); 2].map(|()| {
             let ended = pay(net, name, &["--force"]);
@@ -77,7 +79,7 @@ fn no_transaction_that_succeeded_is_repeated(net: &Net) {
     }
 }
 
-fn a_failure_by_the_word_of_an_earlier_release_is_read_again(net: &Net) {
+fn a_failure_recorded_by_an_earlier_release_is_reevaluated(net: &Net) {
     let paid = pay(net, "liar", &[]).json();
     let row = &paid["rows"][0];
     let transaction = net.json(&["chain", "tx", row["id"].as_str().unwrap()])["transaction"].take();
@@ -100,17 +102,19 @@ fn a_failure_by_the_word_of_an_earlier_release_is_read_again(net: &Net) {
 
 fn dangerous_recipients_get_warnings(net: &Net) {
     let send = |from, to: &str, amount| {
-        said(net, &["wallet", "send", "--from", from, "--to", to, "--token", "liar", amount])
+        successful_output(net, &["wallet", "send", "--from", from, "--to", to, "--token", "liar", amount])
     };
     let [real, alike] = ["1", "2"].map(|middle| format!("0x1234{}5678", middle.repeat(32)));
     assert!(!send("dev5", &real, "1").contains("looks like"));
     assert!(send("dev5", &alike, "0").contains(&format!("only looks like {real}")));
     let list = write(net, "list.csv", &format!("{alike},1\nliar,1\n{},1\n{real},1\n", Address::ZERO));
-    let told = said(net, &["wallet", "pay", &list, "--from", "dev5", "--token", "liar", "--dry-run"]);
+    let preview =
+        successful_output(net, &["wallet", "pay", &list, "--from", "dev5", "--token", "liar", "--dry-run"]);
     for warning in ["only looks like", "the token's own contract", "the zero address"] {
-        assert_eq!(told.matches(warning).count(), 1, "{told}");
+        assert_eq!(preview.matches(warning).count(), 1, "{preview}");
     }
-    let is_marked = || said(net, &["wallet", "history", "dev5", "--limit", "1"]).contains("a third party");
+    let is_marked =
+        || successful_output(net, &["wallet", "history", "dev5", "--limit", "1"]).contains("a third party");
     assert!(!is_marked());
     send("dev6", "dev5", "0");
     assert!(is_marked());

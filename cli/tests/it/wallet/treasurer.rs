@@ -19,7 +19,7 @@ use synod_types::amount::{SYN, parse_amount};
 use crate::support::deadline::RunInTime;
 use crate::support::net::Net;
 use crate::support::proxy::Proxy;
-use crate::support::token::{self, KEEPS_A_FEE, SAYS_FALSE, WRAP};
+use crate::support::token::{self, KEEPS_A_FEE, RETURNS_FALSE, WRAP};
 use crate::support::{Ran, ran};
 use crate::wallet::bookkeeping::{statement, write};
 
@@ -48,7 +48,7 @@ struct Treasurer {
 
 #[test]
 fn overlapping_payment_lists_pay_each_recipient_the_listed_amounts_despite_failures() {
-    keep_books(1, 7);
+    simulate_months_of_payments(1, 7);
 }
 
 #[test]
@@ -56,24 +56,24 @@ fn overlapping_payment_lists_pay_each_recipient_the_listed_amounts_despite_failu
 fn overlapping_payment_lists_pay_each_recipient_the_listed_amounts_over_two_years() {
     let seeds =
         std::env::var("SYNOD_SEED").map_or(2..=5, |seed| seed.parse().unwrap()..=seed.parse().unwrap());
-    seeds.for_each(|seed| keep_books(seed, 24));
+    seeds.for_each(|seed| simulate_months_of_payments(seed, 24));
 }
 
-fn keep_books(seed: u64, months: usize) {
+fn simulate_months_of_payments(seed: u64, months: usize) {
     eprintln!("replay: SYNOD_SEED={seed} cargo test -p synod-cli --test it treasurer -- --ignored");
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3", "--no-sync"]);
     let contracts = [
         None,
-        Some(token::deploy(&net, "liar", SAYS_FALSE)),
+        Some(token::deploy(&net, "liar", RETURNS_FALSE)),
         Some(token::deploy(&net, "taxed", KEEPS_A_FEE)),
     ];
-    let proxy = Proxy::before(&net.rpc(0));
+    let proxy = Proxy::in_front_of(&net.rpc(0));
     let rows = (0..PEOPLE).map(|person| Row { person, asset: 0, tens: 1 }).collect();
     let mut treasurer =
         Treasurer { net, proxy, random: seed, contracts, rows, file: String::new(), paid: Vec::new() };
     let mut closed = None;
     for month in 0..months {
-        treasurer.month(month);
+        treasurer.pay_month(month);
         treasurer.net.json(&["contract", "send", ASSETS[1 + month % 2].0, WRAP, "--from", "dev5"]);
         if month == 3 {
             closed = Some(treasurer.close_a_period());
@@ -90,24 +90,24 @@ fn person(number: usize) -> Address {
 }
 
 impl Treasurer {
-    fn below(&mut self, end: usize) -> usize {
+    fn random_below(&mut self, end: usize) -> usize {
         self.random =
             self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.random >> 33) as usize % end
     }
 
     /// The first months are plain: coins only, and no names for the runs.
-    fn month(&mut self, month: usize) {
-        let raised = self.below(self.rows.len());
+    fn pay_month(&mut self, month: usize) {
+        let raised = self.random_below(self.rows.len());
         let is_plain = month < 2;
-        self.rows[raised].tens += if is_plain { 1 } else { self.below(2) as u128 };
+        self.rows[raised].tens += if is_plain { 1 } else { self.random_below(2) as u128 };
         self.file = format!("month {month}.csv");
-        self.save();
-        let is_named = !is_plain && self.below(3) > 0;
+        self.save_list();
+        let is_named = !is_plain && self.random_below(3) > 0;
         let run = if is_named { format!(" --run m{month}") } else { String::new() };
         let pay = format!("synod wallet pay '{}' --from dev5{run}", self.file);
         if !is_plain {
-            self.edit();
+            self.add_row_and_reorder();
             self.succeed(&format!("{pay} --dry-run"));
             self.check_balances();
         }
@@ -116,41 +116,41 @@ impl Treasurer {
             |row: &Row| earlier.iter().position(|paid| paid == row).map(|at| earlier.remove(at)).is_some();
         let (skipped, mut due): (Vec<Row>, Vec<Row>) = self.rows.iter().partition(|row| was_paid(row));
         if !is_plain && !due.is_empty() {
-            self.break_off(&pay, due.len(), is_named);
+            self.interrupt_payment(&pay, due.len(), is_named);
         }
-        if is_named && self.below(2) == 0 {
-            due.push(self.edit());
+        if is_named && self.random_below(2) == 0 {
+            due.push(self.add_row_and_reorder());
         }
-        let told = self.succeed(&pay);
+        let output = self.succeed(&pay);
         self.paid.extend(&due);
         self.check_balances();
 
         // A list that was all paid before this command may be owed once more, and the wallet says how to do that.
-        let is_repeated = !is_named && skipped.is_empty() && told.stdout.contains("nothing was paid now");
+        let is_repeated = !is_named && skipped.is_empty() && output.stdout.contains("nothing was paid now");
         self.paid.extend(if is_repeated { &due } else { &skipped });
-        for advice in advice(&told, &pay) {
+        for advice in suggested_commands(&output, &pay) {
             self.succeed(&advice);
             self.succeed(&advice);
         }
         self.check_balances();
-        assert!(skipped.is_empty() || told.stdout.contains("already paid"), "{told:?}");
+        assert!(skipped.is_empty() || output.stdout.contains("already paid"), "{output:?}");
         self.rows.truncate(6);
     }
 
     /// Adds a row, which may equal another, and changes the order.
-    fn edit(&mut self) -> Row {
+    fn add_row_and_reorder(&mut self) -> Row {
         let row = Row {
-            person: self.below(PEOPLE),
-            asset: self.below(ASSETS.len()),
-            tens: 1 + self.below(2) as u128,
+            person: self.random_below(PEOPLE),
+            asset: self.random_below(ASSETS.len()),
+            tens: 1 + self.random_below(2) as u128,
         };
         self.rows.push(row);
         self.rows.reverse();
-        self.save();
+        self.save_list();
         row
     }
 
-    fn save(&self) {
+    fn save_list(&self) {
         let line = |row: &Row| format!("{},{}0,{}\n", person(row.person), row.tens, ASSETS[row.asset].0);
         write(
             &self.net,
@@ -160,11 +160,11 @@ impl Treasurer {
     }
 
     /// The command times out or is killed in the middle. Its other transactions arrive late, or never.
-    fn break_off(&mut self, pay: &str, due: usize, is_named: bool) {
-        let passing = self.below(due);
-        let arrive_late = self.below(2) == 0;
+    fn interrupt_payment(&mut self, pay: &str, due: usize, is_named: bool) {
+        let passing = self.random_below(due);
+        let arrive_late = self.random_below(2) == 0;
         self.proxy.hold_after(passing);
-        if self.below(4) == 0 {
+        if self.random_below(4) == 0 {
             let ended = self.run(&format!("{pay} --timeout 1"));
             assert!(
                 ended.code == 5 && ended.stderr.contains("already submitted may still be paid"),
@@ -178,11 +178,11 @@ impl Treasurer {
             child.wait().unwrap();
             assert_eq!(impatient.error_code(1), "payment_in_progress");
         }
-        let mistyped = (is_named && self.below(2) == 0).then(|| self.run(&format!("{pay}x")));
+        let mistyped = (is_named && self.random_below(2) == 0).then(|| self.run(&format!("{pay}x")));
         self.proxy.open(arrive_late);
         if let Some(stopped) = mistyped {
             assert!(stopped.code == 5 && stopped.stderr.contains("was not started"), "{stopped:?}");
-            self.succeed(&advice(&stopped, pay).pop_first().unwrap());
+            self.succeed(&suggested_commands(&stopped, pay).pop_first().unwrap());
         }
     }
 
@@ -273,8 +273,8 @@ impl Treasurer {
 }
 
 /// The commands that an output spells out; and the user's own with `--again`, if that flag is mentioned.
-fn advice(told: &Ran, own: &str) -> BTreeSet<String> {
-    let text = [told.stdout.as_str(), &told.stderr].concat();
+fn suggested_commands(output: &Ran, own: &str) -> BTreeSet<String> {
+    let text = [output.stdout.as_str(), &output.stderr].concat();
     let spelled = text.split(['\n', '`']).map(str::trim).filter(|part| part.starts_with("synod "));
     spelled.map(str::to_owned).chain(text.contains("--again").then(|| format!("{own} --again"))).collect()
 }

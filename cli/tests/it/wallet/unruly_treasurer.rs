@@ -14,7 +14,7 @@ use serde_json::Value;
 use synod_consensus::Random;
 
 use crate::support::Ran;
-use crate::support::office::{Handling, Office, advice, person};
+use crate::support::wallet_fixture::{ProxyMode, WalletFixture, advice, person};
 
 const COMMANDS: usize = 7;
 const PEOPLE: [u8; 2] = [0, 1];
@@ -39,7 +39,7 @@ enum Belief {
 }
 
 struct Treasurer {
-    office: Office,
+    fixture: WalletFixture,
     random: Random,
     intentions: Vec<Intention>,
     month: usize,
@@ -75,10 +75,12 @@ fn check_seeds(is_mined: bool, count: u64) {
     let mut violations = Vec::new();
     for seed in first..first + count {
         eprintln!("replay: SYNOD_SEED={seed} cargo test -p synod-cli --test it unruly_treasurer");
-        let office = Office::open(is_mined);
-        let mut treasurer = Treasurer { office, random: Random::new(seed), intentions: Vec::new(), month: 0 };
-        if let Err(violation) =
-            (0..COMMANDS).try_for_each(|_| treasurer.act()).and_then(|()| treasurer.follow_hints())
+        let fixture = WalletFixture::open(is_mined);
+        let mut treasurer =
+            Treasurer { fixture, random: Random::new(seed), intentions: Vec::new(), month: 0 };
+        if let Err(violation) = (0..COMMANDS)
+            .try_for_each(|_| treasurer.run_random_command())
+            .and_then(|()| treasurer.follow_hints())
         {
             violations.push(format!("seed {seed}: {violation}: {:?}", treasurer.intentions));
         }
@@ -87,21 +89,21 @@ fn check_seeds(is_mined: bool, count: u64) {
 }
 
 impl Intention {
-    fn is(&self, listed: &Value) -> bool {
+    fn matches_listed(&self, listed: &Value) -> bool {
         listed["to"] == person(self.to).to_string() && listed["reference"].as_str() == self.name.as_deref()
     }
 }
 
 impl Treasurer {
-    fn act(&mut self) -> Verdict {
+    fn run_random_command(&mut self) -> Verdict {
         let to = self.pick(&[0, 0, 1]);
-        let rejects = Handling::Rejects(person(to));
-        let faults = [rejects, rejects, rejects, Handling::Loses, Handling::HidesAcceptance];
+        let rejects = ProxyMode::Rejects(person(to));
+        let faults = [rejects, rejects, rejects, ProxyMode::Loses, ProxyMode::HidesAcceptance];
         // Trouble is most instructive at the beginning, when the remaining commands can react to it.
         let is_faulty = self.intentions.is_empty() || self.random.below(4) == 0;
-        let handling = if is_faulty { self.pick(&faults) } else { Handling::Forwards };
+        let handling = if is_faulty { self.pick(&faults) } else { ProxyMode::Forwards };
         eprintln!("the proxy: {handling:?}");
-        self.office.handle(handling);
+        self.fixture.set_proxy_mode(handling);
         let wait = self.pick(&["submitted", "included", "included", "final"]);
         let flags = format!("--wait {wait} --timeout 1");
         match self.random.below(if self.intentions.is_empty() { 7 } else { 13 }) {
@@ -113,8 +115,9 @@ impl Treasurer {
             }
             4 => {
                 let name = format!("invoice-{to}-{}", self.random.below(2));
-                let ended = self.office.run(&format!("{} --reference {name} {flags}", self.office.send(to)));
-                self.note_named(&name, &[to], &ended);
+                let ended =
+                    self.fixture.run(&format!("{} --reference {name} {flags}", self.fixture.send(to)));
+                self.record_named_payments(&name, &[to], &ended);
             }
             5 => {
                 let again = self.pick(&["", "--again"]);
@@ -129,15 +132,15 @@ impl Treasurer {
                 self.replace(verb, &flags)?;
             }
         }
-        self.check(&[Belief::Paid])
+        self.check_received_amounts(&[Belief::Paid])
     }
 
     fn pay_list(&mut self, flags: &str) -> Verdict {
         let run = format!("month-{}", self.month);
-        let is_new = self.intentions.iter().all(|one| one.name.as_ref() != Some(&run));
-        let before = self.office.received();
-        let ended = self.office.run(&format!("{} {flags}", self.office.pay(&run, &PEOPLE)));
-        let after = self.office.received();
+        let is_new = self.intentions.iter().all(|intention| intention.name.as_ref() != Some(&run));
+        let before = self.fixture.received();
+        let ended = self.fixture.run(&format!("{} {flags}", self.fixture.pay(&run, &PEOPLE)));
+        let after = self.fixture.received();
         let claims_payment = is_new && ended.code == 0 && !ended.stdout.contains(", submitted");
         if claims_payment && PEOPLE.map(usize::from).iter().any(|to| after[*to] == before[*to]) {
             return Err("a new run has shown an old receipt".to_owned());
@@ -148,7 +151,10 @@ impl Treasurer {
             let replaced = ended.stderr.lines().find(|line| line.contains("gives up")).unwrap_or_default();
             for to in PEOPLE {
                 let is_replaced = |old: &&mut Intention| {
-                    let Some(name) = old.name.as_ref().filter(|_| old.to == to) else { return false };
+                    if old.to != to {
+                        return false;
+                    }
+                    let Some(name) = old.name.as_ref() else { return false };
                     [format!("row {}", to + 2), "rows 2-3".to_owned()]
                         .iter()
                         .any(|rows| replaced.contains(&format!("{rows} of run \"{name}\"")))
@@ -159,94 +165,102 @@ impl Treasurer {
                 }
             }
         }
-        self.note_named(&run, &PEOPLE, &ended);
+        self.record_named_payments(&run, &PEOPLE, &ended);
         Ok(())
     }
 
-    fn note_named(&mut self, name: &str, people: &[u8], ended: &Ran) {
+    fn record_named_payments(&mut self, name: &str, people: &[u8], ended: &Ran) {
         if has_stopped_early(ended) {
             return;
         }
         for to in people {
-            let known =
-                self.intentions.iter().position(|one| one.to == *to && one.name.as_deref() == Some(name));
-            let index = known.unwrap_or_else(|| self.intend(*to, Some(name.to_owned())));
-            self.believe(index, ended);
+            let known = self
+                .intentions
+                .iter()
+                .position(|intention| intention.to == *to && intention.name.as_deref() == Some(name));
+            let index = known.unwrap_or_else(|| self.add_intention(*to, Some(name.to_owned())));
+            self.update_belief(index, ended);
         }
     }
 
     /// Sends a plain payment, and returns its intention.
     fn send(&mut self, to: u8, flags: &str) -> Option<usize> {
-        let ended = self.office.run(&format!("{} {flags}", self.office.send(to)));
+        let ended = self.fixture.run(&format!("{} {flags}", self.fixture.send(to)));
         if has_stopped_early(&ended) {
             return None;
         }
         let find = |fits: &dyn Fn(&Intention) -> bool| {
-            self.intentions.iter().rposition(|one| one.to == to && fits(one))
+            self.intentions.iter().rposition(|intention| intention.to == to && fits(intention))
         };
         let paid_row = ended.stderr.lines().find(|line| line.contains("counts as")).unwrap_or_default();
         let is_resumed = ended.stderr.contains("resuming");
-        let retried = find(&|one| one.name.as_ref().is_some_and(|name| paid_row.contains(name)))
-            .or_else(|| find(&|one| one.name.is_none() && one.belief == Belief::Owed))
-            .or_else(|| find(&|one| one.name.is_none() && one.belief == Belief::GivenUp))
+        let retried = find(&|intention| intention.name.as_ref().is_some_and(|name| paid_row.contains(name)))
+            .or_else(|| find(&|intention| intention.name.is_none() && intention.belief == Belief::Owed))
+            .or_else(|| find(&|intention| intention.name.is_none() && intention.belief == Belief::GivenUp))
             .or_else(|| {
-                find(&|one| {
-                    one.belief == Belief::Owed
-                        && one.name.as_ref().is_some_and(|name| name.starts_with("month"))
+                find(&|intention| {
+                    intention.belief == Belief::Owed
+                        && intention.name.as_ref().is_some_and(|name| name.starts_with("month"))
                 })
             });
-        let index = match retried.filter(|_| is_resumed || !flags.contains("--again")) {
+        let retried = if is_resumed || !flags.contains("--again") { retried } else { None };
+        let index = match retried {
             Some(index)
                 if is_resumed || self.intentions[index].belief != Belief::GivenUp || !paid_row.is_empty() =>
             {
                 index
             }
-            _ => self.intend(to, None),
+            _ => self.add_intention(to, None),
         };
-        self.believe(index, &ended);
+        self.update_belief(index, &ended);
         Some(index)
     }
 
     /// The network loses a payment that was reported as made, and the wallet says so.
     fn lose_a_payment(&mut self, to: u8) {
-        self.office.handle(Handling::Forwards);
-        self.office.back_up();
+        self.fixture.set_proxy_mode(ProxyMode::Forwards);
+        self.fixture.back_up();
         let sent = self.send(to, "--timeout 2");
-        self.office.roll_back();
-        self.office.settle();
-        let mut told = self.office.run("wallet payments");
-        if let Some(command) = advice(&told.stderr, "reconcile") {
-            told = self.office.run(command);
+        self.fixture.roll_back();
+        self.fixture.settle();
+        let mut output = self.fixture.run("wallet payments");
+        if let Some(command) = advice(&output.stderr, "reconcile") {
+            output = self.fixture.run(command);
         }
-        if let Some(index) =
-            sent.filter(|_| told.stderr.contains("has dropped") || told.stdout.contains("lost "))
+        if let Some(index) = sent
+            && (output.stderr.contains("has dropped") || output.stdout.contains("lost "))
         {
             self.intentions[index].belief = Belief::Owed;
         }
     }
 
     fn replace(&mut self, verb: &str, flags: &str) -> Verdict {
-        let listed = self.office.listed();
+        let listed = self.fixture.listed_payments();
         let Some(payment) = listed.first() else { return Ok(()) };
-        let before = self.office.received();
-        let ended = self.office.run(&format!("wallet {verb} {} {flags}", payment["id"].as_str().unwrap()));
-        let is_target = |one: &Intention| one.is(payment);
+        let before = self.fixture.received();
+        let ended = self.fixture.run(&format!("wallet {verb} {} {flags}", payment["id"].as_str().unwrap()));
+        let is_target = |intention: &Intention| intention.matches_listed(payment);
         if verb == "bump" {
-            let bumped = self.intentions.iter().position(|one| is_target(one) && one.belief == Belief::Owed);
-            if let Some(index) = bumped.filter(|_| ended.stdout.contains("1 SYN to")) {
-                self.believe(index, &ended);
+            let bumped = self
+                .intentions
+                .iter()
+                .position(|intention| is_target(intention) && intention.belief == Belief::Owed);
+            if let Some(index) = bumped
+                && ended.stdout.contains("1 SYN to")
+            {
+                self.update_belief(index, &ended);
             }
             return Ok(());
         }
         match advice(&ended.stderr, "cancel --run") {
             Some(command) => {
-                self.office.run(&format!("{command} {flags}"));
-                self.give_up(|one| one.name.as_ref().is_some_and(|name| command.contains(name)));
+                self.fixture.run(&format!("{command} {flags}"));
+                self.give_up(|intention| intention.name.as_ref().is_some_and(|name| command.contains(name)));
             }
             None => self.give_up(is_target),
         }
         let has_only_rows = listed.iter().all(|payment| payment["reference"].to_string().contains("month"));
-        if has_only_rows && self.office.received() != before {
+        if has_only_rows && self.fixture.received() != before {
             return Err("a cancellation has paid a row".to_owned());
         }
         Ok(())
@@ -254,49 +268,53 @@ impl Treasurer {
 
     /// Finishes every listed payment. Afterwards, no intention may be unpaid.
     fn follow_hints(&mut self) -> Verdict {
-        self.office.handle(Handling::Forwards);
+        self.fixture.set_proxy_mode(ProxyMode::Forwards);
         for _ in 0..6 {
-            self.office.settle();
-            let listed = self.office.listed();
+            self.fixture.settle();
+            let listed = self.fixture.listed_payments();
             if listed.is_empty() {
-                return self.check(&[Belief::Owed, Belief::Submitted, Belief::Paid]);
+                return self.check_received_amounts(&[Belief::Owed, Belief::Submitted, Belief::Paid]);
             }
             for payment in listed {
                 let id = payment["id"].as_str().unwrap();
-                let is_same_debt = self.intentions.iter().any(|one| one.is_forced && one.is(&payment));
-                self.office.run(&match payment["state"] == "ambiguous" {
-                    true if is_same_debt => format!("wallet resolve {id} --paid"),
-                    true => format!("wallet resolve {id} --not-paid"),
-                    false if payment["state"] == "cancelling" => {
-                        format!("wallet cancel {id} --release --timeout 1")
-                    }
-                    false => format!("wallet resume {id} --timeout 1"),
-                });
+                let is_same_debt = self
+                    .intentions
+                    .iter()
+                    .any(|intention| intention.is_forced && intention.matches_listed(&payment));
+                let command = if payment["state"] == "ambiguous" {
+                    let decision = if is_same_debt { "--paid" } else { "--not-paid" };
+                    format!("wallet resolve {id} {decision}")
+                } else if payment["state"] == "cancelling" {
+                    format!("wallet cancel {id} --release --timeout 1")
+                } else {
+                    format!("wallet resume {id} --timeout 1")
+                };
+                self.fixture.run(&command);
             }
         }
         Err("the hints do not finish the payments".to_owned())
     }
 
     /// Checks that no person got more than was intended, or less than the intentions with the `due` beliefs.
-    fn check(&self, due: &[Belief]) -> Verdict {
-        for (to, received) in PEOPLE.into_iter().zip(self.office.received()) {
-            let own = || self.intentions.iter().filter(|one| one.to == to);
+    fn check_received_amounts(&self, due: &[Belief]) -> Verdict {
+        for (to, received) in PEOPLE.into_iter().zip(self.fixture.received()) {
+            let own = || self.intentions.iter().filter(|intention| intention.to == to);
             if received > own().count() {
                 return Err(format!("person {to} was paid twice"));
             }
-            if received < own().filter(|one| due.contains(&one.belief)).count() {
+            if received < own().filter(|intention| due.contains(&intention.belief)).count() {
                 return Err(format!("person {to} lacks one of the payments that are {due:?}"));
             }
         }
         Ok(())
     }
 
-    fn intend(&mut self, to: u8, name: Option<String>) -> usize {
+    fn add_intention(&mut self, to: u8, name: Option<String>) -> usize {
         self.intentions.push(Intention { to, name, belief: Belief::Owed, is_forced: false });
         self.intentions.len() - 1
     }
 
-    fn believe(&mut self, index: usize, ended: &Ran) {
+    fn update_belief(&mut self, index: usize, ended: &Ran) {
         let belief = &mut self.intentions[index].belief;
         *belief = match (ended.code, *belief) {
             (0, _) if ended.stdout.contains(", submitted") => Belief::Submitted,
@@ -307,7 +325,9 @@ impl Treasurer {
     }
 
     fn give_up(&mut self, fits: impl Fn(&Intention) -> bool) {
-        for intention in self.intentions.iter_mut().filter(|one| fits(one) && one.belief != Belief::Paid) {
+        for intention in
+            self.intentions.iter_mut().filter(|candidate| fits(candidate) && candidate.belief != Belief::Paid)
+        {
             intention.belief = Belief::GivenUp;
         }
     }

@@ -6,7 +6,7 @@ use crate::support::net::{Net, up};
 use crate::support::{Home, port_flags, ran};
 
 /// Runs a command that must succeed, and returns its text.
-fn text(net: &Net, arguments: &[&str]) -> String {
+fn successful_output(net: &Net, arguments: &[&str]) -> String {
     let ended = ran(net.synod(arguments));
     assert_eq!(ended.code, 0, "{ended:?}");
     for line in ended.stdout.lines().filter(|line| line.contains("0x") || line.contains(": synod ")) {
@@ -16,7 +16,7 @@ fn text(net: &Net, arguments: &[&str]) -> String {
 }
 
 /// The first `synod` command in `output` that follows `label`, as arguments.
-fn suggested<'a>(output: &'a str, label: &str) -> Vec<&'a str> {
+fn suggested_command<'a>(output: &'a str, label: &str) -> Vec<&'a str> {
     let (_, rest) = output.split_once(&format!("{label}: synod ")).unwrap();
     rest.lines().next().unwrap().split(' ').collect()
 }
@@ -36,32 +36,33 @@ fn the_help_is_printed_with_its_layout_and_with_plain_spaces() {
 #[test]
 fn up_status_and_reset_name_the_ordering_and_reset_prints_only_what_has_changed() {
     let net = Net::new();
-    let created = text(&net, &up(&["--protocol", "multi-paxos", "--n", "1"], &port_flags()));
+    let created = successful_output(&net, &up(&["--protocol", "multi-paxos", "--n", "1"], &port_flags()));
     assert!(created.contains("(consensus protocol): paxos\n"), "{created}");
-    net.json(&suggested(&created, "Try"));
-    assert!(text(&net, &["testnet", "status"]).contains("(consensus protocol): paxos"));
+    net.json(&suggested_command(&created, "Try"));
+    assert!(successful_output(&net, &["testnet", "status"]).contains("(consensus protocol): paxos"));
 
-    let reset = text(&net, &["testnet", "reset", "--ordering", "pow", "--mine", "0", "--nodes", "1"]);
+    let reset =
+        successful_output(&net, &["testnet", "reset", "--ordering", "pow", "--mine", "0", "--nodes", "1"]);
     assert!(reset.contains("  changed: --ordering pow --mine 0\n"), "{reset}");
     assert!(reset.contains("minerd") && !reset.contains("dev1") && !reset.contains("Try"), "{reset}");
-    let repeated = text(&net, &["testnet", "reset"]);
+    let repeated = successful_output(&net, &["testnet", "reset"]);
     assert!(!repeated.contains("changed") && !repeated.contains("minerd"), "{repeated}");
 
     net.json(&["testnet", "down"]);
     assert_eq!(net.json(&["testnet", "status"])["ordering"], "pow");
-    assert!(text(&net, &["testnet", "up"]).contains("(consensus protocol): pow\n"));
+    assert!(successful_output(&net, &["testnet", "up"]).contains("(consensus protocol): pow\n"));
 }
 
 #[test]
 fn testnet_up_suggests_a_command_that_prints_the_private_keys_of_funded_accounts() {
     let net = Net::new();
-    let created = text(&net, &up(&["--ordering", "paxos", "--nodes", "1"], &port_flags()));
-    let command = suggested(&created, "private keys");
-    net.refuses(&["wallet", "export", "dev0"], &command.join(" "));
+    let created = successful_output(&net, &up(&["--ordering", "paxos", "--nodes", "1"], &port_flags()));
+    let command = suggested_command(&created, "private keys");
+    net.assert_fails_with(&["wallet", "export", "dev0"], &command.join(" "));
     let listed = net.json(&command);
     let account = &listed["ethereum_accounts"][9];
     let key = account["private_key"].as_str().unwrap();
-    assert!(text(&net, &command).contains(key));
+    assert!(successful_output(&net, &command).contains(key));
     assert_eq!(net.json(&["testnet", "status"])["ethereum_accounts"], Value::Null);
 
     let home = Home::new();

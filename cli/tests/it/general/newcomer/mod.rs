@@ -14,7 +14,7 @@ const README: &str = include_str!("../../../../../README.md");
 
 #[test]
 fn the_commands_in_the_readme_and_the_join_guide_run_as_printed() {
-    let clone = stand_in_clone();
+    let clone = fake_repository_clone();
     let own_home = Net::new();
     let friends_home = Net::new();
     let mut terminals = vec![Shell::open(clone.path(), own_home.0.path())];
@@ -40,7 +40,7 @@ fn the_commands_in_the_readme_and_the_join_guide_run_as_printed() {
                 }
                 ["synod", "wallet", "balance", ..] => balances.push(terminal.run(&command)),
                 ["synod", "node", ..] => run_founding_node(terminal, &command, &hash),
-                ["synod", "join", ..] => drop(terminal.occupy(&command, "with 1 peer; mining")),
+                ["synod", "join", ..] => drop(terminal.run_in_foreground(&command, "with 1 peer; mining")),
                 _ => drop(terminal.run(&command)),
             }
         }
@@ -54,25 +54,25 @@ fn the_commands_in_the_readme_and_the_join_guide_run_as_printed() {
 
 #[test]
 fn the_commands_in_the_quick_start_run_as_printed_after_the_readme() {
-    let clone = stand_in_clone();
+    let clone = fake_repository_clone();
     let home = Net::new();
     let mut terminal = Shell::open(clone.path(), home.0.path());
-    paste_page(&mut terminal, README);
+    run_page_commands(&mut terminal, README);
     terminal.run("./testnet/up.sh");
-    let output = paste_page(&mut terminal, include_str!("../../../../../docs/quickstart.md"));
+    let output = run_page_commands(&mut terminal, include_str!("../../../../../docs/quickstart.md"));
     assert!(output.contains("12.5 SYN to bob, in block 1, final"), "{output}");
     assert!(output.contains("12000000000000000000 (12e18)"), "{output}");
 }
 
 /// Runs the commands of a page's `sh` blocks, and returns their output.
-fn paste_page(terminal: &mut Shell, page: &str) -> String {
+fn run_page_commands(terminal: &mut Shell, page: &str) -> String {
     let commands = shell_blocks(page).into_iter().flat_map(|(_, commands)| commands.lines());
     commands.map(|command| terminal.run(command)).collect()
 }
 
 /// Starts the node, and checks what it tells its user until it has mined for a while.
 fn run_founding_node(terminal: &mut Shell, command: &str, genesis_hash: &str) {
-    let mut output = terminal.occupy(command, "mining with 1 thread");
+    let mut output = terminal.run_in_foreground(command, "mining with 1 thread");
     // The second reward shows that the first one is durable, and so visible to the wallet.
     for _ in 0..2 {
         output += &terminal.read_until("the reward is ");
@@ -98,7 +98,7 @@ fn word_after(output: &str, label: &str) -> String {
 }
 
 /// Creates the stand-in for a clone. As with the default ports, the founded node gets the test network's ports.
-fn stand_in_clone() -> tempfile::TempDir {
+fn fake_repository_clone() -> tempfile::TempDir {
     let clone = tempfile::tempdir().unwrap();
     let synod = env!("CARGO_BIN_EXE_synod");
     let listen = |rpc: u16| {

@@ -8,7 +8,7 @@
 
 #![allow(clippy::print_stdout)]
 
-mod world;
+mod networks;
 
 use std::fs;
 use std::os::unix::fs::FileExt;
@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use synod_ledger::disk::Choices;
 
-use self::world::{Process, TIP, copy, older, remove, status};
+use self::networks::{Process, TIP, copy, older_copy_path, remove, status};
 use crate::chain::long_history::{call, text};
 use crate::support::deadline::DEADLINE;
 use crate::support::net::{Net, logs};
@@ -63,12 +63,22 @@ const FILES: [&str; 29] = [
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn a_committee_node_recovers_from_damaged_files_without_serving_wrong_data() {
-    matrix("committee", &world::committee(), 3, "whole:index/accounts/:lost,pruned:blocks/tail:flipped");
+    run_damage_matrix(
+        "committee",
+        &networks::committee_network(),
+        3,
+        "whole:index/accounts/:lost,pruned:blocks/tail:flipped",
+    );
 }
 
 #[test]
 fn a_proof_of_work_node_recovers_from_damaged_files_without_serving_wrong_data() {
-    matrix("pow", &world::mined(), 2, "pruned:blocks/old:lost,whole:index/past/state:lost");
+    run_damage_matrix(
+        "pow",
+        &networks::mined_network(),
+        2,
+        "pruned:blocks/old:lost,whole:index/past/state:lost",
+    );
 }
 
 #[test]
@@ -87,7 +97,7 @@ fn a_member_without_its_certificates_gets_the_end_of_an_epoch_from_a_peer() {
     });
 }
 
-fn matrix(ordering: &str, net: &Net, nodes: usize, sample: &str) {
+fn run_damage_matrix(ordering: &str, net: &Net, nodes: usize, sample: &str) {
     let wanted = std::env::var("SYNOD_DAMAGE").unwrap_or_else(|_| sample.to_owned());
     let seed: u64 = std::env::var("SYNOD_DAMAGE_SEED").map_or(0, |seed| seed.parse().unwrap());
     let _peer = Process::start(net, 0);
@@ -103,12 +113,17 @@ fn matrix(ordering: &str, net: &Net, nodes: usize, sample: &str) {
                 continue;
             }
             copy(&own.with_extension("good"), &own);
-            let Some(done) = damage(&own, &older(net, node), file, harm, Choices::new(seed * 1_000 + number))
-            else {
+            let Some(done) = damage_one_file(
+                &own,
+                &older_copy_path(net, node),
+                file,
+                harm,
+                Choices::new(seed * 1_000 + number),
+            ) else {
                 continue;
             };
             println!("{name}: {done}");
-            if catch_unwind(AssertUnwindSafe(|| oracle.judge(net, node))).is_err() {
+            if catch_unwind(AssertUnwindSafe(|| oracle.assert_node_recovers(net, node))).is_err() {
                 failed.push(name);
             }
         }
@@ -121,7 +136,7 @@ fn matrix(ordering: &str, net: &Net, nodes: usize, sample: &str) {
 }
 
 /// Harms one file of a kind, and says which. `None` if this node has none that can be harmed so.
-fn damage(own: &Path, older: &Path, kind: &str, harm: &str, mut choices: Choices) -> Option<String> {
+fn damage_one_file(own: &Path, older: &Path, kind: &str, harm: &str, mut choices: Choices) -> Option<String> {
     let (within, part) = kind.rsplit_once('/').unwrap();
     let own = own.join(within);
     let older = older.join(within);
@@ -199,7 +214,7 @@ impl Oracle {
         Self { base, answers }
     }
 
-    fn judge(&self, net: &Net, node: usize) {
+    fn assert_node_recovers(&self, net: &Net, node: usize) {
         let own = net.folder(node);
         let url = net.rpc(node);
         let begun = Instant::now();
@@ -210,9 +225,10 @@ impl Oracle {
         let mut process = Process::start(net, node);
         let checked = loop {
             let before = status(net, node);
-            let asked = self.answers.iter().filter(|_| before["head"]["height"] == TIP);
-            let answers =
-                asked.map(|(method, params, right)| (params, call(&url, method, params.clone()), right));
+            let asked = if before["head"]["height"] == TIP { self.answers.as_slice() } else { &[] };
+            let answers = asked
+                .iter()
+                .map(|(method, params, right)| (params, call(&url, method, params.clone()), right));
             let differing: Vec<_> = answers.filter(|(_, answer, right)| answer != *right).collect();
             // A node that starts again gives no answers for a moment.
             let is_up =
@@ -221,17 +237,17 @@ impl Oracle {
             let checked =
                 (is_up && differing.is_empty()).then(|| net.synod(&["chain", "check", text(&own), "--json"]));
             let checked = checked
-                .and_then(|said| serde_json::from_slice::<Value>(&said.stdout).ok())
+                .and_then(|output| serde_json::from_slice::<Value>(&output.stdout).ok())
                 .unwrap_or_default();
             // Only its operator can give a member its vote back.
             let is_mended = checked["damaged"]
                 .as_array()
-                .is_some_and(|all| all.iter().all(|one| one["file"] == "votes/"));
+                .is_some_and(|all| all.iter().all(|finding| finding["file"] == "votes/"));
             let proves = || !is_refusal(&call(&url, "synod_proof", json!([self.answers[2].1[0]])));
             if is_mended && checked["last"] == TIP && proves() {
                 break checked;
             }
-            let keep_running = process.runs() && begun.elapsed() < DEADLINE;
+            let keep_running = process.is_running() && begun.elapsed() < DEADLINE;
             assert!(keep_running, "{checked} {:?}{}", differing.first(), logs(net.0.path()));
             std::thread::sleep(Duration::from_millis(250));
         };

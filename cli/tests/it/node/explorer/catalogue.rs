@@ -7,12 +7,16 @@ use serde_json::{Value, json};
 use synod_testnet::accounts::WELL_KNOWN;
 use synod_vm::bench::assembler::assemble;
 
-use super::fixture::{Fixture, store_selector};
+use super::fixture::{Fixture, store_selector_assembly};
 use crate::support::Home;
 
 /// A contract that always reverts with `Closed(7)`, and has an immutable in its bytes 1 to 32.
 fn vault_source(immutable: &str) -> String {
-    format!("0x{} POP  {}  7 4 MSTORE  36 0 REVERT", immutable.repeat(32), store_selector("Closed(uint256)"))
+    format!(
+        "0x{} POP  {}  7 4 MSTORE  36 0 REVERT",
+        immutable.repeat(32),
+        store_selector_assembly("Closed(uint256)")
+    )
 }
 
 /// Writes the vault as a Foundry artifact with one function, and imports the project.
@@ -52,13 +56,13 @@ fn an_imported_contract_is_recognised_directly_and_behind_proxies() {
     for (address, label) in [(&vault, "[Vault]"), (&proxy, "[proxy of Vault]"), (&clone, "[clone of Vault]")]
     {
         let hash = call_open(&fixture, address);
-        fixture.both_show(&hash, &[address, label, "open()", "Closed(until"]);
-        fixture.tab_shows(address, "Functions", &["Code matches", "open()"]);
-        fixture.net.refuses(&["contract", "call", address, "open"], "Closed(until: 7)");
+        fixture.assert_cli_and_explorer_show(&hash, &[address, label, "open()", "Closed(until"]);
+        fixture.assert_contract_tab_shows(address, "Functions", &["Code matches", "open()"]);
+        fixture.net.assert_fails_with(&["contract", "call", address, "open"], "Closed(until: 7)");
     }
     // A failed constructor leaves no code to recognise.
     let hash = fixture.send(json!({ "data": assemble(&vault_source("11")) }));
-    fixture.both_show(&hash, &["Closed(until"]);
+    fixture.assert_cli_and_explorer_show(&hash, &["Closed(until"]);
 
     assert_eq!(fixture.net.error(&["contract", "call", "Vault", "open"])["code"], "unknown_contract");
     assert!(!fixture.rpc("synod_contract", json!([vault])).to_string().contains(".sol"));
@@ -70,7 +74,7 @@ fn a_proxys_events_are_decoded_with_the_implementation_that_emitted_them() {
     let [first, second] = [(1, "price"), (2, "count")].map(|(version, field)| {
         let source = format!("{version} 0 MSTORE  {} 32 0 LOG1", keccak256("Opened(uint256)"));
         let event = format!("event Opened(uint256 {field})");
-        fixture.deploy_known(&format!("V{version}"), &["function open()", &event], &source)
+        fixture.import_and_deploy(&format!("V{version}"), &["function open()", &event], &source)
     });
     let admin = WELL_KNOWN[0].to_string();
     let [proxy, _] = fixture.deploy_example("Proxy", &[&first, &admin]);
@@ -84,7 +88,7 @@ fn a_proxys_events_are_decoded_with_the_implementation_that_emitted_them() {
     for event in ["Opened(price: 1)", "Opened(count: 2)"] {
         assert!(printed.contains(event), "{event}: {printed}");
     }
-    fixture.tab_shows(&proxy, "Events", &["Opened(price 1)", "Opened(count 2)"]);
+    fixture.assert_contract_tab_shows(&proxy, "Events", &["Opened(price 1)", "Opened(count 2)"]);
 }
 
 #[test]
@@ -94,8 +98,8 @@ fn an_ambiguous_abi_match_is_flagged_and_not_used_to_encode_calls() {
     import(&fixture, "Vault", "open", &[]);
     import(&fixture, "<i>\u{202e}", "close", &[]);
     let hash = call_open(&fixture, &vault);
-    fixture.both_show(&hash, &["[ambiguous: <i>\\u{202e} or Vault]"]);
-    fixture.net.refuses(&["contract", "call", &vault, "open"], "ambiguous");
+    fixture.assert_cli_and_explorer_show(&hash, &["[ambiguous: <i>\\u{202e} or Vault]"]);
+    fixture.net.assert_fails_with(&["contract", "call", &vault, "open"], "ambiguous");
 }
 
 #[test]
@@ -129,10 +133,10 @@ fn abis_from_a_nodes_catalogue_are_labelled_and_not_used_to_encode_calls() {
 #[test]
 fn a_standard_token_error_needs_no_abi() {
     let mut fixture = Fixture::new();
-    let token =
-        fixture.deploy(&format!("{}  36 0 REVERT", store_selector("ERC1155InvalidReceiver(address)")));
+    let token = fixture
+        .deploy(&format!("{}  36 0 REVERT", store_selector_assembly("ERC1155InvalidReceiver(address)")));
     let hash = call_open(&fixture, &token);
-    fixture.both_show(&hash, &["ERC1155InvalidReceiver(receiver"]);
+    fixture.assert_cli_and_explorer_show(&hash, &["ERC1155InvalidReceiver(receiver"]);
 }
 
 #[test]
@@ -145,12 +149,12 @@ fn an_abi_in_the_browser_names_only_the_code_for_which_it_was_confirmed() {
         let entries = json!([{ "kind": "function", "name": "open", "inputs": [], "outputs": [] }]);
         let stored = json!({ contract.to_lowercase(): { "name": "Treasury", "entries": entries, "codeHash": code_hash } });
         let Some(browser) = &mut fixture.browser else { return };
-        browser.look(&format!("localStorage.setItem('synod.interfaces', JSON.stringify({stored}))"));
-        fixture.explorer_shows("tx", &hash, &["open()"]);
-        fixture.tab_shows(&contract, "Functions", &["Confirm the ABI"]);
+        browser.evaluate(&format!("localStorage.setItem('synod.interfaces', JSON.stringify({stored}))"));
+        fixture.assert_explorer_shows("tx", &hash, &["open()"]);
+        fixture.assert_contract_tab_shows(&contract, "Functions", &["Confirm the ABI"]);
         let browser = fixture.browser.as_mut().unwrap();
-        assert_eq!(browser.look("document.querySelector('h1').innerText"), "Contract");
-        assert_eq!(browser.look("document.querySelectorAll('.function').length"), 0);
+        assert_eq!(browser.evaluate("document.querySelector('h1').innerText"), "Contract");
+        assert_eq!(browser.evaluate("document.querySelectorAll('.function').length"), 0);
         browser.click("button", "Confirm the ABI");
         browser.until(
             "document.querySelector('h1')?.innerText === 'Treasury' && !!document.querySelector('.function')",

@@ -4,7 +4,7 @@ use alloy_primitives::keccak256;
 use serde_json::{Value, json};
 use synod_testnet::accounts::WELL_KNOWN;
 
-use super::fixture::{Fixture, short, store_selector};
+use super::fixture::{Fixture, abbreviate_hex, store_selector_assembly};
 
 fn call_data(signature: &str, words: &[&str]) -> String {
     let words: Vec<String> = words.iter().map(|word| format!("{word:0>64}")).collect();
@@ -17,7 +17,7 @@ fn the_explorer_decodes_the_shared_test_vectors() {
     let Some(browser) = &mut fixture.browser else { return };
     let script = include_str!("vectors.js").trim_end().trim_end_matches(';');
     let text = include_str!("../../../../../node/api/src/catalogue/vectors.json");
-    let results = browser.look(&format!("({script})({text})"));
+    let results = browser.evaluate(&format!("({script})({text})"));
     let file: Value = serde_json::from_str(text).unwrap();
     let vectors = file["vectors"].as_array().unwrap();
     assert_eq!(results.as_array().unwrap().len(), vectors.len());
@@ -30,7 +30,7 @@ fn the_explorer_decodes_the_shared_test_vectors() {
 fn decoded_arguments_are_shown_in_a_table_with_markup_escaped() {
     let mut fixture = Fixture::new();
     let contract = fixture.deploy("STOP");
-    fixture.tab_shows(&contract, "Functions", &[]);
+    fixture.assert_contract_tab_shows(&contract, "Functions", &[]);
     let Some(browser) = &mut fixture.browser else { return };
     browser.click("summary", "Add an ABI");
     browser.click("textarea", "");
@@ -43,9 +43,9 @@ fn decoded_arguments_are_shown_in_a_table_with_markup_escaped() {
     let data =
         call_data("post((uint24,string),bytes)", &["40", "c0", "bb8", "40", "4", &note, "40", "0", "0"]);
     let hash = fixture.send(json!({ "to": contract, "data": data }));
-    fixture.explorer_shows("tx", &hash, &["extra 0x0000000000000000… (64 bytes)"]);
+    fixture.assert_explorer_shows("tx", &hash, &["extra 0x0000000000000000… (64 bytes)"]);
     let browser = fixture.browser.as_mut().unwrap();
-    let cells = browser.look(
+    let cells = browser.evaluate(
         "[...document.querySelectorAll('.values tr')].map((row) => [...row.cells].map((cell) => cell.textContent))",
     );
     let extra = format!("0x{}", "00".repeat(64));
@@ -59,8 +59,8 @@ fn decoded_arguments_are_shown_in_a_table_with_markup_escaped() {
     assert_eq!(cells, expected);
     browser.click("summary", "Show the call tree");
     browser.until_text("post(order (…), extra 0x00000000…)");
-    browser.shrink(380);
-    assert_eq!(browser.look("document.documentElement.scrollWidth"), 380);
+    browser.set_viewport_width(380);
+    assert_eq!(browser.evaluate("document.documentElement.scrollWidth"), 380);
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn a_call_before_an_upgrade_in_its_block_keeps_the_earlier_implementation() {
         let source = format!("{version} 0 MSTORE  {} 32 0 LOG1", keccak256("Opened(uint256)"));
         let function = format!("function open(uint256 {field})");
         let event = format!("event Opened(uint256 {field})");
-        fixture.deploy_known(&format!("V{version}"), &[&function, &event], &source)
+        fixture.import_and_deploy(&format!("V{version}"), &[&function, &event], &source)
     });
     // The admin upgrades the proxy whose address it receives.
     let admin = fixture.deploy(&format!("{second} 0 MSTORE  0 0 32 0 0 0 CALLDATALOAD GAS CALL"));
@@ -99,31 +99,32 @@ fn a_call_before_an_upgrade_in_its_block_keeps_the_earlier_implementation() {
     let height = fixture.rpc("synod_transaction", json!([call]))["height"].take();
     assert_eq!(fixture.rpc("synod_transaction", json!([upgrade]))["height"], height);
 
-    let labelled = format!("{} [proxy of V1]", short(&proxy));
-    fixture.explorer_shows("tx", &call, &["open(price 5)", &format!("{labelled}: Opened(price 1)")]);
+    let labelled = format!("{} [proxy of V1]", abbreviate_hex(&proxy));
+    fixture.assert_explorer_shows("tx", &call, &["open(price 5)", &format!("{labelled}: Opened(price 1)")]);
     if let Some(browser) = &mut fixture.browser {
         browser.click("summary", "Show the call tree");
         browser.until_text("event Opened(price 1)");
-        assert_eq!(browser.look("document.querySelector('main').innerText.includes('V2')"), false);
+        assert_eq!(browser.evaluate("document.querySelector('main').innerText.includes('V2')"), false);
     }
-    fixture.explorer_shows("block", &height.to_string(), &[&labelled]);
-    fixture.tab_shows(&proxy, "Events", &["proxy of V2", "Opened(price 1)"]);
+    fixture.assert_explorer_shows("block", &height.to_string(), &[&labelled]);
+    fixture.assert_contract_tab_shows(&proxy, "Events", &["proxy of V2", "Opened(price 1)"]);
 }
 
 #[test]
 fn the_input_of_a_precompile_is_not_a_function_call() {
     let mut fixture = Fixture::new();
-    let caller = fixture.deploy(&format!("{}  0 0 4 0 4 GAS STATICCALL", store_selector("decimals()")));
+    let caller =
+        fixture.deploy(&format!("{}  0 0 4 0 4 GAS STATICCALL", store_selector_assembly("decimals()")));
     let identity = format!("0x{:040x}", 4);
     for request in [json!({ "to": caller }), json!({ "to": identity, "data": call_data("decimals()", &[]) })]
     {
         let hash = fixture.send(request);
-        fixture.explorer_shows("tx", &hash, &[]);
+        fixture.assert_explorer_shows("tx", &hash, &[]);
         let Some(browser) = &mut fixture.browser else { return };
         browser.click("summary", "Show the call tree");
         browser.until_text("[precompile identity] 0x313ce567 returns 0x313ce567");
         assert_eq!(
-            browser.look("/decimals|add the ABI/.test(document.querySelector('main').innerText)"),
+            browser.evaluate("/decimals|add the ABI/.test(document.querySelector('main').innerText)"),
             false
         );
     }
@@ -132,18 +133,19 @@ fn the_input_of_a_precompile_is_not_a_function_call() {
 #[test]
 fn an_unrecognised_proxy_gets_a_hint_and_its_calls_are_decoded() {
     let mut fixture = Fixture::new();
-    let facet = fixture.deploy_known("Facet", &["function cut(address facet)"], "1 POP");
+    let facet = fixture.import_and_deploy("Facet", &["function cut(address facet)"], "1 POP");
     // The call's argument selects the code, so neither the code nor the storage names an implementation.
     let diamond =
         fixture.deploy("CALLDATASIZE 0 0 CALLDATACOPY  0 0 CALLDATASIZE 0 4 CALLDATALOAD GAS DELEGATECALL");
     let hash = fixture.send(json!({ "to": diamond, "data": call_data("cut(address)", &[&facet[2..]]) }));
-    fixture.explorer_shows("tx", &hash, &["[proxy of Facet]", "cut(facet"]);
-    fixture.tab_shows(&diamond, "Functions", &["If it is a proxy or a diamond, add the ABI"]);
+    fixture.assert_explorer_shows("tx", &hash, &["[proxy of Facet]", "cut(facet"]);
+    fixture.assert_contract_tab_shows(&diamond, "Functions", &["If it is a proxy or a diamond, add the ABI"]);
 
     // An implementation that the catalogue knows needs no hint, although it makes delegate calls.
-    let safe = fixture.deploy_known("Safe", &["function run()"], "0 0 0 0 0 CALLDATALOAD GAS DELEGATECALL");
+    let safe =
+        fixture.import_and_deploy("Safe", &["function run()"], "0 0 0 0 0 CALLDATALOAD GAS DELEGATECALL");
     let [proxy, _] = fixture.deploy_example("Proxy", &[&safe, "dev9"]);
-    fixture.tab_shows(&proxy, "Functions", &["run()"]);
+    fixture.assert_contract_tab_shows(&proxy, "Functions", &["run()"]);
     let Some(browser) = &mut fixture.browser else { return };
-    assert_eq!(browser.look("document.querySelector('main').innerText.includes('diamond')"), false);
+    assert_eq!(browser.evaluate("document.querySelector('main').innerText.includes('diamond')"), false);
 }

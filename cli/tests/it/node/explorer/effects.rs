@@ -5,15 +5,15 @@ use serde_json::json;
 use synod_api::types::CONSOLE_ADDRESS;
 use synod_types::Address;
 
-use super::fixture::{Fixture, store_selector};
+use super::fixture::{Fixture, store_selector_assembly};
 
 /// Asserts how often the call trees of the terminal and the explorer show a text.
 #[track_caller]
-fn trees_show(fixture: &mut Fixture, hash: &str, text: &str, times: usize) {
+fn assert_call_trees_show(fixture: &mut Fixture, hash: &str, text: &str, times: usize) {
     let printed = fixture.stdout(&["contract", "trace", hash]);
     assert_eq!(printed.matches(text).count(), times, "{printed}");
     let Some(browser) = &mut fixture.browser else { return };
-    browser.look("[...document.querySelectorAll('summary')].find((one) => /call tree/.test(one.innerText)).parentNode.open = true");
+    browser.evaluate("[...document.querySelectorAll('summary')].find((one) => /call tree/.test(one.innerText)).parentNode.open = true");
     let tree = browser.until("document.querySelector('.calls')?.innerText");
     assert_eq!(tree.as_str().unwrap().matches(text).count(), times, "{tree}");
 }
@@ -31,8 +31,8 @@ fn reverted_inner_payments_are_not_listed() {
     let expected =
         ["2", "7"].map(|wei| json!({ "from": caller, "to": payee, "value": wei, "verified": false }));
     assert_eq!(fixture.net.json(&["chain", "tx", &hash])["inner_payments"], json!(expected));
-    fixture.both_show(&hash, &["unverified"]);
-    trees_show(&mut fixture, &hash, "(undone)", 2);
+    fixture.assert_cli_and_explorer_show(&hash, &["unverified"]);
+    assert_call_trees_show(&mut fixture, &hash, "(undone)", 2);
 }
 
 #[test]
@@ -41,13 +41,13 @@ fn the_console_log_of_a_failed_transaction_is_shown_as_text() {
     // The message is "<b>" and an escape character.
     let logger = fixture.deploy(&format!(
         "{}  32 4 MSTORE  4 36 MSTORE  0x3c623e1b 224 SHL 68 MSTORE  0 0 100 0 {CONSOLE_ADDRESS} GAS STATICCALL  0 0 REVERT",
-        store_selector("log(string)")
+        store_selector_assembly("log(string)")
     ));
     let hash = fixture.send(json!({ "to": logger }));
     let expected = json!([{ "call": 1, "message": "<b>\x1b", "undone": true, "verified": false }]);
     assert_eq!(fixture.net.json(&["chain", "tx", &hash])["console_logs"], expected);
-    fixture.both_show(&hash, &["<b>\\u{1b}", "unverified"]);
-    trees_show(&mut fixture, &hash, "console.log (unverified): <b>\\u{1b}", 1);
+    fixture.assert_cli_and_explorer_show(&hash, &["<b>\\u{1b}", "unverified"]);
+    assert_call_trees_show(&mut fixture, &hash, "console.log (unverified): <b>\\u{1b}", 1);
 }
 
 #[test]
@@ -59,8 +59,8 @@ fn a_function_call_to_an_address_without_code_is_marked() {
         "0 0 4 0 0xbeef GAS STATICCALL  0 0 4 0 {idle} GAS STATICCALL  0 0 4 0 4 GAS STATICCALL  0 0 0 0 0 0xbeef GAS CALL"
     ));
     let hash = fixture.send(json!({ "to": caller }));
-    fixture.explorer_shows("tx", &hash, &[]);
-    trees_show(&mut fixture, &hash, "has no code", 1);
+    fixture.assert_explorer_shows("tx", &hash, &[]);
+    assert_call_trees_show(&mut fixture, &hash, "has no code", 1);
 }
 
 #[test]
@@ -75,6 +75,8 @@ fn erc_1155_transfers_are_summarised() {
         stores.join(" ")
     ));
     let hash = fixture.send(json!({ "to": token }));
-    fixture
-        .both_show(&hash, &["160 × token #64", "minted to", "30 × token #7", "40 × token #8", "burnt from"]);
+    fixture.assert_cli_and_explorer_show(
+        &hash,
+        &["160 × token #64", "minted to", "30 × token #7", "40 × token #8", "burnt from"],
+    );
 }

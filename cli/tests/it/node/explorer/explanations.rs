@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use synod_types::ethereum::{Authorization, EthereumKey};
 use synod_types::{Address, U256};
 
-use super::fixture::{CHAIN_ID, Fixture, short};
+use super::fixture::{CHAIN_ID, Fixture, abbreviate_hex};
 use crate::support::ask;
 
 #[test]
@@ -14,7 +14,10 @@ fn a_failure_names_its_innermost_cause() {
     let endless = fixture.deploy("again: @again JUMP");
     let [proxy, _] = fixture.deploy_example("Proxy", &[&endless, "dev9"]);
     let hash = fixture.send(json!({ "to": proxy }));
-    let printed = fixture.both_show(&hash, &["out of gas", "raise the gas limit", "used of a limit of 400"]);
+    let printed = fixture.assert_cli_and_explorer_show(
+        &hash,
+        &["out of gas", "raise the gas limit", "used of a limit of 400"],
+    );
     assert!(printed.starts_with("✗ FAILED"), "{printed}");
     assert!(printed.contains(&format!("in {endless} (for {proxy})")), "{printed}");
     let time = fixture.rpc("synod_transaction", json!([hash]))["block_time"].take();
@@ -22,12 +25,12 @@ fn a_failure_names_its_innermost_cause() {
     let trace = fixture.stdout(&["contract", "trace", &hash]);
     assert!(trace.contains(&format!("delegate call {endless}")), "{trace}");
     if let Some(browser) = &mut fixture.browser {
-        assert_eq!(browser.look("document.querySelector('.state').innerText"), "✗ failed");
-        assert_eq!(browser.look("document.querySelectorAll('.state.sure').length"), 0);
+        assert_eq!(browser.evaluate("document.querySelector('.state').innerText"), "✗ failed");
+        assert_eq!(browser.evaluate("document.querySelectorAll('.state.sure').length"), 0);
         browser.until("document.querySelector('main time')");
-        browser.until_text(&format!("delegate call {}", short(&endless)));
+        browser.until_text(&format!("delegate call {}", abbreviate_hex(&endless)));
         assert_eq!(
-            browser.look("document.querySelector('.calls').innerText.trim().endsWith('reverted')"),
+            browser.evaluate("document.querySelector('.calls').innerText.trim().endsWith('reverted')"),
             true
         );
     }
@@ -37,23 +40,23 @@ fn a_failure_names_its_innermost_cause() {
         "0 0 0 0 0 {proxy} GAS CALL  0xdeadbeef 224 SHL 0 MSTORE  7 68 MSTORE  100 0 REVERT"
     ));
     let hash = fixture.send(json!({ "to": wrapper }));
-    fixture.both_show(&hash, &["0xdeadbeef", &format!("{:064x}", 7), "out of gas"]);
+    fixture.assert_cli_and_explorer_show(&hash, &["0xdeadbeef", &format!("{:064x}", 7), "out of gas"]);
 
     let limiter = fixture.deploy(&format!("0 0 0 0 0 {proxy} 50000 CALL  0 0 REVERT"));
     let hash = fixture.send(json!({ "to": limiter }));
-    fixture.both_show(&hash, &["out of gas: a calling contract limited the gas"]);
+    fixture.assert_cli_and_explorer_show(&hash, &["out of gas: a calling contract limited the gas"]);
 
     let catcher =
         fixture.deploy(&format!("0 0 0 0 0 {endless} 999 CALL  0 0 0 0 0 CALLER 0 CALL  0 0 REVERT"));
     let hash = fixture.send(json!({ "to": catcher }));
-    assert!(!fixture.both_show(&hash, &["no reason"]).contains("out of gas"));
+    assert!(!fixture.assert_cli_and_explorer_show(&hash, &["no reason"]).contains("out of gas"));
 }
 
 #[test]
 fn token_events_are_summarised() {
     let mut fixture = Fixture::new();
     let [token, creation] = fixture.deploy_example("Token", &["Gold", "GLD", "900"]);
-    let printed = fixture.both_show(&creation, &["900 GLD", "minted to"]);
+    let printed = fixture.assert_cli_and_explorer_show(&creation, &["900 GLD", "minted to"]);
     assert!(printed.starts_with("✓ succeeded"), "{printed}");
     let maximum = U256::MAX.to_string();
     let calls: [(&[&str], &str); 3] = [
@@ -63,7 +66,7 @@ fn token_events_are_summarised() {
     ];
     for (call, text) in calls {
         let sent = fixture.net.json(&[&["contract", "send", "token"], call, &["--from", "dev0"]].concat());
-        fixture.both_show(sent["id"].as_str().unwrap(), &[text]);
+        fixture.assert_cli_and_explorer_show(sent["id"].as_str().unwrap(), &[text]);
     }
 
     let topic = keccak256("Transfer(address,address,uint256)");
@@ -71,15 +74,16 @@ fn token_events_are_summarised() {
     let airdrop = fixture
         .deploy(&format!("27 again: {recipient} CALLER {topic} 32 0 LOG3  1 SWAP1 SUB DUP1 @again JUMPI"));
     let hash = fixture.send(json!({ "to": airdrop }));
-    fixture.both_show(&hash, &["and 7 more transfers", &format!("to {}", &recipient[..6])]);
-    fixture.tab_shows(&airdrop, "Events", &["Show older"]);
+    fixture
+        .assert_cli_and_explorer_show(&hash, &["and 7 more transfers", &format!("to {}", &recipient[..6])]);
+    fixture.assert_contract_tab_shows(&airdrop, "Events", &["Show older"]);
     if let Some(browser) = &mut fixture.browser {
         browser.click("button", "Show older");
         browser.until(&format!("document.querySelectorAll('.events a[href$=\"{hash}\"]').length === 27"));
     }
 
     let texts = ["“Gold” (claimed by the token)", "898.5 GLD", "1.5 GLD of token burnt from dev0"];
-    fixture.explorer_shows("account", &token, &texts);
+    fixture.assert_explorer_shows("account", &token, &texts);
     let Some(browser) = &mut fixture.browser else { return };
     browser.click("[role=tab]", "Functions");
     browser.click("summary", "totalSupply");
@@ -109,7 +113,7 @@ fn a_contract_that_lacks_funds_is_named_instead_of_its_payee() {
     let hash = fixture.send(json!({ "to": payer }));
     let printed = fixture.stdout(&["chain", "tx", &hash]);
     assert!(printed.contains(&format!(" in {payer}")), "{printed}");
-    fixture.explorer_shows("tx", &hash, &["insufficient balance", &short(&payer)]);
+    fixture.assert_explorer_shows("tx", &hash, &["insufficient balance", &abbreviate_hex(&payer)]);
 }
 
 #[test]
@@ -118,7 +122,7 @@ fn an_unknown_inner_error_is_shown_with_all_its_data() {
     let inner = fixture.deploy("0xdeadbeef 224 SHL 0 MSTORE  7 68 MSTORE  100 0 REVERT");
     let wrapper = fixture.deploy(&format!("0 0 0 0 0 {inner} GAS CALL  4 0 REVERT"));
     let hash = fixture.send(json!({ "to": wrapper }));
-    fixture.both_show(&hash, &["0xdeadbeef", &format!("{:064x}", 7)]);
+    fixture.assert_cli_and_explorer_show(&hash, &["0xdeadbeef", &format!("{:064x}", 7)]);
 }
 
 #[test]
@@ -132,7 +136,7 @@ fn approvals_of_nfts_are_summarised() {
          0xbeef CALLER {for_all} 32 0 LOG3  1 0 MSTORE  0xbeef CALLER {for_all} 32 0 LOG3"
     ));
     let hash = fixture.send(json!({ "to": collection }));
-    let printed = fixture.both_show(&hash, &["NFT #7", "unlimited"]);
+    let printed = fixture.assert_cli_and_explorer_show(&hash, &["NFT #7", "unlimited"]);
     assert_eq!(printed.matches("  approval ").count(), 2, "{printed}");
 }
 
@@ -142,7 +146,7 @@ fn an_amount_without_decimals_is_not_shown_as_whole_tokens() {
     let topic = keccak256("Transfer(address,address,uint256)");
     let token = fixture.deploy(&format!("500 0 MSTORE  CALLER 0 {topic} 32 0 LOG3"));
     let hash = fixture.send(json!({ "to": token }));
-    fixture.both_show(&hash, &["500 of the smallest unit"]);
+    fixture.assert_cli_and_explorer_show(&hash, &["500 of the smallest unit"]);
 }
 
 #[test]
@@ -163,8 +167,11 @@ fn authorisations_are_listed_and_a_delegated_account_is_not_a_contract() {
     assert_eq!(shown["authorizations"], listed);
     assert_eq!(shown["delegate"], delegate);
     let delegates = format!("delegates to {}", &delegate[..6]);
-    fixture.both_show(&hash, &[&delegates, "nonce 9, any chain", "not in effect", "an invalid signature"]);
-    fixture.explorer_shows("account", &account, &["Account", "delegated (EIP-7702)", &delegate]);
+    fixture.assert_cli_and_explorer_show(
+        &hash,
+        &[&delegates, "nonce 9, any chain", "not in effect", "an invalid signature"],
+    );
+    fixture.assert_explorer_shows("account", &account, &["Account", "delegated (EIP-7702)", &delegate]);
 }
 
 #[test]
@@ -172,9 +179,9 @@ fn a_proxy_shows_its_origin_and_uses_the_abi_of_its_implementation() {
     let mut fixture = Fixture::new();
     let implementation = fixture.deploy("42 0 MSTORE 32 0 RETURN");
     let [proxy, creation] = fixture.deploy_example("Proxy", &[&implementation, "dev9"]);
-    fixture.explorer_shows("account", &implementation, &["Contract", "hardhat0 in transaction"]);
+    fixture.assert_explorer_shows("account", &implementation, &["Contract", "hardhat0 in transaction"]);
     let Some(browser) = &mut fixture.browser else { return };
-    assert_eq!(browser.look("document.querySelectorAll('main details[open]').length"), 0);
+    assert_eq!(browser.evaluate("document.querySelectorAll('main details[open]').length"), 0);
     browser.click("[role=tab]", "Functions");
     browser.click("summary", "Add an ABI");
     browser.click("textarea", "");
@@ -182,8 +189,8 @@ fn a_proxy_shows_its_origin_and_uses_the_abi_of_its_implementation() {
     browser.click("button", "Save the ABI");
     browser.until_text("answer()");
 
-    let origin = format!("dev0 in transaction {}", short(&creation));
-    fixture.tab_shows(&proxy, "Functions", &[&origin, &implementation]);
+    let origin = format!("dev0 in transaction {}", abbreviate_hex(&creation));
+    fixture.assert_contract_tab_shows(&proxy, "Functions", &[&origin, &implementation]);
     let browser = fixture.browser.as_mut().unwrap();
     browser.click("summary", "answer");
     browser.click(".function button", "Read");
@@ -196,10 +203,15 @@ fn the_search_accepts_every_spelling_of_a_block() {
     fixture.deploy("STOP");
     let hash = fixture.rpc("synod_block", json!([1]))["hash"].take();
     let ethereum_hash = fixture.rpc("eth_getBlockByNumber", json!(["0x1", false]))["hash"].take();
-    fixture.explorer_shows("block", ethereum_hash.as_str().unwrap(), &["Block 1", hash.as_str().unwrap()]);
+    fixture.assert_explorer_shows(
+        "block",
+        ethereum_hash.as_str().unwrap(),
+        &["Block 1", hash.as_str().unwrap()],
+    );
     let Some(browser) = &mut fixture.browser else { return };
-    let mut find =
-        |text: &Value| browser.look(&format!("import('/page/search.js').then(({{ find }}) => find({text}))"));
+    let mut find = |text: &Value| {
+        browser.evaluate(&format!("import('/page/search.js').then(({{ find }}) => find({text}))"))
+    };
     for text in ["45", "#45", "0x2d", " 0X2D "] {
         assert_eq!(find(&json!(text)), "#/block/45");
     }

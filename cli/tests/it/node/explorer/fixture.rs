@@ -59,7 +59,7 @@ impl Fixture {
     }
 
     /// Imports a contract with this assembly and ABI into the catalogue, and deploys it.
-    pub(super) fn deploy_known(&self, name: &str, declarations: &[&str], source: &str) -> String {
+    pub(super) fn import_and_deploy(&self, name: &str, declarations: &[&str], source: &str) -> String {
         let artifact = json!({
             "abi": JsonAbi::parse(declarations.iter().copied()).unwrap(),
             "deployedBytecode": { "object": assemble(source) },
@@ -76,19 +76,19 @@ impl Fixture {
 
     /// Asserts that `chain tx` and the explorer both show each text, and returns the CLI's output.
     #[track_caller]
-    pub(super) fn both_show(&mut self, hash: &str, texts: &[&str]) -> String {
+    pub(super) fn assert_cli_and_explorer_show(&mut self, hash: &str, texts: &[&str]) -> String {
         let printed = self.stdout(&["chain", "tx", hash]);
         for text in texts {
             assert!(printed.contains(text), "{text}: {printed}");
         }
-        self.explorer_shows("tx", hash, texts);
+        self.assert_explorer_shows("tx", hash, texts);
         printed
     }
 
     /// Opens a tab of a contract's page, and waits for each text.
     #[track_caller]
-    pub(super) fn tab_shows(&mut self, address: &str, tab: &str, texts: &[&str]) {
-        self.explorer_shows("account", address, &[]);
+    pub(super) fn assert_contract_tab_shows(&mut self, address: &str, tab: &str, texts: &[&str]) {
+        self.assert_explorer_shows("account", address, &[]);
         let Some(browser) = &mut self.browser else { return };
         browser.click("[role=tab]", tab);
         for text in texts {
@@ -97,9 +97,9 @@ impl Fixture {
     }
 
     #[track_caller]
-    pub(super) fn explorer_shows(&mut self, view: &str, subject: &str, texts: &[&str]) {
+    pub(super) fn assert_explorer_shows(&mut self, view: &str, subject: &str, texts: &[&str]) {
         let Some(browser) = &mut self.browser else { return };
-        browser.look(&format!(
+        browser.evaluate(&format!(
             "document.querySelector('main').replaceChildren(); location.hash = '#/{view}/{subject}'"
         ));
         browser.until_text(subject);
@@ -111,11 +111,11 @@ impl Fixture {
 }
 
 /// An address or hash as the explorer abbreviates it.
-pub(super) fn short(hex: &str) -> String {
+pub(super) fn abbreviate_hex(hex: &str) -> String {
     format!("{}…{}", &hex[..6], &hex[hex.len() - 4..])
 }
 
 /// The assembly that stores the selector of `signature` at the start of the memory.
-pub(super) fn store_selector(signature: &str) -> String {
+pub(super) fn store_selector_assembly(signature: &str) -> String {
     format!("{:.10} 224 SHL 0 MSTORE", alloy_primitives::keccak256(signature).to_string())
 }

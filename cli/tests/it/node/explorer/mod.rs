@@ -45,12 +45,12 @@ fn the_web_socket_rejects_foreign_origins_and_serves_only_the_explorers_methods(
         (host, "http://127.0.0.1:1"),
         (host, "null"),
     ] {
-        let refused = Socket::of_page(&url, host, origin).err().unwrap();
+        let refused = Socket::connect_to_explorer(&url, host, origin).err().unwrap();
         assert!(refused.starts_with("HTTP/1.1 403"), "{host} {origin}: {refused}");
     }
-    let mut page = Socket::of_page(&url, host, &url).unwrap();
+    let mut page = Socket::connect_to_explorer(&url, host, &url).unwrap();
     let mut code = |method: &str| {
-        page.say(&json!({ "jsonrpc": "2.0", "id": 1, "method": method, "params": [] })).unwrap();
+        page.send_request(&json!({ "jsonrpc": "2.0", "id": 1, "method": method, "params": [] })).unwrap();
         page.message().unwrap()["error"]["data"]["code"].clone()
     };
     assert_eq!(code("synod_status"), Value::Null);
@@ -66,8 +66,8 @@ fn a_tab_beyond_the_limit_names_the_limit_and_connects_when_another_closes() {
     let (net, _) = Net::up(&[]);
     let url = web(&net, 0);
     let host = url.strip_prefix("http://").unwrap();
-    let tabs: Vec<_> = (0..16).map(|_| Socket::of_page(&url, host, &url).unwrap()).collect();
-    let rejected = Socket::of_page(&url, host, &url).err().unwrap();
+    let tabs: Vec<_> = (0..16).map(|_| Socket::connect_to_explorer(&url, host, &url).unwrap()).collect();
+    let rejected = Socket::connect_to_explorer(&url, host, &url).err().unwrap();
     assert!(rejected.starts_with("HTTP/1.1 429"), "{rejected}");
     if let Some(mut browser) = Browser::open(&url) {
         browser.until("document.querySelector('#notices').innerText.includes('the node serves at most 16')");
@@ -86,12 +86,12 @@ fn a_browser_user_can_follow_the_chain_pay_and_verify_a_proof() {
 
     let script = include_str!("page.js").trim_end().trim_end_matches(';');
     let examples = include_str!("../../../../../node/src/web/page/examples.json");
-    assert_eq!(browser.look(&format!("({script})({examples})")), json!([]));
+    assert_eq!(browser.evaluate(&format!("({script})({examples})")), json!([]));
 
     browser.click("nav a", "Send");
     let amount = |browser: &mut Browser, text: &str| {
         browser.click("input[name=amount]", "");
-        browser.look("document.activeElement.select()");
+        browser.evaluate("document.activeElement.select()");
         browser.write(text);
     };
     amount(&mut browser, "0,001");
@@ -103,7 +103,7 @@ fn a_browser_user_can_follow_the_chain_pay_and_verify_a_proof() {
     browser.until_text("✓ block 1, final after");
 
     // As MetaMask and others announce themselves. The page passes what `testnet status` shows.
-    browser.look(
+    browser.evaluate(
         "void dispatchEvent(new CustomEvent('eip6963:announceProvider', { detail: { \
          info: { uuid: '1', name: 'Fox<b>' }, provider: { request: async (asked) => void (window.asked = asked) } } }))",
     );
@@ -119,13 +119,13 @@ fn a_browser_user_can_follow_the_chain_pay_and_verify_a_proof() {
     net.pay(1);
     browser.until("document.querySelectorAll('.blocks li').length === 2");
     browser.until("document.querySelector('.now').textContent.includes('4 of 4online')");
-    assert_eq!(browser.look("document.querySelectorAll('.seat.online').length"), 4);
+    assert_eq!(browser.evaluate("document.querySelectorAll('.seat.online').length"), 4);
     browser.click(".blocks a", "2");
     browser.until_text("Signed by");
     browser.until("document.querySelector('.state').innerText === 'final'");
     browser.press("ArrowLeft", 37, "");
     browser.until_text("Block 1");
-    browser.look("history.go(-2)");
+    browser.evaluate("history.go(-2)");
     browser.until_text("Latest block");
 
     // By keyboard to an account, whose balance the page proves.
@@ -134,10 +134,10 @@ fn a_browser_user_can_follow_the_chain_pay_and_verify_a_proof() {
     browser.press("Enter", 13, "\r");
     browser.click("button", "Prove the balance");
     browser.until("document.querySelectorAll('.proved li').length === 4");
-    assert_eq!(browser.look("document.querySelectorAll('.proved li.holds').length"), 4);
+    assert_eq!(browser.evaluate("document.querySelectorAll('.proved li.holds').length"), 4);
 
-    text_stays_text(&net, &mut browser);
-    books_are_kept(&net, &mut browser);
+    assert_markup_is_escaped(&net, &mut browser);
+    assert_names_tokens_and_statements_are_shown(&net, &mut browser);
 
     browser.click("nav a", "Ordering");
     // A busy machine may have changed the leader.
@@ -150,23 +150,27 @@ fn a_browser_user_can_follow_the_chain_pay_and_verify_a_proof() {
     }
     browser.until("document.querySelectorAll('tbody .vote.signed').length >= 6");
 
-    browser.shrink(360);
+    browser.set_viewport_width(360);
     for view in
         ["", "ordering", "waiting", "send", "block/1", "account/0xCae9A72D31695F0D84FD1080CfCc1E6FC71d9883"]
     {
-        browser.look(&format!("void (location.hash = '#/{view}')"));
+        browser.evaluate(&format!("void (location.hash = '#/{view}')"));
         let name = view.split('/').next().filter(|name| !name.is_empty()).unwrap_or("chain");
         browser.until(&format!("document.querySelector('.page.{name}')"));
         if view == "send" {
             // The payment's real latency may be shorter, and would then hide an overflow.
             browser.until("document.querySelector('.when')");
-            browser.look("document.querySelector('.when').textContent = '✓ block 1, final after 888 ms'");
+            browser.evaluate("document.querySelector('.when').textContent = '✓ block 1, final after 888 ms'");
         }
-        assert_eq!(browser.look("document.documentElement.scrollWidth"), 360, "{view} is wider than a phone");
+        assert_eq!(
+            browser.evaluate("document.documentElement.scrollWidth"),
+            360,
+            "{view} is wider than a phone"
+        );
     }
     assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
 
-    dead_members_look_dead(&net, &mut browser);
+    assert_stopped_members_are_shown_as_down(&net, &mut browser);
 
     net.json(&["testnet", "down"]);
     browser.until("document.querySelector('#notices').innerText.includes('is not responding')");
@@ -175,35 +179,35 @@ fn a_browser_user_can_follow_the_chain_pay_and_verify_a_proof() {
 }
 
 /// On a phone, while two of four members are stopped, and a payment that waits is replaced.
-fn dead_members_look_dead(net: &Net, browser: &mut Browser) {
+fn assert_stopped_members_are_shown_as_down(net: &Net, browser: &mut Browser) {
     for node in ["1", "2"] {
         net.json(&["testnet", "stop", node]);
     }
-    browser.look("void (location.hash = '#/ordering')");
+    browser.evaluate("void (location.hash = '#/ordering')");
     browser.until("document.querySelector('.assembly')?.textContent.endsWith('2 of 4can vote, 3 needed')");
-    assert_eq!(browser.look("document.querySelectorAll('.stuck .seat.away').length"), 2);
+    assert_eq!(browser.evaluate("document.querySelectorAll('.stuck .seat.away').length"), 2);
     let links = "[...document.querySelectorAll('tr.away')].map((row) => row.cells[3].textContent)";
-    assert_eq!(browser.look(links), json!(["", ""]));
+    assert_eq!(browser.evaluate(links), json!(["", ""]));
     let lines = "((range) => (range.selectNodeContents(document.querySelector('th')), range.getClientRects().length))";
-    assert_eq!(browser.look(&format!("{lines}(new Range())")), 1, "a heading is not broken");
+    assert_eq!(browser.evaluate(&format!("{lines}(new Range())")), 1, "a heading is not broken");
     browser.until("document.querySelector('#notices .notice')");
-    assert!(browser.look("document.querySelector('header').offsetHeight").as_u64().unwrap() < 80);
+    assert!(browser.evaluate("document.querySelector('header').offsetHeight").as_u64().unwrap() < 80);
 
     let send = ["wallet", "send", "--from", "dev3", "--to", "dev4", "1", "--wait", "submitted", "--yes"];
     let id = net.json(&send)["id"].as_str().unwrap().to_owned();
-    browser.look(&format!("void (location.hash = '#/tx/{id}')"));
+    browser.evaluate(&format!("void (location.hash = '#/tx/{id}')"));
     browser.until("document.querySelector('.state')?.innerText === 'pending'");
     net.json(&["wallet", "bump", &id, "--wait", "submitted"]);
     browser.until("document.querySelector('.state')?.innerText === 'replaced'");
 }
 
 /// A token whose name is markup, and an interface with a function of such a name.
-fn text_stays_text(net: &Net, browser: &mut Browser) {
+fn assert_markup_is_escaped(net: &Net, browser: &mut Browser) {
     let token = concat!(env!("CARGO_MANIFEST_DIR"), "/../vm/contracts/out/Token.json");
     let deploy =
         ["contract", "deploy", token, "--args", "<img src=x>", "<b>G</b>", "1000", "--from", "dev0", "--yes"];
     let contract = net.json(&deploy)["contract"].as_str().unwrap().to_owned();
-    browser.look(&format!("void (location.hash = '#/account/{contract}')"));
+    browser.evaluate(&format!("void (location.hash = '#/account/{contract}')"));
     browser.until_text("<b>G</b>");
     browser.until_text("<img src=x>");
 
@@ -218,11 +222,11 @@ fn text_stays_text(net: &Net, browser: &mut Browser) {
     browser.write("0xCae9A72D31695F0D84FD1080CfCc1E6FC71d9883");
     browser.click(".function button", "Read");
     browser.until("document.querySelector('.answer').innerText.startsWith('balance 1,000,000')");
-    assert_eq!(browser.look("document.querySelectorAll('main img').length"), 0);
+    assert_eq!(browser.evaluate("document.querySelectorAll('main img').length"), 0);
 }
 
 /// The wallet's names in the search, a seller's tokens and statement, and a name that the reader gives.
-fn books_are_kept(net: &Net, browser: &mut Browser) {
+fn assert_names_tokens_and_statements_are_shown(net: &Net, browser: &mut Browser) {
     let search = |browser: &mut Browser, name: &str| {
         browser.click("input[type=search]", "");
         browser.write(name);
@@ -255,7 +259,7 @@ fn books_are_kept(net: &Net, browser: &mut Browser) {
     token::deploy(net, "odd", token::KEEPS_A_FEE);
     search(browser, "odd");
     let id = send("odd", "10")["id"].as_str().unwrap().to_owned();
-    browser.look(&format!("void (location.hash = '#/tx/{id}')"));
+    browser.evaluate(&format!("void (location.hash = '#/tx/{id}')"));
     browser.until_text("9 of 10 arrived");
     let halted = net.synod(&[
         "contract",
@@ -269,7 +273,7 @@ fn books_are_kept(net: &Net, browser: &mut Browser) {
         "--json",
     ]);
     let halted: Value = serde_json::from_slice(&halted.stdout).unwrap();
-    browser.look(&format!("void (location.hash = '#/tx/' + {})", halted["id"]));
+    browser.evaluate(&format!("void (location.hash = '#/tx/' + {})", halted["id"]));
     browser.until_text("invalid opcode");
     search(browser, "bob");
     net.json(&[
@@ -288,7 +292,7 @@ fn books_are_kept(net: &Net, browser: &mut Browser) {
     let printed = String::from_utf8(net.synod(&["wallet", "history", "bob", "--csv"]).stdout).unwrap();
     assert!(printed.lines().count() == 7 && printed.contains(",adjustment,"), "{printed}");
     assert_eq!(
-        browser.look(&format!("import('/page/statement.js').then((page) => page.statement({bob}))")),
+        browser.evaluate(&format!("import('/page/statement.js').then((page) => page.statement({bob}))")),
         printed
     );
 
@@ -298,11 +302,14 @@ fn books_are_kept(net: &Net, browser: &mut Browser) {
     browser.click("button", "Save the name");
     browser.until_text("is already the name of 0x");
     browser.click(".naming input", "");
-    browser.look("document.activeElement.select()");
+    browser.evaluate("document.activeElement.select()");
     browser.write("=<b>Bob</b>");
     browser.click("button", "Save the name");
     browser.until_text("payer → =<b>Bob</b>");
     search(browser, "gold");
     search(browser, "=<b>Bob</b>");
-    assert_eq!(browser.look("import('/page/statement.js').then((page) => page.cell('=1;2'))"), "\"'=1;2\"");
+    assert_eq!(
+        browser.evaluate("import('/page/statement.js').then((page) => page.cell('=1;2'))"),
+        "\"'=1;2\""
+    );
 }

@@ -3,7 +3,7 @@
 use serde_json::json;
 use synod_types::Address;
 
-use super::fixture::{Fixture, short};
+use super::fixture::{Fixture, abbreviate_hex};
 
 /// More blocks than the explorer keeps from its subscription.
 const IDLE_BLOCKS: u64 = 210;
@@ -25,8 +25,8 @@ fn old_transactions_stay_listed_and_empty_blocks_are_folded() {
     browser.until("!!document.querySelector('.page.waiting')");
     browser.click("nav a", "Chain");
     browser.until("!!document.querySelector('.page.chain')");
-    browser.until_text(&short(&hash));
-    let rows = browser.look("[...document.querySelectorAll('.blocks li')].map((row) => row.textContent)");
+    browser.until_text(&abbreviate_hex(&hash));
+    let rows = browser.evaluate("[...document.querySelectorAll('.blocks li')].map((row) => row.textContent)");
     let run = rows[1].as_str().unwrap();
     let (count, range) = run.split_once(" empty blocks: ").unwrap();
     assert!(count.replace(',', "").parse::<u64>().unwrap() >= IDLE_BLOCKS - 10, "{rows}");

@@ -25,9 +25,12 @@ fn a_committee_under_bpcon_survives_its_primary_and_changes_its_members_and_its_
         (&json!(3), &Value::Null),
         "members may lie"
     );
-    let said = net.synod(&["chain", "status", "--rpc", &net.rpc(0)]);
-    let said = String::from_utf8_lossy(&said.stdout).into_owned();
-    assert!(said.contains("bpcon: ballot ") && said.contains(", primary member "), "{said}");
+    let status_output = net.synod(&["chain", "status", "--rpc", &net.rpc(0)]);
+    let status_output = String::from_utf8_lossy(&status_output.stdout).into_owned();
+    assert!(
+        status_output.contains("bpcon: ballot ") && status_output.contains(", primary member "),
+        "{status_output}"
+    );
 
     let ballot = net.number(1, "ballot");
     let primary = net.number(1, "primary") as usize;
@@ -43,15 +46,15 @@ fn a_committee_under_bpcon_survives_its_primary_and_changes_its_members_and_its_
     net.pay(4);
     net.json(&["testnet", "start", &primary.to_string()]);
     net.until_fact(primary, "epoch", "1");
-    net.agree(&[0, 1, 2, 3, 4]);
+    net.until_same_tip(&[0, 1, 2, 3, 4]);
 
     for (ordering, epoch) in [("pbft", "2"), ("bpcon", "3")] {
-        let told = net.json(&["validator", "order", ordering, "--rpc", &net.rpc(other)]);
-        assert_eq!(told["ordering"], ordering, "{told}");
+        let changed = net.json(&["validator", "order", ordering, "--rpc", &net.rpc(other)]);
+        assert_eq!(changed["ordering"], ordering, "{changed}");
         net.pay(primary);
         net.until_fact(4, "epoch", epoch);
     }
-    net.agree(&[0, 1, 2, 3, 4]);
+    net.until_same_tip(&[0, 1, 2, 3, 4]);
     assert_eq!(net.json(&["chain", "evidence"]), json!([]), "nobody lied");
     // A folder is read while its node runs.
     let folder = net.0.path().join("testnet/node3").display().to_string();
@@ -60,11 +63,11 @@ fn a_committee_under_bpcon_survives_its_primary_and_changes_its_members_and_its_
         assert_eq!(audited["liars"], json!([]), "{audited}");
         audited["agreed"]["height"] == net.head(0).0
     });
-    one_members_evidence_reaches_all(&net);
+    assert_evidence_spreads_to_all_members(&net);
 }
 
 /// Only node3 saw that member 1 lied. All others learn it, and refuse an ordering under which nobody may lie.
-fn one_members_evidence_reaches_all(net: &Net) {
+fn assert_evidence_spreads_to_all_members(net: &Net) {
     net.json(&["testnet", "stop", "3"]);
     let testnet = net.0.path().join("testnet");
     let genesis = read_genesis(&testnet.join("node3")).unwrap();
@@ -94,16 +97,16 @@ fn one_members_evidence_reaches_all(net: &Net) {
     for node in [0, 2, 4] {
         let ask = || net.json(&["chain", "evidence", "--rpc", &net.rpc(node)]);
         net.until("evidence from node3", || ask() != json!([]));
-        let told = ask();
-        assert_eq!(told[0]["proves"], "sent two ACCEPTED votes for slot 1 of view 0", "{told}");
-        let statements = &told[0]["statements"];
-        assert_eq!(statements[0]["fields"]["payload"], "none", "{told}");
-        assert_eq!(statements[1]["fields"]["payload"], B256::ZERO.to_string(), "{told}");
+        let evidence = ask();
+        assert_eq!(evidence[0]["proves"], "sent two ACCEPTED votes for slot 1 of view 0", "{evidence}");
+        let statements = &evidence[0]["statements"];
+        assert_eq!(statements[0]["fields"]["payload"], "none", "{evidence}");
+        assert_eq!(statements[1]["fields"]["payload"], B256::ZERO.to_string(), "{evidence}");
     }
     let refused = net.synod(&["validator", "order", "zab", "--json"]);
-    let said = String::from_utf8_lossy(&refused.stderr).into_owned();
+    let stderr = String::from_utf8_lossy(&refused.stderr).into_owned();
     assert!(
-        said.contains("zab is safe only if no member is Byzantine, and node1 sent two ACCEPTED"),
-        "{said}"
+        stderr.contains("zab is safe only if no member is Byzantine, and node1 sent two ACCEPTED"),
+        "{stderr}"
     );
 }

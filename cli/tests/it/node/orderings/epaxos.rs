@@ -15,9 +15,12 @@ fn every_member_proposes_and_payments_continue_across_member_and_protocol_change
         let own = net.number(node, "fast_commits") + net.number(node, "slow_commits");
         assert!(own > 0, "node{node} proposed its own client's payment");
     }
-    let said = net.synod(&["chain", "status", "--rpc", &net.rpc(0)]);
-    let said = String::from_utf8_lossy(&said.stdout).into_owned();
-    assert!(said.contains("epaxos: no leader") && said.contains("in one exchange of messages"), "{said}");
+    let status_output = net.synod(&["chain", "status", "--rpc", &net.rpc(0)]);
+    let status_output = String::from_utf8_lossy(&status_output.stdout).into_owned();
+    assert!(
+        status_output.contains("epaxos: no leader") && status_output.contains("in one exchange of messages"),
+        "{status_output}"
+    );
     let certificate = net.json(&["chain", "certificate", "1"]);
     assert_eq!((&certificate["quorum"], &certificate["assumes"]), (&json!(2), &json!(majority::ASSUMED)));
 
@@ -25,7 +28,7 @@ fn every_member_proposes_and_payments_continue_across_member_and_protocol_change
     net.pay(0);
     net.pay(1);
     net.json(&["testnet", "start", "2"]);
-    net.agree(&[0, 1, 2]);
+    net.until_same_tip(&[0, 1, 2]);
     net.pay(2);
 
     // A payment through a node without a vote, which then gets one.
@@ -36,9 +39,9 @@ fn every_member_proposes_and_payments_continue_across_member_and_protocol_change
     net.until_fact(3, "votes", "true");
     net.pay(3);
     for ordering in ["pbft", "epaxos"] {
-        let told = net.json(&["validator", "order", ordering]);
-        assert_eq!(told["ordering"], ordering, "{told}");
+        let changed = net.json(&["validator", "order", ordering]);
+        assert_eq!(changed["ordering"], ordering, "{changed}");
         net.pay(1);
     }
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
 }

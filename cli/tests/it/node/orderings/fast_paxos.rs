@@ -23,9 +23,13 @@ fn payments_commit_on_the_fast_path_and_continue_after_the_leader_is_killed() {
         }
         has_fast_decision
     });
-    let said = net.synod(&["chain", "status", "--rpc", &net.rpc(0)]);
-    let said = String::from_utf8_lossy(&said.stdout).into_owned();
-    assert!(said.contains("fast-paxos: ballot ") && said.contains("in one exchange of messages"), "{said}");
+    let status_output = net.synod(&["chain", "status", "--rpc", &net.rpc(0)]);
+    let status_output = String::from_utf8_lossy(&status_output.stdout).into_owned();
+    assert!(
+        status_output.contains("fast-paxos: ballot ")
+            && status_output.contains("in one exchange of messages"),
+        "{status_output}"
+    );
     let certificate = net.json(&["chain", "certificate", "1"]);
     assert_eq!((&certificate["quorum"], &certificate["assumes"]), (&json!(3), &json!(majority::ASSUMED)));
 
@@ -34,7 +38,7 @@ fn payments_commit_on_the_fast_path_and_continue_after_the_leader_is_killed() {
         net.pay(other);
     }
     net.json(&["testnet", "start", &leader.to_string()]);
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
 }
 
 /// The client's own member is gone before anybody decided.
@@ -42,7 +46,7 @@ fn payments_commit_on_the_fast_path_and_continue_after_the_leader_is_killed() {
 fn a_payment_whose_member_dies_is_proposed_by_another() {
     let (net, _) = Net::up(&["--ordering", "fast-paxos"]);
     net.pay(1);
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
     // Without a quorum nothing is decided; all three that are left learn of the payment.
     net.json(&["testnet", "stop", "2"]);
     net.json(&["testnet", "stop", "3"]);
@@ -59,18 +63,18 @@ fn a_payment_whose_member_dies_is_proposed_by_another() {
         || net.json(&["wallet", "history", "dev5", "--rpc", &net.rpc(0)])["items"].as_array().map(Vec::len);
     net.until("the payment that its member left behind", || paid() == Some(2));
     net.json(&["testnet", "start", "1"]);
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn members_under_fast_paxos_survive_a_soak() {
-    Net::up(&["--ordering", "fast-paxos"]).0.survives_a_soak();
+    Net::up(&["--ordering", "fast-paxos"]).0.assert_survives_soak();
 }
 
 /// Of three, all must answer for a decision without the leader: with one away, the leader settles every slot.
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn an_offline_member_catches_up_across_a_finished_epoch() {
-    majority::comes_through_an_epoch_that_is_over("fast-paxos");
+    majority::assert_catches_up_across_finished_epoch("fast-paxos");
 }

@@ -7,18 +7,18 @@ use crate::support::net::Net;
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn two_of_three_members_continue_without_their_leader_and_proofs_state_the_fault_model() {
-    majority::goes_on_without_its_leader("paxos");
+    majority::assert_survives_leader_loss("paxos");
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn members_under_paxos_survive_a_soak() {
-    Net::up(&["--ordering", "paxos"]).0.survives_a_soak();
+    Net::up(&["--ordering", "paxos"]).0.assert_survives_soak();
 }
 
 #[test]
 fn an_offline_member_catches_up_across_a_finished_epoch() {
-    majority::comes_through_an_epoch_that_is_over("paxos");
+    majority::assert_catches_up_across_finished_epoch("paxos");
 }
 
 #[test]

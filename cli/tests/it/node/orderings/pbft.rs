@@ -15,7 +15,7 @@ fn committee() -> Net {
 /// A payment through a node that must be final when the command returns.
 #[track_caller]
 fn pay(net: &Net, node: usize, amount: &str) -> Value {
-    net.pay_by(node, &["wallet", "send", "--from", "dev0", "--to", "dev5", amount, "--yes"])
+    net.pay_with_command(node, &["wallet", "send", "--from", "dev0", "--to", "dev5", amount, "--yes"])
 }
 
 #[test]
@@ -73,8 +73,8 @@ fn a_payment_is_final_immediately_and_its_proof_verifies_offline() {
         ("commitment", 300, "commitment"),
         ("header", 20, "proof"),
     ] {
-        let said = refused(&flip(field, at), &trust);
-        assert!(said.contains(reason), "{field} {at}: {said}");
+        let error_text = refused(&flip(field, at), &trust);
+        assert!(error_text.contains(reason), "{field} {at}: {error_text}");
     }
     let dropped = refused(&|value| value["certificate"] = Value::Null, &trust);
     assert!(dropped.contains("no certificate"), "{dropped}");
@@ -111,7 +111,7 @@ fn a_committee_continues_without_its_primary_and_restarted_members_catch_up() {
         pay(&net, 0, "0.01");
     }
     net.json(&["testnet", "start", "1"]);
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
     assert!(net.head(1).0 >= 43);
 
     // All at once.
@@ -119,7 +119,7 @@ fn a_committee_continues_without_its_primary_and_restarted_members_catch_up() {
     net.json(&["testnet", "up"]);
     assert_eq!(pay(&net, 0, "1")["resumed"], true, "the one that timed out was never reported");
     pay(&net, 0, "1");
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
     let balance = net.json(&["wallet", "balance", "dev5"]);
     assert_eq!(balance["accounts"][0]["spendable"], json!("1000004400000000000000000"), "{balance}");
 }
@@ -138,7 +138,7 @@ fn a_transaction_pending_at_one_member_commits_once_the_others_restart() {
         net.json(&["testnet", "start", away]);
     }
     net.until("the payment that waited", || net.head(0).0 >= 1);
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
 }
 
 #[test]
@@ -149,7 +149,7 @@ fn a_member_that_lost_its_vote_journal_follows_and_does_not_vote() {
     std::fs::remove_dir_all(net.0.path().join("testnet/node3/votes")).unwrap();
     net.json(&["testnet", "start", "3"]);
     pay(&net, 0, "1");
-    net.agree(&[0, 3]);
+    net.until_same_tip(&[0, 3]);
     let votes = |node| net.json(&["chain", "status", "--rpc", &net.rpc(node)])["facts"]["votes"].clone();
     assert_eq!((votes(0), votes(3)), (json!("true"), json!("false")));
     // It does not count: with another one stopped there is no quorum.
@@ -179,9 +179,9 @@ fn a_member_whose_block_log_is_damaged_fetches_what_is_lost_and_votes() {
     for _ in 0..8 {
         pay(&net, 0, "1");
         // A member that lags may write several blocks as one frame.
-        net.agree(&[0, 3]);
+        net.until_same_tip(&[0, 3]);
     }
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
     net.json(&["testnet", "stop", "3"]);
     let folder = net.0.path().join("testnet/node3");
     damage_frame(&folder.join("blocks"), 3);
@@ -199,18 +199,18 @@ fn a_member_whose_block_log_is_damaged_fetches_what_is_lost_and_votes() {
     for node in ["0", "1", "2"] {
         net.json(&["testnet", "start", node]);
     }
-    net.agree(&[0, 1, 2, 3]);
+    net.until_same_tip(&[0, 1, 2, 3]);
     assert_eq!(net.head(3).0, 8);
     // Its voice counts: without it there is no quorum.
     net.json(&["testnet", "stop", "2"]);
     pay(&net, 0, "1");
-    net.agree(&[0, 1, 3]);
+    net.until_same_tip(&[0, 1, 3]);
     assert_eq!(net.json(&["chain", "evidence"]), json!([]), "it said nothing twice");
     // The next start finds the log whole, and as high as the one that stood aside.
     net.json(&["testnet", "stop", "3"]);
     net.json(&["testnet", "start", "3"]);
     assert!(!aside.exists());
-    net.agree(&[0, 1, 3]);
+    net.until_same_tip(&[0, 1, 3]);
 }
 
 #[test]

@@ -13,7 +13,7 @@ fn zxid(net: &Net, node: usize) -> (u64, u64) {
 
 #[test]
 fn two_of_three_members_continue_in_a_later_zab_epoch_after_losing_their_leader() {
-    let net = majority::goes_on_without_its_leader("zab");
+    let net = majority::assert_survives_leader_loss("zab");
     for node in 0..3 {
         net.until_fact(node, "phase", "broadcast");
     }
@@ -24,15 +24,15 @@ fn two_of_three_members_continue_in_a_later_zab_epoch_after_losing_their_leader(
     net.until("one log", || (1..3).all(|node| zxid(&net, node) == zxid(&net, 0)));
 
     // The wallet would take an equal payment for the one that timed out, and the new epoch would have no transaction.
-    net.pay_by(0, &[&PAY[..], &["--again"]].concat());
-    net.agree(&[0, 1, 2]);
+    net.pay_with_command(0, &[&PAY[..], &["--again"]].concat());
+    net.until_same_tip(&[0, 1, 2]);
     // A leader that the machine was too slow for is followed by another.
     net.until("a leader that says so", || {
         let leader = majority::leader(&net, 0);
         let epoch = net.fact(leader, "current_epoch");
         let (began_in, counter) = zxid(&net, leader);
-        let said = net.synod(&["chain", "status", "--rpc", &net.rpc(leader)]);
-        String::from_utf8_lossy(&said.stdout).contains(&format!(
+        let status_output = net.synod(&["chain", "status", "--rpc", &net.rpc(leader)]);
+        String::from_utf8_lossy(&status_output.stdout).contains(&format!(
             "zab: epoch {epoch}, zxid {began_in}:{counter}, leader member {leader}, which is this node; broadcast"
         ))
     });
@@ -41,11 +41,11 @@ fn two_of_three_members_continue_in_a_later_zab_epoch_after_losing_their_leader(
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn members_under_zab_survive_a_soak() {
-    Net::up(&["--ordering", "zab"]).0.survives_a_soak();
+    Net::up(&["--ordering", "zab"]).0.assert_survives_soak();
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn an_offline_member_catches_up_across_a_finished_epoch() {
-    majority::comes_through_an_epoch_that_is_over("zab");
+    majority::assert_catches_up_across_finished_epoch("zab");
 }

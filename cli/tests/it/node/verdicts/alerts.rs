@@ -14,7 +14,7 @@ pub(super) enum Alert {
 }
 
 /// Returns the alerts whose conditions hold for this response from `/metrics`.
-pub(super) fn active(page: &str) -> Vec<Alert> {
+pub(super) fn active_alerts(page: &str) -> Vec<Alert> {
     Alert::ALL.into_iter().filter(|alert| alert.holds(page)).collect()
 }
 
@@ -36,20 +36,20 @@ impl Alert {
     }
 
     fn holds(self, page: &str) -> bool {
-        let sum = |name| values(page, name).sum::<u64>();
+        let sum = |name| metric_values(page, name).sum::<u64>();
         match self {
             Self::NodeDown => !page.starts_with("HTTP/1.1 200"),
-            Self::NodeNotReady => values(page, "synod_ready").any(|ready| ready == 0),
+            Self::NodeNotReady => metric_values(page, "synod_ready").any(|ready| ready == 0),
             Self::NodeStalled => sum("synod_stalled_seconds") > 0,
-            Self::MemberMissing => values(page, "synod_member_voting").any(|voting| voting == 0),
-            Self::QuorumLost => values(page, "synod_members_voting")
+            Self::MemberMissing => metric_values(page, "synod_member_voting").any(|voting| voting == 0),
+            Self::QuorumLost => metric_values(page, "synod_members_voting")
                 .any(|voting| voting + sum("synod_members_lagging") < sum("synod_members_quorum")),
         }
     }
 }
 
 /// Returns the value of each series of a metric.
-fn values(page: &str, name: &str) -> impl Iterator<Item = u64> {
+fn metric_values(page: &str, name: &str) -> impl Iterator<Item = u64> {
     let series = page.lines().filter(move |line| line.split(['{', ' ']).next() == Some(name));
     series.map(|line| line.rsplit(' ').next().unwrap().parse().unwrap())
 }

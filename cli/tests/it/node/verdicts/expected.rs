@@ -31,7 +31,7 @@ pub(super) struct Verdicts {
     pub(super) ready: bool,
     /// Whether `to-stop` passes, or `None` if both verdicts are allowed.
     pub(super) to_stop: Option<bool>,
-    doctor_says: &'static str,
+    doctor_phrase: &'static str,
     /// All the alerts whose conditions hold.
     alerts: &'static [Alert],
 }
@@ -44,7 +44,7 @@ impl Verdicts {
         use Role::{Faulty, Follower, IndirectFollower, Member};
         const NO_QUORUM: &[Alert] = &[NodeNotReady, MemberMissing, QuorumLost];
 
-        let (ready, to_stop, doctor_says, alerts): (_, _, _, &[Alert]) = match (role, chain) {
+        let (ready, to_stop, doctor_phrase, alerts): (_, _, _, &[Alert]) = match (role, chain) {
             (Member | Follower, Whole)      => (true,  Some(true),  "✓",                      &[]),
             (Member, Degraded)              => (true,  Some(true),  "continues without",      &[MemberMissing]),
             (Member, AtQuorum)              => (true,  Some(false), "if one more fails",      &[MemberMissing]),
@@ -57,7 +57,7 @@ impl Verdicts {
             (Faulty(Fault::Hung), _)        => (false, None,        "does not respond",       &[NodeNotReady, NodeStalled]),
             (Faulty(Fault::CutOff), _)      => (false, None,        "1 of",                   NO_QUORUM),
         };
-        Self { ready, to_stop, doctor_says, alerts }
+        Self { ready, to_stop, doctor_phrase, alerts }
     }
 
     /// Queries a node, and describes the first of its verdicts that differs.
@@ -67,7 +67,7 @@ impl Verdicts {
                 return Err(format!("{path} responds with {}", net.get(node, path)));
             }
         }
-        let mut alerts = alerts::active(&net.get(node, "/metrics"));
+        let mut alerts = alerts::active_alerts(&net.get(node, "/metrics"));
         // What a stalled node knows about the committee may be out of date.
         if alerts.contains(&Alert::NodeStalled) {
             alerts.retain(|alert| ![Alert::MemberMissing, Alert::QuorumLost].contains(alert));
@@ -88,9 +88,10 @@ impl Verdicts {
             }
         }
         let doctor = net.home.run(&["doctor", "--rpc", &net.rpc(node)]);
-        let said = format!("{}{}", doctor.stdout, doctor.stderr);
-        let denies_halt = self.alerts.contains(&Alert::QuorumLost) && said.contains("committee continues");
-        if (doctor.code == 0) != self.ready || !said.contains(self.doctor_says) || denies_halt {
+        let doctor_text = format!("{}{}", doctor.stdout, doctor.stderr);
+        let denies_halt =
+            self.alerts.contains(&Alert::QuorumLost) && doctor_text.contains("committee continues");
+        if (doctor.code == 0) != self.ready || !doctor_text.contains(self.doctor_phrase) || denies_halt {
             return Err(format!("doctor ends with {doctor:?}"));
         }
         Ok(())

@@ -19,7 +19,7 @@ macro_rules! rows {
         #[test]
         #[cfg_attr($is_long, ignore = "long: .ci/long runs it")]
         fn $name() {
-            check(&Row {
+            assert_health_signals(&Row {
                 ordering: $ordering,
                 members: $members,
                 faulty: $faulty,
@@ -33,25 +33,25 @@ macro_rules! rows {
 
 rows! {
     long: false;
-    one_crashed_on_a_quiet_chain:       "pbft",  1 of 4 Crashed, Quiet => AtQuorum;
-    too_many_crashed_on_a_busy_chain:   "pbft",  2 of 4 Crashed, Busy  => Halted;
+    one_crashed_while_idle_reports_no_spare_member:         "pbft",  1 of 4 Crashed, Quiet => AtQuorum;
+    too_many_crashed_under_load_reports_a_halt:             "pbft",  2 of 4 Crashed, Busy  => Halted;
 }
 
 rows! {
     long: true;
-    one_crashed_on_a_busy_chain:        "pbft",  1 of 4 Crashed, Busy  => AtQuorum;
-    too_many_crashed_on_a_quiet_chain:  "pbft",  2 of 4 Crashed, Quiet => Halted;
-    one_crashed_with_a_member_to_spare: "paxos", 1 of 5 Crashed, Quiet => Degraded;
-    one_hung_on_a_quiet_chain:          "pbft",  1 of 4 Hung,    Quiet => AtQuorum;
-    one_hung_on_a_busy_chain:           "pbft",  1 of 4 Hung,    Busy  => AtQuorum;
-    too_many_hung_on_a_quiet_chain:     "pbft",  2 of 4 Hung,    Quiet => Halted;
-    too_many_hung_on_a_busy_chain:      "pbft",  2 of 4 Hung,    Busy  => Halted;
-    one_hung_with_a_member_to_spare:    "zab",   1 of 5 Hung,    Quiet => Degraded;
-    one_cut_off_on_a_quiet_chain:       "pbft",  1 of 4 CutOff,  Quiet => AtQuorum;
-    one_cut_off_on_a_busy_chain:        "pbft",  1 of 4 CutOff,  Busy  => AtQuorum;
-    too_many_cut_off_on_a_quiet_chain:  "pbft",  2 of 4 CutOff,  Quiet => Halted;
-    too_many_cut_off_on_a_busy_chain:   "pbft",  2 of 4 CutOff,  Busy  => Halted;
-    one_cut_off_with_a_member_to_spare: "paxos", 1 of 5 CutOff,  Quiet => Degraded;
+    one_crashed_under_load_reports_no_spare_member:         "pbft",  1 of 4 Crashed, Busy  => AtQuorum;
+    too_many_crashed_while_idle_reports_a_halt:             "pbft",  2 of 4 Crashed, Quiet => Halted;
+    one_of_five_crashed_reports_degraded:                   "paxos", 1 of 5 Crashed, Quiet => Degraded;
+    one_hung_while_idle_reports_no_spare_member:            "pbft",  1 of 4 Hung,    Quiet => AtQuorum;
+    one_hung_under_load_reports_no_spare_member:            "pbft",  1 of 4 Hung,    Busy  => AtQuorum;
+    too_many_hung_while_idle_reports_a_halt:                "pbft",  2 of 4 Hung,    Quiet => Halted;
+    too_many_hung_under_load_reports_a_halt:                "pbft",  2 of 4 Hung,    Busy  => Halted;
+    one_of_five_hung_reports_degraded:                      "zab",   1 of 5 Hung,    Quiet => Degraded;
+    one_cut_off_while_idle_reports_no_spare_member:         "pbft",  1 of 4 CutOff,  Quiet => AtQuorum;
+    one_cut_off_under_load_reports_no_spare_member:         "pbft",  1 of 4 CutOff,  Busy  => AtQuorum;
+    too_many_cut_off_while_idle_reports_a_halt:             "pbft",  2 of 4 CutOff,  Quiet => Halted;
+    too_many_cut_off_under_load_reports_a_halt:             "pbft",  2 of 4 CutOff,  Busy  => Halted;
+    one_of_five_cut_off_reports_degraded:                   "paxos", 1 of 5 CutOff,  Quiet => Degraded;
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -80,8 +80,8 @@ struct Row {
     chain: Chain,
 }
 
-fn check(row: &Row) {
-    let (mut net, mut observers) = start(row);
+fn assert_health_signals(row: &Row) {
+    let (mut net, mut observers) = start_consortium(row);
     await_verdicts(&net, &observers, Chain::Whole);
     let load = (row.traffic == Traffic::Busy).then(|| Load::start(Payer::new(&net, 0, FUNDED_ACCOUNTS - 1)));
 
@@ -98,18 +98,18 @@ fn check(row: &Row) {
     let mut sighted = observers.clone();
     sighted.retain(|(_, role)| *role != Role::IndirectFollower);
     await_verdicts(&net, &sighted, row.chain);
-    judge_ready(&net, &observers, row.chain);
+    assert_readiness_predicts_finality(&net, &observers, row.chain);
     await_verdicts(&net, &observers, row.chain);
 
     net.stop(0);
     let may_stop = Verdicts::expected(Role::Member, row.chain).to_stop == Some(true);
-    let is_right = Payer::new(&net, 1, FUNDED_ACCOUNTS - 2).confirms(may_stop);
+    let is_right = Payer::new(&net, 1, FUNDED_ACCOUNTS - 2).payment_matches_prediction(may_stop);
     assert!(is_right, "a payment contradicts `to-stop`{}", net.logs());
     drop(load);
 }
 
 /// Starts the members and both kinds of follower. Also returns the nodes to observe.
-fn start(row: &Row) -> (Consortium, Vec<(usize, Role)>) {
+fn start_consortium(row: &Row) -> (Consortium, Vec<(usize, Role)>) {
     let mut net = Consortium::found(row.ordering, row.members);
     let gateway = net.add_follower(0);
     let inner = net.add_follower(gateway);
@@ -135,12 +135,12 @@ fn await_verdicts(net: &Consortium, observers: &[(usize, Role)], chain: Chain) {
 }
 
 /// Pays through all the nodes at once. A payment must become final exactly at the nodes that pass `/ready`.
-fn judge_ready(net: &Consortium, observers: &[(usize, Role)], chain: Chain) {
+fn assert_readiness_predicts_finality(net: &Consortium, observers: &[(usize, Role)], chain: Chain) {
     std::thread::scope(|scope| {
         for &(node, role) in observers {
             scope.spawn(move || {
-                let is_right =
-                    Payer::new(net, node, node as u64).confirms(Verdicts::expected(role, chain).ready);
+                let is_right = Payer::new(net, node, node as u64)
+                    .payment_matches_prediction(Verdicts::expected(role, chain).ready);
                 assert!(is_right, "a payment contradicts `/ready` of node{node} ({role:?}){}", net.logs());
             });
         }

@@ -38,7 +38,7 @@ impl Payer {
     }
 
     /// Makes a payment, and returns true if its outcome is the predicted one.
-    pub(super) fn confirms(&self, becomes_final: bool) -> bool {
+    pub(super) fn payment_matches_prediction(&self, becomes_final: bool) -> bool {
         let begun = Instant::now();
         let outcome = poll(|| {
             if self.pay(0) {
@@ -73,7 +73,7 @@ pub(super) struct Load {
 impl Load {
     /// Returns once the first payment is final.
     pub(super) fn start(payer: Payer) -> Self {
-        assert!(payer.confirms(true), "the first payment of the load did not become final");
+        assert!(payer.payment_matches_prediction(true), "the first payment of the load did not become final");
         let (running, stopped) = sync_channel(0);
         std::thread::spawn(move || {
             let mut nonce = 1;

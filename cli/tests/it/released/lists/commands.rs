@@ -9,12 +9,17 @@ use clap::{Arg, Command};
 fn released_commands_and_flags_still_exist() {
     let mut offered = BTreeSet::new();
     let mut hidden = BTreeSet::new();
-    collect("synod", &synod_cli::command(), &mut offered, &mut hidden);
-    super::check("commands.txt", &offered, |entry| hidden.contains(entry));
+    collect_commands_and_flags("synod", &synod_cli::command(), &mut offered, &mut hidden);
+    super::assert_list_is_compatible("commands.txt", &offered, |entry| hidden.contains(entry));
 }
 
 /// Adds the entries of a command and of those below it. A global flag is listed once, at the command that declares it.
-fn collect(path: &str, command: &Command, offered: &mut BTreeSet<String>, hidden: &mut BTreeSet<String>) {
+fn collect_commands_and_flags(
+    path: &str,
+    command: &Command,
+    offered: &mut BTreeSet<String>,
+    hidden: &mut BTreeSet<String>,
+) {
     offered.insert(path.to_owned());
     let mut position = 0;
     for argument in command.get_arguments() {
@@ -39,10 +44,10 @@ fn collect(path: &str, command: &Command, offered: &mut BTreeSet<String>, hidden
             let path = format!("{path} {name}");
             if subcommand.is_hide_set() {
                 let mut below = BTreeSet::new();
-                collect(&path, subcommand, &mut below, hidden);
+                collect_commands_and_flags(&path, subcommand, &mut below, hidden);
                 hidden.extend(below);
             } else {
-                collect(&path, subcommand, offered, hidden);
+                collect_commands_and_flags(&path, subcommand, offered, hidden);
             }
         }
     }

@@ -25,23 +25,23 @@ fn released_rpc_methods_still_exist() {
             calls.insert(format!("{}({})", method.name, names[..count].join(", ")));
         }
     }
-    check("rpc.txt", &calls, |_| false);
+    assert_list_is_compatible("rpc.txt", &calls, |_| false);
 }
 
 #[test]
 fn released_settings_still_exist() {
     let names = KEYS.iter().flat_map(|key| [key.name, key.variable]).filter(|name| !name.is_empty());
-    check("settings.txt", &names.map(str::to_owned).collect(), |_| false);
+    assert_list_is_compatible("settings.txt", &names.map(str::to_owned).collect(), |_| false);
 }
 
 /// Fails if a released entry no longer works, or if the list is outdated. `UPDATE_SNAPSHOTS=1` rewrites an outdated list.
 ///
 /// `offered` has the entries that the next release would promise. `still_works` is asked about each released entry that
 /// is not among them, such as an item that the documentation now hides.
-fn check(file: &str, offered: &BTreeSet<String>, still_works: impl Fn(&str) -> bool) {
+fn assert_list_is_compatible(file: &str, offered: &BTreeSet<String>, still_works: impl Fn(&str) -> bool) {
     let path = super::directory().join("lists").join(file);
     let committed = std::fs::read_to_string(&path).unwrap();
-    let current = updated(&committed, offered, still_works).unwrap_or_else(|missing| {
+    let current = updated_list(&committed, offered, still_works).unwrap_or_else(|missing| {
         panic!("these released entries of {file} must keep working, so restore them:\n{}", missing.join("\n"))
     });
     if std::env::var_os("UPDATE_SNAPSHOTS").is_some() {
@@ -57,7 +57,7 @@ fn check(file: &str, offered: &BTreeSet<String>, still_works: impl Fn(&str) -> b
 }
 
 /// Returns the text that the list should have, or the released entries that are missing.
-fn updated(
+fn updated_list(
     committed: &str,
     offered: &BTreeSet<String>,
     still_works: impl Fn(&str) -> bool,
@@ -93,18 +93,18 @@ fn entries(names: &[&str]) -> BTreeSet<String> {
 
 #[test]
 fn a_released_entry_cannot_disappear() {
-    let result = updated("pay\nsend\n", &entries(&["send"]), |_| false);
+    let result = updated_list("pay\nsend\n", &entries(&["send"]), |_| false);
     assert_eq!(result, Err(vec!["pay".to_owned()]));
 }
 
 #[test]
 fn a_released_entry_that_is_only_hidden_stays_in_the_list() {
-    let result = updated("pay\nsend\n", &entries(&["send"]), |entry| entry == "pay");
+    let result = updated_list("pay\nsend\n", &entries(&["send"]), |entry| entry == "pay");
     assert_eq!(result.unwrap(), "pay\nsend\n");
 }
 
 #[test]
 fn unreleased_entries_may_be_added_and_removed() {
-    let result = updated("draft  (unreleased)\nsend\n", &entries(&["send", "sign"]), |_| false);
+    let result = updated_list("draft  (unreleased)\nsend\n", &entries(&["send", "sign"]), |_| false);
     assert_eq!(result.unwrap(), "send\nsign  (unreleased)\n");
 }

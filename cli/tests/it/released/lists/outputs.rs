@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use synod_client::failure::Exit;
 
-use super::check;
+use super::assert_list_is_compatible;
 use crate::support::net::{Net, PAY};
 
 /// The fields whose content depends on the machine or the moment, so that only their own names are listed.
@@ -26,7 +26,11 @@ fn released_exit_codes_keep_their_numbers() {
         Exit::Forked,
         Exit::Interrupted,
     ];
-    check("exit-codes.txt", &exits.map(|exit| format!("{exit:?} {}", exit as u8)).into(), |_| false);
+    assert_list_is_compatible(
+        "exit-codes.txt",
+        &exits.map(|exit| format!("{exit:?} {}", exit as u8)).into(),
+        |_| false,
+    );
 }
 
 #[test]
@@ -57,8 +61,8 @@ fn released_json_fields_and_metrics_still_exist() {
         add_fields("chain status ", &status, &mut fields);
         status["concerns"].is_array()
     });
-    check("json.txt", &fields, |_| false);
-    check("metrics.txt", &metrics, |_| false);
+    assert_list_is_compatible("json.txt", &fields, |_| false);
+    assert_list_is_compatible("metrics.txt", &metrics, |_| false);
 }
 
 /// Adds the path of every field in `value`, in the notation of `jq`.

@@ -65,7 +65,7 @@ fn headings(page: &Path) -> Vec<String> {
 
 /// A heading as GitHub names it in links.
 fn anchor(heading: &str) -> String {
-    let kept = heading.chars().filter(|one| one.is_alphanumeric() || matches!(one, ' ' | '-' | '_'));
+    let kept = heading.chars().filter(|letter| letter.is_alphanumeric() || matches!(letter, ' ' | '-' | '_'));
     kept.collect::<String>().trim().to_lowercase().replace(' ', "-")
 }
 
@@ -215,14 +215,14 @@ type Table = fn() -> String;
 
 /// The tables between `<!-- generated: NAME -->` and `<!-- end -->`: their page, their name, and their content.
 const GENERATED: [(&str, &str, Table); 11] = [
-    ("docs/errors.md", "codes", failure_codes),
-    ("docs/configuration.md", "settings", settings),
-    ("docs/rpc.md", "methods", methods),
-    ("docs/rpc.md", "ethereum", ethereum_methods),
-    ("docs/rpc.md", "errors", errors),
-    ("docs/rpc.md", "limits", limits),
-    ("docs/models.md", "models", models),
-    ("docs/attacks.md", "attacks", attacks),
+    ("docs/errors.md", "codes", failure_codes_table),
+    ("docs/configuration.md", "settings", settings_table),
+    ("docs/rpc.md", "methods", rpc_methods_table),
+    ("docs/rpc.md", "ethereum", ethereum_methods_table),
+    ("docs/rpc.md", "errors", errors_table),
+    ("docs/rpc.md", "limits", limits_table),
+    ("docs/models.md", "models", fault_models_table),
+    ("docs/attacks.md", "attacks", attacks_table),
     ("docs/metrics.md", "metrics", operations::metrics),
     ("docs/metrics.md", "alerts", operations::alerts),
     ("docs/chain-rules.md", "rules", operations::chain_rules),
@@ -258,23 +258,29 @@ fn table<const COLUMNS: usize>(
     head + &rows.into_iter().map(line).collect::<String>()
 }
 
-fn code(text: &str) -> String {
+fn inline_code(text: &str) -> String {
     if text.is_empty() { String::new() } else { format!("`{text}`") }
 }
 
-fn settings() -> String {
+fn settings_table() -> String {
     let rows = KEYS.iter().map(|key| {
         let default = key.default_value().unwrap_or_default();
-        [code(key.name), code(&default), key.meaning.to_owned(), code(key.flag), code(key.variable)]
+        [
+            inline_code(key.name),
+            inline_code(&default),
+            key.meaning.to_owned(),
+            inline_code(key.flag),
+            inline_code(key.variable),
+        ]
     });
     table(["key", "default", "meaning", "flag", "environment"], rows)
 }
 
-fn methods() -> String {
+fn rpc_methods_table() -> String {
     method_table(rpc::methods::all())
 }
 
-fn ethereum_methods() -> String {
+fn ethereum_methods_table() -> String {
     method_table(rpc::ethereum::methods())
 }
 
@@ -283,40 +289,40 @@ fn method_table(methods: impl Iterator<Item = &'static Method>) -> String {
         let optional = if parameter.optional { "?" } else { "" };
         let bounds = match parameter.form {
             Form::Phrase(_) => String::new(),
-            Form::Count { most, default: None } => format!(" (at most {})", grouped(most)),
+            Form::Count { most, default: None } => format!(" (at most {})", with_thousands_separator(most)),
             Form::Count { most, default: Some(default) } => {
-                format!(" ({default}, at most {})", grouped(most))
+                format!(" ({default}, at most {})", with_thousands_separator(most))
             }
         };
         format!("`{}`{optional}{bounds}", parameter.name)
     };
     let rows = methods.map(|method| {
         let parameters: Vec<String> = method.parameters.iter().map(parameter).collect();
-        [code(method.name), parameters.join(", "), method.returns.to_owned()]
+        [inline_code(method.name), parameters.join(", "), method.returns.to_owned()]
     });
     table(["method", "parameters", "returns"], rows)
 }
 
-fn errors() -> String {
-    let rows = ErrorCode::ALL.iter().map(|error| [code(error.as_str()), error.meaning().to_owned()]);
+fn errors_table() -> String {
+    let rows = ErrorCode::ALL.iter().map(|error| [inline_code(error.as_str()), error.meaning().to_owned()]);
     table(["code", "meaning"], rows)
 }
 
-fn failure_codes() -> String {
+fn failure_codes_table() -> String {
     let sections = synod_api::codes::BY_TOPIC.iter().map(|(topic, codes)| {
-        let rows = codes.iter().map(|(name, meaning)| [code(name), (*meaning).to_owned()]);
+        let rows = codes.iter().map(|(name, meaning)| [inline_code(name), (*meaning).to_owned()]);
         format!("\n## {topic}\n\n{}", table(["code", "meaning"], rows))
     });
     sections.collect()
 }
 
-fn limits() -> String {
+fn limits_table() -> String {
     let limits = RpcLimits::default();
     let rate = limits.rate;
     let local = limits.loopback_rate;
-    let over = |http, websocket| format!("{}; over WebSocket {}", size(http), size(websocket));
-    let bytes = |bytes: usize| size(bytes as u32);
-    let count = |count: usize| grouped(count as u32);
+    let over = |http, websocket| format!("{}; over WebSocket {}", format_size(http), format_size(websocket));
+    let bytes = |bytes: usize| format_size(bytes as u32);
+    let count = |count: usize| with_thousands_separator(count as u32);
     let seconds = |time: std::time::Duration| format!("{} s", time.as_secs());
     let rows = [
         ("request body", over(limits.body_bytes, limits.message_bytes), ""),
@@ -324,7 +330,7 @@ fn limits() -> String {
         ("JSON", format!("{} levels deep", limits.json_depth), ""),
         (
             "batch",
-            format!("{} calls, {}", grouped(limits.batch), seconds(limits.batch_time)),
+            format!("{} calls, {}", with_thousands_separator(limits.batch), seconds(limits.batch_time)),
             "rpc.max_batch",
         ),
         (
@@ -332,21 +338,21 @@ fn limits() -> String {
             format!(
                 "{} for each address ({} at once); {} from the same machine; further calls wait",
                 rate.per_second,
-                grouped(rate.burst),
-                grouped(local.per_second)
+                with_thousands_separator(rate.burst),
+                with_thousands_separator(local.per_second)
             ),
             "rpc.calls_per_second",
         ),
         (
             "calls of a WebSocket in progress",
-            format!("{}, {}; further calls wait", limits.calls, size(2 * limits.message_bytes)),
+            format!("{}, {}; further calls wait", limits.calls, format_size(2 * limits.message_bytes)),
             "rpc.max_calls",
         ),
         (
             "subscriptions of a WebSocket",
             format!(
                 "{}, with {} of filters",
-                grouped(limits.subscriptions),
+                with_thousands_separator(limits.subscriptions),
                 bytes(limits.filter_bytes_of_one)
             ),
             "rpc.max_subscriptions",
@@ -363,7 +369,7 @@ fn limits() -> String {
             "pending transactions",
             format!(
                 "{} for each account; {} in all",
-                grouped(PoolLimits::default().nonces_per_sender as u32),
+                with_thousands_separator(PoolLimits::default().nonces_per_sender as u32),
                 bytes(PoolLimits::default().bytes)
             ),
             "pool.max_per_account",
@@ -395,7 +401,7 @@ fn limits() -> String {
             "queued connections",
             format!(
                 "{}, each for {}",
-                grouped(limits.queued_connections as u32),
+                with_thousands_separator(limits.queued_connections as u32),
                 seconds(limits.queue_timeout)
             ),
             "rpc.max_queued_connections",
@@ -435,18 +441,20 @@ fn limits() -> String {
         ),
     ];
     let of_methods =
-        rpc::limits::of_methods().into_iter().map(|(what, limit)| (what, with_groups(&limit), ""));
-    let rows =
-        rows.into_iter().chain(of_methods).map(|(what, limit, key)| [what.to_owned(), limit, code(key)]);
+        rpc::limits::of_methods().into_iter().map(|(what, limit)| (what, group_digits_in_text(&limit), ""));
+    let rows = rows
+        .into_iter()
+        .chain(of_methods)
+        .map(|(what, limit, key)| [what.to_owned(), limit, inline_code(key)]);
     table(["what", "limit", "setting"], rows)
 }
 
 /// The predictions of theory. In `.ci/long`, a test of the package `synod-sim` runs every cell.
-fn models() -> String {
+fn fault_models_table() -> String {
     let all = cells();
     let rows = all.chunks(Timing::ALL.len()).map(|load| {
         let verdict = |at: usize| load[at].predicted().to_string();
-        let protocol = code(load[0].protocol());
+        let protocol = inline_code(load[0].protocol());
         let members = load[0].load();
         [protocol, members, verdict(0), verdict(1), verdict(2), verdict(3)]
     });
@@ -454,26 +462,25 @@ fn models() -> String {
     table(["protocol", "members", first, second, third, fourth], rows)
 }
 
-fn attacks() -> String {
-    let rows = Attack::ALL.map(|attack| [code(attack.name()), attack.does().to_owned()]);
+fn attacks_table() -> String {
+    let rows = Attack::ALL.map(|attack| [inline_code(attack.name()), attack.does().to_owned()]);
     table(["kind", "what the member does"], rows)
 }
 
 /// Bytes in KiB or MiB.
-fn size(bytes: u32) -> String {
+fn format_size(bytes: u32) -> String {
     let kib = bytes / 1024;
     if kib.is_multiple_of(1024) { format!("{} MiB", kib / 1024) } else { format!("{kib} KiB") }
 }
 
-/// A text whose numbers are [`grouped`].
-fn with_groups(text: &str) -> String {
+fn group_digits_in_text(text: &str) -> String {
     let pieces = text.as_bytes().chunk_by(|left, right| left.is_ascii_digit() == right.is_ascii_digit());
     let pieces = pieces.map(String::from_utf8_lossy);
-    pieces.map(|piece| piece.parse().map_or_else(|_| piece.into_owned(), grouped)).collect()
+    pieces.map(|piece| piece.parse().map_or_else(|_| piece.into_owned(), with_thousands_separator)).collect()
 }
 
 /// A number below a million with a comma before its thousands' last three digits.
-fn grouped(number: u32) -> String {
+fn with_thousands_separator(number: u32) -> String {
     if number < 1_000 { number.to_string() } else { format!("{},{:03}", number / 1_000, number % 1_000) }
 }
 
@@ -489,7 +496,7 @@ fn every_setting_names_the_flag_that_the_command_has() {
 }
 
 /// The commands in a page's `sh` blocks, including `no-run` ones. Continued lines are joined.
-fn commands(page: &str) -> Vec<String> {
+fn shell_commands(page: &str) -> Vec<String> {
     let blocks = page.split("```sh").skip(1).map(|rest| rest.split("```").next().unwrap());
     let lines = blocks.flat_map(|block| {
         let joined = block.replace("\\\n", " ");
@@ -502,7 +509,7 @@ fn commands(page: &str) -> Vec<String> {
 fn every_command_and_flag_in_the_manual_exists() {
     let mut seen = 0;
     for page in pages() {
-        for command in commands(&std::fs::read_to_string(&page).unwrap()) {
+        for command in shell_commands(&std::fs::read_to_string(&page).unwrap()) {
             let words: Vec<&str> = command.split_whitespace().skip(1).collect();
             // The subcommands are the first words that are neither flags, names nor values.
             let mut path = Vec::new();

@@ -7,7 +7,7 @@ use synod_types::Genesis;
 use synod_types::genesis::{DEFAULT_CODE_BYTES, MAX_CODE_BYTES};
 use synod_types::rules::{RuleError, Setting, Settings};
 
-use super::{code, help, read, size, table};
+use super::{format_size, help, inline_code, read, table};
 use crate::support::Home;
 use crate::support::net::Net;
 
@@ -24,8 +24,8 @@ pub(super) fn metrics() -> String {
         if name.starts_with("synod_") && !name.starts_with("synod_network_") {
             // A counter's series has a suffix that the name of its family lacks.
             let series = sample.split(['{', ' ']).next().unwrap();
-            let labels: Vec<String> = label_names(sample).into_iter().map(code).collect();
-            rows.push([code(series), labels.join(", "), meaning.to_owned()]);
+            let labels: Vec<String> = label_names(sample).into_iter().map(inline_code).collect();
+            rows.push([inline_code(series), labels.join(", "), meaning.to_owned()]);
         }
     }
     rows.sort();
@@ -42,8 +42,8 @@ pub(super) fn alerts() -> String {
     let rows = rules.split("- alert: ").skip(1).map(|rule| {
         let field = |key: &str| rule.lines().find_map(|line| line.trim_start().strip_prefix(key));
         [
-            code(rule.lines().next().unwrap()),
-            code(field("expr: ").unwrap()),
+            inline_code(rule.lines().next().unwrap()),
+            inline_code(field("expr: ").unwrap()),
             field("for: ").unwrap_or("immediately").to_owned(),
         ]
     });
@@ -66,11 +66,11 @@ pub(super) fn chain_rules() -> String {
         let flag = init_flag(default);
         assert!(init_words.contains(flag.as_str()), "synod init has no {flag}");
         [
-            code(default.key()),
+            inline_code(default.key()),
             meaning.trim().to_owned(),
-            values(default, choices),
-            value(default),
-            code(&flag),
+            allowed_values(default, choices),
+            format_rule_value(default),
+            inline_code(&flag),
         ]
     });
     table(["rule", "meaning", "values", "default", "flag of `synod init`"], rows)
@@ -86,25 +86,25 @@ fn init_flag(rule: Setting) -> String {
 }
 
 /// The range of a numeric rule, which its check reports when it rejects 0, or else the `choices` in the help.
-fn values(rule: Setting, choices: &str) -> String {
+fn allowed_values(rule: Setting, choices: &str) -> String {
     let with = |number: u64| Setting::parse(rule.key(), &number.to_string());
     let (least, most) = match with(0).map(Setting::check) {
         Some(Err(RuleError::OutOfBounds { least, most, .. })) => (least, most),
         Some(Err(RuleError::CodeLimitOutOfBounds)) => {
             (u64::from(DEFAULT_CODE_BYTES), u64::from(MAX_CODE_BYTES))
         }
-        _ => return choices.split('|').map(code).collect::<Vec<_>>().join(", "),
+        _ => return choices.split('|').map(inline_code).collect::<Vec<_>>().join(", "),
     };
-    format!("{} to {}", value(with(least).unwrap()), value(with(most).unwrap()))
+    format!("{} to {}", format_rule_value(with(least).unwrap()), format_rule_value(with(most).unwrap()))
 }
 
 /// A rule's value as `synod validator set` accepts it.
-fn value(rule: Setting) -> String {
+fn format_rule_value(rule: Setting) -> String {
     const GWEI: u64 = 1_000_000_000;
-    code(&match rule {
+    inline_code(&match rule {
         Setting::BaseFeeFloor(wei) if wei.is_multiple_of(GWEI) => format!("{}gwei", wei / GWEI),
         Setting::BaseFeeFloor(wei) => format!("{wei}wei"),
-        Setting::BlockBytes(bytes) | Setting::CodeBytes(bytes) => size(bytes).replace(' ', ""),
+        Setting::BlockBytes(bytes) | Setting::CodeBytes(bytes) => format_size(bytes).replace(' ', ""),
         _ => rule.value(),
     })
 }

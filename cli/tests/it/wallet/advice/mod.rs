@@ -3,7 +3,7 @@
 //! A [`treasurer`] runs the commands of each hint, warning and note as they are printed, against a real node. The
 //! treasurer sees only the output and the recipient's balance, and knows nothing about particular hints.
 
-mod mishaps;
-mod reading;
+mod hint_parser;
+mod payment_failures;
 mod remedies;
 mod treasurer;

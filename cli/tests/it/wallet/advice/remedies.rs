@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::mishaps::Mishap;
-use super::treasurer::{Trouble, follow_each_offer};
-use crate::support::office::{Handling, Office, person};
+use super::payment_failures::PaymentFailure;
+use super::treasurer::{StoppedCommand, follow_each_offer};
+use crate::support::wallet_fixture::{ProxyMode, WalletFixture, person};
 use crate::support::{Home, ask};
 
 const HINTS: &str = include_str!("../../../../src/paying/hints.rs");
@@ -16,7 +16,7 @@ macro_rules! remedies {
     ($($(#[$attribute:meta])* $remedy:ident, $words:literal, $cause:ident;)*) => {
         const FOLLOWED: &[(&str, &str)] = &[$((stringify!($remedy), $words)),*];
 
-        mod follows {
+        mod following_the_hint_pays_once_after {
             $(
                 #[test]
                 $(#[$attribute])*
@@ -89,199 +89,209 @@ fn every_remedy_that_prints_a_wallet_command_is_followed() {
     assert!(arms.is_empty(), "no test follows the hints of {:?}", arms.keys());
 }
 
-fn check(words: &str, cause: fn() -> Trouble) {
+fn check(words: &str, cause: fn() -> StoppedCommand) {
     let verdict = follow_each_offer(|| {
-        let trouble = cause();
-        assert!(trouble.hint().contains(words), "{}", trouble.hint());
-        trouble
+        let stopped_command = cause();
+        assert!(stopped_command.hint().contains(words), "{}", stopped_command.hint());
+        stopped_command
     });
     verdict.unwrap();
 }
 
-/// Returns an office whose node has lost the command's payment, and that payment's id.
-fn with_lost_payment(is_mined: bool, line: impl Fn(&Office) -> String) -> (Office, String) {
-    let office = Office::open(is_mined);
-    office.handle(Handling::Loses);
-    let line = line(&office);
-    let Trouble { office, stop, .. } = Trouble::of(office, &line);
-    office.handle(Handling::Forwards);
-    (office, stop.1["details"]["id"].as_str().unwrap().to_owned())
+/// Returns a fixture whose node has lost the command's payment, and that payment's id.
+fn with_lost_payment(is_mined: bool, line: impl Fn(&WalletFixture) -> String) -> (WalletFixture, String) {
+    let fixture = WalletFixture::open(is_mined);
+    fixture.set_proxy_mode(ProxyMode::Loses);
+    let line = line(&fixture);
+    let StoppedCommand { fixture, stop, .. } = StoppedCommand::of(fixture, &line);
+    fixture.set_proxy_mode(ProxyMode::Forwards);
+    (fixture, stop.1["details"]["id"].as_str().unwrap().to_owned())
 }
 
-fn plain(office: &Office) -> String {
-    office.send(0)
+fn plain_send_command(fixture: &WalletFixture) -> String {
+    fixture.send(0)
 }
 
-fn rent(office: &Office) -> String {
-    office.send(0) + " --reference rent"
+fn send_with_reference_command(fixture: &WalletFixture) -> String {
+    fixture.send(0) + " --reference rent"
 }
 
-fn stop_of(office: Office, line: fn(&Office) -> String) -> Trouble {
-    let line = line(&office);
-    Trouble::of(office, &line)
+fn run_until_stopped(fixture: WalletFixture, line: fn(&WalletFixture) -> String) -> StoppedCommand {
+    let line = line(&fixture);
+    StoppedCommand::of(fixture, &line)
 }
 
 /// Makes the proxy lose every transaction, and replace one field in the responses of `method`.
-fn falsify(office: &Office, method: &'static str, field: &'static str, value: Value) {
-    office.proxy.answers(move |call| match call.method {
+fn falsify(fixture: &WalletFixture, method: &'static str, field: &'static str, value: Value) {
+    fixture.proxy.respond_with(move |call| match call.method {
         "synod_submit" => Ok(json!({"id": synod_types::B256::ZERO, "outcome": "pending"})),
         name if name == method => call.with(field, value.clone()),
-        _ => call.truth(),
+        _ => call.forward(),
     });
 }
 
 /// Signs a payment of 1 wei offline, and returns its bytes.
-fn signed(office: &Office, to: u8, nonce: u64) -> String {
+fn sign_offline(fixture: &WalletFixture, to: u8, nonce: u64) -> String {
     let flags = format!("--nonce {nonce} --max-fee 9gwei --tip 1gwei");
-    office.listed();
-    let signed = office.json(&format!("wallet sign --from dev1 --to {} 1wei {flags}", person(to)));
+    fixture.listed_payments();
+    let signed = fixture.json(&format!("wallet sign --from dev1 --to {} 1wei {flags}", person(to)));
     signed["raw"].as_str().unwrap().to_owned()
 }
 
-fn nonce_held() -> Trouble {
-    let office = Office::open(true);
-    let line = office.send(0);
-    Mishap::BumpedElsewhere.befall(office, &line)
+fn nonce_held() -> StoppedCommand {
+    let fixture = WalletFixture::open(true);
+    let line = fixture.send(0);
+    PaymentFailure::BumpedElsewhere.provoke(fixture, &line)
 }
 
-fn trimmed_list() -> Trouble {
-    let office = Office::open(false);
-    office.json(&office.pay("march", &[0]));
-    office.handle(Handling::Rejects(person(0)));
-    office.stops(&office.pay("march", &[0, 0]), "insufficient_funds");
-    let line = office.pay("both", &[0, 0]).replace("--run both", "--run march");
-    Trouble { line, due: 2, ..stop_of(office, |office| office.pay("march", &[0])) }
+fn trimmed_list() -> StoppedCommand {
+    let fixture = WalletFixture::open(false);
+    fixture.json(&fixture.pay("march", &[0]));
+    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
+    fixture.expect_error_code(&fixture.pay("march", &[0, 0]), "insufficient_funds");
+    let line = fixture.pay("both", &[0, 0]).replace("--run both", "--run march");
+    StoppedCommand { line, due: 2, ..run_until_stopped(fixture, |fixture| fixture.pay("march", &[0])) }
 }
 
-fn displaced_second_payment() -> Trouble {
-    let (office, id) = with_lost_payment(true, |office| office.send(0) + " --again");
-    office.run_in(&Home::new(), &office.send(1));
-    Trouble::of(office, &format!("wallet resume {id}"))
+fn displaced_second_payment() -> StoppedCommand {
+    let (fixture, id) = with_lost_payment(true, |fixture| fixture.send(0) + " --again");
+    fixture.run_in(&Home::new(), &fixture.send(1));
+    StoppedCommand::of(fixture, &format!("wallet resume {id}"))
 }
 
-fn overtaken_second_payment() -> Trouble {
-    let office = Office::open(false);
-    let rival = signed(&office, 1, 0);
-    let rpc = office.rpc.clone();
-    office.proxy.answers(move |call| match call.method {
+fn overtaken_second_payment() -> StoppedCommand {
+    let fixture = WalletFixture::open(false);
+    let rival = sign_offline(&fixture, 1, 0);
+    let rpc = fixture.rpc.clone();
+    fixture.proxy.respond_with(move |call| match call.method {
         "synod_submit" => ask(&rpc, call.method, json!([rival])),
-        _ => call.truth(),
+        _ => call.forward(),
     });
-    let line = office.send(0) + " --again";
-    let stop = (line.clone(), office.stops(&line, "nonce_too_low"));
-    Trouble { office, line, stop, due: 1, afterwards: Handling::Forwards, initiative: Vec::new() }
+    let line = fixture.send(0) + " --again";
+    let stop = (line.clone(), fixture.expect_error_code(&line, "nonce_too_low"));
+    StoppedCommand { fixture, line, stop, due: 1, afterwards: ProxyMode::Forwards, initiative: Vec::new() }
 }
 
-fn equal_transaction_from_elsewhere() -> Trouble {
-    let (office, _) = with_lost_payment(false, plain);
-    office.run_in(&Home::new(), &office.send(0));
-    stop_of(office, plain)
+fn equal_transaction_from_elsewhere() -> StoppedCommand {
+    let (fixture, _) = with_lost_payment(false, plain_send_command);
+    fixture.run_in(&Home::new(), &fixture.send(0));
+    run_until_stopped(fixture, plain_send_command)
 }
 
-fn salvaged_payment() -> Trouble {
-    let office = Office::open(false);
-    office.run_in(&Home::new(), &rent(&office));
-    office.json("wallet salvage --from dev1");
-    stop_of(office, rent)
+fn salvaged_payment() -> StoppedCommand {
+    let fixture = WalletFixture::open(false);
+    fixture.run_in(&Home::new(), &send_with_reference_command(&fixture));
+    fixture.json("wallet salvage --from dev1");
+    run_until_stopped(fixture, send_with_reference_command)
 }
 
-fn displaced_row_by_hand() -> Trouble {
-    let (office, _) = with_lost_payment(false, |office| office.pay("march", &[0]));
-    office.run_in(&Home::new(), &office.send(1));
-    stop_of(office, plain)
+fn displaced_row_by_hand() -> StoppedCommand {
+    let (fixture, _) = with_lost_payment(false, |fixture| fixture.pay("march", &[0]));
+    fixture.run_in(&Home::new(), &fixture.send(1));
+    run_until_stopped(fixture, plain_send_command)
 }
 
-fn corrected_reference() -> Trouble {
-    let (office, _) = with_lost_payment(false, |office| office.send(1) + " --reference rent");
-    office.run_in(&Home::new(), &office.send(2));
-    stop_of(office, rent)
+fn corrected_reference() -> StoppedCommand {
+    let (fixture, _) = with_lost_payment(false, |fixture| fixture.send(1) + " --reference rent");
+    fixture.run_in(&Home::new(), &fixture.send(2));
+    run_until_stopped(fixture, send_with_reference_command)
 }
 
-fn cancellation_that_releases() -> Trouble {
-    let office = Office::open(false);
-    let line = office.pay("march", &[0, 1]);
-    office.handle(Handling::Rejects(person(0)));
-    office.stops(&line, "insufficient_funds");
-    let cancel = format!("wallet cancel {}", office.listed()[0]["id"].as_str().unwrap());
-    Trouble { line, ..Trouble::of(office, &cancel) }
+fn cancellation_that_releases() -> StoppedCommand {
+    let fixture = WalletFixture::open(false);
+    let line = fixture.pay("march", &[0, 1]);
+    fixture.set_proxy_mode(ProxyMode::Rejects(person(0)));
+    fixture.expect_error_code(&line, "insufficient_funds");
+    let cancel = format!("wallet cancel {}", fixture.listed_payments()[0]["id"].as_str().unwrap());
+    StoppedCommand { line, ..StoppedCommand::of(fixture, &cancel) }
 }
 
-fn outdated_id() -> Trouble {
-    let (office, id) = with_lost_payment(false, rent);
-    office.run_in(&Home::new(), &office.send(1));
-    office.json(&rent(&office));
-    Trouble { line: rent(&office), ..Trouble::of(office, &format!("wallet resume {id}")) }
+fn outdated_id() -> StoppedCommand {
+    let (fixture, id) = with_lost_payment(false, send_with_reference_command);
+    fixture.run_in(&Home::new(), &fixture.send(1));
+    fixture.json(&send_with_reference_command(&fixture));
+    StoppedCommand {
+        line: send_with_reference_command(&fixture),
+        ..StoppedCommand::of(fixture, &format!("wallet resume {id}"))
+    }
 }
 
-fn rollback() -> Trouble {
-    let mut office = Office::open(false);
-    office.back_up();
-    office.json(&rent(&office));
-    office.roll_back();
-    office.settle();
-    stop_of(office, rent)
+fn rollback() -> StoppedCommand {
+    let mut fixture = WalletFixture::open(false);
+    fixture.back_up();
+    fixture.json(&send_with_reference_command(&fixture));
+    fixture.roll_back();
+    fixture.settle();
+    run_until_stopped(fixture, send_with_reference_command)
 }
 
-fn incomplete_journal() -> Trouble {
-    let office = Office::open(false);
-    office.run_in(&Home::new(), &office.send(1));
-    office.handle(Handling::HidesHistory);
-    office.stops("wallet salvage --from dev1", "journal_incomplete");
-    Trouble { afterwards: Handling::HidesHistory, ..stop_of(office, rent) }
+fn incomplete_journal() -> StoppedCommand {
+    let fixture = WalletFixture::open(false);
+    fixture.run_in(&Home::new(), &fixture.send(1));
+    fixture.set_proxy_mode(ProxyMode::HidesHistory);
+    fixture.expect_error_code("wallet salvage --from dev1", "journal_incomplete");
+    StoppedCommand {
+        afterwards: ProxyMode::HidesHistory,
+        ..run_until_stopped(fixture, send_with_reference_command)
+    }
 }
 
-fn new_network() -> Trouble {
-    let (mut office, _) = with_lost_payment(true, rent);
-    let sender = office.listed()[0]["from"].as_str().unwrap().to_owned();
-    office.begin_network(|genesis| genesis["contracts"][sender] = json!({"nonce": 1, "code": "0x"}));
-    let hash = office.json("chain status")["genesis_hash"].take();
-    office.json(&format!("wallet network --accept {}", hash.as_str().unwrap()));
-    stop_of(office, rent)
+fn new_network() -> StoppedCommand {
+    let (mut fixture, _) = with_lost_payment(true, send_with_reference_command);
+    let sender = fixture.listed_payments()[0]["from"].as_str().unwrap().to_owned();
+    fixture.begin_network(|genesis| genesis["contracts"][sender] = json!({"nonce": 1, "code": "0x"}));
+    let hash = fixture.json("chain status")["genesis_hash"].take();
+    fixture.json(&format!("wallet network --accept {}", hash.as_str().unwrap()));
+    run_until_stopped(fixture, send_with_reference_command)
 }
 
-fn linked_network() -> Trouble {
-    let Trouble { office, stop, .. } = new_network();
-    office.follow(&stop.1, "--link");
-    stop_of(office, rent)
+fn linked_network() -> StoppedCommand {
+    let StoppedCommand { fixture, stop, .. } = new_network();
+    fixture.follow(&stop.1, "--link");
+    run_until_stopped(fixture, send_with_reference_command)
 }
 
-fn hidden_transaction() -> Trouble {
-    let (office, _) = with_lost_payment(false, plain);
-    office.run_in(&Home::new(), &office.send(1));
-    office.handle(Handling::HidesHistory);
-    Trouble { afterwards: Handling::HidesHistory, ..stop_of(office, plain) }
+fn hidden_transaction() -> StoppedCommand {
+    let (fixture, _) = with_lost_payment(false, plain_send_command);
+    fixture.run_in(&Home::new(), &fixture.send(1));
+    fixture.set_proxy_mode(ProxyMode::HidesHistory);
+    StoppedCommand { afterwards: ProxyMode::HidesHistory, ..run_until_stopped(fixture, plain_send_command) }
 }
 
-fn blocked_payment() -> Trouble {
-    let (office, _) = with_lost_payment(false, |office| office.send(1));
-    office.handle(Handling::Rejects(person(1)));
-    stop_of(office, plain)
+fn blocked_payment() -> StoppedCommand {
+    let (fixture, _) = with_lost_payment(false, |fixture| fixture.send(1));
+    fixture.set_proxy_mode(ProxyMode::Rejects(person(1)));
+    run_until_stopped(fixture, plain_send_command)
 }
 
-fn distant_nonce() -> Trouble {
-    stop_of(Office::open(false), |office| format!("wallet submit {}", signed(office, 0, 5_000)))
+fn distant_nonce() -> StoppedCommand {
+    run_until_stopped(WalletFixture::open(false), |fixture| {
+        format!("wallet submit {}", sign_offline(fixture, 0, 5_000))
+    })
 }
 
-fn low_fee() -> Trouble {
-    let (office, _) = with_lost_payment(false, plain);
-    falsify(&office, "synod_fees", "/next_base_fee", json!("100000000000"));
-    stop_of(office, plain)
+fn low_fee() -> StoppedCommand {
+    let (fixture, _) = with_lost_payment(false, plain_send_command);
+    falsify(&fixture, "synod_fees", "/next_base_fee", json!("100000000000"));
+    run_until_stopped(fixture, plain_send_command)
 }
 
-fn stuck_cancellation() -> Trouble {
-    let (office, id) = with_lost_payment(false, plain);
-    office.handle(Handling::Loses);
-    office.json(&format!("wallet cancel {id} --wait submitted"));
-    falsify(&office, "synod_fees", "/next_base_fee", json!("100000000000"));
-    stop_of(office, plain)
+fn stuck_cancellation() -> StoppedCommand {
+    let (fixture, id) = with_lost_payment(false, plain_send_command);
+    fixture.set_proxy_mode(ProxyMode::Loses);
+    fixture.json(&format!("wallet cancel {id} --wait submitted"));
+    falsify(&fixture, "synod_fees", "/next_base_fee", json!("100000000000"));
+    run_until_stopped(fixture, plain_send_command)
 }
 
-fn nonce_gap() -> Trouble {
-    stop_of(Office::open(false), |office| format!("wallet submit {}", signed(office, 0, 1)))
+fn nonce_gap() -> StoppedCommand {
+    run_until_stopped(WalletFixture::open(false), |fixture| {
+        format!("wallet submit {}", sign_offline(fixture, 0, 1))
+    })
 }
 
-fn empty_account() -> Trouble {
-    let (office, _) = with_lost_payment(false, plain);
-    falsify(&office, "synod_account", "/balance", json!("0"));
-    stop_of(office, plain)
+fn empty_account() -> StoppedCommand {
+    let (fixture, _) = with_lost_payment(false, plain_send_command);
+    falsify(&fixture, "synod_account", "/balance", json!("0"));
+    run_until_stopped(fixture, plain_send_command)
 }

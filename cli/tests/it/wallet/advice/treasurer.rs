@@ -10,9 +10,9 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use synod_consensus::Random;
 
-use super::reading::{Offer, Plan, Reader, Step, ids_in};
+use super::hint_parser::{Offer, Plan, Reader, Step, ids_in};
 use crate::support::Ran;
-use crate::support::office::{Handling, Office, person};
+use crate::support::wallet_fixture::{ProxyMode, WalletFixture, person};
 
 /// The number of hints after which all debts must be paid.
 const MOST_HINTS: usize = 24;
@@ -39,8 +39,8 @@ const FALSE_CONDITIONS: [&str; 4] = [
 ];
 
 /// A debt to person 0, whose command has just stopped.
-pub(super) struct Trouble {
-    pub(super) office: Office,
+pub(super) struct StoppedCommand {
+    pub(super) fixture: WalletFixture,
     /// The command that pays the debt.
     pub(super) line: String,
     /// The command that has stopped, and its error.
@@ -48,7 +48,7 @@ pub(super) struct Trouble {
     /// The person's balance once the debt is paid.
     pub(super) due: usize,
     /// The proxy's behaviour while the treasurer follows the hints.
-    pub(super) afterwards: Handling,
+    pub(super) afterwards: ProxyMode,
     /// What the treasurer does first instead of following the error's hint, if anything.
     pub(super) initiative: Plan,
 }
@@ -64,7 +64,7 @@ enum Motive {
 }
 
 struct Treasurer {
-    office: Office,
+    fixture: WalletFixture,
     line: String,
     due: usize,
     random: Random,
@@ -84,18 +84,18 @@ struct Treasurer {
 /// The description of a broken guarantee.
 type Verdict = Result<(), String>;
 
-impl Trouble {
+impl StoppedCommand {
     /// Runs `line`, which must stop. Nothing is mined meanwhile.
     #[track_caller]
-    pub(super) fn of(office: Office, line: &str) -> Self {
-        let ended = office.run_unmined(&office.home, &format!("{line} --timeout 1 --json"));
+    pub(super) fn of(fixture: WalletFixture, line: &str) -> Self {
+        let ended = fixture.run_unmined(&fixture.home, &format!("{line} --timeout 1 --json"));
         let error = serde_json::from_str::<Value>(&ended.stderr).expect("an error")["error"].take();
         Self {
-            office,
+            fixture,
             line: line.to_owned(),
             stop: (line.to_owned(), error),
             due: 1,
-            afterwards: Handling::Forwards,
+            afterwards: ProxyMode::Forwards,
             initiative: Plan::new(),
         }
     }
@@ -105,14 +105,15 @@ impl Trouble {
     }
 }
 
-/// Follows each offer of a trouble's hint, every time on a new network. Later hints are followed at random.
-pub(super) fn follow_each_offer(cause: impl Fn() -> Trouble) -> Verdict {
+/// Follows each offer of a stopped command's hint, every time on a new network. Later hints are followed at random.
+pub(super) fn follow_each_offer(cause: impl Fn() -> StoppedCommand) -> Verdict {
     let first_seed = std::env::var("SYNOD_SEED").map_or(0, |seed| seed.parse::<u64>().unwrap());
     for choice in 0.. {
-        let Trouble { office, line, stop: (stopped_line, error), due, afterwards, initiative } = cause();
-        office.handle(afterwards);
+        let StoppedCommand { fixture, line, stop: (stopped_line, error), due, afterwards, initiative } =
+            cause();
+        fixture.set_proxy_mode(afterwards);
         let mut treasurer = Treasurer {
-            office,
+            fixture,
             line,
             due,
             random: Random::new(first_seed + choice as u64),
@@ -153,7 +154,7 @@ impl Treasurer {
             self.repeat_until_paid()?;
         }
         self.pay_what_is_owed()?;
-        let [received, others @ ..] = self.office.received();
+        let [received, others @ ..] = self.fixture.received();
         if received > self.due || others.iter().any(|other| *other > 1) {
             return Err("a debt was paid twice".to_owned());
         }
@@ -164,7 +165,7 @@ impl Treasurer {
     }
 
     fn begin_next_debt(&mut self) {
-        self.line = self.office.send(0);
+        self.line = self.fixture.send(0);
         self.due += 1;
         self.has_seen_success = false;
         self.earlier_ids.clone_from(&self.known_ids);
@@ -192,9 +193,9 @@ impl Treasurer {
         }
         for step in plan {
             match step {
-                Step::Wait => self.office.settle(),
+                Step::Wait => self.fixture.settle(),
                 Step::WaitADay => {
-                    self.office.let_hours_pass(25);
+                    self.fixture.advance_clock_hours(25);
                     self.has_waited_a_day = true;
                 }
                 Step::DeleteRow(row) => self.delete_row(*row),
@@ -204,7 +205,7 @@ impl Treasurer {
                     if ended.code != 0 {
                         return self.react_to_error(line, &ended, motive);
                     }
-                    self.follow_remarks(line, &ended)?;
+                    self.follow_warnings_and_notes(line, &ended)?;
                 }
             }
         }
@@ -221,10 +222,10 @@ impl Treasurer {
             return Err(format!("the advised command `{line}` is refused"));
         }
         // On a busy machine, a command can time out before its block is there.
-        self.office.received();
+        self.fixture.received();
         let had_seen_success = self.has_seen_success;
         let hint_count = self.hint_count;
-        self.follow_remarks(line, ended)?;
+        self.follow_warnings_and_notes(line, ended)?;
         if self.has_seen_success && !had_seen_success {
             return Ok(());
         }
@@ -239,13 +240,13 @@ impl Treasurer {
     }
 
     /// Follows each warning and note of a command, the first time that it appears.
-    fn follow_remarks(&mut self, line: &str, ended: &Ran) -> Verdict {
+    fn follow_warnings_and_notes(&mut self, line: &str, ended: &Ran) -> Verdict {
         let before_error = ended.stderr.split("error: ").next().unwrap_or_default();
         // A listing's advice is for particular payments, and `pay_what_is_owed` reads it.
         let remarks =
             before_error.lines().chain(ended.stdout.lines()).filter(|remark| !remark.contains(" ID"));
         for remark in remarks {
-            let offers = self.true_offers(line, "", remark, "");
+            let offers = self.applicable_offers(line, "", remark, "");
             if let Some(offer) = offers.first()
                 && self.followed_remarks.insert(remark.to_owned())
             {
@@ -261,13 +262,13 @@ impl Treasurer {
         let waits = ["send", "pay", "resume", "bump", "cancel", "submit", "sign"].contains(&verb);
         let timed_line = format!("{line}{}", if waits { " --timeout 1" } else { "" });
         let ended = match verb {
-            "bump" | "cancel" => self.office.run_replacement(&timed_line),
-            _ => self.office.run(&timed_line),
+            "bump" | "cancel" => self.fixture.run_replacement(&timed_line),
+            _ => self.fixture.run(&timed_line),
         };
         self.known_ids.extend(ids_in(&ended.stderr).chain(ids_in(&ended.stdout)).map(str::to_owned));
         // A signed transaction that was given up cannot be submitted again, so a plain payment takes its place.
         if ["cancel", "resolve"].contains(&verb) && self.line.contains("submit") {
-            self.line = self.office.send(0);
+            self.line = self.fixture.send(0);
         }
         let is_believed = match verb {
             "tx" | "history" => motive != Motive::Initiative || self.has_waited_a_day,
@@ -275,7 +276,7 @@ impl Treasurer {
             _ => waits,
         };
         if is_believed && shows_success(line, &ended) {
-            if self.office.received()[0] < self.due {
+            if self.fixture.received()[0] < self.due {
                 return Err(format!("`{line}` shows the receipt of another debt"));
             }
             self.has_seen_success = true;
@@ -285,7 +286,7 @@ impl Treasurer {
 
     fn delete_row(&mut self, row: usize) {
         let file = self.line.split(' ').find(|word| word.ends_with(".csv")).expect("the command pays a list");
-        let path = self.office.home.folder().join(file);
+        let path = self.fixture.home.folder().join(file);
         let text = std::fs::read_to_string(&path).unwrap();
         let mut lines: Vec<_> = text.split_inclusive('\n').collect();
         lines.remove(row - 1);
@@ -296,15 +297,15 @@ impl Treasurer {
     /// Follows the advice of `wallet payments` until the debts are no longer listed.
     fn pay_what_is_owed(&mut self) -> Verdict {
         loop {
-            self.office.settle();
+            self.fixture.settle();
             let Some(id) = self.own_ids().pop() else { return Ok(()) };
-            let listing = self.office.run("wallet payments").stdout;
+            let listing = self.fixture.run("wallet payments").stdout;
             let row = listing[..listing.find(&id).unwrap()].lines().nth_back(1).unwrap();
             let state = row.split(' ').next().unwrap();
             let titles = [format!("{state} row: "), format!("{state}: ")];
             let find = |title: &String| listing.lines().find_map(|line| line.strip_prefix(title));
             let advice = titles.iter().find_map(find).unwrap();
-            let offers = self.true_offers(&self.line, "", advice, &id);
+            let offers = self.applicable_offers(&self.line, "", advice, &id);
             self.follow(&offers.first().ok_or("the listing offers nothing truthful")?.plan, Motive::Advice)?;
         }
     }
@@ -314,15 +315,15 @@ impl Treasurer {
         if self.reader(line, "", "").offers(hint).is_empty() {
             return vec![vec![Step::Wait]];
         }
-        self.true_offers(line, message, hint, "").into_iter().map(|offer| offer.plan).collect()
+        self.applicable_offers(line, message, hint, "").into_iter().map(|offer| offer.plan).collect()
     }
 
-    fn true_offers(&self, line: &str, message: &str, text: &str, id: &str) -> Vec<Offer> {
-        let mut offers = self.reader(line, id, &self.office.send(0)).offers(text);
+    fn applicable_offers(&self, line: &str, message: &str, text: &str, id: &str) -> Vec<Offer> {
+        let mut offers = self.reader(line, id, &self.fixture.send(0)).offers(text);
         if offers.is_empty() {
             return offers;
         }
-        let is_paid = self.office.balances()[0] == self.due;
+        let is_paid = self.fixture.balances()[0] == self.due;
         let false_decision = if is_paid { " --not-paid" } else { " --paid" };
         let is_false_decision =
             |step: &Step| matches!(step, Step::Run(line) if line.contains(false_decision));
@@ -340,7 +341,7 @@ impl Treasurer {
     }
 
     fn reader<'a>(&'a self, line: &'a str, id: &'a str, send: &'a str) -> Reader<'a> {
-        Reader { line, original: &self.line, id, send, archive: &self.office.rpc }
+        Reader { line, original: &self.line, id, send, archive: &self.fixture.rpc }
     }
 
     fn concerns_earlier_debt(&self, text: &str) -> bool {
@@ -349,7 +350,11 @@ impl Treasurer {
 
     /// Returns the ids under which the debts are listed.
     fn own_ids(&self) -> Vec<String> {
-        let own = self.office.listed().into_iter().filter(|payment| payment["to"] == person(0).to_string());
+        let own = self
+            .fixture
+            .listed_payments()
+            .into_iter()
+            .filter(|payment| payment["to"] == person(0).to_string());
         own.map(|payment| payment["id"].as_str().unwrap().to_owned()).collect()
     }
 }

@@ -33,5 +33,5 @@ fn released_rust_paths_keep_resolving() {
         paths.resolves(HIDDEN_SAMPLE) && !documented.contains(HIDDEN_SAMPLE),
         "{HIDDEN_SAMPLE} is not a hidden item; has rustdoc's JSON format changed?"
     );
-    super::check("rust.txt", &documented, |entry| paths.resolves(entry));
+    super::assert_list_is_compatible("rust.txt", &documented, |entry| paths.resolves(entry));
 }

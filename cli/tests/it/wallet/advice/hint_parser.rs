@@ -40,7 +40,7 @@ impl Reader<'_> {
     pub(super) fn offers(&self, text: &str) -> Vec<Offer> {
         let mut offers = Vec::new();
         let mut ending = Plan::new();
-        for clause in without_remarks(text).split("; ") {
+        for clause in without_parentheses(text).split("; ") {
             if clause.starts_with("then ") {
                 ending.extend(self.steps(clause));
                 continue;
@@ -73,7 +73,7 @@ impl Reader<'_> {
                 let row =
                     part.strip_prefix("delete row ").and_then(|rest| rest.split(' ').next()?.parse().ok());
                 steps.extend(row.map(Step::DeleteRow));
-                steps.extend(self.command_in_words(part).map(Step::Run));
+                steps.extend(self.command_described_by(part).map(Step::Run));
             } else if part.starts_with("synod wallet ") || part.starts_with("synod chain tx ") {
                 let command = part["synod ".len()..].replace(" ID", &format!(" {}", self.id));
                 let command = command.replace(" ACCOUNT", " dev1");
@@ -83,21 +83,22 @@ impl Reader<'_> {
         steps
     }
 
-    fn command_in_words(&self, words: &str) -> Option<String> {
-        let says = |phrases: &[&str]| phrases.iter().any(|phrase| words.contains(phrase));
+    fn command_described_by(&self, words: &str) -> Option<String> {
+        let contains_any = |phrases: &[&str]| phrases.iter().any(|phrase| words.contains(phrase));
         if let Some((_, id)) = words.split_once("cancel that payment afterwards: ") {
             return Some(format!("wallet cancel {id}"));
         }
-        if says(&["original command", "repeat its command", "repeat the list", "repeating its list"]) {
+        if contains_any(&["original command", "repeat its command", "repeat the list", "repeating its list"])
+        {
             return Some(self.original.replace(" --again", ""));
         }
-        if says(&["without --again", "leave out --again"]) {
+        if contains_any(&["without --again", "leave out --again"]) {
             return Some(self.line.replace(" --again", ""));
         }
-        if says(&["new --reference", "new reference"]) {
+        if contains_any(&["new --reference", "new reference"]) {
             return Some(format!("{} --reference another", self.send));
         }
-        if says(&["with --rpc"]) {
+        if contains_any(&["with --rpc"]) {
             return Some(format!("{} --rpc {}", self.line, self.archive));
         }
         for flag in [" --again", " --retry-now", " --release", " --accept-risk"] {
@@ -105,10 +106,11 @@ impl Reader<'_> {
                 return Some(self.line.replace(flag, "") + flag);
             }
         }
-        if says(&["send it again"]) {
+        if contains_any(&["send it again"]) {
             return Some(self.send.to_owned());
         }
-        says(&["same command", "repeat the command", "repeat this command"]).then(|| self.line.to_owned())
+        contains_any(&["same command", "repeat the command", "repeat this command"])
+            .then(|| self.line.to_owned())
     }
 }
 
@@ -119,6 +121,6 @@ pub(super) fn ids_in(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Removes the text in parentheses.
-fn without_remarks(hint: &str) -> String {
+fn without_parentheses(hint: &str) -> String {
     hint.split(['(', ')']).step_by(2).collect()
 }

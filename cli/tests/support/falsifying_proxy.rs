@@ -10,11 +10,11 @@ use synod_api::types::Refusal;
 use super::node::read_request;
 
 pub type Answer = Result<Value, Refusal>;
-type Lie = Box<dyn FnMut(&Call<'_>) -> Answer + Send>;
+type Responder = Box<dyn FnMut(&Call<'_>) -> Answer + Send>;
 
-pub struct Liar {
+pub struct FalsifyingProxy {
     pub url: String,
-    lie: Arc<Mutex<Lie>>,
+    responder: Arc<Mutex<Responder>>,
 }
 
 pub struct Call<'a> {
@@ -24,30 +24,31 @@ pub struct Call<'a> {
 }
 
 impl Call<'_> {
-    pub fn truth(&self) -> Answer {
+    pub fn forward(&self) -> Answer {
         super::ask(self.node, self.method, self.params.clone())
     }
 
     /// The true answer with another value at a JSON pointer.
     pub fn with(&self, pointer: &str, value: Value) -> Answer {
-        let mut answer = self.truth()?;
+        let mut answer = self.forward()?;
         *answer.pointer_mut(pointer).unwrap() = value;
         Ok(answer)
     }
 }
 
-impl Liar {
-    pub fn before(node: String) -> Self {
+impl FalsifyingProxy {
+    pub fn in_front_of(node: String) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let lie: Arc<Mutex<Lie>> = Arc::new(Mutex::new(Box::new(|call| call.truth())));
-        let liar = Self { url: format!("http://{}", listener.local_addr().unwrap()), lie: lie.clone() };
+        let responder: Arc<Mutex<Responder>> = Arc::new(Mutex::new(Box::new(|call| call.forward())));
+        let proxy =
+            Self { url: format!("http://{}", listener.local_addr().unwrap()), responder: responder.clone() };
         let answer = move |request: &Value| {
             let call =
                 Call { method: request["method"].as_str().unwrap(), params: &request["params"], node: &node };
-            match lie.lock().unwrap()(&call) {
+            match responder.lock().unwrap()(&call) {
                 Ok(result) => json!({"id": request["id"], "result": result}),
-                Err(no) => {
-                    json!({"id": request["id"], "error": {"code": 1, "message": no.message, "data": no.to_data()}})
+                Err(refusal) => {
+                    json!({"id": request["id"], "error": {"code": 1, "message": refusal.message, "data": refusal.to_data()}})
                 }
             }
         };
@@ -60,10 +61,10 @@ impl Liar {
                 let _ = stream.write_all(format!("HTTP/1.0 200 OK\r\n\r\n{body}").as_bytes());
             }
         });
-        liar
+        proxy
     }
 
-    pub fn answers(&self, lie: impl FnMut(&Call<'_>) -> Answer + Send + 'static) {
-        *self.lie.lock().unwrap() = Box::new(lie);
+    pub fn respond_with(&self, responder: impl FnMut(&Call<'_>) -> Answer + Send + 'static) {
+        *self.responder.lock().unwrap() = Box::new(responder);
     }
 }

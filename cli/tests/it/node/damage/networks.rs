@@ -33,7 +33,7 @@ impl Process {
         Self(command.current_dir(net.folder(node)).stdout(Stdio::null()).spawn().unwrap())
     }
 
-    pub(super) fn runs(&mut self) -> bool {
+    pub(super) fn is_running(&mut self) -> bool {
         self.0.try_wait().unwrap().is_none()
     }
 
@@ -64,11 +64,11 @@ pub(super) fn copy(from: &Path, to: &Path) {
     assert!(Command::new("cp").arg("-R").args([from, to]).status().unwrap().success());
 }
 
-pub(super) fn older(net: &Net, node: usize) -> PathBuf {
+pub(super) fn older_copy_path(net: &Net, node: usize) -> PathBuf {
     net.folder(node).with_extension("older")
 }
 
-fn small_log(path: &Path) -> BlockLog<RealDisk> {
+fn open_small_segment_log(path: &Path) -> BlockLog<RealDisk> {
     let options =
         LogOptions { segment_bytes: 64 << 10, step_bytes: 64 << 10, ..LogOptions::blocks(Salt([1; 16])) };
     let OpenedBlocks::Whole(log, _) = BlockLog::open(RealDisk::open(path).unwrap(), options).unwrap() else {
@@ -93,7 +93,7 @@ fn configure(net: &Net, nodes: usize) {
 }
 
 /// Runs the nodes until all have a height and a snapshot near it. `grow` makes the blocks.
-fn run_to(net: &Net, nodes: usize, height: u64, grow: impl FnOnce()) {
+fn run_to_height(net: &Net, nodes: usize, height: u64, grow: impl FnOnce()) {
     let running: Vec<_> = (0..nodes).map(|node| Process::start(net, node)).collect();
     let agrees =
         |node| status(net, node)["ready"] == true && status(net, node)["head"] == status(net, 0)["head"];
@@ -111,7 +111,7 @@ fn run_to(net: &Net, nodes: usize, height: u64, grow: impl FnOnce()) {
 }
 
 /// A committee with three epochs.
-pub(super) fn committee() -> Net {
+pub(super) fn committee_network() -> Net {
     let (net, _) = Net::up(&["--ordering", "paxos", "--no-sync"]);
     net.json(&["testnet", "join"]);
     configure(&net, 4);
@@ -120,27 +120,28 @@ pub(super) fn committee() -> Net {
         let paid = net.pay(0)["height"].as_u64().unwrap();
         net.json(&["testnet", "mine", &(height - paid).to_string()]);
     };
-    run_to(&net, 3, 60, || grow(Some("zab"), 60));
-    run_to(&net, 4, OLDER, || grow(None, OLDER));
+    run_to_height(&net, 3, 60, || grow(Some("zab"), 60));
+    run_to_height(&net, 4, OLDER, || grow(None, OLDER));
     for blocks in (1..4).map(|node| net.folder(node).join("blocks")) {
         fs::rename(&blocks, blocks.with_extension("large")).unwrap();
-        let large = small_log(&blocks.with_extension("large"));
-        let mut small = small_log(&blocks);
+        let large = open_small_segment_log(&blocks.with_extension("large"));
+        let mut small = open_small_segment_log(&blocks);
         large.base().unwrap().filter(|base| base.height.0 > 0).inspect(|base| small.restart(*base).unwrap());
-        for one in (large.heights().start.0..=OLDER).map(|height| large.block_at(Height(height)).unwrap()) {
-            small.append(one.block, one.parent, &one.bytes).unwrap();
-            one.block.height.0.is_multiple_of(4).then(|| small.commit().unwrap());
+        for record in (large.heights().start.0..=OLDER).map(|height| large.block_at(Height(height)).unwrap())
+        {
+            small.append(record.block, record.parent, &record.bytes).unwrap();
+            record.block.height.0.is_multiple_of(4).then(|| small.commit().unwrap());
         }
         remove(&blocks.with_extension("large"));
     }
-    run_to(&net, 4, OLDER, || {});
-    (1..4).for_each(|node| copy(&net.folder(node), &older(&net, node)));
-    run_to(&net, 4, TIP, || grow(Some("paxos"), TIP));
+    run_to_height(&net, 4, OLDER, || {});
+    (1..4).for_each(|node| copy(&net.folder(node), &older_copy_path(&net, node)));
+    run_to_height(&net, 4, TIP, || grow(Some("paxos"), TIP));
     net
 }
 
 /// Proof of work. All nodes but the peer have blocks that reorganisations replaced.
-pub(super) fn mined() -> Net {
+pub(super) fn mined_network() -> Net {
     let (net, _) = Net::up(&["--ordering", "pow", "--nodes", "3", "--mine", "0", "--no-sync"]);
     configure(&net, 3);
     let genesis = testing::genesis();
@@ -149,16 +150,16 @@ pub(super) fn mined() -> Net {
         fs::write(net.folder(node).join("genesis.json"), genesis.to_json()).unwrap();
         mine(&net.folder(node), &genesis, OLDER, node > 0);
     }
-    run_to(&net, 3, OLDER, || {});
-    (1..3).for_each(|node| copy(&net.folder(node), &older(&net, node)));
+    run_to_height(&net, 3, OLDER, || {});
+    (1..3).for_each(|node| copy(&net.folder(node), &older_copy_path(&net, node)));
     (0..3).for_each(|node| mine(&net.folder(node), &genesis, TIP, node > 0));
-    run_to(&net, 3, TIP, || {});
+    run_to_height(&net, 3, TIP, || {});
     net
 }
 
 fn mine(folder: &Path, genesis: &Genesis, tip: u64, has_forks: bool) {
     let rules = Rules::new(&genesis.pow, &genesis_block(genesis).header).unwrap();
-    let log = LoggedHistory::new(small_log(&folder.join("blocks")), genesis);
+    let log = LoggedHistory::new(open_small_segment_log(&folder.join("blocks")), genesis);
     let mut ledger = Ledger::open(genesis.clone(), log, Options::new([1; 32])).unwrap().0;
     let key = testing::key(0);
     for height in ledger.head().height().0 + 1..=tip {

@@ -9,7 +9,7 @@ use synod_api::types::{ErrorCode, Refusal};
 use synod_types::{Address, B256, Bytes, Transaction};
 
 use super::deadline::{RunInTime, WaitInTime, until};
-use super::liar::Liar;
+use super::falsifying_proxy::FalsifyingProxy;
 use super::net::Net;
 use super::process::{self, Node};
 use super::{Home, Ran, ask, ran};
@@ -20,7 +20,7 @@ const HOUR_MS: u64 = 60 * 60 * 1_000;
 
 /// The proxy's treatment of transactions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Handling {
+pub enum ProxyMode {
     Forwards,
     /// Rejects the payments to this recipient for lack of funds, and forwards the others.
     Rejects(Address),
@@ -32,13 +32,13 @@ pub enum Handling {
     HidesHistory,
 }
 
-pub struct Office {
+pub struct WalletFixture {
     node: Option<Node>,
     /// Holds the node's data directory, `node`.
     server: Home,
     pub home: Home,
     pub rpc: String,
-    pub proxy: Liar,
+    pub proxy: FalsifyingProxy,
     pub is_mined: bool,
     /// The time that the proxy adds to the node's clock.
     clock_offset_ms: Arc<AtomicU64>,
@@ -48,16 +48,16 @@ pub fn person(number: u8) -> Address {
     Address::repeat_byte(0x51 + number)
 }
 
-impl Office {
+impl WalletFixture {
     pub fn open(is_mined: bool) -> Self {
         let ordering: &[&str] =
             if is_mined { &["pow", "--mine", "0", "--spacing", "60"] } else { &["paxos"] };
         let (net, _) = Net::up(&[&["--nodes", "1", "--no-sync", "--ordering"], ordering].concat());
         net.json(&["testnet", "down"]);
         let rpc = net.rpc(0);
-        let proxy = Liar::before(rpc.clone());
+        let proxy = FalsifyingProxy::in_front_of(rpc.clone());
         let clock_offset_ms = Arc::default();
-        let mut office = Self {
+        let mut fixture = Self {
             node: None,
             server: Home::new(),
             home: Home::new(),
@@ -66,9 +66,9 @@ impl Office {
             is_mined,
             clock_offset_ms,
         };
-        std::fs::rename(net.folder(0), office.server.folder().join("node")).unwrap();
+        std::fs::rename(net.folder(0), fixture.server.folder().join("node")).unwrap();
         if is_mined {
-            office.begin_network(|genesis| {
+            fixture.begin_network(|genesis| {
                 let pow = &mut genesis["pow"];
                 pow["settled_depth"] = SETTLED_DEPTH.into();
                 pow["bits"] = pow["limit_bits"].clone();
@@ -76,9 +76,9 @@ impl Office {
                 pow["future_limit_seconds"] = 7_200.into();
             });
         } else {
-            office.restart_after("true");
+            fixture.restart_after("true");
         }
-        office
+        fixture
     }
 
     /// Replaces a mined network with a new one, whose genesis is an edited copy.
@@ -100,36 +100,36 @@ impl Office {
         self.restart_after("rm -r node && mv backup node");
     }
 
-    pub fn handle(&self, handling: Handling) {
+    pub fn set_proxy_mode(&self, mode: ProxyMode) {
         let clock_offset_ms = Arc::clone(&self.clock_offset_ms);
-        self.proxy.answers(move |call| {
+        self.proxy.respond_with(move |call| {
             if call.method == "synod_status" {
-                let mut status = call.truth()?;
+                let mut status = call.forward()?;
                 status["clock"] =
                     (status["clock"].as_u64().unwrap() + clock_offset_ms.load(Ordering::SeqCst)).into();
                 return Ok(status);
             }
-            if call.method == "synod_history" && handling == Handling::HidesHistory {
+            if call.method == "synod_history" && mode == ProxyMode::HidesHistory {
                 return call.with("/items", json!([]));
             }
             if call.method != "synod_submit" {
-                return call.truth();
+                return call.forward();
             }
             let raw: Bytes = call.params[0].as_str().unwrap().parse().unwrap();
             let recipient = Transaction::from_bytes(&raw).unwrap().body().to;
-            match handling {
-                Handling::Rejects(to) if recipient == Some(to) => {
+            match mode {
+                ProxyMode::Rejects(to) if recipient == Some(to) => {
                     Err(Refusal::new(ErrorCode::InsufficientFunds, "no funds"))
                 }
-                Handling::Loses => Ok(json!({"id": B256::ZERO, "outcome": "pending"})),
-                Handling::HidesAcceptance => call.truth().and(Err(Refusal::new(ErrorCode::Busy, "busy"))),
-                _ => call.truth(),
+                ProxyMode::Loses => Ok(json!({"id": B256::ZERO, "outcome": "pending"})),
+                ProxyMode::HidesAcceptance => call.forward().and(Err(Refusal::new(ErrorCode::Busy, "busy"))),
+                _ => call.forward(),
             }
         });
     }
 
-    /// Makes all blocks look older, by moving the clock that the proxy reports. Applies after [`Self::handle`].
-    pub fn let_hours_pass(&self, hours: u64) {
+    /// Makes all blocks look older, by moving the clock that the proxy reports. Applies after [`Self::set_proxy_mode`].
+    pub fn advance_clock_hours(&self, hours: u64) {
         self.clock_offset_ms.fetch_add(hours * HOUR_MS, Ordering::SeqCst);
     }
 
@@ -184,7 +184,7 @@ impl Office {
 
     /// Runs a command that must fail with `code`, and returns the error.
     #[track_caller]
-    pub fn stops(&self, line: &str, code: &str) -> Value {
+    pub fn expect_error_code(&self, line: &str, code: &str) -> Value {
         let ended = self.run(&format!("{line} --json"));
         let error = serde_json::from_str::<Value>(&ended.stderr).expect("an error")["error"].take();
         assert_eq!(error["code"], code);
@@ -209,7 +209,7 @@ impl Office {
         format!("wallet pay {run}.csv --from dev1 --run {run}")
     }
 
-    pub fn listed(&self) -> Vec<Value> {
+    pub fn listed_payments(&self) -> Vec<Value> {
         self.run_unmined(&self.home, "wallet payments --json").json()["payments"].as_array().unwrap().clone()
     }
 
@@ -236,9 +236,10 @@ impl Office {
     }
 
     fn add_blocks(&self, count: u64) {
-        let line = match self.is_mined {
-            true => format!("mine --to dev9 --threads 1 --blocks {count}"),
-            false => "wallet send --from dev9 --to dev9 1".to_owned(),
+        let line = if self.is_mined {
+            format!("mine --to dev9 --threads 1 --blocks {count}")
+        } else {
+            "wallet send --from dev9 --to dev9 1".to_owned()
         };
         let ended = Home::new().run(&Vec::from_iter(line.split(' ').chain(["--rpc", &self.rpc])));
         assert_eq!(ended.code, 0, "{ended:?}");
