@@ -10,7 +10,8 @@ use synod_api::types::{
     AccountView, BlockReference, BlockView, CommitteeView, FeesView, ReadIndexView, StatusView, SubmitView,
     TransactionStatusView,
 };
-use synod_client::node::{CallError, Node, Settle};
+use synod_client::Failure;
+use synod_client::node::{CallError, Node};
 use synod_types::{Address, Transaction, TransactionId};
 
 use crate::error::TestnetError;
@@ -66,7 +67,7 @@ impl Client {
             Node::pooled(self.url.clone(), self.pool.clone(), Duration::from_secs(5), Arc::clone(&abandon.0));
         let answer = tokio::task::spawn_blocking(|| ask(node)).await.unwrap_or(Err(CallError::Interrupted));
         answer
-            .settle()
+            .map_err(Failure::from)
             .map_err(|error| TestnetError::Rpc { node: self.name.clone(), problem: error.to_string() })
     }
 

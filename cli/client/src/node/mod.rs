@@ -518,6 +518,7 @@ pub fn is_passing(code: ErrorCode) -> bool {
 /// Converts the result of an RPC call into the result of a command.
 pub trait Settle<T> {
     /// Converts the call's error, if any, into a `Failure`.
+    #[deprecated(note = "use `?` or `map_err(Failure::from)`")]
     fn settle(self) -> Outcome<T>;
 }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use synod_api::codes;
 use synod_client::failure::{Failure, Outcome};
-use synod_client::node::{Node, Settle};
+use synod_client::node::Node;
 use synod_client::observer::Observer;
 use synod_types::Address;
 use synod_types::address::format_address;
@@ -46,7 +46,7 @@ pub fn lock(
                 progress.get_or_insert_with(|| {
                     output.progress("another synod command is paying from this account")
                 });
-                node.pause(RETRY).settle()?;
+                node.pause(RETRY)?;
             }
         }
     }

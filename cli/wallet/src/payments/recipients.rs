@@ -13,7 +13,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use synod_api::types::{HistoryKind, HistoryKinds};
 use synod_client::failure::Outcome;
-use synod_client::node::{CallError, Node, Settle};
+use synod_client::node::{CallError, Node};
 use synod_types::Address;
 use synod_types::address::format_address;
 
@@ -46,7 +46,7 @@ impl Recipients {
             let page = match pages.next(size) {
                 // A node that is too busy for the history may still take the payment.
                 Err(CallError::Refused(_) | CallError::Silent(_)) => None,
-                page => page.settle()?,
+                page => page?,
             };
             let Some(page) = page else { break };
             items.extend(page.items.into_iter().filter(|item| item.sender == Some(sender)));

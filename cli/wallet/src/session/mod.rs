@@ -12,7 +12,7 @@ use std::time::Duration;
 use synod_api::codes;
 use synod_api::types::StatusView;
 use synod_client::failure::{Exit, Failure, Outcome};
-use synod_client::node::{Node, Settle};
+use synod_client::node::Node;
 use synod_types::{B256, Genesis, Height};
 
 use crate::home::network::Network;
@@ -107,7 +107,7 @@ fn members_ahead(node: &Node, status: &StatusView) -> Option<Height> {
 
 /// Fetches the genesis from `node`, and verifies it against `hash`.
 pub fn genesis_of(node: &Node, hash: B256) -> Outcome<Genesis> {
-    let text = node.genesis().settle()?.to_string();
+    let text = node.genesis()?.to_string();
     let genesis = Genesis::from_json(&text).map_err(|error| {
         Failure::failed(codes::GENESIS, format!("cannot read the node's genesis document: {error}"))
     })?;

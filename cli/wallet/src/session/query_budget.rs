@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 
 use synod_api::types::{BlockReference, CallRequest};
 use synod_client::failure::Outcome;
-use synod_client::node::Settle;
 use synod_client::node::batch::{OUTPUT_LIMIT, QUESTIONS};
 use synod_types::address::format_address;
 use synod_types::{Address, Bytes};
@@ -67,7 +66,7 @@ pub fn ask(session: &Session, calls: &[(CallRequest, BlockReference)]) -> Outcom
         // Only batches with an expensive call count against the budget, so a slow connection alone does not
         // exhaust it.
         let begun = Instant::now();
-        let answers = session.node.answers(&asked).settle()?;
+        let answers = session.node.answers(&asked)?;
         if answers
             .iter()
             .flatten()

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use synod_api::types::{BlockReference, HistoryItem};
 use synod_client::failure::Outcome;
-use synod_client::node::Settle;
 use synod_types::{Height, UnixMillis};
 
 use crate::session::Session;
@@ -37,7 +36,7 @@ impl<'a> Blocks<'a> {
         if let Some(time) = self.times.get(&height) {
             return Ok(*time);
         }
-        let block = self.session.node.block(BlockReference::Height(Height(height)), false).settle()?;
+        let block = self.session.node.block(BlockReference::Height(Height(height)), false)?;
         Ok(*self.times.entry(height).or_insert(block.time))
     }
 

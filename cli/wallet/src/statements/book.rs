@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use synod_api::types::{ErrorCode, HistoryItem, HistoryKind, TransactionStatusView};
 use synod_client::failure::Outcome;
-use synod_client::node::{CallError, Settle};
+use synod_client::node::CallError;
 use synod_client::observer::Observer;
 use synod_types::{Address, TransactionId};
 
@@ -74,7 +74,7 @@ impl<'a> Book<'a> {
         match self.session.node.transaction(id) {
             // A third party's receipt may exceed the node's response size limit.
             Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::LimitExceeded => Ok(None),
-            found => found.settle().map(Some),
+            found => Ok(Some(found?)),
         }
     }
 

@@ -14,7 +14,6 @@ use alloy_primitives::aliases::I512;
 use synod_api::codes;
 use synod_api::types::{BlockReference, HistoryItem, HistoryKind, HistoryKinds};
 use synod_client::failure::{Exit, Failure, Outcome};
-use synod_client::node::Settle;
 use synod_client::observer::Observer;
 use synod_types::address::format_address;
 use synod_types::amount::{SYN_DECIMALS, format_syn};
@@ -101,9 +100,9 @@ fn read<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outc
     let holder = book.of.address;
     let progress = output.progress("reading the history");
     let mut pages = Pages::new(&session.node, holder, HistoryKinds::All, None);
-    let mut next = pages.next(PAGE).settle()?;
+    let mut next = pages.next(PAGE)?;
     let (tip, base) = next.as_ref().map(|page| (page.height, page.base_height)).unwrap_or_default();
-    let account = session.node.account_at(holder, BlockReference::Height(tip)).settle()?;
+    let account = session.node.account_at(holder, BlockReference::Height(tip))?;
     let mut blocks = Blocks::new(session, base, tip);
     let start = blocks.first_from(period.start)?;
     let end = blocks.first_from(period.end)?;
@@ -143,7 +142,7 @@ fn read<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outc
             }
         }
         progress.say(&format!("reading the history: {}", count(seen, "item")));
-        next = pages.next(PAGE).settle()?;
+        next = pages.next(PAGE)?;
     }
     let heights = blocks.or_base(start, period.start)?..blocks.or_base(end, period.end)?;
     rows.retain(|row| row.height.is_some_and(|height| heights.contains(&height)));

@@ -15,7 +15,7 @@ use serde::Serialize;
 use synod_api::codes;
 use synod_api::types::{BlockReference, CallRequest, HistoryKind, HistoryKinds};
 use synod_client::failure::{Exit, Failure, Outcome};
-use synod_client::node::{Node, Settle};
+use synod_client::node::Node;
 use synod_files::write::{Existing, write_private};
 use synod_types::address::format_address;
 use synod_types::{Address, Bytes, U256};
@@ -115,7 +115,7 @@ impl Token {
         let mut seen = BTreeSet::new();
         let addresses = session.names.book().entries().iter().map(|entry| entry.address);
         let addresses: Vec<Address> = addresses.filter(|address| seen.insert(*address)).collect();
-        let tokens = Self::ask_by(&session.names, &addresses, |calls| session.node.outputs(calls).settle())?;
+        let tokens = Self::ask_by(&session.names, &addresses, |calls| Ok(session.node.outputs(calls)?))?;
         Ok(tokens.into_iter().flatten().collect())
     }
 
@@ -125,7 +125,7 @@ impl Token {
     /// # Errors
     /// Fails if the node does not respond, or if a token's decimals differ from those recorded at first use.
     pub fn ask(session: &Session, addresses: &[Address]) -> Outcome<Vec<Option<Self>>> {
-        let tokens = Self::ask_by(&session.names, addresses, |calls| session.node.outputs(calls).settle())?;
+        let tokens = Self::ask_by(&session.names, addresses, |calls| Ok(session.node.outputs(calls)?))?;
         for (address, token) in addresses.iter().zip(&tokens) {
             let file = session.decimals.as_ref().map(|folder| decimals_file(folder, *address));
             if let Some(token) = token {
@@ -185,7 +185,7 @@ impl Token {
     /// # Errors
     /// Fails if the node does not respond.
     pub fn query_unpinned(node: &Node, names: &Names, addresses: &[Address]) -> Outcome<Vec<Self>> {
-        let tokens = Self::ask_by(names, addresses, |calls| node.outputs(calls).settle())?;
+        let tokens = Self::ask_by(names, addresses, |calls| Ok(node.outputs(calls)?))?;
         Ok(tokens.into_iter().flatten().collect())
     }
 
@@ -276,8 +276,7 @@ impl Token {
     /// # Errors
     /// Fails if the node does not respond, or if the contract returns no balance.
     pub fn balance(&self, session: &Session, holder: Address, at: BlockReference) -> Outcome<U256> {
-        let mut outputs =
-            session.node.outputs(&[(balance_of(self.contract.address, holder), at)]).settle()?;
+        let mut outputs = session.node.outputs(&[(balance_of(self.contract.address, holder), at)])?;
         outputs.pop().flatten().as_ref().and_then(number).ok_or_else(|| {
             let message =
                 format!("{} is not an ERC-20 token: it does not report balances", self.contract.short());
@@ -394,7 +393,7 @@ fn met(session: &Session, holder: Address) -> Outcome<Option<Vec<Address>>> {
     let mut pages = Pages::new(&session.node, holder, HistoryKinds::Tokens, None);
     let mut tokens = BTreeSet::new();
     for _ in 0..SEARCHED_PAGES {
-        let Some(page) = pages.next(PAGE).settle()? else { break };
+        let Some(page) = pages.next(PAGE)? else { break };
         if !pages.is_whole() {
             return Ok(None);
         }
