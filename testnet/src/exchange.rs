@@ -219,9 +219,10 @@ mod tests {
         let mut found = Vec::new();
         for entry in fs::read_dir(folder).expect("a folder") {
             let path = entry.expect("read").path();
-            match path.is_dir() {
-                true => found.extend(files(&path)),
-                false => found.push((path.clone(), fs::read_to_string(&path).expect("text"))),
+            if path.is_dir() {
+                found.extend(files(&path));
+            } else {
+                found.push((path.clone(), fs::read_to_string(&path).expect("text")));
             }
         }
         found.sort();

@@ -141,7 +141,7 @@ impl Network {
             .proxy_root
             .as_deref()
             .is_none_or(|proxied| holder::identity(proxied) == holder::identity(root));
-        self.proxy_control.filter(|_| is_own)
+        if is_own { self.proxy_control } else { None }
     }
 }
 

@@ -64,7 +64,7 @@ pub(crate) fn is_taken(node: &Endpoint, has_miners: bool) -> bool {
 
 /// Returns a node's listen addresses. The getwork address is included only if `has_miners` is set.
 fn addresses(node: &Endpoint, has_miners: bool) -> impl Iterator<Item = SocketAddr> {
-    let getwork = node.getwork.as_ref().filter(|_| has_miners);
+    let getwork = if has_miners { node.getwork.as_ref() } else { None };
     let urls = [Some(&node.rpc), Some(&node.web), getwork].into_iter().flatten();
     urls.filter_map(|url| of_url(url)).chain([node.p2p])
 }

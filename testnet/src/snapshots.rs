@@ -290,9 +290,10 @@ impl Testnet {
         if names.iter().any(|known| known == name) {
             return Ok(());
         }
-        let known = match names.is_empty() {
-            true => "make one with `synod testnet snapshot NAME`".to_owned(),
-            false => format!("the snapshots are {}", names.join(", ")),
+        let known = if names.is_empty() {
+            "make one with `synod testnet snapshot NAME`".to_owned()
+        } else {
+            format!("the snapshots are {}", names.join(", "))
         };
         Err(TestnetError::NoSnapshot { wanted: name.to_owned(), known })
     }

@@ -44,7 +44,8 @@ impl Clients {
             clients.wishes.get(&(address, nonce_of(address))).map(|wish| wish.since)
         };
         let oldest = (0..CLIENTS).filter_map(|client| Some((waits(client)?, client))).min();
-        oldest.filter(|_| random.chance(500_000)).map_or(any, |(_, client)| client)
+        let Some((_, oldest_client)) = oldest else { return any };
+        if random.chance(500_000) { oldest_client } else { any }
     }
 
     /// Returns the transfer that `client` submits when a node reports `nonce` as its next nonce.

@@ -175,13 +175,16 @@ impl Node {
             view => return view.map_err(Fault::Call),
         }
         let block = block_in(&self.block(BlockReference::Height(height), true)?)?;
-        let ids = block
-            .transactions
-            .iter()
-            .filter(|_| !indexes.is_empty())
-            .map(|one| one.id(self.checks.trust.genesis_hash));
-        let receipts: Option<Vec<_>> =
-            self.transactions(&Vec::from_iter(ids))?.into_iter().map(receipt_in).collect();
+        let ids = if indexes.is_empty() {
+            Vec::new()
+        } else {
+            block
+                .transactions
+                .iter()
+                .map(|transaction| transaction.id(self.checks.trust.genesis_hash))
+                .collect()
+        };
+        let receipts: Option<Vec<_>> = self.transactions(&ids)?.into_iter().map(receipt_in).collect();
         let receipts = receipts.ok_or_else(|| unproven("the node lacks a receipt of the block"))?;
         Ok(InclusionView::new(&block, &receipts, indexes.to_vec(), self.covering_certificate(height)?))
     }

@@ -280,9 +280,10 @@ impl Node {
     /// empty except on test networks. A test network may have been restored from a backup under another
     /// `SYNOD_HOME`, which invalidates the proofs that this wallet has cached.
     fn restore_hint(&self) -> &'static str {
-        match self.committees().is_ok_and(|committees| committees.testnet) {
-            true => "; only if another home has restored this test network, run `synod wallet reconcile`",
-            false => "",
+        if self.committees().is_ok_and(|committees| committees.testnet) {
+            "; only if another home has restored this test network, run `synod wallet reconcile`"
+        } else {
+            ""
         }
     }
 

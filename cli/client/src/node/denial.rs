@@ -16,16 +16,16 @@ pub fn exposed(url: &Url) -> Failure {
 
 /// Returns the failure for an HTTP 401 response.
 pub(super) fn unauthorized(url: &Url) -> Failure {
-    match url.has_credentials() {
-        true => Failure::failed(codes::UNAUTHORIZED, format!("the node at {url} does not accept the token"))
-            .hint(
-                "the token is mistyped, revoked, or for another node; the node's operator creates one \
+    if url.has_credentials() {
+        Failure::failed(codes::UNAUTHORIZED, format!("the node at {url} does not accept the token")).hint(
+            "the token is mistyped, revoked, or for another node; the node's operator creates one \
                  with `synod node token NAME`",
-            ),
-        false => Failure::failed(codes::UNAUTHORIZED, format!("the node at {url} demands a token")).hint(
+        )
+    } else {
+        Failure::failed(codes::UNAUTHORIZED, format!("the node at {url} demands a token")).hint(
             "pass your token with --rpc-token-file FILE; the node's operator creates one with `synod \
                  node token NAME`",
-        ),
+        )
     }
 }
 

@@ -457,11 +457,11 @@ impl From<CallError> for Failure {
 /// "the node reports" or "the node advises". For a rejected transaction, a built-in hint replaces the node's
 /// hint.
 pub fn refused(refusal: &Refusal) -> Failure {
-    let node_hint = refusal
-        .hint
-        .as_ref()
-        .filter(|_| !is_ledgers(refusal.code))
-        .map(|hint| format!("the node advises: {hint}"));
+    let node_hint = if is_ledgers(refusal.code) {
+        None
+    } else {
+        refusal.hint.as_ref().map(|hint| format!("the node advises: {hint}"))
+    };
     let hint = node_hint.or_else(|| hint_for(refusal.code).map(str::to_owned));
     refused_locally(&Refusal {
         message: format!("the node reports: {}", refusal.message),

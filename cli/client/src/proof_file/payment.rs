@@ -135,13 +135,14 @@ impl ProvenPayment {
 
 /// Returns an error if the receipt shows that its transaction failed.
 pub fn verdict_of(receipt: &ReceiptView) -> Outcome<()> {
-    match receipt.succeeded {
-        false => Err(Failure::new(
+    if receipt.succeeded {
+        Ok(())
+    } else {
+        Err(Failure::new(
             Exit::Refused,
             codes::TRANSACTION_FAILED,
             "the transaction is in a block but failed; the fee was still paid",
-        )),
-        true => Ok(()),
+        ))
     }
 }
 

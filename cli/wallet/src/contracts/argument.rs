@@ -143,9 +143,10 @@ impl Reader<'_> {
         text: &str,
         depth: usize,
     ) -> Result<Vec<DynSolValue>, String> {
-        let parts = match text.starts_with('{') {
-            true => by_name(components, text)?,
-            false => split(inside(text, ["()", "[]"])?)?,
+        let parts = if text.starts_with('{') {
+            by_name(components, text)?
+        } else {
+            split(inside(text, ["()", "[]"])?)?
         };
         if parts.len() != types.len() {
             return Err(format!(

@@ -50,10 +50,13 @@ impl<'a> Declaration<'a> {
         let (inputs, rest) = brackets(&text[text.find('(')?..])?;
         let (attributes, outputs) = match rest.split_once("returns") {
             Some((attributes, outputs)) => (attributes, brackets(outputs.trim_start())?.0),
-            None => match rest.trim_start_matches([' ', ':']).starts_with('(') {
-                true => ("", brackets(rest.trim_start_matches([' ', ':']))?.0),
-                false => (rest, ""),
-            },
+            None => {
+                if rest.trim_start_matches([' ', ':']).starts_with('(') {
+                    ("", brackets(rest.trim_start_matches([' ', ':']))?.0)
+                } else {
+                    (rest, "")
+                }
+            }
         };
         let words = || attributes.split(|letter: char| !is_name(letter));
         let mutability = MUTABILITIES.iter().find(|(word, _)| words().any(|one| one == *word));

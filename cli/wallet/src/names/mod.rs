@@ -159,10 +159,9 @@ impl Names {
         let contract = self.contract(text)?;
         let key = self.signer(text).map(|signer| signer.account());
         // A damaged contacts file must not block the names of keys and contracts.
-        let contact = self.contact(text).or_else(|failure| match key.is_ok() || contract.is_some() {
-            true => Ok(None),
-            false => Err(failure),
-        })?;
+        let contact = self
+            .contact(text)
+            .or_else(|failure| if key.is_ok() || contract.is_some() { Ok(None) } else { Err(failure) })?;
         let meanings = [("account", key.clone().ok()), ("contact", contact), ("contract", contract)];
         let mut meanings = meanings.into_iter().filter_map(|(kind, account)| Some((kind, account?)));
         let Some((kind, account)) = meanings.next() else {

@@ -168,11 +168,13 @@ impl AccountReader<'_> {
             return Ok(());
         }
         let pruned_height = self.node.status()?.base_height;
-        let used_below = match self.node.checks_answers() {
-            true => self.proven_account()?.map_or(0, |account| account.nonce),
+        let used_below = if self.node.checks_answers() {
+            self.proven_account()?.map_or(0, |account| account.nonce)
+        } else if pruned_height.0 == 0 {
             // A node with all blocks misses a transaction only because of a reorganisation during the search.
-            false if pruned_height.0 == 0 => 0,
-            false => self.account.nonce,
+            0
+        } else {
+            self.account.nonce
         };
         self.report.observation.pruned_height = pruned_height;
         self.report.observation.hidden = self.missing.range(..used_below).copied().collect();

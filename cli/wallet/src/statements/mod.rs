@@ -204,12 +204,11 @@ impl Counted<'_> {
             narrow(self.rest).map(|gap| format!(": {} SYN are missing", format_syn(gap))).unwrap_or_default();
         let message =
             format!("the node's history does not add up to the balance{gap}, so there is no statement");
-        Failure::new(Exit::Verification, codes::HISTORY_INCOMPLETE, message).hint(match self.is_whole {
-            true => "query another node with --rpc",
-            false => {
-                "this node runs an earlier release, and lists only transactions: upgrade it, or query \
+        Failure::new(Exit::Verification, codes::HISTORY_INCOMPLETE, message).hint(if self.is_whole {
+            "query another node with --rpc"
+        } else {
+            "this node runs an earlier release, and lists only transactions: upgrade it, or query \
                  another node with --rpc"
-            }
         })
     }
 

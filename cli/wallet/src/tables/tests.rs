@@ -26,9 +26,12 @@ fn table(text: &str, mark: Option<Mark>) -> Outcome<Table> {
     };
     let contract = Account { name: "gold".parse().ok(), address: GOLD };
     let known = [Token { contract, symbol: "GLD".to_owned(), decimals: 6, has_decimals: true }];
-    let find = |text: &str| match text == "gold" || text == GOLD.to_string() {
-        true => Ok(known[0].clone()),
-        false => Err(Failure::usage("not_a_token", "it is no token")),
+    let find = |text: &str| {
+        if text == "gold" || text == GOLD.to_string() {
+            Ok(known[0].clone())
+        } else {
+            Err(Failure::usage("not_a_token", "it is no token"))
+        }
     };
     Reader::new(&Units::of_coin(), mark, 5, &resolve).with(&Tokens::new(None, &known, &find)).read(&text)
 }

@@ -110,8 +110,9 @@ pub fn by_events(transfer: &Transfer, logs: &[LogView]) -> Option<Effect> {
         event.from = Address::ZERO;
     }
     let arrived = transfer.token.map_or(U256::ZERO, |token| net_received(&events, token, transfer.to));
-    match arrived.is_zero() && !transfer.amount.is_zero() {
-        true => has_moved.then_some(Effect::Unclear),
-        false => Some(Effect::Arrived(arrived)),
+    if arrived.is_zero() && !transfer.amount.is_zero() {
+        has_moved.then_some(Effect::Unclear)
+    } else {
+        Some(Effect::Arrived(arrived))
     }
 }

@@ -503,7 +503,10 @@ impl Engine {
 /// Returns the newest payment that may have replaced `row`, if that is a cancelled row.
 fn find_replacement(journal: &Journal, row: PaymentRef) -> Option<PaymentKey> {
     let record = journal.record(row);
-    let origin = record.origin.as_ref().filter(|_| record.is_cancelled_row())?;
+    let origin = record.origin.as_ref()?;
+    if !record.is_cancelled_row() {
+        return None;
+    }
     journal.slots().flat_map(Slot::keys).rfind(|key| {
         let other = journal.payment(*key);
         other.call == record.call

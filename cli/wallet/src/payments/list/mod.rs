@@ -182,7 +182,8 @@ impl<'a> List<'a> {
     /// Returns the payment status of a row in the list. A row for which nothing was signed is `Unpaid`.
     pub fn status(&self, entry: &Entry) -> Status {
         let journal = self.payer.journal();
-        let Some(key) = entry.payment.filter(|_| !entry.is_retried) else {
+        let payment = if entry.is_retried { None } else { entry.payment };
+        let Some(key) = payment else {
             return entry.equal_execution.map_or(Status::Unpaid, Status::Ambiguous);
         };
         match journal.status(key) {

@@ -61,14 +61,13 @@ pub enum Scope<'a> {
 /// letter or digit, or contains unprintable characters.
 pub fn parse_name(text: &str) -> Result<String, String> {
     let name = as_meant(text);
-    match name.starts_with(char::is_alphanumeric)
-        && name.chars().count() <= NAME_LENGTH
-        && shown(&name) == name
+    if name.starts_with(char::is_alphanumeric) && name.chars().count() <= NAME_LENGTH && shown(&name) == name
     {
-        true => Ok(name),
-        false => Err(format!(
+        Ok(name)
+    } else {
+        Err(format!(
             "the name of a run or a reference begins with a letter or a digit, and has at most {NAME_LENGTH} characters"
-        )),
+        ))
     }
 }
 

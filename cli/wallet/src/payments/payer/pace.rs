@@ -57,9 +57,10 @@ impl BlockPace {
     pub(super) fn timeout(self) -> Duration {
         // Just after a large miner has left, the recent gaps say nothing about the next one. A working miner will
         // find that block, so the wait allows for the slowest pace.
-        let gap_seconds = match self.has_miner {
-            true => self.spacing_seconds.saturating_mul(SLOWEST_INTERVALS),
-            false => self.gap_seconds.into(),
+        let gap_seconds = if self.has_miner {
+            self.spacing_seconds.saturating_mul(SLOWEST_INTERVALS)
+        } else {
+            self.gap_seconds.into()
         };
         Duration::from_secs(gap_seconds).saturating_mul(TIMEOUT_GAPS)
     }

@@ -149,8 +149,12 @@ impl Payer<'_> {
 
     /// Returns the other transaction that has used the nonce of a single payment, in a block that is not settled.
     pub(super) fn displacing_inclusion(&self) -> Option<Inclusion> {
-        let key = self.engine.payment(0).filter(|_| !self.is_list())?;
-        self.journal().slot_of(key).inclusion.filter(|_| self.journal().status(key) == Status::Pending)
+        let key = self.engine.payment(0)?;
+        if self.is_list() {
+            return None;
+        }
+        let inclusion = self.journal().slot_of(key).inclusion?;
+        if self.journal().status(key) == Status::Pending { Some(inclusion) } else { None }
     }
 
     /// Returns true if the wait must end. `waits_for_depth` is true if each new block counts as progress.
