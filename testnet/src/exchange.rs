@@ -128,7 +128,7 @@ impl<'a> Exchange<'a> {
                     remove(&place)?;
                 }
             }
-            self.sync_around(list.iter().map(|one| &one.path))?;
+            self.sync_around(list.iter().map(|entry| &entry.path))?;
         }
         self.end()
     }
@@ -137,7 +137,7 @@ impl<'a> Exchange<'a> {
         let path = self.root.join(LIST);
         let list: Vec<Exchanged> = read_json(&path)?;
         let is_inside =
-            |one: &Exchanged| one.path.components().all(|part| matches!(part, Component::Normal(_)));
+            |entry: &Exchanged| entry.path.components().all(|part| matches!(part, Component::Normal(_)));
         if list.iter().all(is_inside) {
             return Ok(list);
         }

@@ -58,7 +58,7 @@ fn has_open(pid: i32, file: (u64, u64)) -> Option<bool> {
     let open = fs::read_dir(format!("/proc/{pid}/fd")).ok()?.flatten();
     let mut visible = open.filter_map(|entry| identity(&entry.path())).peekable();
     visible.peek()?;
-    Some(visible.any(|one| one == file))
+    Some(visible.any(|open_file| open_file == file))
 }
 
 fn is_node(pid: i32) -> Option<bool> {

@@ -57,7 +57,7 @@ pub struct Load {
     order: Vec<TransactionId>,
     /// The chain's progress as the load generator saw it. An entry of time and block height is added whenever
     /// a transfer is confirmed in a higher block than before.
-    told: Vec<(Instant, u64)>,
+    final_heights: Vec<(Instant, u64)>,
     /// The block heights of the first sending account's transfers, by nonce.
     first: BTreeMap<u64, u64>,
     submitted: u64,
@@ -86,7 +86,7 @@ impl Load {
             payers: list,
             acknowledged: BTreeMap::new(),
             order: Vec::new(),
-            told: Vec::new(),
+            final_heights: Vec::new(),
             first: BTreeMap::new(),
             submitted: 0,
         })
@@ -110,7 +110,7 @@ impl Load {
     /// Returns the chain's progress as the load generator saw it, oldest first: the time and block height
     /// whenever a transfer was confirmed in a higher block than before.
     pub fn told(&self) -> &[(Instant, u64)] {
-        &self.told
+        &self.final_heights
     }
 
     /// Returns the first sending account's address, and the block heights of its transfers by nonce.
@@ -169,8 +169,8 @@ impl Load {
                     if self.acknowledged.insert(id, height).is_none() {
                         self.order.push(id);
                     }
-                    if self.told.last().is_none_or(|(_, highest)| *highest < height) {
-                        self.told.push((Instant::now(), height));
+                    if self.final_heights.last().is_none_or(|(_, highest)| *highest < height) {
+                        self.final_heights.push((Instant::now(), height));
                     }
                     if index == 0 {
                         self.first.insert(nonce, height);

@@ -463,7 +463,7 @@ impl Testnet {
         let nodes = self.endpoints()?.nodes;
         Ok(std::thread::scope(|scope| {
             let asked: Vec<_> = nodes.into_iter().map(|node| scope.spawn(|| node_status(node))).collect();
-            asked.into_iter().map(|one| one.join().expect("asking does not panic")).collect()
+            asked.into_iter().map(|thread| thread.join().expect("asking does not panic")).collect()
         }))
     }
 

@@ -102,7 +102,7 @@ pub(crate) fn renumber(
     // The proxy's ports follow the initial nodes' peer ports, and precede those of nodes that joined later.
     let founders = network.options.nodes.min(endpoints.nodes.len());
     present[1].splice(founders..founders, network.links.iter().map(|link| link.listen));
-    let mut places = BTreeMap::new();
+    let mut new_addresses = BTreeMap::new();
     for (kind, first) in firsts.into_iter().enumerate() {
         let displaced = |all: &[SocketAddr]| {
             (usize::from(first)..).zip(all).filter(|(own, has)| *own != usize::from(has.port())).count()
@@ -124,17 +124,17 @@ pub(crate) fn renumber(
         let found: Vec<SocketAddr> = found.collect::<Result<_, _>>()?;
         if first != before[kind] || displaced(&found) < displaced(&present[kind]) {
             network.edited_ports.retain(|port| present[kind].iter().all(|has| has.port() != *port));
-            places.extend(present[kind].iter().copied().zip(found.iter().copied()));
+            new_addresses.extend(present[kind].iter().copied().zip(found.iter().copied()));
             present[kind] = found;
         }
     }
-    if !places.is_empty() {
-        rewrite_files(root, endpoints, &places)?;
-        apply(endpoints, network, &places);
+    if !new_addresses.is_empty() {
+        rewrite_files(root, endpoints, &new_addresses)?;
+        apply(endpoints, network, &new_addresses);
     }
     let options = &mut network.options;
     [options.rpc_port, options.p2p_port, options.web_port, options.getwork_port] = firsts;
-    Ok(before != firsts || !places.is_empty())
+    Ok(before != firsts || !new_addresses.is_empty())
 }
 
 /// Adopts the listen addresses that the user has edited in the `node.toml` of stopped nodes, and tells the other nodes
@@ -147,7 +147,7 @@ pub(crate) fn adopt_edited(
     endpoints: &mut Endpoints,
     network: &mut Network,
 ) -> Result<bool, TestnetError> {
-    let mut places = BTreeMap::new();
+    let mut new_addresses = BTreeMap::new();
     let mut peer_places = BTreeMap::new();
     let mut edits = Vec::new();
     for node in endpoints.nodes.iter().filter(|node| process::running_pid(node).is_none()) {
@@ -167,11 +167,11 @@ pub(crate) fn adopt_edited(
             if known == node.p2p {
                 peer_places.insert(known, edited);
             }
-            places.insert(known, edited);
+            new_addresses.insert(known, edited);
             edits.push((node.folder.join("node.toml"), edited));
         }
     }
-    apply(endpoints, network, &places);
+    apply(endpoints, network, &new_addresses);
     // Addresses identify their listeners here, so two listeners with one address could never be separated again.
     let listeners = endpoints.nodes.iter().flat_map(of_node).flatten();
     let listeners: Vec<_> = listeners.chain(network.links.iter().map(|link| link.listen)).collect();
@@ -183,7 +183,7 @@ pub(crate) fn adopt_edited(
     if !peer_places.is_empty() {
         rewrite_files(root, endpoints, &peer_places)?;
     }
-    Ok(!places.is_empty())
+    Ok(!new_addresses.is_empty())
 }
 
 /// Moves stopped nodes, and the links of a stopped proxy, to new ports if other programs use the old ones.
@@ -219,26 +219,28 @@ pub(crate) fn move_taken(
     for (name, from) in taken {
         moved.push(Moved { name, from, to: ports.find(from.port(), 1)? });
     }
-    let places: BTreeMap<SocketAddr, SocketAddr> = moved.iter().map(|one| (one.from, one.to)).collect();
-    if !places.is_empty() {
-        rewrite_files(root, endpoints, &places)?;
-        apply(endpoints, network, &places);
+    let new_addresses: BTreeMap<SocketAddr, SocketAddr> =
+        moved.iter().map(|change| (change.from, change.to)).collect();
+    if !new_addresses.is_empty() {
+        rewrite_files(root, endpoints, &new_addresses)?;
+        apply(endpoints, network, &new_addresses);
     }
     Ok(moved)
 }
 
-/// Updates every node's `node.toml` after a change of ports; `places` maps each old address to its new one.
+/// Updates every node's `node.toml` after a change of ports; `new_addresses` maps each old address to its new one.
 /// All other text is preserved, because users edit these files.
 fn rewrite_files(
     root: &Path,
     endpoints: &Endpoints,
-    places: &BTreeMap<SocketAddr, SocketAddr>,
+    new_addresses: &BTreeMap<SocketAddr, SocketAddr>,
 ) -> Result<(), TestnetError> {
     for node in &endpoints.nodes {
         let path = root.join(&node.name).join("node.toml");
         let before = std::fs::read_to_string(&path).map_err(|source| file_error(&path, source))?;
         // Each value is replaced once: one node's new address may be another's old one.
-        let text = before.split('"').map(|value| replaced(value, places)).collect::<Vec<_>>().join("\"");
+        let text =
+            before.split('"').map(|value| replaced(value, new_addresses)).collect::<Vec<_>>().join("\"");
         if text != before {
             write_text(&path, &text)?;
         }
@@ -247,23 +249,23 @@ fn rewrite_files(
 }
 
 /// Rewrites one string value of `node.toml` after a change of ports. A listen address or peer address that
-/// `places` maps to a new port is updated; any other value is returned unchanged.
-fn replaced(value: &str, places: &BTreeMap<SocketAddr, SocketAddr>) -> String {
+/// `new_addresses` maps to a new port is updated; any other value is returned unchanged.
+fn replaced(value: &str, new_addresses: &BTreeMap<SocketAddr, SocketAddr>) -> String {
     let dialled = |address: &SocketAddr| format!("/ip4/{}/tcp/{}/", address.ip(), address.port());
     let new = match value.parse::<SocketAddr>() {
         // Keep the IP address, because the user may have opened the port to other machines.
-        Ok(own) => places
+        Ok(own) => new_addresses
             .get(&(Ipv4Addr::LOCALHOST, own.port()).into())
             .map(|to| SocketAddr::new(own.ip(), to.port()).to_string()),
-        Err(_) => {
-            places.iter().find_map(|(from, to)| Some(dialled(to) + value.strip_prefix(&dialled(from))?))
-        }
+        Err(_) => new_addresses
+            .iter()
+            .find_map(|(from, to)| Some(dialled(to) + value.strip_prefix(&dialled(from))?)),
     };
     new.unwrap_or_else(|| value.to_owned())
 }
 
-fn apply(endpoints: &mut Endpoints, network: &mut Network, places: &BTreeMap<SocketAddr, SocketAddr>) {
-    let of = |address: SocketAddr| places.get(&address).copied().unwrap_or(address);
+fn apply(endpoints: &mut Endpoints, network: &mut Network, new_addresses: &BTreeMap<SocketAddr, SocketAddr>) {
+    let of = |address: SocketAddr| new_addresses.get(&address).copied().unwrap_or(address);
     let replace = |url: &mut String| {
         let Some((scheme, address)) = url.split_once("://") else { return };
         if let Ok(address) = address.parse::<SocketAddr>() {
@@ -320,7 +322,7 @@ mod tests {
         let stopped: Vec<String> =
             endpoints.nodes.iter().map(|node| node.name.clone()).filter(|name| *name != running).collect();
         let moved = move_taken(root.path(), &mut endpoints, &mut network, &stopped).expect("free ports");
-        let from: Vec<SocketAddr> = moved.iter().map(|one| one.from).collect();
+        let from: Vec<SocketAddr> = moved.iter().map(|change| change.from).collect();
         assert_eq!(from, [web, p2p, link]);
 
         let config = |node: usize| {

@@ -324,8 +324,8 @@ fn slow(endpoint: &Endpoint, what: &'static str) -> TestnetError {
 fn died(endpoint: &Endpoint) -> TestnetError {
     let errors = endpoint.folder.join("logs").join("stderr.log");
     let (log, tail) = match last_lines(&errors, 10) {
-        told if told.is_empty() => (log_file(endpoint), last_lines(&log_file(endpoint), 10)),
-        told => (errors, told),
+        stderr_tail if stderr_tail.is_empty() => (log_file(endpoint), last_lines(&log_file(endpoint), 10)),
+        stderr_tail => (errors, stderr_tail),
     };
     TestnetError::Died { name: endpoint.name.clone(), log, tail }
 }

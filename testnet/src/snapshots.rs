@@ -227,7 +227,7 @@ impl Testnet {
         Folder::read_network(self.root())?;
         let names = self.snapshot_names()?;
         let mut all: Vec<_> = names.iter().map(|name| self.described(name, None)).collect();
-        all.sort_by_key(|one| one.as_ref().map_or(u64::MAX, |snapshot| snapshot.created_at));
+        all.sort_by_key(|entry| entry.as_ref().map_or(u64::MAX, |snapshot| snapshot.created_at));
         Ok(all)
     }
 

@@ -238,10 +238,11 @@ impl Client {
             let mut views = node.checked_transactions(&Self::incoming(node, to, after)?)?;
             // The caller resumes after the last returned height, so return nothing at or above an unproven
             // payment.
-            let open = views.iter().filter(|one| !one.check.is_proven()).map(|one| one.value.height).min();
-            views.retain(|one| open.is_none_or(|open| one.value.height < open));
-            views.sort_by_key(|one| (one.value.height, one.value.index));
-            views.dedup_by_key(|one| one.value.id);
+            let open =
+                views.iter().filter(|view| !view.check.is_proven()).map(|view| view.value.height).min();
+            views.retain(|view| open.is_none_or(|open| view.value.height < open));
+            views.sort_by_key(|view| (view.value.height, view.value.index));
+            views.dedup_by_key(|view| view.value.id);
             let payments = Vec::from_iter(views.into_iter().filter_map(|Checked { value: view, .. }| {
                 let sent = view.transaction?;
                 let height = view.height?;

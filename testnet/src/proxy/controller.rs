@@ -42,14 +42,14 @@ pub async fn serve(
     nodes: Option<Nodes>,
     listening: impl FnOnce(SocketAddr),
 ) -> std::io::Result<()> {
-    let (told, watched) = watch::channel(Links::new());
+    let (links_sender, watched) = watch::channel(Links::new());
     for link in links {
         let listener = forward::listen(link.listen).await?;
         tokio::spawn(forward::accept(listener, link, watched.clone()));
     }
     let control = TcpListener::bind(("127.0.0.1", 0)).await?;
     listening(control.local_addr()?);
-    let mut controller = Controller { table: Table::default(), links: told, nodes };
+    let mut controller = Controller { table: Table::default(), links: links_sender, nodes };
     loop {
         let next_end = controller.table.next_end();
         let over = async {

@@ -74,10 +74,10 @@ pub(super) async fn accept(listener: TcpListener, link: Link, links: watch::Rece
         let Ok((near, _)) = listener.accept().await else { continue };
         let both =
             [(link.from, link.to), (link.to, link.from)].map(|(from, to)| conditions(&links, from, to));
-        if both.iter().any(|one| one.cut) {
+        if both.iter().any(|direction| direction.cut) {
             continue;
         }
-        let is_held = both.iter().any(|one| one.held);
+        let is_held = both.iter().any(|direction| direction.held);
         let link = Arc::clone(&link);
         let links = links.clone();
         tokio::spawn(async move {
@@ -93,7 +93,7 @@ pub(super) async fn accept(listener: TcpListener, link: Link, links: watch::Rece
 /// Leaves a new connection unanswered while a fault blocks the data in either direction between the two
 /// nodes. A real TCP handshake could not complete then, because it needs both directions.
 async fn starve(mut near: TcpStream, link: &Link, mut links: watch::Receiver<Links>) {
-    let is_held = |links: &Links, from, to| links.get(&(from, to)).is_some_and(|one| one.held);
+    let is_held = |links: &Links, from, to| links.get(&(from, to)).is_some_and(|direction| direction.held);
     let works =
         links.wait_for(|links| !is_held(links, link.from, link.to) && !is_held(links, link.to, link.from));
     let gone = async {
@@ -166,7 +166,7 @@ async fn pump(
     };
     let mut write_links = links.clone();
     let writing = async move {
-        let is_open = |links: &Links| links.get(&(from, to)).is_none_or(|one| !one.held);
+        let is_open = |links: &Links| links.get(&(from, to)).is_none_or(|direction| !direction.held);
         while let Some((due, bytes)) = queued.recv().await {
             tokio::time::sleep_until(due).await;
             if write_links.wait_for(is_open).await.is_err() {
@@ -180,7 +180,7 @@ async fn pump(
         let _ = write_links.wait_for(is_open).await;
     };
     let mut cut_links = links;
-    let cut = cut_links.wait_for(|links| links.get(&(from, to)).is_some_and(|one| one.cut));
+    let cut = cut_links.wait_for(|links| links.get(&(from, to)).is_some_and(|direction| direction.cut));
     tokio::select! {
         () = async { tokio::join!(reading, writing); } => {}
         _ = cut => {}

@@ -106,7 +106,7 @@ impl Table {
     /// or a paused node has exited.
     pub(super) fn release(&mut self, effect: Effect, node: usize) {
         for active in self.0.iter_mut().filter(|active| active.fault.effect == effect) {
-            active.fault.nodes.retain(|one| *one != node);
+            active.fault.nodes.retain(|affected| *affected != node);
         }
         self.0.retain(|active| !(active.fault.links.is_empty() && active.fault.nodes.is_empty()));
     }

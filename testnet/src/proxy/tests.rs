@@ -40,10 +40,10 @@ async fn proxied() -> (Link, SocketAddr) {
     let target = echo_server().await;
     let free = synod_node::ports::unused().unwrap();
     let link = Link { from: 0, to: 1, listen: free, target };
-    let (tell, told) = tokio::sync::oneshot::channel();
+    let (control_sender, control_receiver) = tokio::sync::oneshot::channel();
     let links = vec![link.clone()];
-    tokio::spawn(serve(links, None, move |control| tell.send(control).unwrap()));
-    (link, told.await.unwrap())
+    tokio::spawn(serve(links, None, move |control| control_sender.send(control).unwrap()));
+    (link, control_receiver.await.unwrap())
 }
 
 async fn give(control: SocketAddr, order: Order) -> Answer {

@@ -342,7 +342,7 @@ impl<R: Kept> Node for MemberNode<R> {
         let written = self.below.running().blocks.block_at(executed.height());
         let block = written.map_err(|error| error.to_string())?.ok_or("the block is not in its log")?;
         self.below.took(&block, &executed);
-        executed.transactions.iter().for_each(|one| self.offers.included(one.id));
+        executed.transactions.iter().for_each(|transaction| self.offers.included(transaction.id));
         if let Ok(payload) = Payload::new(body.clone()) {
             self.offers.end(payload.digest());
         }
@@ -483,7 +483,7 @@ impl<R: Kept> Node for MemberNode<R> {
         let base_fee = ledger.base_fee_at(wanted.wall.max(ledger.head().time()));
         let mut selected = self.below.pool.select_beyond(&self.offers, room, base_fee);
         if wanted.censors {
-            selected.retain(|one| one.sender() != account(0));
+            selected.retain(|transaction| transaction.sender() != account(0));
         }
         if selected.is_empty() {
             return None;

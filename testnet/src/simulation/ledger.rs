@@ -259,13 +259,14 @@ impl NodeLedger {
             }
         };
         self.took(block, &executed);
-        Ok(executed.transactions.iter().map(|one| one.id).collect())
+        Ok(executed.transactions.iter().map(|transaction| transaction.id).collect())
     }
 
     /// Records a new tip block, compares the resulting state with the reference ledger, and updates the
     /// mempool.
     pub(super) fn took(&mut self, block: &Block, executed: &Executed) {
-        let included: Vec<_> = executed.transactions.iter().map(|one| (one.sender, one.id)).collect();
+        let included: Vec<_> =
+            executed.transactions.iter().map(|transaction| (transaction.sender, transaction.id)).collect();
         self.executed(block, &included);
         let verdict = self.common.books.borrow().compare(executed.hash, &executed.view);
         self.note(verdict);

@@ -392,7 +392,8 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         }
         let Some((term, primary)) = newest else { return Ok(None) };
         let members = self.clients[0].validators().await?.members;
-        let name = members.into_iter().find(|member| u64::from(member.index) == primary).map(|one| one.name);
+        let name =
+            members.into_iter().find(|member| u64::from(member.index) == primary).map(|member| member.name);
         let node = self.nodes.iter().position(|node| Some(&node.name) == name.as_ref());
         Ok(node.map(|node| (Some(term), node)))
     }

@@ -176,8 +176,11 @@ impl Node {
 /// Converts a committee from an RPC response into its epoch record. Returns `None` if this release does not
 /// know the committee's ordering (consensus protocol).
 pub fn epoch_record(view: &CommitteeView) -> Option<EpochRecord> {
-    let member =
-        |one: &MemberView| Member { name: one.name.clone(), key: one.key, incarnation: one.incarnation };
+    let member = |member: &MemberView| Member {
+        name: member.name.clone(),
+        key: member.key,
+        incarnation: member.incarnation,
+    };
     Some(EpochRecord {
         epoch: Epoch(view.epoch),
         ordering: view.ordering.clone(),

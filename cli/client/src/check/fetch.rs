@@ -209,30 +209,30 @@ pub(super) fn certificate_in(bytes: Option<&Bytes>) -> Result<Certificate, Fault
 /// Rebuilds a block from an RPC response with full transactions, and checks the body against the header.
 pub(super) fn block_in(view: &BlockView) -> Result<Block, Fault> {
     let HeaderView { version, parent, commitment, time, bits, nonce, .. } = view.header.clone();
-    let said = &view.commitment;
+    let reported = &view.commitment;
     let whole = if let BlockTransactions::Full(whole) = &view.transactions { &whole[..] } else { &[] };
     let block = Block {
         header: Header { version, parent, commitment, time, bits, nonce },
         commitment: Commitment {
             height: view.height,
-            format: said.format,
-            position: said.position,
-            millis: said.millis,
-            transactions_root: said.transactions_root,
-            state_root: said.state_root,
-            receipts_root: said.receipts_root,
-            logs_bloom: said.logs_bloom,
-            gas_used: said.gas_used,
-            gas_limit: said.gas_limit,
-            base_fee: said.base_fee,
-            proposer: said.proposer,
-            fee_recipient: said.fee_recipient,
-            next_committee: said.next_committee,
-            extra_nonce: said.extra_nonce,
+            format: reported.format,
+            position: reported.position,
+            millis: reported.millis,
+            transactions_root: reported.transactions_root,
+            state_root: reported.state_root,
+            receipts_root: reported.receipts_root,
+            logs_bloom: reported.logs_bloom,
+            gas_used: reported.gas_used,
+            gas_limit: reported.gas_limit,
+            base_fee: reported.base_fee,
+            proposer: reported.proposer,
+            fee_recipient: reported.fee_recipient,
+            next_committee: reported.next_committee,
+            extra_nonce: reported.extra_nonce,
         },
         transactions: whole
             .iter()
-            .map(|one| Transaction::from_bytes(&one.raw).map_err(refuted))
+            .map(|transaction| Transaction::from_bytes(&transaction.raw).map_err(refuted))
             .collect::<Result<_, _>>()?,
     };
     block.check_body().map_err(|error| Fault::Refuted(format!("in its block {}, {error}", view.height)))?;

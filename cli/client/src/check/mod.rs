@@ -34,7 +34,7 @@ use synod_types::{Address, B256, Genesis, Height};
 
 use self::committees::Committees;
 pub use self::committees::epoch_record;
-pub use self::reads::Place;
+pub use self::reads::TransactionPosition;
 use self::store::Store;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::node::{CallError, Located, Node};

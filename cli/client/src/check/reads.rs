@@ -20,7 +20,7 @@ use crate::node::{CallError, Node};
 
 /// A transaction's position in the chain, as reported by a node.
 #[derive(Debug, Clone, Copy)]
-pub struct Place {
+pub struct TransactionPosition {
     pub id: TransactionId,
     pub height: Height,
     pub index: u32,
@@ -76,8 +76,8 @@ impl Node {
     /// Verifies that each transaction is at the block position that the node reported, and returns the proven
     /// transactions. If the node's proof is false, the client switches to the next node and returns an empty
     /// list.
-    pub fn proven_at(&self, places: &[Place]) -> Result<Transactions, CallError> {
-        match self.prove_places(places.iter().copied()) {
+    pub fn proven_at(&self, positions: &[TransactionPosition]) -> Result<Transactions, CallError> {
+        match self.prove_positions(positions.iter().copied()) {
             Ok(all) => Ok(all.into_values().flatten().collect()),
             Err(fault) => self.recover(fault).map(|_| Vec::new()),
         }
@@ -131,9 +131,11 @@ impl Node {
                 let committee = self.committee(Epoch(view.epoch))?;
                 let record = committee.record();
                 let quorums = committee.record().check().map_err(refuted)?;
-                let said = view.members.iter().map(|one| json!([one.name, one.key, one.incarnation]));
-                let proven = record.members.iter().map(|one| json!([one.name, one.key, one.incarnation]));
-                compare("members", &Value::from_iter(said), &Value::from_iter(proven))?;
+                let reported =
+                    view.members.iter().map(|member| json!([member.name, member.key, member.incarnation]));
+                let proven =
+                    record.members.iter().map(|member| json!([member.name, member.key, member.incarnation]));
+                compare("members", &Value::from_iter(reported), &Value::from_iter(proven))?;
                 compare("ordering", &view.ordering, &record.ordering)?;
                 compare("base", &view.base, &record.base)?;
                 compare("quorum", &(view.quorum as usize), &quorums.quorum)?;
@@ -200,11 +202,14 @@ impl Node {
         let unchecked =
             || Ok(ask()?.into_iter().map(|value| Checked { value, check: Check::Skipped }).collect());
         let prove = |all: &mut Transactions| {
-            let place = |view: &TransactionStatusView| {
-                Some(Place { id: view.id, height: view.height?, index: view.index? })
+            let position_of = |view: &TransactionStatusView| {
+                Some(TransactionPosition { id: view.id, height: view.height?, index: view.index? })
             };
-            let proofs = self
-                .prove_places(all.iter().filter(|one| one.value.settled).filter_map(|one| place(&one.value)));
+            let proofs = self.prove_positions(
+                all.iter()
+                    .filter(|status| status.value.settled)
+                    .filter_map(|status| position_of(&status.value)),
+            );
             // If there is no fallback node, these responses are returned, so each must be marked as unproven.
             let (proofs, unusable) = match proofs {
                 Err(Fault::Unusable(reason)) => (HashMap::new(), Some(reason)),
@@ -233,14 +238,14 @@ impl Node {
             view.block_hash = None;
             view.depth = None;
         }
-        if let (Some(said), Ok(committees)) = (&view.transaction, self.committees()) {
+        if let (Some(reported), Ok(committees)) = (&view.transaction, self.committees()) {
             let chain = Chain::native(committees.chain_id(), self.checks.trust.genesis_hash).at_its_widest();
-            let signed = Transaction::from_bytes(&said.raw).map_err(refuted)?;
+            let signed = Transaction::from_bytes(&reported.raw).map_err(refuted)?;
             let signed = signed.verify(&Chain { takes_unprotected: true, ..chain }).map_err(refuted)?;
             compare("id", &view.id.to_string(), &signed.id().to_string())?;
             compare(
                 "transaction",
-                said,
+                reported,
                 &TransactionView::new(signed.transaction(), view.id, signed.sender()),
             )?;
         }
@@ -249,24 +254,25 @@ impl Node {
 
     /// Returns the proven status of each transaction, or the reason why it is unproven. Fetches one proof per
     /// block.
-    fn prove_places(
+    fn prove_positions(
         &self,
-        places: impl Iterator<Item = Place>,
+        positions: impl Iterator<Item = TransactionPosition>,
     ) -> Result<HashMap<TransactionId, Result<Checked<TransactionStatusView>, String>>, Fault> {
-        let mut blocks = BTreeMap::<Height, Vec<Place>>::new();
+        let mut blocks = BTreeMap::<Height, Vec<TransactionPosition>>::new();
         let mut all = HashMap::new();
-        places.for_each(|place| blocks.entry(place.height).or_default().push(place));
-        for (height, places) in blocks {
-            let Checked { value: excerpt, check } =
-                match self.excerpt(height, &Vec::from_iter(places.iter().map(|place| place.index))) {
-                    Err(Fault::Unproven(reason)) => {
-                        all.extend(places.iter().map(|place| (place.id, Err(reason.clone()))));
-                        continue;
-                    }
-                    excerpt => excerpt?,
-                };
+        positions.for_each(|position| blocks.entry(position.height).or_default().push(position));
+        for (height, positions) in blocks {
+            let Checked { value: excerpt, check } = match self
+                .excerpt(height, &Vec::from_iter(positions.iter().map(|position| position.index)))
+            {
+                Err(Fault::Unproven(reason)) => {
+                    all.extend(positions.iter().map(|position| (position.id, Err(reason.clone()))));
+                    continue;
+                }
+                excerpt => excerpt?,
+            };
             let mut views: HashMap<_, _> = views(&excerpt).map(|view| (view.id, view)).collect();
-            for Place { id, index, .. } in places {
+            for TransactionPosition { id, index, .. } in positions {
                 match views.remove(&id) {
                     Some(value) => drop(all.insert(id, Ok(Checked { value, check: check.clone() }))),
                     None if all.contains_key(&id) => {}
@@ -306,8 +312,8 @@ fn views(Excerpt { header, commitment, entries }: &Excerpt) -> impl Iterator<Ite
 /// later blocks.
 fn adopt(view: &mut TransactionStatusView, proven: &Checked<TransactionStatusView>) -> Result<Check, Fault> {
     // Different releases format the same revert data differently.
-    if let (Some(said), Some(receipt)) = (&mut view.receipt, &proven.value.receipt) {
-        said.reason.clone_from(&receipt.reason);
+    if let (Some(reported), Some(receipt)) = (&mut view.receipt, &proven.value.receipt) {
+        reported.reason.clone_from(&receipt.reason);
     }
     // Nodes of the first release do not report the block time.
     view.block_time = view.block_time.or(proven.value.block_time);
@@ -318,21 +324,21 @@ fn adopt(view: &mut TransactionStatusView, proven: &Checked<TransactionStatusVie
 }
 
 /// Compares a reported value with the proven value. The error names the first field that differs.
-fn compare<T: Serialize + PartialEq>(name: &str, said: &T, proven: &T) -> Result<(), Fault> {
-    if said == proven {
+fn compare<T: Serialize + PartialEq>(name: &str, reported: &T, proven: &T) -> Result<(), Fault> {
+    if reported == proven {
         return Ok(());
     }
-    let said = json!(said);
+    let reported = json!(reported);
     let proven = json!(proven);
-    for (key, field) in said.as_object().into_iter().flatten() {
+    for (key, field) in reported.as_object().into_iter().flatten() {
         compare(format!("{name}.{key}").trim_start_matches('.'), field, &proven[key])?;
     }
-    for (index, item) in said.as_array().into_iter().flatten().enumerate() {
+    for (index, item) in reported.as_array().into_iter().flatten().enumerate() {
         compare(&format!("{name}[{index}]"), item, &proven[index])?;
     }
     Err(Fault::Refuted(format!(
         "it says that {name} is {:.100}, but it is {:.100}",
-        said.to_string(),
+        reported.to_string(),
         proven.to_string()
     )))
 }

@@ -166,7 +166,7 @@ impl Failure {
     /// Removes the failure's hint if it equals `hint`.
     #[must_use]
     pub fn without_hint(mut self, hint: &str) -> Self {
-        self.0.hint = self.0.hint.filter(|said| said != hint);
+        self.0.hint = self.0.hint.filter(|current| current != hint);
         self
     }
 

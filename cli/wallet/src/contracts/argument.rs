@@ -170,7 +170,9 @@ fn by_name<'t>(components: &[Param], text: &'t str) -> Result<Vec<&'t str>, Stri
             .ok_or_else(|| format!("{} is not a struct member: write name: value", in_quotes(part)))?;
         values.push((unquote(name)?, value));
     }
-    if let Some((name, _)) = values.iter().find(|(name, _)| !components.iter().any(|one| one.name == *name)) {
+    if let Some((name, _)) =
+        values.iter().find(|(name, _)| !components.iter().any(|component| component.name == *name))
+    {
         return Err(format!("the struct has no member {}", in_quotes(name)));
     }
     let value = |param: &Param| {
@@ -327,19 +329,19 @@ mod tests {
         for typed in [r#"[{"amount": "5", "note": "a: b, c"}]"#, "[{'amount': 5, 'note': 'a: b, c'}]"] {
             assert_eq!(read(typed), Ok(DynSolValue::Array(vec![member.clone()])), "{typed}");
         }
-        for (typed, told) in [
+        for (typed, expected_error) in [
             ("[{'amount': 5}]", "note is missing"),
             ("[{'amount': 5, 'note': 'a', 'who': 1}]", "no member \"who\""),
             ("[{'amount': 5, 'amount': 6, 'note': 'a'}]", "given twice"),
             ("[{5, 'a'}]", "is not a struct member"),
         ] {
-            assert!(read(typed).unwrap_err().contains(told), "{typed}");
+            assert!(read(typed).unwrap_err().contains(expected_error), "{typed}");
         }
     }
 
     #[test]
     fn what_does_not_fit_is_refused_with_a_sentence() {
-        for (wanted, typed, told) in [
+        for (wanted, typed, expected_error) in [
             ("bool", "yes", "neither true nor false"),
             ("uint8", "256", "does not fit"),
             ("uint256", "alice", "is not a number"),
@@ -357,7 +359,7 @@ mod tests {
             ("string[]", r#"["a"b]"#, "not a quoted string"),
         ] {
             let error = value(wanted, typed).unwrap_err();
-            assert!(error.contains(told), "{wanted} {typed}: {error}");
+            assert!(error.contains(expected_error), "{wanted} {typed}: {error}");
         }
         let deep = format!("uint256{}", "[]".repeat(20));
         let typed = format!("{}{}", "[".repeat(20), "]".repeat(20));

@@ -146,14 +146,14 @@ fn split(named: &str) -> (&str, Option<&str>) {
 }
 
 fn choose(mut all: Vec<Found>, contract: Option<&str>, path: &str) -> Outcome<Found> {
-    let names: Vec<String> = all.iter().map(|one| reference(one, &all)).collect();
+    let names: Vec<String> = all.iter().map(|candidate| reference(candidate, &all)).collect();
     if let Some(contract) = contract {
         // An exact match takes precedence over a suffix match.
-        let is_exact = |one: &Found| one.name == contract || whole_name(one) == contract;
+        let is_exact = |candidate: &Found| candidate.name == contract || whole_name(candidate) == contract;
         let exact = all.iter().any(is_exact);
-        all.retain(
-            |one| if exact { is_exact(one) } else { whole_name(one).ends_with(&format!("/{contract}")) },
-        );
+        all.retain(|candidate| {
+            if exact { is_exact(candidate) } else { whole_name(candidate).ends_with(&format!("/{contract}")) }
+        });
     }
     // Ignore interfaces if there is a deployable contract.
     if all.iter().any(has_code) {
@@ -171,7 +171,7 @@ fn choose(mut all: Vec<Found>, contract: Option<&str>, path: &str) -> Outcome<Fo
         }
         (0, None) => Err(malformed(path, "it contains no contract")),
         _ => {
-            let open: Vec<String> = all.iter().map(|one| reference(one, &all)).collect();
+            let open: Vec<String> = all.iter().map(|candidate| reference(candidate, &all)).collect();
             let message = format!("{} holds several contracts: {}", shown(path), list(&open));
             Err(Failure::usage(codes::WHICH_CONTRACT, message)
                 .hint(format!("name one: {}", word(path, &open[0]))))

@@ -24,11 +24,11 @@ use serde_json::Value;
 use super::runtime_code::RuntimeCode;
 
 /// The positions of library addresses in the bytecode, by source file and library name.
-pub(super) type Links = BTreeMap<String, BTreeMap<String, Vec<Place>>>;
+pub(super) type Links = BTreeMap<String, BTreeMap<String, Vec<LinkReference>>>;
 
 /// A position in the bytecode at which a library's address must be inserted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
-pub(super) struct Place {
+pub(super) struct LinkReference {
     /// The byte offset of a library address placeholder, from the start of the contract's bytecode.
     pub(super) start: usize,
 }
@@ -155,8 +155,9 @@ impl Document {
         let machines = [self.evm, self.data, self.deployment_bytecode].map(|machine| machine.0.bytecode.0);
         let forms = std::iter::once(self.bytecode.0).chain(machines);
         let codes = forms.map(Code::from);
-        let mut code =
-            codes.reduce(|one, next| if one.digits.is_empty() { next } else { one }).unwrap_or_default();
+        let mut code = codes
+            .reduce(|first, next| if first.digits.is_empty() { next } else { first })
+            .unwrap_or_default();
         if code.links.is_empty() {
             code.links = self.link_references.0;
         }

@@ -59,7 +59,7 @@ impl<'a> Declaration<'a> {
             }
         };
         let words = || attributes.split(|letter: char| !is_name(letter));
-        let mutability = MUTABILITIES.iter().find(|(word, _)| words().any(|one| one == *word));
+        let mutability = MUTABILITIES.iter().find(|(word, _)| words().any(|attribute| attribute == *word));
         Some(Self {
             name,
             inputs: list(inputs)?,
@@ -87,7 +87,8 @@ impl<'a> Declaration<'a> {
         types.len() == self.inputs.len()
             && self.inputs.iter().all(|input| {
                 let is_same = |(whole, internal): (T, Option<&InternalType>)| {
-                    whole.as_ref() == input.kind || internal.is_some_and(|one| is_called(one, &input.kind))
+                    whole.as_ref() == input.kind
+                        || internal.is_some_and(|internal_type| is_called(internal_type, &input.kind))
                 };
                 types.next().is_some_and(is_same)
             })
@@ -97,7 +98,7 @@ impl<'a> Declaration<'a> {
     pub fn function(&self) -> Option<Function> {
         let params = |list: &[Declared<'_>]| {
             list.iter()
-                .map(|one| format!("{} {}", one.kind, one.name).trim_end().to_owned())
+                .map(|parameter| format!("{} {}", parameter.kind, parameter.name).trim_end().to_owned())
                 .collect::<Vec<_>>()
                 .join(",")
         };

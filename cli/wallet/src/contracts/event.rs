@@ -136,7 +136,7 @@ mod tests {
         .unwrap()
     }
 
-    fn tell_one(topics: &[B256], data: &[u8]) -> Option<DecodedEvent> {
+    fn decode_test_log(topics: &[B256], data: &[u8]) -> Option<DecodedEvent> {
         tell(topics, data, [&abi()], &Alice)
     }
 
@@ -145,19 +145,19 @@ mod tests {
         let alice = Address::repeat_byte(0xa1);
         let bob = Address::repeat_byte(0xb0);
         let topics = [abi().events["Transfer"][0].selector(), alice.into_word(), bob.into_word()];
-        let told = tell_one(&topics, &U256::from(5).to_be_bytes::<32>()).unwrap();
+        let decoded = decode_test_log(&topics, &U256::from(5).to_be_bytes::<32>()).unwrap();
         let alice = format_address(&alice);
         let bob = format_address(&bob);
-        assert_eq!(told.text, format!("Transfer(from: alice ({alice}), value: 5, to: {bob})"));
-        assert_eq!(told.arguments, json!({"from": alice, "value": "5", "to": bob}));
+        assert_eq!(decoded.text, format!("Transfer(from: alice ({alice}), value: 5, to: {bob})"));
+        assert_eq!(decoded.arguments, json!({"from": alice, "value": "5", "to": bob}));
     }
 
     #[test]
     fn an_indexed_text_is_known_by_its_hash_alone() {
         let topics = [abi().events["Note"][0].selector(), keccak256("title")];
         let data = DynSolValue::Tuple(vec![DynSolValue::String("hello".to_owned())]).abi_encode_params();
-        let told = tell_one(&topics, &data).unwrap();
-        assert_eq!(told.text, format!("Note(title: {}, text: \"hello\")", keccak256("title")));
+        let decoded = decode_test_log(&topics, &data).unwrap();
+        assert_eq!(decoded.text, format!("Note(title: {}, text: \"hello\")", keccak256("title")));
     }
 
     #[test]
@@ -167,7 +167,7 @@ mod tests {
         for (topics, length) in
             [(vec![], 0), (vec![word], 32), (vec![selector], 32), (vec![selector, word, word], 31)]
         {
-            assert_eq!(tell_one(&topics, &vec![0; length]), None, "{topics:?} {length}");
+            assert_eq!(decode_test_log(&topics, &vec![0; length]), None, "{topics:?} {length}");
         }
         assert!(raw_text(&[word], &[7]).ends_with("data 0x07"));
     }

@@ -386,10 +386,14 @@ pub(super) mod tests {
         let text = crate::vectors("../ethereum/ABITests/basic_abi_tests.json");
         let tests: serde_json::Value = serde_json::from_str(&text).unwrap();
         for (name, test) in tests.as_object().unwrap() {
-            let types: Vec<&str> =
-                test["types"].as_array().unwrap().iter().map(|one| one.as_str().unwrap()).collect();
-            let typed = |(one, value): (&&str, &serde_json::Value)| match value.as_str() {
-                Some(text) if one.starts_with("bytes") => alloy_primitives::hex::encode_prefixed(text),
+            let types: Vec<&str> = test["types"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(|type_name| type_name.as_str().unwrap())
+                .collect();
+            let typed = |(type_name, value): (&&str, &serde_json::Value)| match value.as_str() {
+                Some(text) if type_name.starts_with("bytes") => alloy_primitives::hex::encode_prefixed(text),
                 Some(text) => text.to_owned(),
                 None => value.to_string(),
             };

@@ -86,7 +86,9 @@ pub(super) fn link(contract: &str, code: &Code, libraries: &[Library], known: &[
     let missing: Vec<&str> = needed
         .iter()
         .filter(|name| {
-            !marks.iter().any(|mark| mark.name == **name && libraries.iter().any(|one| one.is_meant(mark)))
+            !marks
+                .iter()
+                .any(|mark| mark.name == **name && libraries.iter().any(|library| library.is_meant(mark)))
         })
         .copied()
         .collect();
@@ -216,7 +218,7 @@ fn cut(name: &str) -> &str {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::contracts::compiler::{Links, Place};
+    use crate::contracts::compiler::{LinkReference, Links};
     use crate::contracts::interface::tests::Nobody;
 
     const MATH: &str = "contracts/Math.sol:Math";
@@ -261,7 +263,7 @@ mod tests {
 
     #[test]
     fn places_that_the_document_lists_have_names() {
-        let places = [("Math".to_owned(), vec![Place { start: 1 }])].into();
+        let places = [("Math".to_owned(), vec![LinkReference { start: 1 }])].into();
         let links = Links::from([("contracts/Math.sol".to_owned(), places)]);
         let code = Code { links, ..code(&[&mark_of(MATH)]) };
         let error = link("Box", &code, &[], &[]).unwrap_err();
@@ -276,18 +278,18 @@ mod tests {
     fn what_is_missing_unused_or_unclear_is_named() {
         let known = [MATH.to_owned(), OTHER.to_owned()];
         let both = code(&[&mark_of(MATH), &mark_of(OTHER)]);
-        let told = |libraries: &[Library]| {
+        let link_error = |libraries: &[Library]| {
             let error = link("Box", &both, libraries, &known).unwrap_err();
             format!("{} {error} {}", error.code(), error.next_step().unwrap())
         };
-        let missing = told(&[library(MATH, 1)]);
+        let missing = link_error(&[library(MATH, 1)]);
         assert!(
             missing.starts_with("unlinked ") && missing.contains(OTHER) && !missing.contains(MATH),
             "{missing}"
         );
-        let unclear = told(&[library("Math", 1)]);
+        let unclear = link_error(&[library("Math", 1)]);
         assert!(unclear.starts_with("which_library ") && unclear.contains(OTHER), "{unclear}");
-        assert!(told(&[library("Maths", 1)]).starts_with("no_library "));
+        assert!(link_error(&[library("Maths", 1)]).starts_with("no_library "));
         let twice = link("Box", &code(&[&mark_of(MATH)]), &[library(MATH, 1), library("Math", 2)], &known);
         assert_eq!(twice.unwrap_err().to_string(), "Math is given with two addresses");
         let all = [library(OTHER, 2), library(MATH, 1)];

@@ -129,7 +129,7 @@ pub(super) mod tests {
     #[test]
     fn people_see_names_and_short_numbers() {
         let alice = Address::repeat_byte(0xa1);
-        for (value, told) in [
+        for (value, expected) in [
             (uint(5), "5".to_owned()),
             (uint(1_500_000_000_000_000_000), "1500000000000000000 (1.5e18)".to_owned()),
             (DynSolValue::Int(I256::MINUS_ONE, 8), "-1".to_owned()),
@@ -145,7 +145,7 @@ pub(super) mod tests {
                 "(1, [2, 3])".to_owned(),
             ),
         ] {
-            assert_eq!(text(&value, &[], &Alice), told);
+            assert_eq!(text(&value, &[], &Alice), expected);
         }
     }
 

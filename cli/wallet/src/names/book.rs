@@ -209,17 +209,17 @@ mod tests {
     use crate::names::directory::Directory;
     use synod_types::B256;
 
-    struct Place {
+    struct Fixture {
         _folder: tempfile::TempDir,
         home: Home,
         names: Names,
     }
 
-    fn place() -> Place {
+    fn fixture() -> Fixture {
         let folder = tempfile::tempdir().unwrap();
         let home = Home::at(folder.path());
         let names = Names::on(home.clone(), &network(1));
-        Place { _folder: folder, home, names }
+        Fixture { _folder: folder, home, names }
     }
 
     fn network(genesis: u8) -> Network {
@@ -238,25 +238,25 @@ mod tests {
 
     #[test]
     fn a_contract_is_known_by_name_on_its_own_network() {
-        let place = place();
-        let mut book = Book::open(&place.home, &network(1)).unwrap();
+        let fixture = fixture();
+        let mut book = Book::open(&fixture.home, &network(1)).unwrap();
         book.remember(entry("token", 1)).unwrap();
-        let again = Book::open(&place.home, &network(1)).unwrap();
+        let again = Book::open(&fixture.home, &network(1)).unwrap();
         for name in ["token", "TOKEN", "Token"] {
             assert_eq!(again.named(name), Some(&entry("token", 1)));
         }
         assert_eq!(again.at(Address::repeat_byte(1)).unwrap().name.to_string(), "token");
-        assert!(Book::open(&place.home, &network(2)).unwrap().entries().is_empty());
+        assert!(Book::open(&fixture.home, &network(2)).unwrap().entries().is_empty());
         assert_eq!(book.remember(entry("token", 2)).unwrap_err().code(), "file", "a name is given once");
         book.forget(&"token".parse().unwrap()).unwrap();
-        assert!(Book::open(&place.home, &network(1)).unwrap().entries().is_empty());
+        assert!(Book::open(&fixture.home, &network(1)).unwrap().entries().is_empty());
     }
 
     #[test]
     fn free_names_follow_the_source_and_avoid_what_is_taken() {
-        let place = place();
-        let mut book = Book::open(&place.home, &network(1)).unwrap();
-        let name = |book: &Book, source| book.free_name(source, &place.names).to_string();
+        let fixture = fixture();
+        let mut book = Book::open(&fixture.home, &network(1)).unwrap();
+        let name = |book: &Book, source| book.free_name(source, &fixture.names).to_string();
         assert_eq!(name(&book, Some("Token")), "token");
         book.remember(entry("token", 1)).unwrap();
         assert_eq!(name(&book, Some("Token")), "token-2");
@@ -264,25 +264,26 @@ mod tests {
         assert_eq!(name(&book, None), "contract");
         assert_eq!(name(&book, Some("1Inch")), "contract");
         for taken in ["token", "dev0", "dev9"] {
-            let code = book.demand_free(&taken.parse().unwrap(), &place.names).unwrap_err().code().to_owned();
+            let code =
+                book.demand_free(&taken.parse().unwrap(), &fixture.names).unwrap_err().code().to_owned();
             assert_eq!(code, "name_taken", "{taken}");
         }
     }
 
     #[test]
     fn names_of_contracts_stand_where_addresses_do() {
-        let place = place();
-        let mut book = Book::open(&place.home, &network(1)).unwrap();
+        let fixture = fixture();
+        let mut book = Book::open(&fixture.home, &network(1)).unwrap();
         book.remember(entry("token", 1)).unwrap();
         book.remember(entry("dev1", 2)).unwrap();
-        let directory = Directory { names: &place.names, book: &book };
+        let directory = Directory { names: &fixture.names, book: &book };
         assert_eq!(directory.address("TOKEN"), Ok(Address::repeat_byte(1)));
         assert_eq!(directory.title(Address::repeat_byte(1)).as_deref(), Some("token"));
         assert!(directory.address("dev0").is_ok());
-        assert_eq!(place.names.account("Token").unwrap().short(), "token");
-        assert_eq!(place.names.account("tokne").unwrap_err().next_step(), Some("did you mean token?"));
-        assert!(place.names.signer("token").unwrap_err().to_string().contains("is a contract"));
-        assert!(Names::on(place.home.clone(), &network(2)).account("token").is_err(), "another network");
+        assert_eq!(fixture.names.account("Token").unwrap().short(), "token");
+        assert_eq!(fixture.names.account("tokne").unwrap_err().next_step(), Some("did you mean token?"));
+        assert!(fixture.names.signer("token").unwrap_err().to_string().contains("is a contract"));
+        assert!(Names::on(fixture.home.clone(), &network(2)).account("token").is_err(), "another network");
         assert!(directory.address("dev1").unwrap_err().contains("both an account and a contract"));
         assert!(directory.address("alcie").unwrap_err().contains("wallet new alcie"));
         assert_eq!(directory.contract("tokne").unwrap_err().next_step(), Some("did you mean token?"));
@@ -293,8 +294,8 @@ mod tests {
 
     #[test]
     fn of_two_names_the_one_asked_for_is_shown() {
-        let place = place();
-        let mut book = Book::open(&place.home, &network(1)).unwrap();
+        let fixture = fixture();
+        let mut book = Book::open(&fixture.home, &network(1)).unwrap();
         book.remember(entry("token", 1)).unwrap();
         book.remember(entry("gold", 1)).unwrap();
         let mut shown = Vec::new();
@@ -308,8 +309,8 @@ mod tests {
 
     #[test]
     fn a_damaged_file_says_so() {
-        let place = place();
-        let mut book = Book::open(&place.home, &network(1)).unwrap();
+        let fixture = fixture();
+        let mut book = Book::open(&fixture.home, &network(1)).unwrap();
         book.remember(entry("token", 1)).unwrap();
         let path = book.folder.join("token.json");
         let text = std::fs::read_to_string(&path).unwrap();
@@ -319,7 +320,7 @@ mod tests {
             text.replace("0x0101", "0x"),
         ] {
             std::fs::write(&path, spoilt).unwrap();
-            assert_eq!(Book::open(&place.home, &network(1)).unwrap_err().code(), "contract_damaged");
+            assert_eq!(Book::open(&fixture.home, &network(1)).unwrap_err().code(), "contract_damaged");
         }
     }
 }

@@ -192,10 +192,10 @@ pub fn random_salt() -> Outcome<u64> {
 /// Fails if the node does not respond.
 pub fn suggested(node: &Node) -> Outcome<FeesView> {
     let url = node.url();
-    let said = node.fees()?;
-    let highest = said.suggested_tip.max(said.next_base_fee);
+    let reported = node.fees()?;
+    let highest = reported.suggested_tip.max(reported.next_base_fee);
     if !node.checks_answers() || highest <= CAP * GWEI {
-        return Ok(said);
+        return Ok(reported);
     }
     let cap = proven_base_fee(node)?.max(GWEI).saturating_mul(CAP);
     if highest > cap {
@@ -203,9 +203,9 @@ pub fn suggested(node: &Node) -> Outcome<FeesView> {
         node.warn(format!("the node at {url} suggests {highest} gwei per gas, which is capped at {cap} gwei; set the fees yourself to pay another price"));
     }
     Ok(FeesView {
-        suggested_tip: said.suggested_tip.min(cap),
-        next_base_fee: said.next_base_fee.min(cap),
-        ..said
+        suggested_tip: reported.suggested_tip.min(cap),
+        next_base_fee: reported.next_base_fee.min(cap),
+        ..reported
     })
 }
 
@@ -224,7 +224,11 @@ fn proven_base_fee(node: &Node) -> Outcome<u128> {
     else {
         return Ok(fee);
     };
-    let ids = Vec::from_iter(all.iter().filter(|one| one.to == Some(COMMITTEE_ADDRESS)).map(|one| one.id));
+    let ids = Vec::from_iter(
+        all.iter()
+            .filter(|transaction| transaction.to == Some(COMMITTEE_ADDRESS))
+            .map(|transaction| transaction.id),
+    );
     for view in node.checked_transactions(&ids)? {
         for amendment in change_made_by(&view.value).iter().flat_map(|signed| signed.change.amendments()) {
             if let Amendment::Set(Setting::BaseFeeFloor(floor)) = amendment {

@@ -11,7 +11,7 @@ use std::collections::{BTreeSet, HashMap};
 use synod_api::types::{
     AccountView, BlockReference, HistoryItem, HistoryKinds, StatusView, TransactionStatusView,
 };
-use synod_client::check::Place;
+use synod_client::check::TransactionPosition;
 use synod_client::node::{CallError, Node};
 use synod_client::{Check, Checked};
 use synod_types::{Address, Bytes, Height, TransactionId};
@@ -220,7 +220,7 @@ impl AccountReader<'_> {
         // More blocks may come meanwhile. Older transactions are cheaper to find by their ids.
         let mut budget = nonces.len() as u64 + u64::from(PAGE);
         let mut pages = Pages::new(self.node, self.sender, HistoryKinds::Transactions, None);
-        let mut places = Vec::new();
+        let mut positions = Vec::new();
         while !nonces.is_empty() && budget > 0 {
             let limit = u32::try_from(nonces.len()).unwrap_or(PAGE).clamp(SEARCH_PAGE, PAGE);
             let Some(page) = pages.next(limit)? else { break };
@@ -229,7 +229,7 @@ impl AccountReader<'_> {
                 let Some((id, nonce)) = id.and_then(|id| nonces.remove_entry(&id)) else { continue };
                 let settled = height <= settled_height.min(trusted_limit);
                 if self.node.checks_answers() && settled {
-                    places.push(Place { id, height, index });
+                    positions.push(TransactionPosition { id, height, index });
                     continue;
                 }
                 self.missing.remove(&nonce);
@@ -250,7 +250,7 @@ impl AccountReader<'_> {
                 }
             }
         }
-        places.chunks(LOOKUP_BATCH_SIZE).try_for_each(|group| self.record(self.node.proven_at(group)?))
+        positions.chunks(LOOKUP_BATCH_SIZE).try_for_each(|group| self.record(self.node.proven_at(group)?))
     }
 
     /// Searches the account's history, newest first, for the transactions that used the nonces in

@@ -84,11 +84,11 @@ mod tests {
 
     #[test]
     fn rewards_mature_as_many_blocks_after_their_own_as_the_genesis_says() {
-        let told =
+        let maturity_text =
             |mined: &[u64]| Maturity::find(150, 100, 2, |height| Some(mined.contains(&height))).to_string();
-        assert_eq!(told(&[50, 60]), "can be spent from block 160 (in about 20 s)");
+        assert_eq!(maturity_text(&[50, 60]), "can be spent from block 160 (in about 20 s)");
         assert_eq!(
-            told(&[51, 70, 150]),
+            maturity_text(&[51, 70, 150]),
             "can be spent in part from block 151 (in about 2 s), in full from block 250 (in about 3 minutes)"
         );
         let unknown = Maturity::find(150, 100, 2, |_| None).to_string();

@@ -63,7 +63,7 @@ impl<'a> Book<'a> {
             && self
                 .look_up(id)?
                 .and_then(|found| found.transaction)
-                .is_some_and(|one| one.sender == self.of.address)
+                .is_some_and(|transaction| transaction.sender == self.of.address)
         {
             self.unasked.remove(&id);
         }

@@ -272,14 +272,14 @@ impl Reader<'_> {
     /// the `USDC` in `USDC payouts`.
     fn other_asset_in<'c>(&self, cell: &'c str) -> Option<&'c str> {
         let chosen = self.tokens.and_then(|tokens| tokens.chosen);
-        let says_unit = cell.to_lowercase().contains("amounts in");
+        let declares_unit = cell.to_lowercase().contains("amounts in");
         words(cell).find(|word| {
             if word.starts_with("0x") {
                 self.token_in(word, MOST_SUSPECTS).is_some_and(|token| Some(token) != chosen)
             } else {
                 is_like_a_symbol(word)
                     && self.units.places(word).is_none()
-                    && (says_unit || self.is_unit(word, self.units))
+                    && (declares_unit || self.is_unit(word, self.units))
             }
         })
     }

@@ -7,7 +7,7 @@ use crate::text::count;
 
 /// The maximum number of row errors that are printed in full. For the rest, only the row numbers are listed;
 /// `--json` includes every error.
-const TOLD: usize = 200;
+const MAX_LISTED: usize = 200;
 
 /// The errors found in a table, each with its row number.
 #[derive(Debug, Default)]
@@ -32,9 +32,9 @@ impl Faults {
         self.0.sort_by_key(|(row, _)| *row);
         let Some((_, first)) = self.0.first() else { return Ok(()) };
         let mut message = format!("{file} has {}, so nothing was done:", count(self.0.len() as u64, "fault"));
-        let (told, untold) = self.0.split_at(self.0.len().min(TOLD));
+        let (listed, omitted) = self.0.split_at(self.0.len().min(MAX_LISTED));
         let mut hints: Vec<&str> = Vec::new();
-        for (row, failure) in told {
+        for (row, failure) in listed {
             message += &format!("\n  row {row}: {failure}");
             // Print each hint only once, below the first error to which it applies.
             if let Some(hint) = failure.next_step().filter(|hint| !hints.contains(hint)) {
@@ -42,8 +42,8 @@ impl Faults {
                 hints.push(hint);
             }
         }
-        if !untold.is_empty() {
-            message += &format!("\n  and more in {}", ranges(untold.iter().map(|(row, _)| *row)));
+        if !omitted.is_empty() {
+            message += &format!("\n  and more in {}", ranges(omitted.iter().map(|(row, _)| *row)));
         }
         let detail = |(row, failure): &(usize, Failure)| json!({"row": row, "code": failure.code(), "message": failure.to_string(), "hint": failure.next_step()});
         Err(Failure::new(first.exit(), first.code().to_owned(), message)
@@ -56,10 +56,10 @@ impl Faults {
 pub fn ranges(rows: impl IntoIterator<Item = usize>) -> String {
     let mut rows: Vec<usize> = rows.into_iter().collect();
     rows.dedup();
-    let told = |run: &[usize]| match run {
+    let format_range = |run: &[usize]| match run {
         [first, .., last] => format!("{first}-{last}"),
         _ => run[0].to_string(),
     };
-    let runs: Vec<String> = rows.chunk_by(|row, next| row + 1 == *next).map(told).collect();
+    let runs: Vec<String> = rows.chunk_by(|row, next| row + 1 == *next).map(format_range).collect();
     format!("{} {}", if rows.len() == 1 { "row" } else { "rows" }, runs.join(", "))
 }

@@ -94,7 +94,7 @@ pub(super) enum Marks {
     /// The user specified the decimal mark with `--decimal`.
     Given(Mark),
     /// The decimal mark was inferred from the amount in the given row, which is the first to reveal it.
-    Shown(Mark, usize),
+    Inferred(Mark, usize),
 }
 
 /// An amount cell, split into its number, unit, sign and exponent.
@@ -124,8 +124,8 @@ impl Marks {
     /// Determines the table's decimal mark from `--decimal`, or else from the first amount that reveals it.
     pub(super) fn of<'a>(flag: Option<Mark>, mut amounts: impl Iterator<Item = (usize, &'a Number)>) -> Self {
         let shown = |(row, amount): (usize, &Number)| match amount.readings() {
-            [Some(_), None] => Some(Self::Shown(Mark::Point, row)),
-            [None, Some(_)] => Some(Self::Shown(Mark::Comma, row)),
+            [Some(_), None] => Some(Self::Inferred(Mark::Point, row)),
+            [None, Some(_)] => Some(Self::Inferred(Mark::Comma, row)),
             _ => None,
         };
         flag.map(Self::Given).or_else(|| amounts.find_map(shown)).unwrap_or(Self::Unknown)
@@ -199,7 +199,7 @@ impl Number {
             (Marks::Given(mark), _) => self.reading(*mark).ok_or_else(|| {
                 Failure::usage(codes::BAD_AMOUNT, format!("{text} does not fit --decimal {}", mark.name()))
             })?,
-            (Marks::Shown(mark, row), _) => self.reading(*mark).ok_or_else(|| {
+            (Marks::Inferred(mark, row), _) => self.reading(*mark).ok_or_else(|| {
                 let own = mark.other().name();
                 let other = mark.name();
                 Failure::usage(

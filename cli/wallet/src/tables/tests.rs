@@ -94,7 +94,7 @@ fn thousands_are_told_from_decimals_by_the_other_amounts_or_by_the_flag() {
 
 #[test]
 fn a_fault_is_named_with_its_row() {
-    for (text, said) in [
+    for (text, expected_error) in [
         (
             "to;amount\n@a;7\n@b;1.000",
             "row 3: 1.000 is ambiguous: it is 1 with --decimal point, and 1000 with",
@@ -158,7 +158,7 @@ fn a_fault_is_named_with_its_row() {
         (&"@a,1\n".repeat(6), "more than 5 rows"),
     ] {
         let message = read_with(text, None).unwrap_err().to_string();
-        assert!(message.contains(said), "{text}: {message}");
+        assert!(message.contains(expected_error), "{text}: {message}");
     }
 }
 

@@ -57,7 +57,7 @@ pub fn of_transfers(node: &Node, sender: Address, all: &[Included<'_>]) -> Resul
         let (Transfer { token, to, amount }, height, receipt) = all[index];
         // The receipt's return value is proven and the balances are not, so the balances may not contradict
         // it.
-        let said =
+        let transfer_result =
             if node.checks_answers() { number(&receipt.output).map(|word| !word.is_zero()) } else { None };
         let balances = answers.each_ref().map(|output| number(output.as_ref()?));
         let [Some(had), Some(has), Some(held), Some(holds)] = balances else { continue };
@@ -66,9 +66,12 @@ pub fn of_transfers(node: &Node, sender: Address, all: &[Included<'_>]) -> Resul
                 (other.token, *at) == (token, height) && matches!(effect, Some(Effect::Arrived(_)))
             })
         };
-        if has.checked_sub(had) == Some(asked[&(token, to, height)]) && holds < held && said != Some(false) {
+        if has.checked_sub(had) == Some(asked[&(token, to, height)])
+            && holds < held
+            && transfer_result != Some(false)
+        {
             effects[index] = Some(Effect::Arrived(amount));
-        } else if has == had && (holds == held || others_paid()) && said != Some(true) {
+        } else if has == had && (holds == held || others_paid()) && transfer_result != Some(true) {
             effects[index] = Some(Effect::Nothing);
         }
     }
@@ -80,8 +83,8 @@ pub fn of_transfers(node: &Node, sender: Address, all: &[Included<'_>]) -> Resul
 /// A simulation does not report balances. Without events, the effect is therefore `Unclear` if the token
 /// returns `true`, and `Nothing` if it returns `false` or no data.
 pub fn foresee(transfer: &Transfer, trial: &CallView) -> Effect {
-    let says_true = number(&trial.output).is_some_and(|word| !word.is_zero());
-    by_events(transfer, &trial.logs).unwrap_or(if says_true { Effect::Unclear } else { Effect::Nothing })
+    let returned_true = number(&trial.output).is_some_and(|word| !word.is_zero());
+    by_events(transfer, &trial.logs).unwrap_or(if returned_true { Effect::Unclear } else { Effect::Nothing })
 }
 
 /// Returns the committee change that a transaction applied, if the transaction is final and succeeded.

@@ -149,26 +149,26 @@ impl Token {
     fn pin_decimals(&self, session: &Session) -> Outcome<()> {
         let Some(folder) = &session.decimals else { return Ok(()) };
         let path = decimals_file(folder, self.contract.address);
-        let said = self.decimals.to_string();
+        let reported = self.decimals.to_string();
         if !path.exists() {
             private_folder(folder)?;
-            match write_private(&path, said.as_bytes(), Existing::Keep) {
+            match write_private(&path, reported.as_bytes(), Existing::Keep) {
                 Err(error) if !path.exists() => return Err(Failure::file(&path, &error)),
                 _ => {}
             }
         }
         let first = synod_files::read::read_text(&path, 16)?;
-        if first.trim() == said {
+        if first.trim() == reported {
             return Ok(());
         }
         let url = session.node.url();
         let name = self.contract.short();
         let first = briefly(first.trim());
         let message = format!(
-            "the node at {url} says that {name} has {said} decimals, but it had {first} at its first use"
+            "the node at {url} says that {name} has {reported} decimals, but it had {first} at its first use"
         );
         let hint = format!(
-            "query another node with --rpc; if several agree on {said}, delete {}, after which amounts are read with the new decimals",
+            "query another node with --rpc; if several agree on {reported}, delete {}, after which amounts are read with the new decimals",
             path.display()
         );
         Err(Failure::new(Exit::Verification, codes::DECIMALS_CHANGED, message).hint(hint))
@@ -451,17 +451,17 @@ mod tests {
 
     #[test]
     fn no_token_passes_for_the_coin_or_for_a_known_one() {
-        let told = |name: &str, symbol: &str| {
+        let formatted = |name: &str, symbol: &str| {
             let contract = Account { name: name.parse().ok(), address: Address::repeat_byte(0x11) };
             Token { contract, symbol: symbol.to_owned(), decimals: 2, has_decimals: true }
                 .told(U256::from(1250))
         };
-        assert_eq!(told("gold", "GLD"), "12.5 GLD (gold)");
+        assert_eq!(formatted("gold", "GLD"), "12.5 GLD (gold)");
         for symbol in ["SYN", "Syn", "gwei", "SУN", "SYN ", "000", ""] {
-            assert_eq!(told("fake", symbol), "12.5 of token fake", "{symbol}");
+            assert_eq!(formatted("fake", symbol), "12.5 of token fake", "{symbol}");
         }
         assert_eq!(
-            told("", "GLD"),
+            formatted("", "GLD"),
             format!("12.5 of token 0x{}, which calls itself \"GLD\"", "1".repeat(40))
         );
     }

@@ -90,7 +90,7 @@ fn peer_exchange() -> [Decoder; 2] {
 fn mempool(genesis: &Genesis) -> [Decoder; 4] {
     let transactions = chain::transactions(genesis);
     let id = transactions[0].id(genesis.hash());
-    let batch: Vec<Bytes> = transactions.iter().map(|one| one.to_bytes().into()).collect();
+    let batch: Vec<Bytes> = transactions.iter().map(|transaction| transaction.to_bytes().into()).collect();
     let requests = vec![codec::encode(&(0_u32, 7_u64)), codec::encode(&(1_u32, vec![id]))];
     [
         Decoder::bytes("gossiped batch", vec![codec::encode(&batch)], |bytes| {

@@ -148,7 +148,8 @@ fn inclusion_view() -> Decoder {
         output: Bytes::new(),
         logs: vec![log.clone()],
     };
-    let receipts: Vec<_> = block.transactions.iter().map(|one| receipt(one.id(genesis.hash()))).collect();
+    let receipts: Vec<_> =
+        block.transactions.iter().map(|transaction| receipt(transaction.id(genesis.hash()))).collect();
     block.commitment.receipts_root = encoded_root(&receipts);
     block.header.commitment = block.commitment.digest();
     let samples =

@@ -92,8 +92,9 @@ fn results() -> [Decoder; 3] {
     let genesis = testing::genesis();
     let block = chain::blocks(&genesis).remove(0);
     let blocks = [true, false].map(|is_full| json!(BlockView::new(&block, is_full, genesis.hash())));
-    let views =
-        block.transactions.iter().map(|one| TransactionView::new(one, one.id(genesis.hash()), one.sender()));
+    let views = block.transactions.iter().map(|transaction| {
+        TransactionView::new(transaction, transaction.id(genesis.hash()), transaction.sender())
+    });
     let transactions: Vec<_> = views.map(|view| json!(view)).collect();
     [
         json::<BlockView>("block", &blocks),

@@ -52,8 +52,10 @@ fn transaction(genesis: &Genesis) -> Decoder {
 
 /// A decoded transaction keeps its input, so the round trip encodes its content and signature again.
 fn ethereum_transaction(genesis: &Genesis) -> Decoder {
-    let samples =
-        chain::ethereum_transactions(genesis.chain_id).iter().map(|one| one.raw().to_vec()).collect();
+    let samples = chain::ethereum_transactions(genesis.chain_id)
+        .iter()
+        .map(|transaction| transaction.raw().to_vec())
+        .collect();
     Decoder::bytes("Ethereum transaction", samples, move |bytes| {
         let transaction = EthereumTransaction::from_raw(bytes.to_vec().into()).ok()?;
         black_box(transaction.recover());
@@ -77,7 +79,8 @@ fn payload(genesis: &Genesis) -> Decoder {
     Decoder::bytes("payload", vec![codec::encode(&sample)], move |bytes| {
         let proposed = Proposed::new(bytes.to_vec().into()).ok()?;
         black_box(footprint_of(&proposed));
-        let verify = |all: Vec<Transaction>| all.into_iter().map(|one| one.verify(&rules)).collect();
+        let verify =
+            |all: Vec<Transaction>| all.into_iter().map(|transaction| transaction.verify(&rules)).collect();
         let _ = check_payload(&proposed, &genesis.limits, verify);
         Payload::from_bytes(bytes).ok().map(|payload| codec::encode(&payload))
     })

@@ -36,7 +36,7 @@ impl Engine {
 
     /// Returns true if a node lists the transaction in its mempool.
     pub(super) fn is_held(&self, nonce: u64, id: TransactionId) -> bool {
-        self.view.held.get(&nonce).is_some_and(|held| held.iter().any(|one| one.id == id))
+        self.view.held.get(&nonce).is_some_and(|held| held.iter().any(|pending| pending.id == id))
     }
 
     /// Records the transaction of the request at `index`, which is already signed.

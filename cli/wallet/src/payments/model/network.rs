@@ -318,7 +318,7 @@ impl Network {
         let (count, is_current) = match source {
             Source::All => {
                 let sources = [Source::Lagging(0), Source::Pruned, Source::Honest];
-                return sources.map(|one| self.observe(query, one)).concat();
+                return sources.map(|source| self.observe(query, source)).concat();
             }
             Source::Lagging(count) | Source::Boasting(count) => (count, false),
             Source::Honest | Source::Pruned | Source::PrunedAndSlow => (self.chain.len(), true),

@@ -148,7 +148,7 @@ impl User {
     /// Returns true if `id` was signed for `intention`, or for a row that it replaces.
     pub(super) fn is_signed_for(&self, intention: usize, id: TransactionId) -> bool {
         let mut chain = std::iter::successors(Some(intention), |later| self.intentions[*later].replaces);
-        self.owners.get(&id).is_some_and(|owner| chain.any(|one| one == *owner))
+        self.owners.get(&id).is_some_and(|owner| chain.any(|intention| intention == *owner))
     }
 
     pub(super) fn is_paid_by(&self, intention: usize, id: TransactionId) -> bool {
@@ -177,8 +177,9 @@ impl User {
     }
 
     fn named(&self, home: usize, name: &str, amount: u8) -> Option<usize> {
-        let fits =
-            |one: &Intention| one.home == home && one.amount == amount && one.name.as_deref() == Some(name);
+        let fits = |intention: &Intention| {
+            intention.home == home && intention.amount == amount && intention.name.as_deref() == Some(name)
+        };
         self.intentions.iter().position(fits)
     }
 
