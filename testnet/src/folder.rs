@@ -32,7 +32,7 @@ use crate::accounts;
 use crate::error::TestnetError;
 use crate::plan::{Link, MOST_NODES, NodePlan, Options, Plan, peer_address};
 use crate::ports::{self, Ports};
-use crate::{exchange, holder};
+use crate::{atomic_replace, node_pid};
 
 /// The timeout for acquiring the network's lock while another command holds it.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -140,7 +140,7 @@ impl Network {
         let is_own = self
             .proxy_root
             .as_deref()
-            .is_none_or(|proxied| holder::identity(proxied) == holder::identity(root));
+            .is_none_or(|proxied| node_pid::file_identity(proxied) == node_pid::file_identity(root));
         if is_own { self.proxy_control } else { None }
     }
 }
@@ -192,7 +192,7 @@ impl Folder {
     pub(crate) fn has_moved(&self) -> bool {
         let written = read_json::<Endpoints>(&self.root.join("endpoints.json")).ok();
         let first = written.as_ref().and_then(|written| written.nodes.first()?.folder.parent());
-        first.is_some_and(|root| holder::identity(root) != holder::identity(&self.root))
+        first.is_some_and(|root| node_pid::file_identity(root) != node_pid::file_identity(&self.root))
     }
 
     /// Removes the files of a test network whose creation or deletion was interrupted. To avoid destroying a
@@ -269,7 +269,7 @@ impl Folder {
         let mut reserved = Ports::default();
         let links = network.links.iter().map(|link| link.listen);
         for address in known.nodes.iter().flat_map(ports::of_node).flatten().chain(links) {
-            reserved.hold(address);
+            reserved.reserve_exact(address);
         }
         let node = NodePlan::joining(&network.options, &genesis, known.nodes.len(), peers)?;
         // A data directory that `endpoints.json` does not list is left over from an interrupted attempt.
@@ -317,7 +317,7 @@ impl Folder {
     pub fn endpoints(&self) -> Result<Endpoints, TestnetError> {
         match read_endpoints(&self.root) {
             Err(TestnetError::NoNetwork(_) | TestnetError::Damaged { .. }) if self.has_network() => {
-                let endpoints = self.recollect()?;
+                let endpoints = self.rebuild_endpoints()?;
                 write_json(&self.root.join("endpoints.json"), &endpoints)?;
                 Ok(endpoints)
             }
@@ -335,7 +335,7 @@ impl Folder {
         if written.as_ref() == Some(endpoints) { Ok(()) } else { write_json(&path, endpoints) }
     }
 
-    fn recollect(&self) -> Result<Endpoints, TestnetError> {
+    fn rebuild_endpoints(&self) -> Result<Endpoints, TestnetError> {
         let damaged = |path: &Path, problem: String| TestnetError::Damaged { path: path.to_owned(), problem };
         let genesis =
             home::read_genesis(&self.root).map_err(|error| damaged(&self.root, error.to_string()))?;
@@ -351,7 +351,7 @@ impl Folder {
             let p2p = *config.p2p.listen.first().ok_or_else(|| damaged(&folder, "p2p.listen".to_owned()))?;
             nodes.push(endpoint(&folder, &config, p2p, PeerName::from_bytes(key.public().0)));
         }
-        Ok(describe(&genesis, nodes))
+        Ok(endpoints_from_genesis(&genesis, nodes))
     }
 
     /// Returns the nodes' data directories, ordered by node number.
@@ -391,7 +391,7 @@ impl Folder {
         remove(&self.root.join("network.json"))?;
         // Remove these only after `network.json`, because until then an interrupted restore must remain
         // reversible.
-        exchange::remove_from(&self.root)?;
+        atomic_replace::remove_from(&self.root)?;
         for folder in self.node_folders() {
             remove(&folder)?;
         }
@@ -422,7 +422,7 @@ pub fn read_endpoints(root: &Path) -> Result<Endpoints, TestnetError> {
 fn endpoints(root: &Path, plan: &Plan) -> Endpoints {
     let nodes =
         plan.nodes.iter().map(|node| endpoint(&root.join(&node.name), &node.config, node.p2p, node.peer));
-    describe(&plan.genesis, nodes.collect())
+    endpoints_from_genesis(&plan.genesis, nodes.collect())
 }
 
 fn endpoint(folder: &Path, config: &Config, p2p: SocketAddr, peer: PeerName) -> Endpoint {
@@ -439,7 +439,7 @@ fn endpoint(folder: &Path, config: &Config, p2p: SocketAddr, peer: PeerName) -> 
     }
 }
 
-fn describe(genesis: &Genesis, nodes: Vec<Endpoint>) -> Endpoints {
+fn endpoints_from_genesis(genesis: &Genesis, nodes: Vec<Endpoint>) -> Endpoints {
     let accounts = accounts::dev_accounts().into_iter().map(|(name, address)| FundedAccount {
         name,
         address: synod_types::address::format_address(&address),

@@ -6,26 +6,26 @@
 //! - [`plan`] plans a network before anything is written.
 //! - [`ports`] finds free ports, and replaces ports that other programs have taken.
 //! - [`folder`] reads and writes the network's files, such as `endpoints.json`.
-//! - [`process`] controls one node's process, which `holder` locates and `process_table` inspects.
+//! - [`process`] controls one node's process, which `node_pid` locates and `process_table` inspects.
 //! - [`network`] and `time` implement the commands of `synod testnet`.
 //! - [`listen`] lets the nodes serve clients on all interfaces.
 //! - [`proxy`] is the process that injects faults into links and nodes.
-//! - [`snapshots`] saves and restores whole networks, using `copying` and `exchange`.
+//! - [`snapshots`] saves and restores whole networks, using `copying` and `atomic_replace`.
 //! - `rival` runs the temporary node that causes a reorganisation.
 //! - [`accounts`] defines the accounts that every test network funds.
 //! - [`simulation`] runs the real ledger in the simulator, on simulated disks.
 //! - [`client`], [`load`] and [`soak`] send transfers over RPC, kill nodes under load, and check that nothing
 //!   is lost.
 
+mod atomic_replace;
 pub mod client;
 mod copying;
 pub mod error;
-mod exchange;
 pub mod folder;
-mod holder;
 pub mod listen;
 pub mod load;
 pub mod network;
+mod node_pid;
 pub mod plan;
 pub mod ports;
 pub mod process;

@@ -105,7 +105,7 @@ impl Testnet {
     /// Locks the network's directory, and cleans up after an interrupted snapshot restore.
     pub(crate) fn lock(&self) -> Result<Folder, TestnetError> {
         let folder = Folder::lock(&self.root)?;
-        self.settle_restore(&folder)?;
+        self.recover_interrupted_restore(&folder)?;
         Ok(folder)
     }
 
@@ -129,7 +129,7 @@ impl Testnet {
         let mut endpoints = folder.endpoints()?;
         let targets = |network: &Network| Vec::from_iter(network.links.iter().map(|link| link.target));
         let old_targets = targets(&network);
-        if !ports::adopt_edited(folder.root(), &mut endpoints, &mut network)? {
+        if !ports::adopt_edited_addresses(folder.root(), &mut endpoints, &mut network)? {
             return Ok(());
         }
         if targets(&network) != old_targets {
@@ -257,7 +257,7 @@ impl Testnet {
         let stopped = endpoints.nodes.iter().filter(|node| process::running_pid(node).is_none());
         let stopped: Vec<String> = stopped.map(|node| node.name.clone()).collect();
         let mut network = folder.network()?;
-        let moved = ports::move_taken(folder.root(), endpoints, &mut network, &stopped)?;
+        let moved = ports::reassign_taken_ports(folder.root(), endpoints, &mut network, &stopped)?;
         if !moved.is_empty() {
             stop_proxy(folder, &mut network)?;
             folder.write_network(&network)?;

@@ -163,7 +163,7 @@ impl Plan {
             nodes.push(node(options, salt, index, &mut ports)?);
         }
         let links = if options.faults { links(options, &nodes, &mut ports)? } else { Vec::new() };
-        connect(&mut nodes, &links);
+        configure_peers(&mut nodes, &links);
         Ok(Self { genesis, nodes, links })
     }
 }
@@ -222,7 +222,7 @@ fn genesis(options: &Options, salt: B256) -> Genesis {
         fees.target_gas_per_second = ROOMY_GAS;
         limits.block_gas.0 = ROOMY_GAS;
     }
-    let (bits, limit_bits) = targets(options);
+    let (bits, limit_bits) = mining_targets(options);
     let mut pow = ProofOfWork { limit_bits, ..ProofOfWork::of_new_network(options.ordering, bits) };
     pow.spacing_seconds = options.spacing_seconds;
     pow.half_life_seconds = options.spacing_seconds.saturating_mul(4);
@@ -272,7 +272,7 @@ const EASIEST: u64 = 32;
 
 /// Returns the initial mining target and the easiest allowed target, both in compact form. The initial target
 /// yields one block per `spacing_seconds`, counting at most one mining thread per core.
-fn targets(options: &Options) -> (u32, u32) {
+fn mining_targets(options: &Options) -> (u32, u32) {
     let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let threads = (options.nodes * options.mining_threads).clamp(1, cores);
     let rate = options.hash_rate.max(1.0) * threads as f64;
@@ -351,7 +351,7 @@ fn links(options: &Options, nodes: &[NodePlan], ports: &mut Ports) -> Result<Vec
 }
 
 /// Configures every node with the addresses of all other nodes, through the fault proxy if there is one.
-fn connect(nodes: &mut [NodePlan], links: &[Link]) {
+fn configure_peers(nodes: &mut [NodePlan], links: &[Link]) {
     let peers: Vec<(PeerName, SocketAddr)> = nodes.iter().map(|node| (node.peer, node.p2p)).collect();
     for (from, node) in nodes.iter_mut().enumerate() {
         for (to, (peer, direct)) in peers.iter().enumerate().filter(|(to, _)| *to != from) {
@@ -449,7 +449,7 @@ pub(crate) mod tests {
 
     #[test]
     fn the_first_target_follows_the_measured_rate() {
-        let at = |hash_rate| targets(&Options { hash_rate, ..options() });
+        let at = |hash_rate| mining_targets(&Options { hash_rate, ..options() });
         let work = |bits| Target::from_compact(bits).unwrap().work().0;
         assert!(work(at(1e8).0) > work(at(1e6).0) * U256::from(50));
         assert!(work(at(1e6).0) > work(at(1e6).1) * U256::from(EASIEST / 2));

@@ -41,7 +41,7 @@ impl Ports {
     pub(crate) fn find(&mut self, first: u16, number: u16) -> Result<SocketAddr, TestnetError> {
         let start = first.checked_add(number).ok_or(TestnetError::NoPort(first))?;
         for port in start..=start.saturating_add(REACH) {
-            if let Some(address) = self.hold(SocketAddr::from((Ipv4Addr::LOCALHOST, port))) {
+            if let Some(address) = self.reserve_exact(SocketAddr::from((Ipv4Addr::LOCALHOST, port))) {
                 return Ok(address);
             }
         }
@@ -49,7 +49,7 @@ impl Ports {
     }
 
     /// Reserves exactly this address. Returns `None` if it is in use.
-    pub(crate) fn hold(&mut self, address: SocketAddr) -> Option<SocketAddr> {
+    pub(crate) fn reserve_exact(&mut self, address: SocketAddr) -> Option<SocketAddr> {
         let listener = listen::bind(address).ok()?;
         let address = listener.local_addr().ok()?;
         self.held.push(listener);
@@ -66,10 +66,10 @@ pub(crate) fn is_taken(node: &Endpoint, has_miners: bool) -> bool {
 fn addresses(node: &Endpoint, has_miners: bool) -> impl Iterator<Item = SocketAddr> {
     let getwork = if has_miners { node.getwork.as_ref() } else { None };
     let urls = [Some(&node.rpc), Some(&node.web), getwork].into_iter().flatten();
-    urls.filter_map(|url| of_url(url)).chain([node.p2p])
+    urls.filter_map(|url| socket_address_of(url)).chain([node.p2p])
 }
 
-fn of_url(url: &str) -> Option<SocketAddr> {
+fn socket_address_of(url: &str) -> Option<SocketAddr> {
     url.split_once("://")?.1.parse().ok()
 }
 
@@ -80,7 +80,12 @@ pub fn first_ports(options: &Options) -> [u16; 4] {
 
 /// Returns a node's listen addresses, in the order of [`first_ports`].
 pub fn of_node(node: &Endpoint) -> [Option<SocketAddr>; 4] {
-    [of_url(&node.rpc), Some(node.p2p), of_url(&node.web), node.getwork.as_deref().and_then(of_url)]
+    [
+        socket_address_of(&node.rpc),
+        Some(node.p2p),
+        socket_address_of(&node.web),
+        node.getwork.as_deref().and_then(socket_address_of),
+    ]
 }
 
 /// Reassigns the ports of a stopped test network, giving node `i` the base port plus `i` where possible. Each
@@ -118,7 +123,7 @@ pub(crate) fn renumber(
         let staying =
             (0..4).filter(|other| *other < kind || *other > kind && before[*other] == firsts[*other]);
         for address in staying.flat_map(|other| &present[other]) {
-            ports.hold(*address);
+            ports.reserve_exact(*address);
         }
         let found = (0..).zip(&present[kind]).map(|(number, _)| ports.find(first, number));
         let found: Vec<SocketAddr> = found.collect::<Result<_, _>>()?;
@@ -130,7 +135,7 @@ pub(crate) fn renumber(
     }
     if !new_addresses.is_empty() {
         rewrite_files(root, endpoints, &new_addresses)?;
-        apply(endpoints, network, &new_addresses);
+        apply_new_addresses(endpoints, network, &new_addresses);
     }
     let options = &mut network.options;
     [options.rpc_port, options.p2p_port, options.web_port, options.getwork_port] = firsts;
@@ -142,7 +147,7 @@ pub(crate) fn renumber(
 ///
 /// # Errors
 /// Fails without changing a file if the network already uses an edited address. Also fails on an I/O error.
-pub(crate) fn adopt_edited(
+pub(crate) fn adopt_edited_addresses(
     root: &Path,
     endpoints: &mut Endpoints,
     network: &mut Network,
@@ -171,7 +176,7 @@ pub(crate) fn adopt_edited(
             edits.push((node.folder.join("node.toml"), edited));
         }
     }
-    apply(endpoints, network, &new_addresses);
+    apply_new_addresses(endpoints, network, &new_addresses);
     // Addresses identify their listeners here, so two listeners with one address could never be separated again.
     let listeners = endpoints.nodes.iter().flat_map(of_node).flatten();
     let listeners: Vec<_> = listeners.chain(network.links.iter().map(|link| link.listen)).collect();
@@ -191,7 +196,7 @@ pub(crate) fn adopt_edited(
 ///
 /// # Errors
 /// Fails if no port is free, or if a file cannot be read or written.
-pub(crate) fn move_taken(
+pub(crate) fn reassign_taken_ports(
     root: &Path,
     endpoints: &mut Endpoints,
     network: &mut Network,
@@ -201,16 +206,16 @@ pub(crate) fn move_taken(
     let mut taken = Vec::new();
     let has_miners = endpoints.has_miners();
     for node in endpoints.nodes.iter().filter(|node| stopped.contains(&node.name)) {
-        let not_free = addresses(node, has_miners).filter(|address| ports.hold(*address).is_none());
+        let not_free = addresses(node, has_miners).filter(|address| ports.reserve_exact(*address).is_none());
         taken.extend(not_free.map(|address| (node.name.clone(), address)));
     }
     // The getwork ports are unused under a committee, but must not be given to another listener.
     for address in endpoints.nodes.iter().filter_map(|node| of_node(node)[3]) {
-        ports.hold(address);
+        ports.reserve_exact(address);
     }
     if !network.proxy(root).is_some_and(proxy::answers) {
         for link in &network.links {
-            if ports.hold(link.listen).is_none() {
+            if ports.reserve_exact(link.listen).is_none() {
                 taken.push((format!("node{}", link.from), link.listen));
             }
         }
@@ -223,7 +228,7 @@ pub(crate) fn move_taken(
         moved.iter().map(|change| (change.from, change.to)).collect();
     if !new_addresses.is_empty() {
         rewrite_files(root, endpoints, &new_addresses)?;
-        apply(endpoints, network, &new_addresses);
+        apply_new_addresses(endpoints, network, &new_addresses);
     }
     Ok(moved)
 }
@@ -239,8 +244,11 @@ fn rewrite_files(
         let path = root.join(&node.name).join("node.toml");
         let before = std::fs::read_to_string(&path).map_err(|source| file_error(&path, source))?;
         // Each value is replaced once: one node's new address may be another's old one.
-        let text =
-            before.split('"').map(|value| replaced(value, new_addresses)).collect::<Vec<_>>().join("\"");
+        let text = before
+            .split('"')
+            .map(|value| replace_address(value, new_addresses))
+            .collect::<Vec<_>>()
+            .join("\"");
         if text != before {
             write_text(&path, &text)?;
         }
@@ -250,7 +258,7 @@ fn rewrite_files(
 
 /// Rewrites one string value of `node.toml` after a change of ports. A listen address or peer address that
 /// `new_addresses` maps to a new port is updated; any other value is returned unchanged.
-fn replaced(value: &str, new_addresses: &BTreeMap<SocketAddr, SocketAddr>) -> String {
+fn replace_address(value: &str, new_addresses: &BTreeMap<SocketAddr, SocketAddr>) -> String {
     let dialled = |address: &SocketAddr| format!("/ip4/{}/tcp/{}/", address.ip(), address.port());
     let new = match value.parse::<SocketAddr>() {
         // Keep the IP address, because the user may have opened the port to other machines.
@@ -264,7 +272,11 @@ fn replaced(value: &str, new_addresses: &BTreeMap<SocketAddr, SocketAddr>) -> St
     new.unwrap_or_else(|| value.to_owned())
 }
 
-fn apply(endpoints: &mut Endpoints, network: &mut Network, new_addresses: &BTreeMap<SocketAddr, SocketAddr>) {
+fn apply_new_addresses(
+    endpoints: &mut Endpoints,
+    network: &mut Network,
+    new_addresses: &BTreeMap<SocketAddr, SocketAddr>,
+) {
     let of = |address: SocketAddr| new_addresses.get(&address).copied().unwrap_or(address);
     let replace = |url: &mut String| {
         let Some((scheme, address)) = url.split_once("://") else { return };
@@ -321,7 +333,8 @@ mod tests {
         let running = endpoints.nodes[3].name.clone();
         let stopped: Vec<String> =
             endpoints.nodes.iter().map(|node| node.name.clone()).filter(|name| *name != running).collect();
-        let moved = move_taken(root.path(), &mut endpoints, &mut network, &stopped).expect("free ports");
+        let moved =
+            reassign_taken_ports(root.path(), &mut endpoints, &mut network, &stopped).expect("free ports");
         let from: Vec<SocketAddr> = moved.iter().map(|change| change.from).collect();
         assert_eq!(from, [web, p2p, link]);
 
@@ -341,7 +354,8 @@ mod tests {
             assert!(begun.elapsed() < DEADLINE, "timed out waiting for free ports");
             std::thread::sleep(std::time::Duration::from_millis(10));
         }
-        let again = move_taken(root.path(), &mut endpoints, &mut network, &stopped).expect("free ports");
+        let again =
+            reassign_taken_ports(root.path(), &mut endpoints, &mut network, &stopped).expect("free ports");
         assert!(again.is_empty(), "what is free stays: {again:?}");
     }
 }

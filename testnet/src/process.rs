@@ -17,8 +17,8 @@ use synod_node::home::{GENESIS_FILE, LOCK_FILE, is_locked, open_lock};
 
 use crate::error::TestnetError;
 use crate::folder::{Endpoint, file_error, read_endpoints};
-use crate::holder;
 use crate::listen::Listen;
+use crate::node_pid;
 use crate::process_table::is_zombie;
 pub use crate::process_table::{ThreadTime, cpu_time, is_paused, peak_memory, resident_memory, thread_times};
 
@@ -126,15 +126,15 @@ pub fn wait_ready(child: &mut Child, endpoint: &Endpoint) -> Result<(), TestnetE
         // The node writes its pid file once it listens. Until then, a response at its address may come from
         // another program.
         let listens =
-            holder::listening(&endpoint.folder).is_some_and(|pid| u32::try_from(pid) == Ok(child.id()));
+            node_pid::listening_pid(&endpoint.folder).is_some_and(|pid| u32::try_from(pid) == Ok(child.id()));
         if listens && is_up(endpoint) {
             return Ok(());
         }
         if let Ok(Some(_)) = child.try_wait() {
-            return Err(died(endpoint));
+            return Err(exit_error(endpoint));
         }
         if begun.elapsed() > TIMEOUT {
-            return Err(slow(endpoint, "become ready"));
+            return Err(timeout_error(endpoint, "become ready"));
         }
         std::thread::sleep(POLL);
     }
@@ -157,7 +157,7 @@ pub fn state(endpoint: &Endpoint) -> State {
 
 /// Returns the node's process id, if the node is running.
 pub fn running_pid(endpoint: &Endpoint) -> Option<i32> {
-    holder::find(&endpoint.folder)
+    node_pid::find(&endpoint.folder)
 }
 
 /// Returns the node's process id, after checking that the process can be signalled. `None` means that no
@@ -176,7 +176,7 @@ pub(crate) fn stoppable_pid(endpoint: &Endpoint) -> Result<Option<i32>, TestnetE
     }
     let problem = loop {
         match running_pid(endpoint) {
-            Some(pid) if holder::probe(pid) == Err(rustix::io::Errno::PERM) => {
+            Some(pid) if node_pid::probe(pid) == Err(rustix::io::Errno::PERM) => {
                 break format!("its process {pid} belongs to another user; run this command as that user");
             }
             Some(pid) => return Ok(Some(pid)),
@@ -199,7 +199,7 @@ pub(crate) fn stoppable_pid(endpoint: &Endpoint) -> Result<Option<i32>, TestnetE
 /// # Errors
 /// Fails with [`TestnetError::Paused`] if the node is suspended, or if [`stop`] fails.
 pub(crate) fn needs_start(endpoint: &Endpoint) -> Result<bool, TestnetError> {
-    match holder::listening(&endpoint.folder) {
+    match node_pid::listening_pid(&endpoint.folder) {
         Some(pid) if is_paused(pid) => Err(TestnetError::Paused { name: endpoint.name.clone(), pid }),
         Some(_) => Ok(false),
         None => stop(endpoint, true).map(|_| true),
@@ -253,7 +253,7 @@ pub fn wait_gone(endpoint: &Endpoint, pid: i32) -> Result<(), TestnetError> {
     };
     while (exists(pid) && !is_zombie(pid)) || is_locked(&endpoint.folder) {
         if begun.elapsed() > TIMEOUT {
-            return Err(slow(endpoint, "stop"));
+            return Err(timeout_error(endpoint, "stop"));
         }
         std::thread::sleep(POLL);
         reap();
@@ -263,7 +263,7 @@ pub fn wait_gone(endpoint: &Endpoint, pid: i32) -> Result<(), TestnetError> {
 }
 
 fn exists(pid: i32) -> bool {
-    holder::probe(pid).is_ok()
+    node_pid::probe(pid).is_ok()
 }
 
 /// Returns true if `/ready` responds with status 200, which means that the node accepts transactions and they
@@ -310,7 +310,7 @@ pub fn http_get(address: SocketAddr, path: &str) -> std::io::Result<String> {
     })
 }
 
-fn slow(endpoint: &Endpoint, what: &'static str) -> TestnetError {
+fn timeout_error(endpoint: &Endpoint, what: &'static str) -> TestnetError {
     TestnetError::Slow {
         name: endpoint.name.clone(),
         what,
@@ -321,7 +321,7 @@ fn slow(endpoint: &Endpoint, what: &'static str) -> TestnetError {
 
 /// Builds the error for a node that exited, with the last lines of its standard error or, if that is empty,
 /// of its log.
-fn died(endpoint: &Endpoint) -> TestnetError {
+fn exit_error(endpoint: &Endpoint) -> TestnetError {
     let errors = endpoint.folder.join("logs").join("stderr.log");
     let (log, tail) = match last_lines(&errors, 10) {
         stderr_tail if stderr_tail.is_empty() => (log_file(endpoint), last_lines(&log_file(endpoint), 10)),

@@ -26,9 +26,9 @@ use synod_ledger::log::blocks::{BlockLog, OpenedBlocks};
 use synod_ledger::log::{LogOptions, Salt};
 use synod_node::home::GENESIS_FILE;
 
+use crate::atomic_replace::{Exchange, sync};
 use crate::copying::{Zeros, copy, demand_space, sizes, sync_folders};
 use crate::error::TestnetError;
-use crate::exchange::{Exchange, sync};
 use crate::folder::{Endpoints, Folder, SNAPSHOTS, file_error, read_json, write_json};
 use crate::network::{Started, Testnet};
 use crate::plan::MOST_NODES;
@@ -91,31 +91,31 @@ impl Testnet {
         let stopped = stopped_nodes(&endpoints);
         let saved = self
             .stop_all(&folder, false)
-            .and_then(|_| self.copy_out(name, &endpoints, scope))
+            .and_then(|_| self.copy_to_staging(name, &endpoints, scope))
             .and_then(|snapshot| {
                 let snapshots = self.root().join(SNAPSHOTS);
                 std::fs::create_dir_all(&snapshots).map_err(|source| file_error(&snapshots, source))?;
-                let renamed = std::fs::rename(Exchange::of(self.root()).incoming(), &place);
+                let renamed = std::fs::rename(Exchange::of(self.root()).staging_directory(), &place);
                 renamed.map_err(|source| file_error(&place, source))?;
                 sync(&snapshots)?;
                 Ok(snapshot)
             });
         // Remove the staging directory in case the copy was incomplete.
-        let cleared = Exchange::of(self.root()).undo();
-        self.start_again(&folder, &endpoints, &stopped)?;
+        let cleared = Exchange::of(self.root()).roll_back();
+        self.restart_nodes(&folder, &endpoints, &stopped)?;
         cleared?;
         saved
     }
 
     /// Copies the network into the staging directory, and writes the snapshot's metadata there.
-    fn copy_out(
+    fn copy_to_staging(
         &self,
         name: &str,
         endpoints: &Endpoints,
         scope: &Scope<'_>,
     ) -> Result<Snapshot, TestnetError> {
         let exchange = Exchange::of(self.root());
-        let incoming = exchange.incoming();
+        let incoming = exchange.staging_directory();
         for path in self.paths_in(exchange.home(), scope.beside) {
             copy(&exchange.home().join(&path), &incoming.join(&path), Zeros::Skip, scope.is_interrupted)?;
         }
@@ -144,15 +144,15 @@ impl Testnet {
         let place = self.snapshot_folder(name)?;
         let folder = self.lock()?;
         let endpoints = folder.endpoints()?;
-        let snapshot = self.described(name, Some(&endpoints.genesis_hash))?;
+        let snapshot = self.read_metadata(name, Some(&endpoints.genesis_hash))?;
         let new = self.paths_in(&place, scope.beside);
-        self.demand_whole(&snapshot, &new)?;
+        self.require_complete(&snapshot, &new)?;
         endpoints.nodes.iter().try_for_each(|node| process::stoppable_pid(node).map(drop))?;
         demand_space(&place)?;
 
         // The nodes keep running on the current chain until the copy is complete.
         let exchange = Exchange::of(self.root());
-        let incoming = exchange.incoming();
+        let incoming = exchange.staging_directory();
         let copied = new
             .iter()
             .try_for_each(|path| {
@@ -160,7 +160,7 @@ impl Testnet {
             })
             .and_then(|()| sync_folders(&incoming).map_err(|source| file_error(&incoming, source)));
         if let Err(error) = copied {
-            exchange.undo()?;
+            exchange.roll_back()?;
             return Err(error);
         }
         let stopped = stopped_nodes(&endpoints);
@@ -174,13 +174,13 @@ impl Testnet {
             .and_then(|()| self.start_all(&folder, false, &[]));
         match restored {
             Ok(started) => {
-                exchange.complete()?;
+                exchange.commit_replacement()?;
                 Ok((snapshot, started))
             }
             Err(error) => {
                 self.stop_all(&folder, true)?;
-                exchange.undo()?;
-                self.start_again(&folder, &endpoints, &stopped)?;
+                exchange.roll_back()?;
+                self.restart_nodes(&folder, &endpoints, &stopped)?;
                 Err(TestnetError::NotRestored(Box::new(error)))
             }
         }
@@ -207,15 +207,15 @@ impl Testnet {
     ///
     /// # Errors
     /// Fails if a node does not stop, or if a file cannot be moved.
-    pub(crate) fn settle_restore(&self, folder: &Folder) -> Result<(), TestnetError> {
+    pub(crate) fn recover_interrupted_restore(&self, folder: &Folder) -> Result<(), TestnetError> {
         let exchange = Exchange::of(self.root());
-        if exchange.is_open() {
+        if exchange.is_unfinished() {
             if folder.endpoints().is_ok_and(|endpoints| stopped_nodes(&endpoints).is_empty()) {
-                return exchange.complete();
+                return exchange.commit_replacement();
             }
             self.stop_all(folder, true)?;
         }
-        exchange.undo()
+        exchange.roll_back()
     }
 
     /// Lists all snapshots, oldest first. Snapshots that this version cannot read appear as errors at the
@@ -226,7 +226,7 @@ impl Testnet {
     pub fn snapshots(&self) -> Result<Vec<Result<Snapshot, TestnetError>>, TestnetError> {
         Folder::read_network(self.root())?;
         let names = self.snapshot_names()?;
-        let mut all: Vec<_> = names.iter().map(|name| self.described(name, None)).collect();
+        let mut all: Vec<_> = names.iter().map(|name| self.read_metadata(name, None)).collect();
         all.sort_by_key(|entry| entry.as_ref().map_or(u64::MAX, |snapshot| snapshot.created_at));
         Ok(all)
     }
@@ -241,11 +241,11 @@ impl Testnet {
         self.demand_snapshot(name)?;
         // Rename first, so that an interruption cannot leave a partly deleted snapshot under its name.
         let exchange = Exchange::of(self.root());
-        std::fs::rename(&place, exchange.incoming()).map_err(|source| file_error(&place, source))?;
-        exchange.undo()
+        std::fs::rename(&place, exchange.staging_directory()).map_err(|source| file_error(&place, source))?;
+        exchange.roll_back()
     }
 
-    fn start_again(
+    fn restart_nodes(
         &self,
         folder: &Folder,
         endpoints: &Endpoints,
@@ -299,7 +299,7 @@ impl Testnet {
     }
 
     /// Reads a snapshot's metadata. If `genesis_hash` is given, rejects a snapshot of a different network.
-    fn described(&self, name: &str, genesis_hash: Option<&str>) -> Result<Snapshot, TestnetError> {
+    fn read_metadata(&self, name: &str, genesis_hash: Option<&str>) -> Result<Snapshot, TestnetError> {
         #[derive(Deserialize)]
         struct Format {
             format: u32,
@@ -326,7 +326,7 @@ impl Testnet {
     }
 
     /// Rejects a snapshot that lacks any of its nodes or any of the network's files.
-    fn demand_whole(&self, snapshot: &Snapshot, paths: &[PathBuf]) -> Result<(), TestnetError> {
+    fn require_complete(&self, snapshot: &Snapshot, paths: &[PathBuf]) -> Result<(), TestnetError> {
         let needed = NETWORK_FILES.into_iter().chain(snapshot.nodes.iter().map(String::as_str));
         for name in needed {
             if !paths.contains(&self.folder_name().join(name)) {
@@ -357,7 +357,8 @@ impl Testnet {
 const NETWORK_FILES: [&str; 3] = [GENESIS_FILE, "endpoints.json", "network.json"];
 
 fn stopped_nodes(endpoints: &Endpoints) -> Vec<String> {
-    let stopped = endpoints.nodes.iter().filter(|node| crate::holder::listening(&node.folder).is_none());
+    let stopped =
+        endpoints.nodes.iter().filter(|node| crate::node_pid::listening_pid(&node.folder).is_none());
     stopped.map(|node| node.name.clone()).collect()
 }
 

@@ -235,7 +235,7 @@ impl Client {
         }
         let begun = Instant::now();
         loop {
-            let mut views = node.checked_transactions(&Self::incoming(node, to, after)?)?;
+            let mut views = node.checked_transactions(&Self::incoming_transaction_ids(node, to, after)?)?;
             // The caller resumes after the last returned height, so return nothing at or above an unproven
             // payment.
             let open =
@@ -259,7 +259,11 @@ impl Client {
 
     /// Returns the ids of the transactions sent to `to` in blocks above `after`, as reported by the node and
     /// unverified.
-    fn incoming(node: &Node, to: Address, after: Height) -> Result<Vec<TransactionId>, Failure> {
+    fn incoming_transaction_ids(
+        node: &Node,
+        to: Address,
+        after: Height,
+    ) -> Result<Vec<TransactionId>, Failure> {
         let mut ids = Vec::new();
         let mut cursor = None;
         for _ in 0..PAGES {

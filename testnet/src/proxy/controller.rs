@@ -73,8 +73,8 @@ pub async fn serve(
             }
             // No client awaits an error here. A node that fails to restart shows up as stopped.
             () = over => {
-                controller.notice();
-                drop(controller.settle().await);
+                controller.drop_ended_node_faults();
+                drop(controller.apply_faults().await);
             }
         }
     }
@@ -92,7 +92,7 @@ impl Controller {
         }
         let Ok(order) = serde_json::from_str::<Order>(&line) else { return Ok(false) };
         let stops = order == Order::Stop;
-        let answer = self.carry_out(order).await;
+        let answer = self.execute_order(order).await;
         let mut text = serde_json::to_string(&answer).expect("answers serialize");
         text.push('\n');
         writer.write_all(text.as_bytes()).await?;
@@ -100,14 +100,14 @@ impl Controller {
     }
 
     /// Removes the pause and crash faults of nodes that the user has meanwhile killed or restarted.
-    fn notice(&mut self) {
+    fn drop_ended_node_faults(&mut self) {
         for (effect, node) in self.nodes.as_mut().map(Nodes::take_ended).unwrap_or_default() {
             self.table.release(effect, node);
         }
     }
 
-    async fn carry_out(&mut self, order: Order) -> Answer {
-        self.notice();
+    async fn execute_order(&mut self, order: Order) -> Answer {
+        self.drop_ended_node_faults();
         let begun = match order {
             Order::Begin(fault) => self.table.begin(fault, Instant::now()),
             Order::Heal { names } => {
@@ -123,19 +123,19 @@ impl Controller {
             }
             Order::Ping | Order::Show => Ok(()),
         };
-        let settled = self.settle().await;
+        let settled = self.apply_faults().await;
         self.table.answer(Instant::now(), begun.and(settled).err())
     }
 
     /// Removes expired faults, and applies the remaining faults to the links and nodes.
-    async fn settle(&mut self) -> Result<(), String> {
+    async fn apply_faults(&mut self) -> Result<(), String> {
         self.table.expire(Instant::now());
         self.links.send_replace(self.table.links());
         let Some(mut nodes) = self.nodes.take() else { return Ok(()) };
         let wanted = self.table.nodes();
         // Killing a node blocks for a moment, and the links must keep forwarding meanwhile.
         let settled = tokio::task::spawn_blocking(move || {
-            let settled = nodes.settle(&wanted).map_err(|error| error.to_string());
+            let settled = nodes.apply_faults(&wanted).map_err(|error| error.to_string());
             (nodes, settled)
         });
         let (nodes, settled) = settled.await.map_err(|error| error.to_string())?;

@@ -42,7 +42,7 @@ const WINDOW: usize = 64 * 1024;
 ///
 /// The settings only make a bandwidth limit take effect sooner, so failures are ignored. For example, macOS
 /// accepts this segment size only on a connected socket.
-fn as_on_ethernet(socket: &SockRef<'_>) {
+fn set_ethernet_buffer_sizes(socket: &SockRef<'_>) {
     // The kernel sizes the node's send buffer in segments, so smaller segments keep that buffer small too.
     let _ = socket.set_tcp_mss(PACKET as u32);
     let _ = socket.set_recv_buffer_size(WINDOW);
@@ -53,13 +53,13 @@ pub(super) async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     let listener = TcpListener::bind(address)
         .await
         .map_err(|error| io::Error::new(error.kind(), format!("cannot listen on {address}: {error}")))?;
-    as_on_ethernet(&SockRef::from(&listener));
+    set_ethernet_buffer_sizes(&SockRef::from(&listener));
     Ok(listener)
 }
 
 async fn connect(target: SocketAddr) -> io::Result<TcpStream> {
     let socket = if target.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-    as_on_ethernet(&SockRef::from(&socket));
+    set_ethernet_buffer_sizes(&SockRef::from(&socket));
     socket.connect(target).await
 }
 
@@ -82,7 +82,7 @@ pub(super) async fn accept(listener: TcpListener, link: Link, links: watch::Rece
         let links = links.clone();
         tokio::spawn(async move {
             if is_held {
-                starve(near, &link, links).await;
+                stall_connection(near, &link, links).await;
             } else {
                 forward_connection(near, link, links).await;
             }
@@ -92,7 +92,7 @@ pub(super) async fn accept(listener: TcpListener, link: Link, links: watch::Rece
 
 /// Leaves a new connection unanswered while a fault blocks the data in either direction between the two
 /// nodes. A real TCP handshake could not complete then, because it needs both directions.
-async fn starve(mut near: TcpStream, link: &Link, mut links: watch::Receiver<Links>) {
+async fn stall_connection(mut near: TcpStream, link: &Link, mut links: watch::Receiver<Links>) {
     let is_held = |links: &Links, from, to| links.get(&(from, to)).is_some_and(|direction| direction.held);
     let works =
         links.wait_for(|links| !is_held(links, link.from, link.to) && !is_held(links, link.to, link.from));
@@ -113,8 +113,8 @@ async fn forward_connection(near: TcpStream, link: Arc<Link>, links: watch::Rece
     let _ = (near.set_nodelay(true), far.set_nodelay(true));
     let (near_read, near_write) = near.into_split();
     let (far_read, far_write) = far.into_split();
-    let there = pump(near_read, far_write, link.from, link.to, links.clone());
-    let back = pump(far_read, near_write, link.to, link.from, links);
+    let there = forward_one_direction(near_read, far_write, link.from, link.to, links.clone());
+    let back = forward_one_direction(far_read, near_write, link.to, link.from, links);
     // When one direction ends, both sockets are closed.
     tokio::select! {
         () = there => {}
@@ -124,7 +124,7 @@ async fn forward_connection(near: TcpStream, link: Arc<Link>, links: watch::Rece
 
 /// Forwards data in one direction. Reading continues during a delay, so that the delay adds latency without
 /// limiting the bandwidth.
-async fn pump(
+async fn forward_one_direction(
     reader: OwnedReadHalf,
     mut writer: OwnedWriteHalf,
     from: usize,
@@ -142,7 +142,7 @@ async fn pump(
             if reader.readable().await.is_err() {
                 return;
             }
-            let room = piece(conditions(&read_links, from, to));
+            let room = read_size(conditions(&read_links, from, to));
             let read = match reader.try_read(&mut buffer[..room]) {
                 Ok(read @ 1..) => read,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => continue,
@@ -188,7 +188,7 @@ async fn pump(
 }
 
 /// Returns the number of bytes to read at a time, which is smaller under a bandwidth limit.
-fn piece(conditions: Conditions) -> usize {
+fn read_size(conditions: Conditions) -> usize {
     let narrow =
         conditions.bytes_per_second.map(|speed| usize::try_from(speed.get() / PIECES).unwrap_or(CHUNK));
     narrow.map_or(CHUNK, |narrow| narrow.clamp(LEAST, CHUNK))

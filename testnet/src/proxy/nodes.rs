@@ -78,15 +78,15 @@ impl Nodes {
     ///
     /// # Errors
     /// Returns the first node's error. The remaining nodes are still updated.
-    pub(super) fn settle(&mut self, wanted: &BTreeMap<usize, NodeState>) -> Result<(), TestnetError> {
+    pub(super) fn apply_faults(&mut self, wanted: &BTreeMap<usize, NodeState>) -> Result<(), TestnetError> {
         let mut result = Ok(());
         let before = self.switches.clone();
         for (node, endpoint) in read_endpoints(&self.root)?.nodes.iter().enumerate() {
             let state = wanted.get(&node).copied().unwrap_or_default();
             let settled = self
-                .switch(node, endpoint, state.switches)
-                .and_then(|()| self.crash(node, endpoint, state.is_down));
-            self.pause(node, endpoint, state.is_paused);
+                .write_switches(node, endpoint, state.switches)
+                .and_then(|()| self.set_crashed(node, endpoint, state.is_down));
+            self.set_paused(node, endpoint, state.is_paused);
             result = result.and(settled);
         }
         if self.switches != before {
@@ -95,7 +95,12 @@ impl Nodes {
         result
     }
 
-    fn switch(&mut self, node: usize, endpoint: &Endpoint, wanted: Switches) -> Result<(), TestnetError> {
+    fn write_switches(
+        &mut self,
+        node: usize,
+        endpoint: &Endpoint,
+        wanted: Switches,
+    ) -> Result<(), TestnetError> {
         if self.switches.get(&node).copied().unwrap_or_default() == wanted {
             return Ok(());
         }
@@ -109,7 +114,7 @@ impl Nodes {
         Ok(())
     }
 
-    fn crash(&mut self, node: usize, endpoint: &Endpoint, is_down: bool) -> Result<(), TestnetError> {
+    fn set_crashed(&mut self, node: usize, endpoint: &Endpoint, is_down: bool) -> Result<(), TestnetError> {
         match (is_down, self.down.contains(&node)) {
             (true, false) => {
                 process::stop(endpoint, true)?;
@@ -128,7 +133,7 @@ impl Nodes {
         Ok(())
     }
 
-    fn pause(&mut self, node: usize, endpoint: &Endpoint, is_paused: bool) {
+    fn set_paused(&mut self, node: usize, endpoint: &Endpoint, is_paused: bool) {
         let pid = process::running_pid(endpoint);
         match (is_paused, self.paused.get(&node)) {
             (true, None) => {

@@ -16,7 +16,7 @@ use super::*;
 use crate::DEADLINE;
 use crate::plan::Link;
 
-async fn in_time<T>(future: impl Future<Output = T>) -> T {
+async fn with_deadline<T>(future: impl Future<Output = T>) -> T {
     tokio::time::timeout(DEADLINE, future)
         .await
         .expect("the proxy forwards the data or closes the connection")
@@ -36,7 +36,7 @@ async fn echo_server() -> SocketAddr {
     address
 }
 
-async fn proxied() -> (Link, SocketAddr) {
+async fn start_proxied_link() -> (Link, SocketAddr) {
     let target = echo_server().await;
     let free = synod_node::ports::unused().unwrap();
     let link = Link { from: 0, to: 1, listen: free, target };
@@ -46,7 +46,7 @@ async fn proxied() -> (Link, SocketAddr) {
     (link, control_receiver.await.unwrap())
 }
 
-async fn give(control: SocketAddr, order: Order) -> Answer {
+async fn send_order(control: SocketAddr, order: Order) -> Answer {
     tokio::task::spawn_blocking(move || command(control, &order)).await.unwrap().unwrap()
 }
 
@@ -63,68 +63,68 @@ const BOTH: [(usize, usize); 2] = [(0, 1), (1, 0)];
 async fn round_trip(stream: &mut TcpStream, text: &[u8]) -> std::io::Result<Vec<u8>> {
     stream.write_all(text).await?;
     let mut answer = vec![0; text.len()];
-    in_time(stream.read_exact(&mut answer)).await?;
+    with_deadline(stream.read_exact(&mut answer)).await?;
     Ok(answer)
 }
 
 #[tokio::test]
 async fn a_cut_link_closes_and_refuses_until_it_heals() {
-    let (link, control) = proxied().await;
+    let (link, control) = start_proxied_link().await;
     let mut stream = TcpStream::connect(link.listen).await.unwrap();
     assert_eq!(round_trip(&mut stream, b"one").await.unwrap(), b"one");
 
-    let answer = give(control, Order::Begin(on_links("cut", Effect::Cut, &BOTH))).await;
+    let answer = send_order(control, Order::Begin(on_links("cut", Effect::Cut, &BOTH))).await;
     assert_eq!(answer.rules, [(0, 1, Rule::Cut), (1, 0, Rule::Cut)]);
     assert!(round_trip(&mut stream, b"two").await.is_err());
     let mut refused = TcpStream::connect(link.listen).await.unwrap();
     assert!(round_trip(&mut refused, b"three").await.is_err());
 
     let heal = Order::Heal { names: vec!["delay".to_owned()] };
-    assert_eq!(give(control, heal).await.faults.len(), 1, "another fault ended");
-    assert_eq!(give(control, Order::Heal { names: Vec::new() }).await.faults, []);
+    assert_eq!(send_order(control, heal).await.faults.len(), 1, "another fault ended");
+    assert_eq!(send_order(control, Order::Heal { names: Vec::new() }).await.faults, []);
     let mut healed = TcpStream::connect(link.listen).await.unwrap();
     assert_eq!(round_trip(&mut healed, b"four").await.unwrap(), b"four");
 }
 
 #[tokio::test]
 async fn a_held_direction_moves_nothing_and_loses_nothing() {
-    let (link, control) = proxied().await;
+    let (link, control) = start_proxied_link().await;
     let mut stream = TcpStream::connect(link.listen).await.unwrap();
     assert_eq!(round_trip(&mut stream, b"one").await.unwrap(), b"one");
     let fault = on_links("cut", Effect::Hold, &[(1, 0)]);
-    assert_eq!(give(control, Order::Begin(fault)).await.rules, [(1, 0, Rule::Hold)]);
+    assert_eq!(send_order(control, Order::Begin(fault)).await.rules, [(1, 0, Rule::Hold)]);
     // New connections come up only when the time is over.
     let mut late = TcpStream::connect(link.listen).await.unwrap();
     late.write_all(b"?").await.unwrap();
     // The fault gets its end only now, so that it cannot be over before that connection.
     let ending = Fault { ends_in_ms: Some(300), ..on_links("ending", Effect::Hold, &[(1, 0)]) };
-    give(control, Order::Begin(ending)).await;
-    give(control, Order::Heal { names: vec!["cut".to_owned()] }).await;
+    send_order(control, Order::Begin(ending)).await;
+    send_order(control, Order::Heal { names: vec!["cut".to_owned()] }).await;
     assert_eq!(round_trip(&mut stream, b"two").await.unwrap(), b"two", "the fault ended by itself");
-    assert_eq!(in_time(late.read(&mut [0])).await.unwrap_or(0), 0, "it has to dial again");
-    assert_eq!(give(control, Order::Show).await.faults, []);
+    assert_eq!(with_deadline(late.read(&mut [0])).await.unwrap_or(0), 0, "it has to dial again");
+    assert_eq!(send_order(control, Order::Show).await.faults, []);
 }
 
 #[tokio::test]
 async fn damaged_data_arrives_and_differs_in_one_bit() {
-    let (link, control) = proxied().await;
+    let (link, control) = start_proxied_link().await;
     let mut stream = TcpStream::connect(link.listen).await.unwrap();
-    give(control, Order::Begin(on_links("corrupt", Effect::Corrupt(100), &[(0, 1)]))).await;
+    send_order(control, Order::Begin(on_links("corrupt", Effect::Corrupt(100), &[(0, 1)]))).await;
     let answer = round_trip(&mut stream, &[0; 100]).await.unwrap();
     assert_eq!(answer.iter().map(|byte| byte.count_ones()).sum::<u32>(), 1);
 }
 
 #[tokio::test]
 async fn a_narrow_link_takes_its_time() {
-    let (link, control) = proxied().await;
+    let (link, control) = start_proxied_link().await;
     let mut stream = TcpStream::connect(link.listen).await.unwrap();
-    give(control, Order::Begin(on_links("bandwidth", Effect::Bandwidth(800), &[(0, 1)]))).await;
+    send_order(control, Order::Begin(on_links("bandwidth", Effect::Bandwidth(800), &[(0, 1)]))).await;
     let begun = Instant::now();
     let sent = vec![7; 50_000];
     let (mut reader, mut writer) = stream.split();
     let mut answer = vec![0; sent.len()];
     let (written, read) =
-        tokio::join!(in_time(writer.write_all(&sent)), in_time(reader.read_exact(&mut answer)));
+        tokio::join!(with_deadline(writer.write_all(&sent)), with_deadline(reader.read_exact(&mut answer)));
     written.and(read.map(drop)).unwrap();
     assert_eq!(answer, sent);
     // 100,000 bytes a second: half a second, less the last pieces that need not be waited for.
@@ -133,13 +133,13 @@ async fn a_narrow_link_takes_its_time() {
 
 #[tokio::test]
 async fn nonsense_on_the_control_port_is_ignored() {
-    let (_, control) = proxied().await;
+    let (_, control) = start_proxied_link().await;
     let mut stream = TcpStream::connect(control).await.unwrap();
     stream.write_all(b"{]\n").await.unwrap();
     let mut answer = Vec::new();
-    in_time(stream.read_to_end(&mut answer)).await.unwrap();
+    with_deadline(stream.read_to_end(&mut answer)).await.unwrap();
     assert_eq!(answer, b"");
-    assert_eq!(give(control, Order::Ping).await.rules, []);
+    assert_eq!(send_order(control, Order::Ping).await.rules, []);
 }
 
 #[test]

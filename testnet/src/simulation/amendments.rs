@@ -40,7 +40,7 @@ impl Operator {
     }
 
     /// Occasionally returns a transaction that changes the chain rules in force in the state `view`.
-    pub(super) fn wish(
+    pub(super) fn maybe_propose_change(
         &mut self,
         rules: &Rules,
         view: &View,
@@ -50,7 +50,7 @@ impl Operator {
             return None;
         }
         let current = record_in_force(rules, view)?;
-        let amendments = (0..random.between(1, 3)).flat_map(|_| draw(random)).collect();
+        let amendments = (0..random.between(1, 3)).flat_map(|_| random_amendments(random)).collect();
         let ordering = Terms { ordering: current.ordering.clone(), amendments }.to_string();
         let mut change = SignedChange::new(CommitteeChange {
             epoch: current.epoch,
@@ -74,7 +74,7 @@ impl Operator {
 
 /// Draws random rule changes under which the allowlisted clients can still pay. Once removed from the
 /// allowlist, the last client is never added again.
-fn draw(random: &mut Random) -> Vec<Amendment> {
+fn random_amendments(random: &mut Random) -> Vec<Amendment> {
     let setting = match random.below(6) {
         0 => {
             return vec![

@@ -37,7 +37,11 @@ pub(super) struct Clients {
 impl Clients {
     /// Picks the client that acts next: with equal probability, either the client that has waited longest or
     /// a random client.
-    pub(super) fn caller(nonce_of: impl Fn(Address) -> u64, clients: &Self, random: &mut Random) -> u64 {
+    pub(super) fn pick_next_client(
+        nonce_of: impl Fn(Address) -> u64,
+        clients: &Self,
+        random: &mut Random,
+    ) -> u64 {
         let any = random.below(CLIENTS);
         let waits = |client: u64| {
             let address = account(client);
@@ -76,7 +80,7 @@ impl Clients {
 
     /// Returns the pending transfers that a node would have received by gossip. For each client, this is the
     /// first transfer that it signed with the nonce that the node expects next (`nonce_of`).
-    pub(super) fn gossiped(&self, nonce_of: impl Fn(Address) -> u64) -> Vec<VerifiedTransaction> {
+    pub(super) fn gossiped_transfers(&self, nonce_of: impl Fn(Address) -> u64) -> Vec<VerifiedTransaction> {
         let first = |client| {
             let address = account(client);
             let wish = self.wishes.get(&(address, nonce_of(address)))?;

@@ -44,10 +44,10 @@ use synod_types::{
 };
 
 use super::amendments::Operator;
-use super::books::wrong;
 use super::clients::Clients;
 use super::disk::{Storage, Votes};
 use super::ledger::NodeLedger;
+use super::reference_ledger::violation;
 use super::{Common, genesis};
 
 /// A client's transfer, compared by its id.
@@ -144,11 +144,11 @@ where
         let view = random.pick(running)?.below.view();
         let nonce_of = |address: Address| view.account(&address).nonce;
         let mut clients = self.0.clients.borrow_mut();
-        if let Some(change) = self.1.wish(&self.0.rules, &view, random) {
+        if let Some(change) = self.1.maybe_propose_change(&self.0.rules, &view, random) {
             clients.note(change.id());
             return Some(Transfer(change));
         }
-        let client = Clients::caller(nonce_of, &clients, random);
+        let client = Clients::pick_next_client(nonce_of, &clients, random);
         let nonce = nonce_of(account(client));
         Some(Transfer(clients.transfer(&self.0.rules, client, nonce, now, random)))
     }
@@ -232,7 +232,8 @@ impl<R: Kept> MemberNode<R> {
         match self.below.storage.open_votes(&name) {
             Ok((votes, records)) => (self.votes, self.records) = (Some(votes), records),
             Err(refused) => {
-                self.below.complain(wrong("A5", format!("the votes cannot be read again: {}", refused.0)));
+                self.below
+                    .complain(violation("A5", format!("the votes cannot be read again: {}", refused.0)));
                 self.forget_votes();
             }
         }
@@ -281,7 +282,7 @@ impl<R: Kept> Node for MemberNode<R> {
         if let Some(frame) = self.pending.take()
             && let Err(reason) = votes.write(&frame)
         {
-            self.below.complain(wrong("A8", format!("writing votes failed on a healthy disk: {reason}")));
+            self.below.complain(violation("A8", format!("writing votes failed on a healthy disk: {reason}")));
         }
         self.proof()
     }
@@ -341,7 +342,7 @@ impl<R: Kept> Node for MemberNode<R> {
         let executed = extended.executed;
         let written = self.below.running().blocks.block_at(executed.height());
         let block = written.map_err(|error| error.to_string())?.ok_or("the block is not in its log")?;
-        self.below.took(&block, &executed);
+        self.below.record_new_tip(&block, &executed);
         executed.transactions.iter().for_each(|transaction| self.offers.included(transaction.id));
         if let Ok(payload) = Payload::new(body.clone()) {
             self.offers.end(payload.digest());
@@ -352,7 +353,8 @@ impl<R: Kept> Node for MemberNode<R> {
 
     fn sync_blocks(&mut self) {
         if let Err(error) = self.below.commit() {
-            self.below.complain(wrong("A8", format!("writing blocks failed on a healthy disk: {error:?}")));
+            self.below
+                .complain(violation("A8", format!("writing blocks failed on a healthy disk: {error:?}")));
         }
         self.synced = self.hashes.len();
         self.synced_certificate.clone_from(&self.certificate);
@@ -388,7 +390,7 @@ impl<R: Kept> Node for MemberNode<R> {
             match self.below.append_block(block) {
                 Ok(included) => included.into_iter().for_each(|id| self.offers.included(id)),
                 Err(reason) => {
-                    self.below.complain(wrong("A2", format!("a certified block was rejected: {reason}")));
+                    self.below.complain(violation("A2", format!("a certified block was rejected: {reason}")));
                     return true;
                 }
             }
@@ -402,7 +404,7 @@ impl<R: Kept> Node for MemberNode<R> {
             && random.chance(400_000)
         {
             self.below.happened.push("power lost within a write of votes");
-            self.below.storage.fails_soon(random);
+            self.below.storage.schedule_power_failure(random);
             // The process dies here, so the result does not matter.
             let _ = votes.write(&frame);
             self.below.stop();
@@ -411,7 +413,7 @@ impl<R: Kept> Node for MemberNode<R> {
         }
         self.votes = None;
         self.below.storage.power_cut(random);
-        self.below.come_back();
+        self.below.restart_after_power_cut();
         self.read_disk();
     }
 

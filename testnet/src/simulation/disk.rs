@@ -19,7 +19,7 @@ use synod_ledger::log::{LogError, LogOptions, Salt};
 use synod_node::driver::{DiskRecords, SharedBlocks};
 use synod_types::{Block, BlockHash, Genesis};
 
-use super::books::wrong;
+use super::reference_ledger::violation;
 
 /// The size of a log segment file, in bytes. It is small so that a simulation fills several segments, but
 /// large enough for one commit of sixteen full blocks.
@@ -114,7 +114,7 @@ impl Storage {
     }
 
     /// Schedules a power failure within the next few disk operations.
-    pub(super) fn fails_soon(&mut self, random: &mut Random) {
+    pub(super) fn schedule_power_failure(&mut self, random: &mut Random) {
         let last = self.disk.operations() + random.below(4);
         self.disk.set_faults(Faults { power_off_after: Some(last), ..Faults::default() });
     }
@@ -127,13 +127,13 @@ impl Storage {
     }
 
     /// Records that a block was written but not yet committed.
-    pub(super) fn wrote(&mut self, block: Block) {
+    pub(super) fn record_written_block(&mut self, block: Block) {
         self.staged.push(block);
         self.has_staged = true;
     }
 
     /// Records that a rewind of the chain was written but not yet committed.
-    pub(super) fn wrote_rewind(&mut self) {
+    pub(super) fn record_written_rewind(&mut self) {
         self.has_staged = true;
     }
 
@@ -159,7 +159,7 @@ impl Storage {
                 Ok(Err(SyncError::Full))
             }
             Err(error) if again().is_ok() => {
-                Err(wrong("A5", format!("the log went on after a failed write or sync: {error}")))
+                Err(violation("A5", format!("the log went on after a failed write or sync: {error}")))
             }
             Err(_) => Ok(Err(SyncError::Failed)),
         }
@@ -184,10 +184,10 @@ impl Storage {
 
     /// Randomly schedules a power failure during the next commit, if there are uncommitted writes. Returns
     /// true if a failure was scheduled.
-    pub(super) fn will_fail(&mut self, random: &mut Random) -> bool {
+    pub(super) fn maybe_fail_next_commit(&mut self, random: &mut Random) -> bool {
         let fails = self.has_staged && random.chance(600_000);
         if fails {
-            self.fails_soon(random);
+            self.schedule_power_failure(random);
         }
         fails
     }
@@ -224,8 +224,8 @@ impl Storage {
         for (hash, (_, block)) in self.committed.blocks.iter().filter(|(_, (commit, _))| *commit < end) {
             match read(blocks, *hash)? {
                 Some(found) if found == *block => {}
-                Some(_) => return Err(wrong("A14", format!("block {hash} is read back as another"))),
-                None => return Err(wrong("A5", format!("block {hash} was durable, and is gone"))),
+                Some(_) => return Err(violation("A14", format!("block {hash} is read back as another"))),
+                None => return Err(violation("A5", format!("block {hash} was durable, and is gone"))),
             }
         }
         Ok(())
@@ -257,7 +257,7 @@ impl Storage {
 
     /// Flips one bit of the block log while the node is down, to simulate disk corruption. Returns false if
     /// there was no data to corrupt.
-    pub(super) fn flip(&mut self, random: &mut Random) -> bool {
+    pub(super) fn flip_random_bit(&mut self, random: &mut Random) -> bool {
         let folder = self.disk.folder(FOLDER);
         let names = folder.list().unwrap_or_default();
         for _ in 0..256 {
@@ -282,7 +282,7 @@ impl Storage {
         for (hash, (_, block)) in newest {
             match read(blocks, *hash)? {
                 Some(found) if found == *block => {}
-                Some(_) => return Err(wrong("A14", format!("block {hash} is read back as another"))),
+                Some(_) => return Err(violation("A14", format!("block {hash} is read back as another"))),
                 None => gone.push(*hash),
             }
         }
@@ -292,5 +292,5 @@ impl Storage {
 }
 
 fn read(blocks: &Blocks, hash: BlockHash) -> Result<Option<Block>, Complaint> {
-    blocks.any_block(hash).map_err(|error| wrong("A5", format!("block {hash} cannot be read: {error}")))
+    blocks.any_block(hash).map_err(|error| violation("A5", format!("block {hash} cannot be read: {error}")))
 }

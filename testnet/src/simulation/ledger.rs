@@ -17,9 +17,9 @@ use synod_node::mempool::{
 use synod_types::{Address, Block, BlockHash, Height, TransactionId, UnixMillis, VerifiedTransaction};
 
 use super::Common;
-use super::books::wrong;
 use super::clients::Clients;
 use super::disk::{Blocks, Storage};
+use super::reference_ledger::violation;
 
 /// The number of recent blocks whose states the ledger keeps in memory. It is small, so that the simulation
 /// also tests reorganisations that reach further back.
@@ -87,7 +87,7 @@ impl NodeLedger {
     /// mempool.
     fn boot(&mut self) {
         if let Err(refused) = self.try_to_boot() {
-            self.complain(wrong("A5", format!("the node does not start again: {}", refused.0)));
+            self.complain(violation("A5", format!("the node does not start again: {}", refused.0)));
             self.replace_disk();
         }
     }
@@ -145,7 +145,7 @@ impl NodeLedger {
         self.complaint.take()
     }
 
-    fn note(&mut self, result: Result<(), Complaint>) {
+    fn record_violation(&mut self, result: Result<(), Complaint>) {
         if let Err(complaint) = result {
             self.complain(complaint);
         }
@@ -156,11 +156,11 @@ impl NodeLedger {
     fn check_state(&mut self) {
         let head = self.running().ledger.head();
         let verdict = self.common.books.borrow().compare(head.hash, &head.view);
-        self.note(verdict);
+        self.record_violation(verdict);
         if self.running().ledger.recount_root() != head.commitment.state_root {
             let message =
                 format!("the state after {} does not have the root that its header binds", head.hash);
-            self.complain(wrong("A14", message));
+            self.complain(violation("A14", message));
         }
     }
 
@@ -203,7 +203,7 @@ impl NodeLedger {
 
     /// Ends the simulated process with a power cut, possibly in the middle of a commit.
     pub(super) fn lose_power(&mut self, random: &mut Random) {
-        if self.storage.will_fail(random) {
+        if self.storage.maybe_fail_next_commit(random) {
             self.happened.push("power lost within a commit");
             // The process dies here, so the result does not matter.
             let _ = self.ledger().commit();
@@ -217,12 +217,12 @@ impl NodeLedger {
     }
 
     /// Starts the process after a power cut, and checks that everything durable is still there.
-    pub(super) fn come_back(&mut self) {
+    pub(super) fn restart_after_power_cut(&mut self) {
         self.boot();
         let running = self.running.take().expect("it has just started");
         let verdict = self.storage.check(&running.blocks);
         self.running = Some(running);
-        self.note(verdict);
+        self.record_violation(verdict);
     }
 
     /// Replaces the disk with an empty one, and restarts the node.
@@ -254,22 +254,22 @@ impl NodeLedger {
             Ok(executed) => executed,
             Err(AppendError::Refused(refusal)) => return Err(refusal.to_string()),
             Err(AppendError::History(error)) => {
-                self.complain(wrong("A8", format!("a block does not fit into the open group: {error}")));
+                self.complain(violation("A8", format!("a block does not fit into the open group: {error}")));
                 return Err(error.to_string());
             }
         };
-        self.took(block, &executed);
+        self.record_new_tip(block, &executed);
         Ok(executed.transactions.iter().map(|transaction| transaction.id).collect())
     }
 
     /// Records a new tip block, compares the resulting state with the reference ledger, and updates the
     /// mempool.
-    pub(super) fn took(&mut self, block: &Block, executed: &Executed) {
+    pub(super) fn record_new_tip(&mut self, block: &Block, executed: &Executed) {
         let included: Vec<_> =
             executed.transactions.iter().map(|transaction| (transaction.sender, transaction.id)).collect();
         self.executed(block, &included);
         let verdict = self.common.books.borrow().compare(executed.hash, &executed.view);
-        self.note(verdict);
+        self.record_violation(verdict);
         self.reset_pool(&included, Vec::new());
     }
 
@@ -280,17 +280,17 @@ impl NodeLedger {
         let stranger = included.iter().map(|(_, id)| *id).find(|id| !clients.has_signed(*id));
         drop(clients);
         if let Some(id) = stranger {
-            self.complain(wrong(
+            self.complain(violation(
                 "A2",
                 format!("transaction {id} was executed, although no client signed it"),
             ));
         }
-        let kept = self.common.books.borrow_mut().keep(block);
-        self.note(kept);
+        let kept = self.common.books.borrow_mut().execute_once(block);
+        self.record_violation(kept);
         if !block.transactions.is_empty() {
             self.happened.push("block with transfers");
         }
-        self.storage.wrote(block.clone());
+        self.storage.record_written_block(block.clone());
     }
 }
 
@@ -315,7 +315,7 @@ impl synod_consensus::sim::Ledger for NodeLedger {
             return None;
         }
         let view = self.view();
-        let heard = self.common.clients.borrow().gossiped(|address| view.account(&address).nonce);
+        let heard = self.common.clients.borrow().gossiped_transfers(|address| view.account(&address).nonce);
         for transfer in heard {
             self.submit(transfer, Origin::Network, template.time);
         }
@@ -345,7 +345,7 @@ impl synod_consensus::sim::Ledger for NodeLedger {
         if rewound.blocks.is_empty() {
             return Ok(());
         }
-        self.storage.wrote_rewind();
+        self.storage.record_written_rewind();
         if rewound.replayed {
             self.happened.push("rewind below the layers");
         }
@@ -374,7 +374,7 @@ impl synod_consensus::sim::Ledger for NodeLedger {
     fn power_cut(&mut self, random: &mut Random) {
         self.lose_power(random);
         self.storage.power_cut(random);
-        self.come_back();
+        self.restart_after_power_cut();
     }
 
     fn tip(&self) -> BlockHash {
@@ -401,7 +401,7 @@ impl synod_consensus::sim::Ledger for NodeLedger {
 
     fn rot(&mut self, random: &mut Random) -> bool {
         self.running = None;
-        let flipped = self.storage.flip(random);
+        let flipped = self.storage.flip_random_bit(random);
         let Ok(()) = self.try_to_boot() else {
             self.happened.push("damage refused");
             self.replace_disk();
@@ -433,7 +433,7 @@ impl synod_consensus::sim::Ledger for NodeLedger {
         let view = self.view();
         let nonce_of = |address: Address| view.account(&address).nonce;
         let common = Rc::clone(&self.common);
-        let client = Clients::caller(nonce_of, &common.clients.borrow(), random);
+        let client = Clients::pick_next_client(nonce_of, &common.clients.borrow(), random);
         let nonce = nonce_of(synod_ledger::testing::account(client));
         let transfer = common.clients.borrow_mut().transfer(&common.rules, client, nonce, now, random);
         self.submit(transfer, Origin::Local, wall);

@@ -10,7 +10,7 @@
 //! - [`disk`]: one node's storage, its faults, and the checks that durable data survives them.
 //! - [`ledger`]: one node's ledger and mempool.
 //! - [`committee`]: a member's node, with its vote journal.
-//! - [`books`]: a naive reference ledger that checks the real one.
+//! - [`reference_ledger`]: a naive reference ledger that checks the real one.
 //! - [`clients`]: clients that sign and submit transfers.
 //! - [`amendments`]: an operator who changes the chain rules during the run.
 //!
@@ -19,13 +19,13 @@
 //! from peers. `ledger/src/drills.rs` detects the four mutants that they therefore miss.
 
 mod amendments;
-mod books;
 mod clients;
 mod committee;
 mod disk;
 mod ledger;
 #[cfg(feature = "mutants")]
 pub mod mutants;
+mod reference_ledger;
 #[cfg(test)]
 mod tests;
 
@@ -45,10 +45,10 @@ use synod_ledger::execution::{Rules, genesis_block};
 use synod_ledger::testing;
 use synod_types::{Genesis, UnixMillis};
 
-use self::books::Books;
 use self::clients::Clients;
 use self::committee::RealChain;
 use self::ledger::NodeLedger;
+use self::reference_ledger::Books;
 
 /// The data that all nodes of one simulation share: the genesis, the chain rules, the reference ledger and
 /// the simulated clients.

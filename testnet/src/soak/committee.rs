@@ -20,9 +20,9 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 use synod_types::genesis::Ordering;
 
-use super::linear::{Readers, judge};
-use super::pulse::Pulse;
-use super::{AGREEMENT, Soak, SoakOptions, SoakReport, milliseconds, one_block_at};
+use super::block_gaps::Pulse;
+use super::linearizability::{Readers, find_linearizability_violations};
+use super::{AGREEMENT, Soak, SoakOptions, SoakReport, all_agree_at_height, milliseconds};
 use crate::accounts;
 use crate::client::Client;
 use crate::error::TestnetError;
@@ -78,7 +78,7 @@ const LOST: [&str; 5] = ["votes", "blocks", "certificates", "index", "follower"]
 
 impl<F: FnMut(&SoakReport)> Soak<'_, F> {
     /// Runs the phases of the soak test that `report` does not yet record as done.
-    pub(super) async fn committee(
+    pub(super) async fn run_committee_phases(
         &mut self,
         options: &SoakOptions,
         report: &mut SoakReport,
@@ -88,30 +88,34 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         let readers = readers.map_err(|source| file_error(self.testnet.root(), source))?;
         while report.kills < options.kills && report.violations.is_empty() {
             self.kill_primary(report, &mut found).await?;
-            self.keep(report, &found)?;
+            self.save_committee_report(report, &found)?;
         }
         if found.after_all_ms.is_none() && report.violations.is_empty() {
             self.kill_all(report, &mut found).await?;
-            self.keep(report, &found)?;
+            self.save_committee_report(report, &found)?;
         }
         if found.paused_behind.is_none() && report.violations.is_empty() {
             self.pause(options.pause, report, &mut found).await?;
-            self.keep(report, &found)?;
+            self.save_committee_report(report, &found)?;
         }
         if found.after_outage_ms.is_none() && report.violations.is_empty() {
             self.outage(options.outage, report, &mut found).await?;
-            self.keep(report, &found)?;
+            self.save_committee_report(report, &found)?;
         }
         if found.disk_regained.is_none() && report.violations.is_empty() {
             self.lose_disk(report, &mut found).await?;
-            self.keep(report, &found)?;
+            self.save_committee_report(report, &found)?;
         }
         if report.violations.is_empty() {
-            self.settle(report).await?;
+            self.wait_for_confirmations(report).await?;
         }
         let reads = readers.finish();
         found.reads = reads.len() as u64;
-        report.violations.extend(judge(&reads, self.load.told(), self.load.first_payer().1));
+        report.violations.extend(find_linearizability_violations(
+            &reads,
+            self.load.told(),
+            self.load.first_payer().1,
+        ));
         if reads.is_empty() {
             report.violations.push("no linearizable read was answered".to_owned());
         }
@@ -119,9 +123,13 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         Ok(())
     }
 
-    fn keep(&mut self, report: &mut SoakReport, found: &CommitteeReport) -> Result<(), TestnetError> {
+    fn save_committee_report(
+        &mut self,
+        report: &mut SoakReport,
+        found: &CommitteeReport,
+    ) -> Result<(), TestnetError> {
         report.committee = Some(found.clone());
-        self.note(report)
+        self.save_progress(report)
     }
 
     async fn kill_primary(
@@ -132,7 +140,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         let moment = LEAST_LOAD + Duration::from_millis(self.rng.below(400));
         // The load goes to a random node, perhaps the one that is killed.
         let busy = self.rng.below(self.clients.len() as u64) as usize;
-        let before = settled(&self.clients[busy]).await?;
+        let before = fetch_settled_height(&self.clients[busy]).await?;
         if !self.load_until(busy, moment, before, report).await {
             return Ok(());
         }
@@ -148,7 +156,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         // Only send the signal here, so that the load continues while the process exits.
         process::running_pid(&self.nodes[primary]).into_iter().for_each(|pid| process::end(pid, true));
         report.kills += 1;
-        let before = settled(&self.clients[alive]).await?;
+        let before = fetch_settled_height(&self.clients[alive]).await?;
         let gap = match pulse {
             Some(pulse) => {
                 self.load_until(alive, AFTER_A_KILL, before, report).await.then(|| pulse.longest_pause_ms())
@@ -158,9 +166,9 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         self.testnet.stop(&name, true)?;
         let Some(gap) = gap else { return Ok(()) };
         found.gaps_ms.push(gap);
-        self.bring_back(&name, report);
-        self.agree(report).await?;
-        self.judge(report).await
+        self.restart_node(&name, report);
+        self.wait_for_certified_agreement(report).await?;
+        self.check_acknowledged(report).await
     }
 
     async fn kill_all(
@@ -168,7 +176,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         report: &mut SoakReport,
         found: &mut CommitteeReport,
     ) -> Result<(), TestnetError> {
-        let before = settled(&self.clients[0]).await?;
+        let before = fetch_settled_height(&self.clients[0]).await?;
         if !self.load_until(0, LEAST_LOAD, before, report).await {
             return Ok(());
         }
@@ -177,12 +185,12 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         report.kills_of_all += 1;
         let names: Vec<String> = self.nodes.iter().map(|node| node.name.clone()).collect();
         for name in &names {
-            self.bring_back(name, report);
+            self.restart_node(name, report);
         }
-        let before = settled(&self.clients[0]).await?;
-        found.after_all_ms = self.next_block(0, before, Instant::now(), report).await?;
-        self.agree(report).await?;
-        self.judge(report).await
+        let before = fetch_settled_height(&self.clients[0]).await?;
+        found.after_all_ms = self.time_next_block(0, before, Instant::now(), report).await?;
+        self.wait_for_certified_agreement(report).await?;
+        self.check_acknowledged(report).await
     }
 
     /// Suspends one member, as when its machine swaps or migrates, while the other members continue.
@@ -194,7 +202,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
     ) -> Result<(), TestnetError> {
         let paused = self.rng.below(self.nodes.len() as u64) as usize;
         let alive = (paused + 1) % self.nodes.len();
-        let before = settled(&self.clients[alive]).await?;
+        let before = fetch_settled_height(&self.clients[alive]).await?;
         let Some(pid) = process::running_pid(&self.nodes[paused]) else {
             report.violations.push(format!("{} is not running", self.nodes[paused].name));
             return Ok(());
@@ -206,7 +214,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         let pulse = Pulse::of(&self.clients[alive]);
         let went_on = self.load_until(alive, length, before, report).await;
         found.paused_gap_ms = Some(pulse.longest_pause_ms());
-        let height = settled(&self.clients[alive]).await;
+        let height = fetch_settled_height(&self.clients[alive]).await;
         // Resume the member before anything else can fail.
         process::signal(pid, Signal::CONT);
         if !went_on {
@@ -217,9 +225,9 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         // The member has caught up once it has all blocks that were certified during the pause.
         report.height = report.height.max(height);
         let begun = Instant::now();
-        self.agree(report).await?;
+        self.wait_for_certified_agreement(report).await?;
         found.paused_caught_up_ms = Some(milliseconds(begun.elapsed()));
-        self.judge(report).await
+        self.check_acknowledged(report).await
     }
 
     /// Stops more members than the committee tolerates, and checks that nothing is decided. Then starts them again.
@@ -240,13 +248,13 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         }
         // Blocks that were in flight when the members stopped may still be certified.
         tokio::time::sleep(Duration::from_secs(1)).await;
-        let stuck_at = settled(&self.clients[0]).await?;
+        let stuck_at = fetch_settled_height(&self.clients[0]).await?;
         let until = Instant::now() + length;
         while Instant::now() < until {
             self.load.submit(&self.clients[0]).await;
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
-        let now = settled(&self.clients[0]).await?;
+        let now = fetch_settled_height(&self.clients[0]).await?;
         if now != stuck_at {
             report
                 .violations
@@ -254,11 +262,11 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
             return Ok(());
         }
         for name in &away {
-            self.bring_back(name, report);
+            self.restart_node(name, report);
         }
-        found.after_outage_ms = self.next_block(0, stuck_at, Instant::now(), report).await?;
-        self.agree(report).await?;
-        self.judge(report).await
+        found.after_outage_ms = self.time_next_block(0, stuck_at, Instant::now(), report).await?;
+        self.wait_for_certified_agreement(report).await?;
+        self.check_acknowledged(report).await
     }
 
     /// Simulates a lost disk at the highest-numbered validator. Checks that the validator does not vote until
@@ -277,9 +285,9 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
             let _ = std::fs::remove_dir_all(node.folder.join(lost));
         }
         let _ = std::fs::remove_file(node.folder.join("pool.log"));
-        self.bring_back(&node.name, report);
-        self.agree(report).await?;
-        if self.votes(last).await? {
+        self.restart_node(&node.name, report);
+        self.wait_for_certified_agreement(report).await?;
+        if self.is_voting(last).await? {
             report.violations.push(format!("{} votes although it lost its vote journal", node.name));
             return Ok(());
         }
@@ -287,7 +295,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         let from = format!("dev{}", accounts::DEV_ACCOUNTS - 1);
         self.testnet.synod(&["validator", "rejoin", &node.name, "--from", &from, "--json"])?;
         let begun = Instant::now();
-        while !self.votes(last).await? {
+        while !self.is_voting(last).await? {
             if begun.elapsed() > AGREEMENT {
                 report.violations.push(format!("{} rejoined but does not vote", node.name));
                 return Ok(());
@@ -296,13 +304,13 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         }
         // Stop another member, so that a quorum needs the rejoined member's vote.
         self.testnet.stop(&self.nodes[0].name, false)?;
-        let before = settled(&self.clients[last]).await?;
-        let gap = self.next_block(last, before, Instant::now(), report).await?;
+        let before = fetch_settled_height(&self.clients[last]).await?;
+        let gap = self.time_next_block(last, before, Instant::now(), report).await?;
         let first = self.nodes[0].name.clone();
-        self.bring_back(&first, report);
-        self.agree(report).await?;
+        self.restart_node(&first, report);
+        self.wait_for_certified_agreement(report).await?;
         found.disk_regained = Some(gap.is_some());
-        self.judge(report).await
+        self.check_acknowledged(report).await
     }
 
     /// Submits transfers through `node` for at least `length`, and until a block above height `before` is
@@ -319,7 +327,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         loop {
             self.load.submit(&client).await;
             self.load.observe(&client).await;
-            let has_grown = settled(&client).await.is_ok_and(|height| height > before);
+            let has_grown = fetch_settled_height(&client).await.is_ok_and(|height| height > before);
             if begun.elapsed() >= length && has_grown {
                 return true;
             }
@@ -332,7 +340,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
 
     /// Returns the milliseconds from `begun` until `node` has a certified block above height `before`.
     /// Transfers are kept pending throughout.
-    async fn next_block(
+    async fn time_next_block(
         &mut self,
         node: usize,
         before: u64,
@@ -398,21 +406,21 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         Ok(node.map(|node| (Some(term), node)))
     }
 
-    async fn votes(&self, node: usize) -> Result<bool, TestnetError> {
+    async fn is_voting(&self, node: usize) -> Result<bool, TestnetError> {
         let status = self.clients[node].status().await?;
         Ok(status.facts.get("votes").is_some_and(|votes| votes == "true"))
     }
 
     /// Waits until all nodes agree on a certified block at or above the greatest height seen so far.
-    async fn agree(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
+    async fn wait_for_certified_agreement(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
         let begun = Instant::now();
         loop {
             let mut heights = Vec::new();
             for client in &self.clients {
-                heights.push(settled(client).await?);
+                heights.push(fetch_settled_height(client).await?);
             }
             let lowest = heights.iter().copied().min().unwrap_or(0);
-            if lowest >= report.height && one_block_at(&self.clients, lowest).await? {
+            if lowest >= report.height && all_agree_at_height(&self.clients, lowest).await? {
                 report.height = lowest;
                 return Ok(());
             }
@@ -435,6 +443,6 @@ pub fn leads(facts: &BTreeMap<String, String>) -> Option<(u64, u64)> {
     terms.into_iter().find_map(|(term, leader)| number(term).zip(number(leader)))
 }
 
-async fn settled(client: &Client) -> Result<u64, TestnetError> {
+async fn fetch_settled_height(client: &Client) -> Result<u64, TestnetError> {
     Ok(client.status().await?.settled_height.0)
 }

@@ -45,7 +45,7 @@ impl LinkCheck {
     pub(super) async fn violations(&self, nodes: &[Endpoint]) -> Result<Vec<String>, TestnetError> {
         let mut violations = Vec::new();
         for node in nodes {
-            violations.extend(harm_counted_by(node).await?);
+            violations.extend(fetch_link_violations(node).await?);
         }
         violations.retain(|harm| !self.earlier.contains(harm));
         Ok(violations)
@@ -53,15 +53,15 @@ impl LinkCheck {
 }
 
 /// Returns a description of each kind of harm that a running node has counted.
-async fn harm_counted_by(node: &Endpoint) -> Result<Vec<String>, TestnetError> {
+async fn fetch_link_violations(node: &Endpoint) -> Result<Vec<String>, TestnetError> {
     let failure = |problem: String| TestnetError::Rpc { node: node.name.clone(), problem };
     let url = node.with_token(&format!("{}/metrics", node.web)).map_err(failure)?;
     let response = tokio::task::spawn_blocking(move || http::get(&url, RequestTimeout::of(TIMEOUT))).await;
     let response = response.map_err(|error| failure(error.to_string()))?;
-    Ok(harm_in(&node.name, &response.map_err(|error| failure(error.to_string()))?))
+    Ok(violations_in_metrics(&node.name, &response.map_err(|error| failure(error.to_string()))?))
 }
 
-fn harm_in(node: &str, metrics: &str) -> Vec<String> {
+fn violations_in_metrics(node: &str, metrics: &str) -> Vec<String> {
     let mut violations = Vec::new();
     for line in metrics.lines().filter(|line| !HARMLESS.iter().any(|series| line.starts_with(series))) {
         if let Some((_, harm)) = HARMFUL.iter().find(|(counter, _)| line.starts_with(counter)) {
@@ -85,7 +85,7 @@ mod tests {
             (r#"synod_network_refused_total{reason="slow"} 1"#, true),
             (r#"synod_network_dropped_total{class="gossip",reason="stream_failed"} 1"#, true),
         ] {
-            assert_eq!(harm_in("node0", line).len(), usize::from(is_harm), "{line}");
+            assert_eq!(violations_in_metrics("node0", line).len(), usize::from(is_harm), "{line}");
         }
     }
 }

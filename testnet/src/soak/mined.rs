@@ -4,7 +4,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::{POLL, Soak, SoakOptions, SoakReport, one_block_at};
+use super::{POLL, Soak, SoakOptions, SoakReport, all_agree_at_height};
 use crate::client::Client;
 use crate::error::TestnetError;
 use crate::load::ACKNOWLEDGED_DEPTH;
@@ -12,22 +12,22 @@ use crate::load::ACKNOWLEDGED_DEPTH;
 impl<F: FnMut(&SoakReport)> Soak<'_, F> {
     /// Runs the soak test for proof of work: repeatedly kills and restarts nodes under load, until the
     /// requested number of kills is reached or a check fails.
-    pub(super) async fn mined(
+    pub(super) async fn run_mining_rounds(
         &mut self,
         options: &SoakOptions,
         report: &mut SoakReport,
     ) -> Result<(), TestnetError> {
         while report.kills < options.kills && report.violations.is_empty() {
-            self.round(report).await?;
-            self.note(report)?;
+            self.kill_and_restart_round(report).await?;
+            self.save_progress(report)?;
         }
         if report.violations.is_empty() {
-            self.settle(report).await?;
+            self.wait_for_confirmations(report).await?;
         }
         Ok(())
     }
 
-    async fn round(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
+    async fn kill_and_restart_round(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
         let all = self.rng.below(4) == 0;
         let victim = self.rng.below(self.nodes.len() as u64) as usize;
         let names = self.nodes.iter().map(|node| node.name.clone());
@@ -52,11 +52,11 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         report.kills += victims.len() as u32;
         report.kills_of_all += u32::from(all);
         for node in &victims {
-            self.bring_back(node, report);
+            self.restart_node(node, report);
         }
         if report.violations.is_empty() {
-            agree(&self.clients, timeout, report).await?;
-            self.judge(report).await?;
+            wait_for_convergence(&self.clients, timeout, report).await?;
+            self.check_acknowledged(report).await?;
         }
         Ok(())
     }
@@ -68,7 +68,11 @@ async fn has_grown(client: &Client, height: u64) -> bool {
 
 /// Waits until the nodes have converged after a restart: the chain has grown, and all nodes have the same
 /// block six blocks below the shortest chain's tip.
-async fn agree(clients: &[Client], timeout: Duration, report: &mut SoakReport) -> Result<(), TestnetError> {
+async fn wait_for_convergence(
+    clients: &[Client],
+    timeout: Duration,
+    report: &mut SoakReport,
+) -> Result<(), TestnetError> {
     let begun = Instant::now();
     let wanted = report.height + 1;
     loop {
@@ -80,7 +84,7 @@ async fn agree(clients: &[Client], timeout: Duration, report: &mut SoakReport) -
         let highest = heights.iter().copied().max().unwrap_or(0);
         if lowest >= wanted && highest - lowest <= ACKNOWLEDGED_DEPTH {
             let common = lowest.saturating_sub(ACKNOWLEDGED_DEPTH);
-            if one_block_at(clients, common).await? {
+            if all_agree_at_height(clients, common).await? {
                 report.height = highest;
                 return Ok(());
             }

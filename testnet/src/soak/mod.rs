@@ -10,11 +10,11 @@
 //! On a committee, the soak also pauses a member, stops enough members to lose the quorum, and deletes a
 //! member's data.
 
+mod block_gaps;
 mod committee;
-mod linear;
+mod linearizability;
 mod links;
 mod mined;
-mod pulse;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -112,9 +112,9 @@ pub async fn soak(
         progress,
     };
     if has_committee {
-        soak.committee(options, &mut report).await?;
+        soak.run_committee_phases(options, &mut report).await?;
     } else {
-        soak.mined(options, &mut report).await?;
+        soak.run_mining_rounds(options, &mut report).await?;
     }
     // The test is finished, so the next test must not resume it.
     let _ = std::fs::remove_file(&state);
@@ -140,21 +140,21 @@ struct Soak<'a, F> {
 impl<F: FnMut(&SoakReport)> Soak<'_, F> {
     /// Saves the soak test's results so far, so that an interrupted test can resume, and passes them to the
     /// progress callback.
-    fn note(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
-        self.count(report);
+    fn save_progress(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
+        self.update_transfer_counts(report);
         save(&self.state, report)?;
         (self.progress)(report);
         Ok(())
     }
 
-    fn count(&self, report: &mut SoakReport) {
+    fn update_transfer_counts(&self, report: &mut SoakReport) {
         report.submitted = self.earlier.0 + self.load.submitted();
         report.acknowledged = self.earlier.1 + self.load.acknowledged().len() as u64;
     }
 
     /// Waits until all pending transfers are confirmed, and checks that every node has every confirmed
     /// transfer. The soak test also fails if no transfer was confirmed, because it has then checked nothing.
-    async fn settle(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
+    async fn wait_for_confirmations(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
         let begun = std::time::Instant::now();
         let timeout = self.block_timeout;
         self.load.offer_again(&self.clients[0]).await;
@@ -162,7 +162,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
             self.load.observe(&self.clients[0]).await;
             tokio::time::sleep(POLL).await;
         }
-        self.count(report);
+        self.update_transfer_counts(report);
         if self.load.waiting() > 0 && self.load.rule() == Acknowledged::Settled {
             let waiting = self.load.waiting();
             report.violations.push(format!("{waiting} transfers were not acknowledged within {timeout:?}"));
@@ -170,23 +170,27 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         if report.acknowledged == 0 {
             report.violations.push(format!("no transfer was acknowledged within {timeout:?}"));
         }
-        self.judge_newest(usize::MAX, report).await
+        self.check_newest_acknowledged(usize::MAX, report).await
     }
 
     /// Checks after an injected failure that every node still has the most recently confirmed transfers. All
     /// transfers are checked only at the end of the soak test, because the cost of that check grows with the
     /// test's length.
-    async fn judge(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
-        self.judge_newest(LATELY, report).await
+    async fn check_acknowledged(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
+        self.check_newest_acknowledged(LATELY, report).await
     }
 
-    async fn judge_newest(&mut self, count: usize, report: &mut SoakReport) -> Result<(), TestnetError> {
+    async fn check_newest_acknowledged(
+        &mut self,
+        count: usize,
+        report: &mut SoakReport,
+    ) -> Result<(), TestnetError> {
         self.load.observe(&self.clients[0]).await;
         if let Some(check) = &self.link_check {
             report.violations.extend(check.violations(&self.nodes).await?);
         }
         for client in &self.clients {
-            if !self.has_what_is_acknowledged(client, report).await? {
+            if !self.reaches_acknowledged_height(client, report).await? {
                 continue;
             }
             for id in self.load.denied(client, count).await? {
@@ -200,7 +204,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
 
     /// Waits until a node has the highest block with an acknowledged transfer, so that a lagging node is not
     /// mistaken for one that lost data. On timeout, records a violation and returns false.
-    async fn has_what_is_acknowledged(
+    async fn reaches_acknowledged_height(
         &self,
         client: &Client,
         report: &mut SoakReport,
@@ -229,7 +233,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
     }
 
     /// Starts a node that was killed or stopped, and records how long it took.
-    fn bring_back(&self, node: &str, report: &mut SoakReport) {
+    fn restart_node(&self, node: &str, report: &mut SoakReport) {
         let back = std::time::Instant::now();
         match self.testnet.start(node) {
             Ok(_) => report.slowest_return_ms = report.slowest_return_ms.max(milliseconds(back.elapsed())),
@@ -243,7 +247,7 @@ fn milliseconds(duration: Duration) -> u64 {
 }
 
 /// Returns true if all nodes have the same block hash and state root at `height`.
-async fn one_block_at(clients: &[Client], height: u64) -> Result<bool, TestnetError> {
+async fn all_agree_at_height(clients: &[Client], height: u64) -> Result<bool, TestnetError> {
     let mut seen = Vec::new();
     for client in clients {
         let block = client.block(BlockReference::Height(Height(height))).await?;

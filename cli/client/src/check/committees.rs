@@ -35,7 +35,7 @@ impl Committees {
 
     /// Replaces the chain id and the test network flag in a node's status with the values from the verified
     /// genesis. Also corrects a false claim about whether the network uses proof of work.
-    pub(super) fn correct(&self, status: &mut StatusView) {
+    pub(super) fn overwrite_from_genesis(&self, status: &mut StatusView) {
         status.chain_id = self.chain_id;
         status.testnet = self.testnet;
         if self.exist() == (status.ordering == "pow") {
@@ -56,7 +56,7 @@ impl Committees {
             .map_err(|error| Fault::Unproven(error.to_string()))
     }
 
-    fn follow(&mut self, ends: Vec<Succession>) -> Result<(), Fault> {
+    fn apply_epoch_ends(&mut self, ends: Vec<Succession>) -> Result<(), Fault> {
         let mut committee = self.committee(self.newest())?;
         for end in ends {
             committee = end.follow(&committee).map_err(|error| match error {
@@ -113,7 +113,7 @@ impl Node {
     }
 
     /// Returns the cached committees, or only the genesis committee if none are cached.
-    pub(super) fn first_committees(&self) -> Result<Committees, Fault> {
+    pub(super) fn cached_or_genesis_committees(&self) -> Result<Committees, Fault> {
         let store = &self.checks.store;
         let genesis_hash = self.checks.trust.genesis_hash;
         if let Some(kept) = store.committees().filter(|kept| kept.genesis_hash == genesis_hash) {
@@ -123,7 +123,7 @@ impl Node {
         let records = Vec::from_iter(EpochRecord::first(genesis));
         let first =
             Committees { genesis_hash, chain_id: genesis.chain_id, testnet: genesis.testnet, records };
-        store.keep(&first);
+        store.save_committees(&first);
         Ok(first)
     }
 
@@ -136,15 +136,15 @@ impl Node {
     pub(super) fn committee(&self, epoch: Epoch) -> Result<Committee, Fault> {
         let mut committees = self.committees()?;
         while committees.newest() < epoch {
-            let ends = self.epoch_ends(committees.newest()..epoch)?;
-            committees.follow(ends)?;
-            self.checks.store.keep(&committees);
+            let ends = self.fetch_epoch_end_proofs(committees.newest()..epoch)?;
+            committees.apply_epoch_ends(ends)?;
+            self.checks.store.save_committees(&committees);
         }
         committees.committee(epoch)
     }
 
     /// Checks a certificate's signatures.
-    pub(super) fn certify(&self, certificate: &Certificate) -> Result<Check, Fault> {
+    pub(super) fn verify_certificate(&self, certificate: &Certificate) -> Result<Check, Fault> {
         let epoch = certificate.statement.position.epoch;
         let height = certificate.statement.height;
         certificate
@@ -155,7 +155,7 @@ impl Node {
                 "the members of epoch {epoch} signed block {height} after their epoch had ended"
             )));
         }
-        self.checks.store.raise("height", height.0);
+        self.checks.store.store_if_greater("height", height.0);
         Ok(self.proven_in(epoch))
     }
 

@@ -32,20 +32,22 @@ impl Node {
     /// Builds a transaction's inclusion proof in the form that `synod chain verify` checks.
     pub fn payment_proof(&self, id: TransactionId) -> Outcome<PaymentProof> {
         loop {
-            match self.assemble(id) {
+            match self.assemble_payment_proof(id) {
                 Ok(proof) => return Ok(proof),
-                Err(fault) => self.recover(fault)?.map_or(Ok(()), |reason| Err(not_checked(&reason)))?,
+                Err(fault) => self
+                    .handle_failed_verification(fault)?
+                    .map_or(Ok(()), |reason| Err(not_checked(&reason)))?,
             }
         }
     }
 
-    fn assemble(&self, id: TransactionId) -> Result<PaymentProof, Fault> {
+    fn assemble_payment_proof(&self, id: TransactionId) -> Result<PaymentProof, Fault> {
         let view = self.transaction(id)?;
         let (height, index) = view
             .height
             .zip(view.index)
             .ok_or_else(|| unproven("no block of this node has the transaction"))?;
-        let inclusion = self.inclusion(height, &[index])?;
+        let inclusion = self.fetch_inclusion_proof(height, &[index])?;
         let Excerpt { header, entries, .. } = proofs::inclusion(&inclusion).map_err(refuted)?;
         if !entries.iter().map(|entry| entry.receipt.transaction).eq([id]) {
             return Err(refuted("it is about another transaction"));
@@ -53,11 +55,11 @@ impl Node {
         let mut headers = Vec::new();
         let mut ends = Vec::new();
         if self.checks_answers() {
-            let certificate = certificate_in(inclusion.certificate.as_ref())?;
-            headers = self.certified(&header, height, &certificate)?.value;
+            let certificate = decode_certificate(inclusion.certificate.as_ref())?;
+            headers = self.verify_certified_header(&header, height, &certificate)?.value;
             let epoch = certificate.statement.position.epoch;
             while (ends.len() as u64) < epoch.0 {
-                ends.extend(self.epoch_ends(Epoch(ends.len() as u64)..epoch)?);
+                ends.extend(self.fetch_epoch_end_proofs(Epoch(ends.len() as u64)..epoch)?);
             }
             let first = self.committee(Epoch(0))?;
             follow_all(first.genesis(), first.record().clone(), &ends).map_err(refuted)?;
@@ -71,12 +73,16 @@ impl Node {
 
     /// Fetches and verifies the transactions at `indexes` in a certified block. Transactions that the node's
     /// proof omits are missing from the result.
-    pub(super) fn excerpt(&self, height: Height, indexes: &[u32]) -> Result<Checked<Excerpt>, Fault> {
-        let view = match self.inclusion(height, indexes) {
+    pub(super) fn fetch_verified_excerpt(
+        &self,
+        height: Height,
+        indexes: &[u32],
+    ) -> Result<Checked<Excerpt>, Fault> {
+        let view = match self.fetch_inclusion_proof(height, indexes) {
             Err(Fault::Call(error)) if error.is_too_large() && indexes.len() > 1 => {
                 let (first, second) = indexes.split_at(indexes.len() / 2);
-                let mut both = self.excerpt(height, first)?;
-                both.value.entries.extend(self.excerpt(height, second)?.value.entries);
+                let mut both = self.fetch_verified_excerpt(height, first)?;
+                both.value.entries.extend(self.fetch_verified_excerpt(height, second)?.value.entries);
                 return Ok(both);
             }
             Err(Fault::Call(error)) => return Err(error.into()),
@@ -86,25 +92,27 @@ impl Node {
         if value.commitment.height != height {
             return Err(refuted(format!("it is not about block {height}")));
         }
-        let check = self.certified(&value.header, height, &certificate_in(view.certificate.as_ref())?)?.check;
+        let check = self
+            .verify_certified_header(&value.header, height, &decode_certificate(view.certificate.as_ref())?)?
+            .check;
         Ok(Checked { value, check })
     }
 
     /// Proves that a block is final.
-    pub(super) fn finality(&self, block: &Block) -> Result<Check, Fault> {
-        let certificate = certificate_in(self.covering_certificate(block.height())?.as_ref())?;
-        Ok(self.certified(&block.header, block.height(), &certificate)?.check)
+    pub(super) fn prove_finality(&self, block: &Block) -> Result<Check, Fault> {
+        let certificate = decode_certificate(self.covering_certificate(block.height())?.as_ref())?;
+        Ok(self.verify_certified_header(&block.header, block.height(), &certificate)?.check)
     }
 
     /// Checks that a finality certificate is valid for this block or for one of its descendants. Returns the
     /// headers that link the block to the certified block.
-    pub(super) fn certified(
+    pub(super) fn verify_certified_header(
         &self,
         header: &Header,
         height: Height,
         certificate: &Certificate,
     ) -> Result<Checked<Vec<Bytes>>, Fault> {
-        let check = self.certify(certificate)?;
+        let check = self.verify_certificate(certificate)?;
         let distance = certificate.statement.height.0.saturating_sub(height.0);
         let mut headers = Vec::new();
         for done in (0..distance).step_by(HEADERS as usize) {
@@ -121,10 +129,10 @@ impl Node {
 
     /// Fetches the proofs of which committee (validator set) took over at the end of each epoch in `epochs`.
     /// The result may cover only the start of the range, but is never empty.
-    pub(super) fn epoch_ends(&self, epochs: Range<Epoch>) -> Result<Vec<Succession>, Fault> {
+    pub(super) fn fetch_epoch_end_proofs(&self, epochs: Range<Epoch>) -> Result<Vec<Succession>, Fault> {
         let count = EPOCHS.min(epochs.end.0 - epochs.start.0);
         let all: Vec<Bytes> = match self.call("synod_epochs", json!([epochs.start.0, count])) {
-            Err(error) if is_unknown(&error) => {
+            Err(error) if is_unsupported_request(&error) => {
                 let proof = self.proof(Address::ZERO)?;
                 if let Some(end) = self.end_at_tip(&proof, epochs.start)? {
                     return Ok(vec![end]);
@@ -148,7 +156,7 @@ impl Node {
     /// that epoch's last block. The client must build it here because a node includes a committee change in
     /// account proofs only after the next epoch has a block.
     fn end_at_tip(&self, proof: &ProofView, epoch: Epoch) -> Result<Option<Succession>, Fault> {
-        let certificate = certificate_in(proof.certificate.as_ref())?;
+        let certificate = decode_certificate(proof.certificate.as_ref())?;
         if certificate.statement.position.epoch != epoch {
             return Ok(None);
         }
@@ -164,17 +172,17 @@ impl Node {
 
     pub(super) fn account_proof(&self, address: Address) -> Result<ProofView, CallError> {
         match self.call("synod_proof", json!([address, false])) {
-            Err(error) if is_unknown(&error) => self.proof(address),
+            Err(error) if is_unsupported_request(&error) => self.proof(address),
             proof => proof,
         }
     }
 
-    fn inclusion(&self, height: Height, indexes: &[u32]) -> Result<InclusionView, Fault> {
+    fn fetch_inclusion_proof(&self, height: Height, indexes: &[u32]) -> Result<InclusionView, Fault> {
         match self.call("synod_inclusion", json!([height, indexes])) {
-            Err(error) if is_unknown(&error) => {}
+            Err(error) if is_unsupported_request(&error) => {}
             view => return view.map_err(Fault::Call),
         }
-        let block = block_in(&self.block(BlockReference::Height(height), true)?)?;
+        let block = block_from_view(&self.block(BlockReference::Height(height), true)?)?;
         let ids = if indexes.is_empty() {
             Vec::new()
         } else {
@@ -184,7 +192,7 @@ impl Node {
                 .map(|transaction| transaction.id(self.checks.trust.genesis_hash))
                 .collect()
         };
-        let receipts: Option<Vec<_>> = self.transactions(&ids)?.into_iter().map(receipt_in).collect();
+        let receipts: Option<Vec<_>> = self.transactions(&ids)?.into_iter().map(receipt_from_view).collect();
         let receipts = receipts.ok_or_else(|| unproven("the node lacks a receipt of the block"))?;
         Ok(InclusionView::new(&block, &receipts, indexes.to_vec(), self.covering_certificate(height)?))
     }
@@ -198,16 +206,16 @@ impl Node {
 }
 
 /// Returns true if the error means that the node does not support the method or one of its parameters.
-fn is_unknown(error: &CallError) -> bool {
+fn is_unsupported_request(error: &CallError) -> bool {
     matches!(error, CallError::Refused(refusal) if matches!(refusal.code, ErrorCode::MethodNotFound | ErrorCode::Malformed))
 }
 
-pub(super) fn certificate_in(bytes: Option<&Bytes>) -> Result<Certificate, Fault> {
+pub(super) fn decode_certificate(bytes: Option<&Bytes>) -> Result<Certificate, Fault> {
     Certificate::from_bytes(bytes.ok_or_else(|| unproven("the block is not certified yet"))?).map_err(refuted)
 }
 
 /// Rebuilds a block from an RPC response with full transactions, and checks the body against the header.
-pub(super) fn block_in(view: &BlockView) -> Result<Block, Fault> {
+pub(super) fn block_from_view(view: &BlockView) -> Result<Block, Fault> {
     let HeaderView { version, parent, commitment, time, bits, nonce, .. } = view.header.clone();
     let reported = &view.commitment;
     let whole = if let BlockTransactions::Full(whole) = &view.transactions { &whole[..] } else { &[] };
@@ -239,7 +247,7 @@ pub(super) fn block_in(view: &BlockView) -> Result<Block, Fault> {
     Ok(block)
 }
 
-fn receipt_in(view: TransactionStatusView) -> Option<Receipt> {
+fn receipt_from_view(view: TransactionStatusView) -> Option<Receipt> {
     let ReceiptView { succeeded, gas_used, effective_fee, created, output, logs, .. } = view.receipt?;
     let logs =
         logs.into_iter().map(|LogView { address, topics, data }| Log { address, topics, data }).collect();

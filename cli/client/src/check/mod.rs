@@ -206,10 +206,10 @@ impl Node {
         self.checks_mut().store = Store::new(trust.folder.clone());
         self.checks_mut().trust = trust;
         let committees = loop {
-            match self.first_committees() {
+            match self.cached_or_genesis_committees() {
                 Ok(committees) => break committees,
                 Err(fault) => {
-                    if let Some(reason) = self.recover(fault)? {
+                    if let Some(reason) = self.handle_failed_verification(fault)? {
                         self.checks_mut().committees = Some(Err(reason));
                         return Ok(());
                     }
@@ -217,7 +217,7 @@ impl Node {
                 }
             }
         };
-        committees.correct(status);
+        committees.overwrite_from_genesis(status);
         self.checks_mut().committees = committees.exist().then(|| Ok(Mutex::new(committees)));
         let seen = self.checks.store.height();
         // Another command may have seen that block since the status was read.
@@ -243,12 +243,12 @@ impl Node {
 
     /// Returns the highest nonce that a wallet account is proven to have reached.
     pub fn proven_nonce(&self, account: Address) -> u64 {
-        self.checks.store.number(&format!("nonce-{account}"))
+        self.checks.store.read_number(&format!("nonce-{account}"))
     }
 
     /// Records that `account` is proven to have reached `nonce`.
     pub fn keep_nonce(&self, account: Address, nonce: u64) {
-        self.checks.store.raise(&format!("nonce-{account}"), nonce);
+        self.checks.store.store_if_greater(&format!("nonce-{account}"), nonce);
     }
 
     /// Stores a warning and passes it to the observer. Duplicate warnings are ignored.
@@ -303,7 +303,7 @@ impl Node {
             };
             let check = match if self.checks_answers() { prove(&mut value) } else { Ok(Check::Skipped) } {
                 Ok(check) => Some(check),
-                Err(fault) => self.recover(fault)?.map(Check::Unproven),
+                Err(fault) => self.handle_failed_verification(fault)?.map(Check::Unproven),
             };
             if let Some(check) = check {
                 return Ok(Checked { value, check });
@@ -313,7 +313,7 @@ impl Node {
 
     /// Handles a failed verification. Returns the reason why the response stays unproven, or `None` if the
     /// request must be repeated at the next node.
-    fn recover(&self, fault: Fault) -> Result<Option<String>, CallError> {
+    fn handle_failed_verification(&self, fault: Fault) -> Result<Option<String>, CallError> {
         match fault {
             Fault::Unusable(_) if self.ask_next("gives no proof that can be read") => Ok(None),
             Fault::Unusable(reason) | Fault::Unproven(reason) => Ok(Some(reason)),

@@ -13,7 +13,7 @@ use synod_types::proof::account::Account;
 use synod_types::transaction::Chain;
 use synod_types::{Address, Commitment, Epoch, Height, Transaction, TransactionId, U256, UnixMillis};
 
-use super::fetch::{block_in, certificate_in};
+use super::fetch::{block_from_view, decode_certificate};
 use super::proofs::{self, Entry, Excerpt};
 use super::{Check, Checked, Fault, refuted};
 use crate::node::{CallError, Node};
@@ -79,7 +79,7 @@ impl Node {
     pub fn proven_at(&self, positions: &[TransactionPosition]) -> Result<Transactions, CallError> {
         match self.prove_positions(positions.iter().copied()) {
             Ok(all) => Ok(all.into_values().flatten().collect()),
-            Err(fault) => self.recover(fault).map(|_| Vec::new()),
+            Err(fault) => self.handle_failed_verification(fault).map(|_| Vec::new()),
         }
     }
 
@@ -96,13 +96,17 @@ impl Node {
                 view.settled = false;
                 let block = match (full, &view.transactions) {
                     (false, BlockTransactions::Ids(ids)) if !ids.is_empty() => {
-                        block_in(&self.block(BlockReference::Height(view.height), true)?)?
+                        block_from_view(&self.block(BlockReference::Height(view.height), true)?)?
                     }
-                    _ => block_in(view)?,
+                    _ => block_from_view(view)?,
                 };
                 let is_full = full && !block.transactions.is_empty();
                 let built = BlockView::new(&block, is_full, self.checks.trust.genesis_hash);
-                compare("block", view, &BlockView { depth: view.depth, work: view.work, ..built })?;
+                compare_with_proven(
+                    "block",
+                    view,
+                    &BlockView { depth: view.depth, work: view.work, ..built },
+                )?;
                 let is_asked = match reference {
                     BlockReference::Genesis => view.height == Height(0),
                     BlockReference::Height(height) => view.height == height,
@@ -115,7 +119,7 @@ impl Node {
                 if !is_asked {
                     return Err(Fault::Refuted(format!("it gives block {} for {reference}", view.height)));
                 }
-                let check = self.finality(&block)?;
+                let check = self.prove_finality(&block)?;
                 view.settled = true;
                 view.depth = view.depth.max(1);
                 Ok(check)
@@ -135,11 +139,11 @@ impl Node {
                     view.members.iter().map(|member| json!([member.name, member.key, member.incarnation]));
                 let proven =
                     record.members.iter().map(|member| json!([member.name, member.key, member.incarnation]));
-                compare("members", &Value::from_iter(reported), &Value::from_iter(proven))?;
-                compare("ordering", &view.ordering, &record.ordering)?;
-                compare("base", &view.base, &record.base)?;
-                compare("quorum", &(view.quorum as usize), &quorums.quorum)?;
-                compare("faults", &(view.faults as usize), &quorums.faults)?;
+                compare_with_proven("members", &Value::from_iter(reported), &Value::from_iter(proven))?;
+                compare_with_proven("ordering", &view.ordering, &record.ordering)?;
+                compare_with_proven("base", &view.base, &record.base)?;
+                compare_with_proven("quorum", &(view.quorum as usize), &quorums.quorum)?;
+                compare_with_proven("faults", &(view.faults as usize), &quorums.faults)?;
                 Ok(self.proven_in(record.epoch))
             },
         )
@@ -149,7 +153,7 @@ impl Node {
     /// certified block. Returns `None` if the node cannot prove that block.
     pub fn proven_commitment(&self) -> Result<Option<Commitment>, CallError> {
         let prove = |commitment: &mut Option<Commitment>| {
-            let Checked { value, check } = self.excerpt(self.status()?.settled_height, &[])?;
+            let Checked { value, check } = self.fetch_verified_excerpt(self.status()?.settled_height, &[])?;
             *commitment = Some(value.commitment);
             Ok(check)
         };
@@ -177,18 +181,23 @@ impl Node {
             Check::Proven(None)
         } else {
             let given = self.account_proof(address)?;
-            compare("the address of its proof", &given.address, &address)?;
+            compare_with_proven("the address of its proof", &given.address, &address)?;
             let proof = proofs::account(&given).map_err(refuted)?;
             let Account { nonce, balance, code_hash } = proof.account;
             let height = given.height;
             let block_hash = given.block_hash;
             let code_hash = code_hash.map(|hash| *hash);
             proven = AccountView { nonce, balance, code_hash, height, block_hash, ..proven };
-            self.certified(&proof.header, height, &certificate_in(given.certificate.as_ref())?)?.check
+            self.verify_certified_header(
+                &proof.header,
+                height,
+                &decode_certificate(given.certificate.as_ref())?,
+            )?
+            .check
         };
         // New blocks may have arrived between the two responses, so compare only at equal heights.
         if view.height == proven.height {
-            compare("account", view, &proven)?;
+            compare_with_proven("account", view, &proven)?;
         }
         *view = AccountView { pending_nonce: proven.pending_nonce.max(proven.nonce), ..proven };
         Ok(check)
@@ -217,11 +226,11 @@ impl Node {
             };
             let no_proof = unusable.as_deref().unwrap_or("the transaction is in no certified block");
             for (id, Checked { value: view, check }) in ids.iter().zip(all) {
-                compare("id", &view.id.to_string(), &id.to_string())?;
+                compare_with_proven("id", &view.id.to_string(), &id.to_string())?;
                 *check = match proofs.get(id) {
-                    Some(Ok(proven)) => adopt(view, proven)?,
-                    Some(Err(reason)) => self.check_unproven(view, reason)?,
-                    None => self.check_unproven(view, no_proof)?,
+                    Some(Ok(proven)) => adopt_proven_status(view, proven)?,
+                    Some(Err(reason)) => self.verify_without_block(view, reason)?,
+                    None => self.verify_without_block(view, no_proof)?,
                 };
             }
             unusable.map_or(Ok(Check::Skipped), |reason| Err(Fault::Unusable(reason)))
@@ -230,7 +239,7 @@ impl Node {
     }
 
     /// Verifies the parts of a transaction that need no block: its id, signature and fields.
-    fn check_unproven(&self, view: &mut TransactionStatusView, reason: &str) -> Result<Check, Fault> {
+    fn verify_without_block(&self, view: &mut TransactionStatusView, reason: &str) -> Result<Check, Fault> {
         view.settled = false;
         if view.status != TransactionStatus::Included {
             view.receipt = None;
@@ -242,8 +251,8 @@ impl Node {
             let chain = Chain::native(committees.chain_id(), self.checks.trust.genesis_hash).at_its_widest();
             let signed = Transaction::from_bytes(&reported.raw).map_err(refuted)?;
             let signed = signed.verify(&Chain { takes_unprotected: true, ..chain }).map_err(refuted)?;
-            compare("id", &view.id.to_string(), &signed.id().to_string())?;
-            compare(
+            compare_with_proven("id", &view.id.to_string(), &signed.id().to_string())?;
+            compare_with_proven(
                 "transaction",
                 reported,
                 &TransactionView::new(signed.transaction(), view.id, signed.sender()),
@@ -262,9 +271,10 @@ impl Node {
         let mut all = HashMap::new();
         positions.for_each(|position| blocks.entry(position.height).or_default().push(position));
         for (height, positions) in blocks {
-            let Checked { value: excerpt, check } = match self
-                .excerpt(height, &Vec::from_iter(positions.iter().map(|position| position.index)))
-            {
+            let Checked { value: excerpt, check } = match self.fetch_verified_excerpt(
+                height,
+                &Vec::from_iter(positions.iter().map(|position| position.index)),
+            ) {
                 Err(Fault::Unproven(reason)) => {
                     all.extend(positions.iter().map(|position| (position.id, Err(reason.clone()))));
                     continue;
@@ -310,7 +320,10 @@ fn views(Excerpt { header, commitment, entries }: &Excerpt) -> impl Iterator<Ite
 
 /// Compares the status that the node reported with the proven status, ignoring the fields that depend on
 /// later blocks.
-fn adopt(view: &mut TransactionStatusView, proven: &Checked<TransactionStatusView>) -> Result<Check, Fault> {
+fn adopt_proven_status(
+    view: &mut TransactionStatusView,
+    proven: &Checked<TransactionStatusView>,
+) -> Result<Check, Fault> {
     // Different releases format the same revert data differently.
     if let (Some(reported), Some(receipt)) = (&mut view.receipt, &proven.value.receipt) {
         reported.reason.clone_from(&receipt.reason);
@@ -319,22 +332,26 @@ fn adopt(view: &mut TransactionStatusView, proven: &Checked<TransactionStatusVie
     view.block_time = view.block_time.or(proven.value.block_time);
     view.depth = view.depth.max(Some(1));
     let TransactionStatusView { depth, work_on_top, tip_height, .. } = *view;
-    compare("", view, &TransactionStatusView { depth, work_on_top, tip_height, ..proven.value.clone() })?;
+    compare_with_proven(
+        "",
+        view,
+        &TransactionStatusView { depth, work_on_top, tip_height, ..proven.value.clone() },
+    )?;
     Ok(proven.check.clone())
 }
 
 /// Compares a reported value with the proven value. The error names the first field that differs.
-fn compare<T: Serialize + PartialEq>(name: &str, reported: &T, proven: &T) -> Result<(), Fault> {
+fn compare_with_proven<T: Serialize + PartialEq>(name: &str, reported: &T, proven: &T) -> Result<(), Fault> {
     if reported == proven {
         return Ok(());
     }
     let reported = json!(reported);
     let proven = json!(proven);
     for (key, field) in reported.as_object().into_iter().flatten() {
-        compare(format!("{name}.{key}").trim_start_matches('.'), field, &proven[key])?;
+        compare_with_proven(format!("{name}.{key}").trim_start_matches('.'), field, &proven[key])?;
     }
     for (index, item) in reported.as_array().into_iter().flatten().enumerate() {
-        compare(&format!("{name}[{index}]"), item, &proven[index])?;
+        compare_with_proven(&format!("{name}[{index}]"), item, &proven[index])?;
     }
     Err(Fault::Refuted(format!(
         "it says that {name} is {:.100}, but it is {:.100}",

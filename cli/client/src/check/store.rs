@@ -36,23 +36,23 @@ impl Store {
         self.read("committees")
     }
 
-    pub(super) fn keep(&self, committees: &Committees) {
+    pub(super) fn save_committees(&self, committees: &Committees) {
         if let Some(path) = self.path_to_write("committees") {
             let _ = write_private(&path, &with_checksum(committees), Existing::Replace);
         }
     }
 
     pub(super) fn height(&self) -> Height {
-        Height(self.number("height"))
+        Height(self.read_number("height"))
     }
 
-    pub(super) fn number(&self, name: &str) -> u64 {
+    pub(super) fn read_number(&self, name: &str) -> u64 {
         self.read(name).max(locked(&self.numbers).get(name).copied()).unwrap_or_default()
     }
 
     /// Stores `number` under `name` if it is greater than the stored value.
-    pub(super) fn raise(&self, name: &str, number: u64) {
-        if number <= self.number(name) {
+    pub(super) fn store_if_greater(&self, name: &str, number: u64) {
+        if number <= self.read_number(name) {
             return;
         }
         locked(&self.numbers).insert(name.to_owned(), number);
@@ -60,7 +60,7 @@ impl Store {
             && let Ok(file) = File::options().create(true).truncate(false).write(true).open(path)
             && file.lock().is_ok()
         {
-            let _ = file.write_all_at(&with_checksum(&self.number(name)), 0);
+            let _ = file.write_all_at(&with_checksum(&self.read_number(name)), 0);
         }
     }
 

@@ -25,22 +25,22 @@ impl Node {
     /// Fails with a [`CallError`], like the other calls. Some of the transactions may have been accepted
     /// anyway.
     pub fn submit_all(&self, raw: &[Bytes]) -> Result<Answers<SubmitView>, CallError> {
-        self.batch("synod_submit", raw, |raw| json!([raw]))
+        self.call_in_batches("synod_submit", raw, |raw| json!([raw]))
     }
 
     /// Calls `synod_transaction` for each id.
     pub fn transactions(&self, ids: &[TransactionId]) -> Result<Vec<TransactionStatusView>, CallError> {
-        self.all("synod_transaction", ids, |id| json!([id.to_string()]))
+        self.call_for_each("synod_transaction", ids, |id| json!([id.to_string()]))
     }
 
     /// Calls `synod_account` for each address, at the chain tip.
     pub fn accounts(&self, addresses: &[Address]) -> Result<Vec<AccountView>, CallError> {
-        self.all("synod_account", addresses, |address| json!([address]))
+        self.call_for_each("synod_account", addresses, |address| json!([address]))
     }
 
     /// Calls `synod_call` for each request, on the state of the block `at`.
     pub fn calls(&self, requests: &[CallRequest], at: BlockReference) -> Result<Vec<CallView>, CallError> {
-        self.all("synod_call", requests, |request| json!([request, at]))
+        self.call_for_each("synod_call", requests, |request| json!([request, at]))
     }
 
     /// Runs each contract call on the state of its block, and returns the first bytes of each output. An
@@ -66,7 +66,9 @@ impl Node {
     ) -> Result<Vec<Option<CallView>>, CallError> {
         let mut answers = Vec::with_capacity(calls.len());
         for group in calls.chunks(QUESTIONS) {
-            for (call, answer) in group.iter().zip(self.batch("synod_call", group, |call| json!(call))?) {
+            for (call, answer) in
+                group.iter().zip(self.call_in_batches("synod_call", group, |call| json!(call))?)
+            {
                 let answer: Result<CallView, _> = match answer {
                     Err(refusal) if refusal.code == ErrorCode::LimitExceeded => {
                         self.call("synod_call", json!(call))
@@ -87,21 +89,21 @@ impl Node {
     }
 
     /// Calls `method` once for each argument. Fails if the node rejects any of the calls.
-    fn all<A, T: DeserializeOwned>(
+    fn call_for_each<A, T: DeserializeOwned>(
         &self,
         method: &str,
         arguments: &[A],
         params: impl Fn(&A) -> Value,
     ) -> Result<Vec<T>, CallError> {
         self.with_failover(method, || {
-            let answers = self.batch(method, arguments, &params)?;
+            let answers = self.call_in_batches(method, arguments, &params)?;
             answers.into_iter().map(|answer| answer.map_err(|refusal| self.refusal(refusal))).collect()
         })
     }
 
     /// Sends the calls in batches, halving the batch size whenever a node or a proxy rejects a batch as too
     /// large.
-    fn batch<A, T: DeserializeOwned>(
+    fn call_in_batches<A, T: DeserializeOwned>(
         &self,
         method: &str,
         mut arguments: &[A],
@@ -111,7 +113,7 @@ impl Node {
         let mut size = BATCH;
         while !arguments.is_empty() {
             let (now, later) = arguments.split_at(size.min(arguments.len()));
-            match self.one_batch(method, now.iter().map(&params)) {
+            match self.send_batch(method, now.iter().map(&params)) {
                 Err(error) if error.is_too_large() && now.len() > 1 => size = now.len() / 2,
                 answered => {
                     answers.extend(answered?);
@@ -122,7 +124,7 @@ impl Node {
         Ok(answers)
     }
 
-    fn one_batch<T: DeserializeOwned>(
+    fn send_batch<T: DeserializeOwned>(
         &self,
         method: &str,
         params: impl ExactSizeIterator<Item = Value>,
@@ -131,7 +133,7 @@ impl Node {
         let request = client::batch_request(method, params);
         let body = self.post(method, &request, self.timeout)?;
         client::batch_answer(&body, calls)
-            .map_err(|error| self.garbled(method, &error))?
+            .map_err(|error| self.unparsable_response_error(method, &error))?
             .map_err(|refusal| self.refusal(refusal))
     }
 }

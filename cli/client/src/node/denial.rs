@@ -30,7 +30,7 @@ pub(super) fn unauthorized(url: &Url) -> Failure {
 }
 
 /// Returns the failure for a failed TLS handshake.
-pub(super) fn insecure(url: &Url, error: &TlsError) -> Failure {
+pub(super) fn tls_failure(url: &Url, error: &TlsError) -> Failure {
     let hint = match error {
         TlsError::UnknownAuthority => {
             "pass the certificate of the proxy or of its authority with --rpc-ca FILE"

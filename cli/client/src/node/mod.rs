@@ -9,7 +9,7 @@
 pub mod batch;
 mod catalogue;
 pub mod denial;
-mod several;
+mod failover;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -127,7 +127,7 @@ impl Node {
 
     /// Returns the URL of the node that is currently queried.
     pub fn url(&self) -> &Url {
-        &self.located().url
+        &self.current_node().url
     }
 
     /// Calls `synod_status`.
@@ -341,7 +341,8 @@ impl Node {
         let request = client::request(self.next_request.fetch_add(1, Ordering::Relaxed), method, params);
         self.with_failover(method, || {
             let body = self.post(method, &request, timeout)?;
-            let answer = client::answer(&body).map_err(|error| self.garbled(method, &error))?;
+            let answer =
+                client::answer(&body).map_err(|error| self.unparsable_response_error(method, &error))?;
             answer.map_err(|refusal| self.refusal(refusal))
         })
     }
@@ -349,10 +350,11 @@ impl Node {
     fn post(&self, method: &str, request: &[u8], timeout: Duration) -> Result<Vec<u8>, CallError> {
         let time_limit = RequestTimeout::of(timeout).unless(self.interrupted());
         match &self.pool {
-            Some(pool) => pool.post(self.url(), request, time_limit).map_err(|error| self.no_answer(error)),
-            None => {
-                http::post(self.url(), request, time_limit).map_err(|error| self.no_answer_to(method, error))
+            Some(pool) => {
+                pool.post(self.url(), request, time_limit).map_err(|error| self.convert_http_error(error))
             }
+            None => http::post(self.url(), request, time_limit)
+                .map_err(|error| self.diagnose_http_error(method, error)),
         }
     }
 
@@ -369,7 +371,7 @@ impl Node {
         CallError::Refused(refusal)
     }
 
-    fn located(&self) -> &Located {
+    fn current_node(&self) -> &Located {
         &self.candidates[self.current.load(Ordering::Relaxed)]
     }
 
@@ -379,10 +381,10 @@ impl Node {
 
     /// Converts an HTTP error into a call error. A node serves `synod_status` without a worker thread, so a
     /// node that still returns its status after a timeout is reported as busy rather than down.
-    fn no_answer_to(&self, method: &str, error: HttpError) -> CallError {
+    fn diagnose_http_error(&self, method: &str, error: HttpError) -> CallError {
         let may_be_busy = matches!(error, HttpError::Timeout(_)) && method != "synod_status";
         if !may_be_busy || self.status_within(STATUS_TIMEOUT).is_err() {
-            return self.no_answer(error);
+            return self.convert_http_error(error);
         }
         let message =
             format!("the node at {} is busy: it runs, but did not answer {method} in time", self.url());
@@ -392,32 +394,34 @@ impl Node {
         )
     }
 
-    fn no_answer(&self, error: HttpError) -> CallError {
+    fn convert_http_error(&self, error: HttpError) -> CallError {
         let message = format!("the node at {} does not answer: {error}", self.url());
         let failure = Failure::new(Exit::Unreachable, codes::NODE_UNREACHABLE, message)
-            .hint(&self.located().how_to_start);
+            .hint(&self.current_node().how_to_start);
         match error {
             HttpError::Interrupted => CallError::Interrupted,
             HttpError::Connect(_) => CallError::Unreachable(failure),
             HttpError::Unauthorized => CallError::Denied(denial::unauthorized(self.url())),
             HttpError::Exposed => CallError::Denied(denial::exposed(self.url())),
-            HttpError::Tls(error) => CallError::Denied(denial::insecure(self.url(), &error)),
+            HttpError::Tls(error) => CallError::Denied(denial::tls_failure(self.url(), &error)),
             HttpError::TooLarge => CallError::Denied(
                 Failure::failed(TOO_LARGE, format!("the proxy at {} answers {error}", self.url()))
                     .hint("raise the proxy's limit on the size of requests, or ask another node with --rpc"),
             ),
-            HttpError::Answer(_) => CallError::Silent(self.stranger(&error.to_string())),
+            HttpError::Answer(_) => CallError::Silent(self.incompatible_node_failure(&error.to_string())),
             HttpError::Broken(_) | HttpError::Timeout(_) | HttpError::Gateway(_) => {
                 CallError::Silent(failure)
             }
         }
     }
 
-    fn garbled(&self, method: &str, error: &serde_json::Error) -> CallError {
-        CallError::Silent(self.stranger(&format!("cannot read its answer to {method}: {error}")))
+    fn unparsable_response_error(&self, method: &str, error: &serde_json::Error) -> CallError {
+        CallError::Silent(
+            self.incompatible_node_failure(&format!("cannot read its answer to {method}: {error}")),
+        )
     }
 
-    fn stranger(&self, problem: &str) -> Failure {
+    fn incompatible_node_failure(&self, problem: &str) -> Failure {
         let message = format!("{} is not a Synod node of this version: {problem}", self.url());
         Failure::new(Exit::Unreachable, UNREADABLE, message)
             .hint("name a node's RPC address with --rpc http://HOST:PORT, or its proxy's with https://")
@@ -457,7 +461,7 @@ impl From<CallError> for Failure {
 /// "the node reports" or "the node advises". For a rejected transaction, a built-in hint replaces the node's
 /// hint.
 pub fn refused(refusal: &Refusal) -> Failure {
-    let node_hint = if is_ledgers(refusal.code) {
+    let node_hint = if is_transaction_rejection(refusal.code) {
         None
     } else {
         refusal.hint.as_ref().map(|hint| format!("the node advises: {hint}"))
@@ -473,7 +477,7 @@ pub fn refused(refusal: &Refusal) -> Failure {
 /// Converts a rejection that this program produced itself into a failure with the same code, message and
 /// hint.
 pub fn refused_locally(refusal: &Refusal) -> Failure {
-    let exit = if is_ledgers(refusal.code) { Exit::Refused } else { Exit::Failed };
+    let exit = if is_transaction_rejection(refusal.code) { Exit::Refused } else { Exit::Failed };
     let mut failure = Failure::new(exit, refusal.code.as_str(), shown(&refusal.message));
     if let Some(hint) = &refusal.hint {
         failure = failure.hint(shown(hint));
@@ -485,7 +489,7 @@ pub fn refused_locally(refusal: &Refusal) -> Failure {
 }
 
 /// Returns true if the code reports a problem with the transaction, rather than with the node or the request.
-pub fn is_ledgers(code: ErrorCode) -> bool {
+pub fn is_transaction_rejection(code: ErrorCode) -> bool {
     use ErrorCode::{
         BadSignature, Expired, FeeTooLow, GasTooLow, InsufficientFunds, NonceTooHigh, NonceTooLow,
         NotPermitted, PoolFull, ReplacementUnderpriced, TooLarge, WeakKey, WrongChain,

@@ -72,8 +72,8 @@ impl ProofFile {
             && let Some(first) = EpochRecord::first(genesis)
         {
             let (committee, weakest) =
-                committee(block, genesis.hash(), first).map_err(TrustError::Invalid)?;
-            return certified(block, &committee, weakest).map_err(TrustError::Invalid);
+                derive_committee(block, genesis.hash(), first).map_err(TrustError::Invalid)?;
+            return verify_certificate(block, &committee, weakest).map_err(TrustError::Invalid);
         }
         match block.header.bits {
             // A committee's blocks have no proof of work, so their `bits` field is zero.
@@ -88,7 +88,7 @@ impl ProofFile {
             }
             _ if block.height == Height(0) => Ok(TrustBasis::Work { work: U256::ZERO.to_string() }),
             _ => {
-                let work = work_of(&block.header, hash).map_err(TrustError::Invalid)?;
+                let work = verified_work(&block.header, hash).map_err(TrustError::Invalid)?;
                 Ok(TrustBasis::Work { work: work.to_string() })
             }
         }
@@ -97,7 +97,7 @@ impl ProofFile {
 
 /// Derives the block's committee by following the proof's committee changes from the genesis. Also returns
 /// the first epoch whose protocol does not tolerate Byzantine members, if there is one.
-fn committee(
+fn derive_committee(
     claim: &ClaimedBlock,
     genesis: B256,
     first: EpochRecord,
@@ -110,7 +110,7 @@ fn committee(
     Ok((committee, weakest))
 }
 
-fn certified(
+fn verify_certificate(
     claim: &ClaimedBlock,
     committee: &Committee,
     weakest: Option<EpochRecord>,
@@ -131,7 +131,7 @@ fn certified(
 }
 
 /// Verifies the header's proof of work, and returns the expected number of hashes needed to meet its target.
-fn work_of(header: &Header, hash: BlockHash) -> Result<U256, String> {
+fn verified_work(header: &Header, hash: BlockHash) -> Result<U256, String> {
     let target = Target::from_compact(header.bits).map_err(|error| error.to_string())?;
     if target.is_met_by(hash) {
         Ok(target.work().0)

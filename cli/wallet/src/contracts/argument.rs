@@ -87,7 +87,7 @@ impl Reader<'_> {
         }
         let numbered = |error: number::NumberError| format!("{} {error}", in_quotes(trimmed));
         Ok(match wanted {
-            DynSolType::Bool => DynSolValue::Bool(boolean(trimmed)?),
+            DynSolType::Bool => DynSolValue::Bool(parse_bool(trimmed)?),
             DynSolType::Uint(bits) => {
                 DynSolValue::Uint(number::unsigned(trimmed, *bits).map_err(numbered)?, *bits)
             }
@@ -98,11 +98,13 @@ impl Reader<'_> {
             DynSolType::Bytes => DynSolValue::Bytes(bytes(trimmed)?),
             DynSolType::FixedBytes(length) => {
                 let mut word = [0; 32];
-                let given = exactly(trimmed, *length)?;
+                let given = parse_fixed_bytes(trimmed, *length)?;
                 word[..*length].copy_from_slice(&given);
                 DynSolValue::FixedBytes(word.into(), *length)
             }
-            DynSolType::Function => DynSolValue::Function(Function::from_slice(&exactly(trimmed, 24)?)),
+            DynSolType::Function => {
+                DynSolValue::Function(Function::from_slice(&parse_fixed_bytes(trimmed, 24)?))
+            }
             DynSolType::String => DynSolValue::String(trimmed.to_owned()),
             DynSolType::Array(of) => DynSolValue::Array(self.items(of, components, trimmed, depth)?),
             DynSolType::FixedArray(of, length) => {
@@ -129,7 +131,7 @@ impl Reader<'_> {
         text: &str,
         depth: usize,
     ) -> Result<Vec<DynSolValue>, String> {
-        let parts = split(inside(text, ["[]", "()"])?)?;
+        let parts = split(strip_brackets(text, ["[]", "()"])?)?;
         if matches!(of, DynSolType::Uint(_) | DynSolType::Int(_)) {
             self.doubts.borrow_mut().extend(demand_whole_numbers(&parts)?);
         }
@@ -144,9 +146,9 @@ impl Reader<'_> {
         depth: usize,
     ) -> Result<Vec<DynSolValue>, String> {
         let parts = if text.starts_with('{') {
-            by_name(components, text)?
+            split_named_members(components, text)?
         } else {
-            split(inside(text, ["()", "[]"])?)?
+            split(strip_brackets(text, ["()", "[]"])?)?
         };
         if parts.len() != types.len() {
             return Err(format!(
@@ -163,9 +165,9 @@ impl Reader<'_> {
 }
 
 /// Splits a `{name: value}` object, and returns its values in the order of the struct's members.
-fn by_name<'t>(components: &[Param], text: &'t str) -> Result<Vec<&'t str>, String> {
+fn split_named_members<'t>(components: &[Param], text: &'t str) -> Result<Vec<&'t str>, String> {
     let mut values = Vec::new();
-    for part in split_members(inside(text, ["{}", "{}"])?)? {
+    for part in split_members(strip_brackets(text, ["{}", "{}"])?)? {
         let (name, value) = member(part)
             .ok_or_else(|| format!("{} is not a struct member: write name: value", in_quotes(part)))?;
         values.push((unquote(name)?, value));
@@ -186,7 +188,7 @@ fn by_name<'t>(components: &[Param], text: &'t str) -> Result<Vec<&'t str>, Stri
     components.iter().map(value).collect()
 }
 
-fn boolean(text: &str) -> Result<bool, String> {
+fn parse_bool(text: &str) -> Result<bool, String> {
     match text {
         "true" | "True" => Ok(true),
         "false" | "False" => Ok(false),
@@ -202,7 +204,7 @@ fn bytes(text: &str) -> Result<Vec<u8>, String> {
         .map_err(|_| format!("{} is not bytes: write pairs of hex digits after 0x", in_quotes(text)))
 }
 
-fn exactly(text: &str, length: usize) -> Result<Vec<u8>, String> {
+fn parse_fixed_bytes(text: &str, length: usize) -> Result<Vec<u8>, String> {
     let given = bytes(text)?;
     if given.len() == length {
         return Ok(given);
@@ -212,7 +214,7 @@ fn exactly(text: &str, length: usize) -> Result<Vec<u8>, String> {
 
 /// Strips the enclosing brackets from `text`. Both of `pairs` are accepted, but the error message names only
 /// the first.
-fn inside<'t>(text: &'t str, pairs: [&str; 2]) -> Result<&'t str, String> {
+fn strip_brackets<'t>(text: &'t str, pairs: [&str; 2]) -> Result<&'t str, String> {
     let between = |pair: &str| {
         let (open, close) = pair.split_at(1);
         text.strip_prefix(open)?.strip_suffix(close)

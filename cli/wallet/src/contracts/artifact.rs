@@ -49,22 +49,23 @@ impl Artifact {
     /// Fails if the input is unreadable or invalid, or does not select exactly one contract.
     pub fn load(named: &str) -> Outcome<Self> {
         if (named.starts_with("0x") || named.starts_with("0X")) && !Path::new(named).exists() {
-            return Self::raw(named).ok_or_else(|| malformed("this", "it is not hex"));
+            return Self::from_raw_bytecode(named).ok_or_else(|| malformed("this", "it is not hex"));
         }
         let (path, contract) = split(named);
-        if let Some(failure) = uncompiled(path, contract) {
+        if let Some(failure) = source_file_error(path, contract) {
             return Err(failure);
         }
-        let text = read_text(Path::new(path), LENGTH_LIMIT).map_err(|error| unread(&error))?;
+        let text = read_text(Path::new(path), LENGTH_LIMIT).map_err(|error| read_error(&error))?;
         let text = files::json(&text);
         if !text.trim_start().starts_with(['{', '[']) {
-            return Self::raw(&text).ok_or_else(|| malformed(path, "it is neither JSON nor hex"));
+            return Self::from_raw_bytecode(&text)
+                .ok_or_else(|| malformed(path, "it is neither JSON nor hex"));
         }
-        let all = compiler::contracts(&text, &compiler::stem(path))
+        let all = compiler::parse_contracts(&text, &compiler::stem(path))
             .map_err(|error| malformed(path, &format!("its JSON is not valid: {error}")))?;
-        let known = all.iter().map(whole_name).collect();
-        let found = choose(all, contract, path)?;
-        let abi = interface(found.abi).map_err(|error| {
+        let known = all.iter().map(qualified_name).collect();
+        let found = choose_contract(all, contract, path)?;
+        let abi = parse_abi(found.abi).map_err(|error| {
             malformed(path, &format!("cannot read the interface of {}: {error}", shown(&found.name)))
         })?;
         let name = Some(found.name).filter(|name| !name.is_empty());
@@ -102,12 +103,12 @@ impl Artifact {
 
     /// Parses bytecode without an ABI, as `solc --bin` writes it. Comments below the code name the library of
     /// each placeholder.
-    fn raw(text: &str) -> Option<Self> {
+    fn from_raw_bytecode(text: &str) -> Option<Self> {
         let (notes, lines): (Vec<&str>, Vec<&str>) = text.lines().partition(|line| line.starts_with("//"));
         let known =
             notes.iter().filter_map(|note| Some(note.split_once("-> ")?.1.trim().to_owned())).collect();
         let digits: String = lines.concat().split_whitespace().collect();
-        let digits = compiler::digits(&digits).to_owned();
+        let digits = compiler::strip_hex_decoration(&digits).to_owned();
         let is_hex =
             |text: &str| text.len().is_multiple_of(2) && text.bytes().all(|byte| byte.is_ascii_hexdigit());
         // The digits may contain placeholders for libraries.
@@ -119,11 +120,11 @@ impl Artifact {
 
 /// Parses an ABI given as a JSON array, as a string that contains JSON, or as a list of human-readable
 /// signatures.
-fn interface(abi: Value) -> serde_json::Result<Option<JsonAbi>> {
+fn parse_abi(abi: Value) -> serde_json::Result<Option<JsonAbi>> {
     match abi {
         Value::Null => Ok(None),
         // Old compilers wrote the interface as a string inside the JSON.
-        Value::String(text) => interface(Value::Array(serde_json::from_str(&text)?)),
+        Value::String(text) => parse_abi(Value::Array(serde_json::from_str(&text)?)),
         abi if nesting::of_json(&abi) > DEEPEST => {
             Err(Error::custom(format!("a type has more than {DEEPEST} arrays and structs within each other")))
         }
@@ -145,14 +146,19 @@ fn split(named: &str) -> (&str, Option<&str>) {
     colons().rfind(|(path, _)| Path::new(path).exists()).or_else(|| colons().next()).unwrap_or((named, None))
 }
 
-fn choose(mut all: Vec<Found>, contract: Option<&str>, path: &str) -> Outcome<Found> {
-    let names: Vec<String> = all.iter().map(|candidate| reference(candidate, &all)).collect();
+fn choose_contract(mut all: Vec<Found>, contract: Option<&str>, path: &str) -> Outcome<Found> {
+    let names: Vec<String> = all.iter().map(|candidate| unambiguous_name(candidate, &all)).collect();
     if let Some(contract) = contract {
         // An exact match takes precedence over a suffix match.
-        let is_exact = |candidate: &Found| candidate.name == contract || whole_name(candidate) == contract;
+        let is_exact =
+            |candidate: &Found| candidate.name == contract || qualified_name(candidate) == contract;
         let exact = all.iter().any(is_exact);
         all.retain(|candidate| {
-            if exact { is_exact(candidate) } else { whole_name(candidate).ends_with(&format!("/{contract}")) }
+            if exact {
+                is_exact(candidate)
+            } else {
+                qualified_name(candidate).ends_with(&format!("/{contract}"))
+            }
         });
     }
     // Ignore interfaces if there is a deployable contract.
@@ -165,16 +171,16 @@ fn choose(mut all: Vec<Found>, contract: Option<&str>, path: &str) -> Outcome<Fo
             let message = format!("{} has no contract called {}", shown(path), shown(contract));
             let failure = Failure::usage(codes::NO_CONTRACT, message);
             Err(match suggest::nearest(contract, names.iter().map(String::as_str)) {
-                Some(meant) => failure.hint(format!("did you mean {}?", word(path, meant))),
-                None => failure.hint(format!("it has {}", list(&names))),
+                Some(meant) => failure.hint(format!("did you mean {}?", quoted_file_and_name(path, meant))),
+                None => failure.hint(format!("it has {}", format_names(&names))),
             })
         }
         (0, None) => Err(malformed(path, "it contains no contract")),
         _ => {
-            let open: Vec<String> = all.iter().map(|candidate| reference(candidate, &all)).collect();
-            let message = format!("{} holds several contracts: {}", shown(path), list(&open));
+            let open: Vec<String> = all.iter().map(|candidate| unambiguous_name(candidate, &all)).collect();
+            let message = format!("{} holds several contracts: {}", shown(path), format_names(&open));
             Err(Failure::usage(codes::WHICH_CONTRACT, message)
-                .hint(format!("name one: {}", word(path, &open[0]))))
+                .hint(format!("name one: {}", quoted_file_and_name(path, &open[0]))))
         }
     }
 }
@@ -184,7 +190,7 @@ fn has_code(found: &Found) -> bool {
 }
 
 /// Returns a contract's fully qualified name, such as `contracts/Box.sol:Box`.
-fn whole_name(found: &Found) -> String {
+fn qualified_name(found: &Found) -> String {
     match &found.source {
         Some(source) => format!("{source}:{}", found.name),
         None => found.name.clone(),
@@ -192,14 +198,14 @@ fn whole_name(found: &Found) -> String {
 }
 
 /// Returns the contract's plain name if it is unique in `all`, and otherwise its fully qualified name.
-fn reference(found: &Found, all: &[Found]) -> String {
+fn unambiguous_name(found: &Found, all: &[Found]) -> String {
     match all.iter().filter(|other| other.name == found.name).count() {
         0 | 1 => found.name.clone(),
-        _ => whole_name(found),
+        _ => qualified_name(found),
     }
 }
 
-fn list(names: &[String]) -> String {
+fn format_names(names: &[String]) -> String {
     let listed: Vec<_> = names.iter().take(LISTED).map(|name| shown(name)).collect();
     match names.len().saturating_sub(LISTED) {
         0 => listed.join(", "),
@@ -208,13 +214,13 @@ fn list(names: &[String]) -> String {
 }
 
 /// Formats `FILE:NAME`, quoted for the shell if needed.
-fn word(path: &str, name: &str) -> String {
+fn quoted_file_and_name(path: &str, name: &str) -> String {
     shell_word(format!("{path}:{name}"))
 }
 
 /// Returns an error if `path` is a source file instead of an artifact. The hint gives the command that
 /// compiles it.
-fn uncompiled(path: &str, contract: Option<&str>) -> Option<Failure> {
+fn source_file_error(path: &str, contract: Option<&str>) -> Option<Failure> {
     let file = Path::new(path);
     let compiler = match file.extension()?.to_str()? {
         "sol" => "solc --evm-version cancun --optimize --combined-json abi,bin",
@@ -231,14 +237,14 @@ fn uncompiled(path: &str, contract: Option<&str>) -> Option<Failure> {
     }
     let source = shell_word(path);
     let built = format!("{stem}.json");
-    let artifact = contract.map_or_else(|| shell_word(&built), |name| word(&built, name));
+    let artifact = contract.map_or_else(|| shell_word(&built), |name| quoted_file_and_name(&built, name));
     let hint =
         format!("compile it with `{compiler} {source} > {}`, and give {artifact} instead", shell_word(built));
     let message = format!("{} is source code, not a compiled contract", shown(path));
     file.exists().then(|| Failure::usage(codes::BAD_ARTIFACT, message).hint(hint))
 }
 
-fn unread(error: &FileError) -> Failure {
+fn read_error(error: &FileError) -> Failure {
     let (exit, code) = match error {
         FileError::Read { .. } => (Exit::Failed, codes::FILE),
         _ => (Exit::Usage, codes::BAD_ARTIFACT),

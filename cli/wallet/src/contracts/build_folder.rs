@@ -77,7 +77,7 @@ impl BuildFolder {
         // Foundry adds the compiler's version or the profile if it builds a contract twice: `Box.0.8.30.json`.
         let file_name = path.file_name().unwrap_or_default().to_string_lossy();
         let stem = file_name.split('.').next().unwrap_or_default();
-        let contracts = compiler::contracts(&files::json(&text), stem);
+        let contracts = compiler::parse_contracts(&files::json(&text), stem);
         let mut contracts = contracts.map_err(|error| in_file(format!("its JSON is not valid: {error}")))?;
         // Hardhat keeps an old output for as long as any of its contracts is current, so an output only fills gaps.
         if is_compiler_output(path) {

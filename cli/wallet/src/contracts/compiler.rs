@@ -60,7 +60,7 @@ pub(super) struct Code {
 ///
 /// # Errors
 /// Fails if the text is not valid JSON. The error includes the line number.
-pub(super) fn contracts(text: &str, stem: &str) -> serde_json::Result<Vec<Found>> {
+pub(super) fn parse_contracts(text: &str, stem: &str) -> serde_json::Result<Vec<Found>> {
     if text.trim_start().starts_with('[') {
         let abi = serde_json::from_str(text)?;
         return Ok(vec![Found { name: stem.to_owned(), abi, ..Found::default() }]);
@@ -76,7 +76,7 @@ pub(super) fn contracts(text: &str, stem: &str) -> serde_json::Result<Vec<Found>
 }
 
 /// Strips surrounding whitespace, quotes and the `0x` prefix from a hex string.
-pub(super) fn digits(text: &str) -> &str {
+pub(super) fn strip_hex_decoration(text: &str) -> &str {
     let text = text.trim_matches(|letter: char| letter.is_whitespace() || letter == '"');
     text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")).unwrap_or(text)
 }
@@ -176,7 +176,7 @@ impl Document {
             if let Some(text) = code.object.as_str() {
                 let lists = [&code.immutable_references, &self.immutable_references];
                 let immutables = lists.into_iter().find_map(|list| Deserialize::deserialize(list).ok());
-                return RuntimeCode { digits: digits(text).to_owned(), immutables };
+                return RuntimeCode { digits: strip_hex_decoration(text).to_owned(), immutables };
             }
         }
         RuntimeCode::default()
@@ -207,7 +207,7 @@ impl Entry {
 impl From<Bytecode> for Code {
     fn from(code: Bytecode) -> Self {
         let text = code.object.as_str().unwrap_or_default();
-        Self { digits: digits(text).to_owned(), links: code.link_references.0 }
+        Self { digits: strip_hex_decoration(text).to_owned(), links: code.link_references.0 }
     }
 }
 

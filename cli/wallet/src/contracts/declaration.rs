@@ -47,12 +47,12 @@ impl<'a> Declaration<'a> {
         if name.is_empty() || !name.chars().all(is_name) {
             return None;
         }
-        let (inputs, rest) = brackets(&text[text.find('(')?..])?;
+        let (inputs, rest) = split_parenthesised(&text[text.find('(')?..])?;
         let (attributes, outputs) = match rest.split_once("returns") {
-            Some((attributes, outputs)) => (attributes, brackets(outputs.trim_start())?.0),
+            Some((attributes, outputs)) => (attributes, split_parenthesised(outputs.trim_start())?.0),
             None => {
                 if rest.trim_start_matches([' ', ':']).starts_with('(') {
-                    ("", brackets(rest.trim_start_matches([' ', ':']))?.0)
+                    ("", split_parenthesised(rest.trim_start_matches([' ', ':']))?.0)
                 } else {
                     (rest, "")
                 }
@@ -62,8 +62,8 @@ impl<'a> Declaration<'a> {
         let mutability = MUTABILITIES.iter().find(|(word, _)| words().any(|attribute| attribute == *word));
         Some(Self {
             name,
-            inputs: list(inputs)?,
-            outputs: list(outputs)?,
+            inputs: parse_parameters(inputs)?,
+            outputs: parse_parameters(outputs)?,
             mutability: mutability.map_or("", |(_, whole)| whole),
         })
     }
@@ -72,15 +72,15 @@ impl<'a> Declaration<'a> {
     pub fn is_of(&self, function: &Function) -> bool {
         let types =
             function.inputs.iter().map(|param: &Param| (param.selector_type(), param.internal_type()));
-        self.fits(types)
+        self.has_parameter_types(types)
     }
 
     /// Returns true if an event's `inputs` have the declared parameter types.
     pub fn is_of_event(&self, inputs: &[EventParam]) -> bool {
-        self.fits(inputs.iter().map(|param| (param.selector_type(), param.internal_type())))
+        self.has_parameter_types(inputs.iter().map(|param| (param.selector_type(), param.internal_type())))
     }
 
-    fn fits<'p, T: AsRef<str>>(
+    fn has_parameter_types<'p, T: AsRef<str>>(
         &self,
         mut types: impl ExactSizeIterator<Item = (T, Option<&'p InternalType>)>,
     ) -> bool {
@@ -88,7 +88,7 @@ impl<'a> Declaration<'a> {
             && self.inputs.iter().all(|input| {
                 let is_same = |(whole, internal): (T, Option<&InternalType>)| {
                     whole.as_ref() == input.kind
-                        || internal.is_some_and(|internal_type| is_called(internal_type, &input.kind))
+                        || internal.is_some_and(|internal_type| has_source_name(internal_type, &input.kind))
                 };
                 types.next().is_some_and(is_same)
             })
@@ -108,25 +108,25 @@ impl<'a> Declaration<'a> {
         }
         let Ok(AbiItem::Function(function)) = AbiItem::parse(whole.trim_end()) else { return None };
         let mut function = function.into_owned();
-        name_members(&mut function.inputs, &self.inputs);
-        name_members(&mut function.outputs, &self.outputs);
+        restore_member_names(&mut function.inputs, &self.inputs);
+        restore_member_names(&mut function.outputs, &self.outputs);
         Some(function)
     }
 }
 
 /// Restores the names of the structs' members, which the ABI library's parser drops.
-fn name_members(parameters: &mut [Param], declared: &[Declared<'_>]) {
+fn restore_member_names(parameters: &mut [Param], declared: &[Declared<'_>]) {
     for (parameter, declared) in parameters.iter_mut().zip(declared) {
         for (component, member) in parameter.components.iter_mut().zip(&declared.members) {
             member.name.clone_into(&mut component.name);
         }
-        name_members(&mut parameter.components, &declared.members);
+        restore_member_names(&mut parameter.components, &declared.members);
     }
 }
 
 /// Returns true if `written` is the source-level name of the type, with or without the declaring contract as
 /// a prefix.
-fn is_called(internal: &InternalType, written: &str) -> bool {
+fn has_source_name(internal: &InternalType, written: &str) -> bool {
     let name = match internal {
         InternalType::AddressPayable(_) => return false,
         InternalType::Contract(name) => name,
@@ -138,7 +138,7 @@ fn is_called(internal: &InternalType, written: &str) -> bool {
 }
 
 /// Splits text that starts with `(` into the part inside the matching parentheses and the part after them.
-fn brackets(text: &str) -> Option<(&str, &str)> {
+fn split_parenthesised(text: &str) -> Option<(&str, &str)> {
     let mut open = 0_usize;
     for (at, letter) in text.char_indices() {
         match letter {
@@ -153,7 +153,7 @@ fn brackets(text: &str) -> Option<(&str, &str)> {
     None
 }
 
-fn list(text: &str) -> Option<Vec<Declared<'_>>> {
+fn parse_parameters(text: &str) -> Option<Vec<Declared<'_>>> {
     if text.trim().is_empty() {
         return Some(Vec::new());
     }
@@ -181,8 +181,8 @@ fn parameter(text: &str) -> Option<Declared<'_>> {
     let tuple = text.strip_prefix("tuple").unwrap_or(text);
     let mut members = Vec::new();
     let (kind, rest) = if tuple.starts_with('(') {
-        let (inside, rest) = brackets(tuple)?;
-        members = list(inside)?;
+        let (inside, rest) = split_parenthesised(tuple)?;
+        members = parse_parameters(inside)?;
         let kinds: Vec<&str> = members.iter().map(|member| member.kind.as_str()).collect();
         let end = rest.find(|letter: char| !"[]0123456789".contains(letter)).unwrap_or(rest.len());
         (format!("({}){}", kinds.join(","), &rest[..end]), &rest[end..])

@@ -44,7 +44,7 @@ pub(super) fn values(
     let types: Result<Vec<_>, _> = parameters.iter().map(resolve).collect();
     let types = types.map_err(|_| DecodeError::UnknownType)?;
     let mut reader = Reader { padding, budget_bytes: ALWAYS_ALLOWED_BYTES + MAX_EXPANSION * data.len() };
-    Ok(reader.sequence(types.iter(), data)?.0)
+    Ok(reader.decode_sequence(types.iter(), data)?.0)
 }
 
 /// Returns a parameter's ABI type. A library's ABI writes enums and contracts by their names in the source code.
@@ -71,7 +71,7 @@ struct Reader {
 
 impl Reader {
     /// Decodes consecutive values. Also returns the length of their heads.
-    fn sequence<'a>(
+    fn decode_sequence<'a>(
         &mut self,
         types: impl Iterator<Item = &'a DynSolType>,
         data: &[u8],
@@ -95,19 +95,19 @@ impl Reader {
 
     /// Decodes the value at the start of `data`. Also returns its encoded length, if its type is static.
     fn value(&mut self, of: &DynSolType, data: &[u8]) -> Result<(DynSolValue, usize), DecodeError> {
-        self.spend(WORD)?;
+        self.charge_budget(WORD)?;
         let value = match of {
             DynSolType::Tuple(members) | DynSolType::CustomStruct { tuple: members, .. } => {
-                let (members, bytes) = self.sequence(members.iter(), data)?;
+                let (members, bytes) = self.decode_sequence(members.iter(), data)?;
                 return Ok((DynSolValue::Tuple(members), bytes));
             }
             DynSolType::FixedArray(item, count) => {
-                let (items, bytes) = self.sequence(std::iter::repeat_n(&**item, *count), data)?;
+                let (items, bytes) = self.decode_sequence(std::iter::repeat_n(&**item, *count), data)?;
                 return Ok((DynSolValue::FixedArray(items), bytes));
             }
             DynSolType::Array(item) => {
                 let types = std::iter::repeat_n(&**item, length(data)?);
-                DynSolValue::Array(self.sequence(types, &data[WORD..])?.0)
+                DynSolValue::Array(self.decode_sequence(types, &data[WORD..])?.0)
             }
             DynSolType::Bytes => DynSolValue::Bytes(self.bytes(data)?.to_vec()),
             DynSolType::String => {
@@ -144,11 +144,11 @@ impl Reader {
     fn bytes<'a>(&mut self, data: &'a [u8]) -> Result<&'a [u8], DecodeError> {
         let count = length(data)?;
         let bytes = data[WORD..].get(..count).ok_or(DecodeError::TooShort)?;
-        self.spend(count)?;
+        self.charge_budget(count)?;
         Ok(bytes)
     }
 
-    fn spend(&mut self, bytes: usize) -> Result<(), DecodeError> {
+    fn charge_budget(&mut self, bytes: usize) -> Result<(), DecodeError> {
         self.budget_bytes = self.budget_bytes.checked_sub(bytes).ok_or(DecodeError::TooLarge)?;
         Ok(())
     }

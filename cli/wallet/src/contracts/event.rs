@@ -36,7 +36,10 @@ pub fn tell<'a>(
     interfaces: impl IntoIterator<Item = &'a JsonAbi>,
     titles: &dyn Titles,
 ) -> Option<DecodedEvent> {
-    interfaces.into_iter().flat_map(JsonAbi::events).find_map(|event| read(event, topics, data, titles))
+    interfaces
+        .into_iter()
+        .flat_map(JsonAbi::events)
+        .find_map(|event| decode_as_event(event, topics, data, titles))
 }
 
 /// Formats the raw topics and data of a log that could not be decoded.
@@ -82,7 +85,7 @@ pub fn selectors(abi: &JsonAbi, name: &str) -> Outcome<Vec<B256>> {
     })
 }
 
-fn read(event: &Event, topics: &[B256], data: &[u8], titles: &dyn Titles) -> Option<DecodedEvent> {
+fn decode_as_event(event: &Event, topics: &[B256], data: &[u8], titles: &dyn Titles) -> Option<DecodedEvent> {
     // An anonymous event matches any log of its shape, so a match would be a guess.
     let indexed = event.inputs.iter().filter(|param| param.indexed).count();
     if event.anonymous || topics.first() != Some(&event.selector()) || topics.len() != indexed + 1 {

@@ -26,7 +26,7 @@ impl Addresses for Names {
 }
 
 /// Converts an ABI value to the JSON form used in `examples.json`.
-fn written(value: &DynSolValue) -> Value {
+fn to_example_json(value: &DynSolValue) -> Value {
     match value {
         DynSolValue::Bool(truth) => json!(truth),
         DynSolValue::Int(number, _) => json!(number.to_string()),
@@ -39,7 +39,7 @@ fn written(value: &DynSolValue) -> Value {
         DynSolValue::Array(items)
         | DynSolValue::FixedArray(items)
         | DynSolValue::Tuple(items)
-        | DynSolValue::CustomStruct { tuple: items, .. } => items.iter().map(written).collect(),
+        | DynSolValue::CustomStruct { tuple: items, .. } => items.iter().map(to_example_json).collect(),
     }
 }
 
@@ -63,7 +63,11 @@ fn arguments_are_read_as_the_table_says() {
         let param: Param = serde_json::from_value(param).unwrap();
         let value =
             read(&param.resolve().unwrap(), &param.components, example["text"].as_str().unwrap(), &names);
-        assert_eq!(value.as_ref().ok().map(written).as_ref(), example.get("value"), "{example}: {value:?}");
+        assert_eq!(
+            value.as_ref().ok().map(to_example_json).as_ref(),
+            example.get("value"),
+            "{example}: {value:?}"
+        );
         let doubts =
             doubts(&param.resolve().unwrap(), &param.components, example["text"].as_str().unwrap(), &names);
         assert_eq!(!doubts.is_empty(), example.get("warns").is_some(), "{example}: {doubts:?}");

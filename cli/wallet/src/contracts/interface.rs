@@ -38,16 +38,17 @@ impl Call {
     /// Fails if the ABI has no such function, or if the arguments do not match it.
     pub fn read(abi: &JsonAbi, name: &str, words: &[String], addresses: &dyn Addresses) -> Outcome<Self> {
         let name = name.trim();
-        let mut fitting = named(abi, name)?;
-        let words = &with_units(words, |count| fitting.iter().any(|function| function.inputs.len() == count));
+        let mut fitting = find_functions(abi, name)?;
+        let words =
+            &join_unit_words(words, |count| fitting.iter().any(|function| function.inputs.len() == count));
         if fitting.len() > 1 {
             fitting.retain(|function| function.inputs.len() == words.len());
             match fitting.len() {
-                0 => return Err(wrong_count(name, &abi.functions[name], words.len())),
+                0 => return Err(overload_count_error(name, &abi.functions[name], words.len())),
                 1 => {}
                 _ => {
                     let readable =
-                        |function: &&Function| read_all(&function.inputs, words, addresses).is_ok();
+                        |function: &&Function| parse_arguments(&function.inputs, words, addresses).is_ok();
                     let readable: Vec<&Function> = fitting.iter().copied().filter(readable).collect();
                     // If no overload matches, keep the first, so that the error can say which argument is
                     // wrong.
@@ -58,14 +59,14 @@ impl Call {
                 }
             }
         }
-        let [function] = fitting[..] else { return Err(ambiguous(name, &fitting)) };
+        let [function] = fitting[..] else { return Err(ambiguous_overload_error(name, &fitting)) };
         if function.inputs.len() != words.len() {
-            return Err(wrong_count(name, std::slice::from_ref(function), words.len()));
+            return Err(overload_count_error(name, std::slice::from_ref(function), words.len()));
         }
-        let arguments = read_all(&function.inputs, words, addresses)?;
+        let arguments = parse_arguments(&function.inputs, words, addresses)?;
         let data =
             [&function.selector()[..], &DynSolValue::Tuple(arguments.clone()).abi_encode_params()].concat();
-        let doubts = doubts(&function.inputs, words, addresses);
+        let doubts = ambiguity_warnings(&function.inputs, words, addresses);
         Ok(Self { function: function.clone(), arguments, data: data.into(), doubts })
     }
 
@@ -130,33 +131,36 @@ pub fn creation(
         return Err(Failure::usage(codes::ARGUMENT_COUNT, message)
             .hint("with raw bytecode, append the encoded arguments to it"));
     };
-    let words = &with_units(words, |count| count == constructor.inputs.len());
+    let words = &join_unit_words(words, |count| count == constructor.inputs.len());
     if constructor.inputs.len() != words.len() {
         let signature = format!("constructor({})", signature_of(&constructor.inputs));
         return Err(count_failure(&signature, constructor.inputs.len(), words.len())
-            .hint(format!("--args {}", arguments_of(&constructor.inputs))));
+            .hint(format!("--args {}", format_placeholders(&constructor.inputs))));
     }
-    let arguments = read_all(&constructor.inputs, words, addresses)?;
-    let encoded = constructor.abi_encode_input_raw(&arguments).map_err(|error| unencodable(&error))?;
-    Ok(([&code[..], &encoded].concat().into(), doubts(&constructor.inputs, words, addresses)))
+    let arguments = parse_arguments(&constructor.inputs, words, addresses)?;
+    let encoded = constructor.abi_encode_input_raw(&arguments).map_err(|error| encoding_error(&error))?;
+    Ok(([&code[..], &encoded].concat().into(), ambiguity_warnings(&constructor.inputs, words, addresses)))
 }
 
 /// Lists an ABI's functions with their parameters, one per line.
 pub fn functions(abi: &JsonAbi) -> String {
     let line = |function: &Function| {
-        format!("\n  {}", shown(format!("{} {}", function.name, arguments_of(&function.inputs)).trim_end()))
+        format!(
+            "\n  {}",
+            shown(format!("{} {}", function.name, format_placeholders(&function.inputs)).trim_end())
+        )
     };
     if abi.functions.is_empty() { " it has none".to_owned() } else { abi.functions().map(line).collect() }
 }
 
 /// Merges a number and a following unit, such as `1` and `SYN`, into one argument. The merge happens only if
 /// `fits` rejects the original number of arguments and accepts the new one.
-fn with_units(words: &[String], fits: impl Fn(usize) -> bool) -> Vec<String> {
+fn join_unit_words(words: &[String], fits: impl Fn(usize) -> bool) -> Vec<String> {
     let joined = amount::join_units(words, |_| true);
     if !fits(words.len()) && fits(joined.len()) { joined } else { words.to_vec() }
 }
 
-fn doubts(inputs: &[Param], words: &[String], addresses: &dyn Addresses) -> Vec<String> {
+fn ambiguity_warnings(inputs: &[Param], words: &[String], addresses: &dyn Addresses) -> Vec<String> {
     let of = |(param, word): (&Param, &String)| {
         Some(argument::doubts(&type_of(param).ok()?, &param.components, word, addresses))
     };
@@ -176,12 +180,13 @@ pub fn type_of(param: &Param) -> Outcome<DynSolType> {
     })
 }
 
-fn named<'a>(abi: &'a JsonAbi, name: &str) -> Outcome<Vec<&'a Function>> {
+fn find_functions<'a>(abi: &'a JsonAbi, name: &str) -> Outcome<Vec<&'a Function>> {
     let Some(declared) = Declaration::read(name) else {
-        let functions = abi.functions.get(name).ok_or_else(|| unknown(abi, name))?;
+        let functions = abi.functions.get(name).ok_or_else(|| unknown_function_error(abi, name))?;
         return Ok(functions.iter().collect());
     };
-    let same_name = abi.functions.get(declared.name).ok_or_else(|| unknown(abi, declared.name))?;
+    let same_name =
+        abi.functions.get(declared.name).ok_or_else(|| unknown_function_error(abi, declared.name))?;
     match same_name.iter().find(|function| declared.is_of(function)) {
         Some(function) => Ok(vec![function]),
         None => Err(Failure::usage(codes::NO_FUNCTION, format!("the contract has no function {name}"))
@@ -189,7 +194,11 @@ fn named<'a>(abi: &'a JsonAbi, name: &str) -> Outcome<Vec<&'a Function>> {
     }
 }
 
-fn read_all(inputs: &[Param], words: &[String], addresses: &dyn Addresses) -> Outcome<Vec<DynSolValue>> {
+fn parse_arguments(
+    inputs: &[Param],
+    words: &[String],
+    addresses: &dyn Addresses,
+) -> Outcome<Vec<DynSolValue>> {
     let mut values = Vec::new();
     for (index, (param, word)) in inputs.iter().zip(words).enumerate() {
         let value =
@@ -216,7 +225,7 @@ fn how_to_write(type_name: &str) -> &'static str {
     }
 }
 
-fn unknown(abi: &JsonAbi, name: &str) -> Failure {
+fn unknown_function_error(abi: &JsonAbi, name: &str) -> Failure {
     let failure = Failure::usage(codes::NO_FUNCTION, format!("the contract has no function called {name}"));
     match suggest::nearest(name, abi.functions.keys().map(String::as_str)) {
         Some(meant) => failure.hint(format!("did you mean {meant}?")),
@@ -225,10 +234,10 @@ fn unknown(abi: &JsonAbi, name: &str) -> Failure {
     }
 }
 
-fn wrong_count(name: &str, functions: &[Function], given: usize) -> Failure {
+fn overload_count_error(name: &str, functions: &[Function], given: usize) -> Failure {
     match functions {
         [only] => count_failure(&only.signature(), only.inputs.len(), given)
-            .hint(format!("{name} {}", arguments_of(&only.inputs)).trim_end().to_owned()),
+            .hint(format!("{name} {}", format_placeholders(&only.inputs)).trim_end().to_owned()),
         _ => Failure::usage(
             codes::ARGUMENT_COUNT,
             format!("no {name} takes {}", count(given as u64, "argument")),
@@ -244,12 +253,12 @@ fn count_failure(signature: &str, wanted: usize, given: usize) -> Failure {
     )
 }
 
-fn ambiguous(name: &str, fitting: &[&Function]) -> Failure {
+fn ambiguous_overload_error(name: &str, fitting: &[&Function]) -> Failure {
     Failure::usage(codes::WHICH_FUNCTION, format!("several functions called {name} fit these arguments"))
         .hint(format!("give the full signature, in quotes: {}", signatures(fitting.iter().copied())))
 }
 
-fn unencodable(error: &alloy_dyn_abi::Error) -> Failure {
+fn encoding_error(error: &alloy_dyn_abi::Error) -> Failure {
     Failure::failed(codes::BAD_INTERFACE, format!("the arguments cannot be encoded: {error}"))
 }
 
@@ -269,7 +278,7 @@ fn parameter(param: &Param) -> String {
     }
 }
 
-fn arguments_of(inputs: &[Param]) -> String {
+fn format_placeholders(inputs: &[Param]) -> String {
     inputs.iter().map(|param| format!("<{}>", parameter(param))).collect::<Vec<_>>().join(" ")
 }
 

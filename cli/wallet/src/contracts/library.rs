@@ -62,12 +62,15 @@ impl Library {
     }
 
     /// Returns true if the placeholder `mark` refers to this library.
-    fn is_meant(&self, mark: &Mark) -> bool {
-        self.name == mark.name || self.name == simple(&mark.name) || self.fills(&mark.text)
+    fn matches_placeholder(&self, mark: &Mark) -> bool {
+        self.name == mark.name
+            || self.name == unqualified_name(&mark.name)
+            || self.has_placeholder_text(&mark.text)
     }
 
-    fn fills(&self, text: &str) -> bool {
-        mark_of(&self.name) == text || old_name(text) == Some(cut(&self.name))
+    fn has_placeholder_text(&self, text: &str) -> bool {
+        placeholder_of(&self.name) == text
+            || legacy_placeholder_name(text) == Some(truncate_to_legacy_length(&self.name))
     }
 }
 
@@ -78,29 +81,31 @@ impl Library {
 /// Fails if a required library is missing, or if a given library is unused or ambiguous.
 pub(super) fn link(contract: &str, code: &Code, libraries: &[Library], known: &[String]) -> Outcome<Bytes> {
     let mut digits = code.digits.clone();
-    let marks = marks(code, known);
-    let needed = needed(&marks);
+    let marks = find_placeholders(code, known);
+    let needed = needed_libraries(&marks);
     for library in libraries {
-        demand_one(contract, library, &marks, &needed)?;
+        require_unique_match(contract, library, &marks, &needed)?;
     }
     let missing: Vec<&str> = needed
         .iter()
         .filter(|name| {
-            !marks
-                .iter()
-                .any(|mark| mark.name == **name && libraries.iter().any(|library| library.is_meant(mark)))
+            !marks.iter().any(|mark| {
+                mark.name == **name && libraries.iter().any(|library| library.matches_placeholder(mark))
+            })
         })
         .copied()
         .collect();
     if !missing.is_empty() {
-        return Err(unlinked(contract, &missing, &needed));
+        return Err(unlinked_error(contract, &missing, &needed));
     }
     for mark in &marks {
-        let mut meant =
-            libraries.iter().filter(|library| library.is_meant(mark)).map(|library| library.address);
+        let mut meant = libraries
+            .iter()
+            .filter(|library| library.matches_placeholder(mark))
+            .map(|library| library.address);
         let first = meant.next().unwrap_or_default();
         if meant.any(|other| other != first) {
-            let name = shortest(&mark.name, &needed);
+            let name = unambiguous_name(&mark.name, &needed);
             return Err(Failure::usage(codes::BAD_LIBRARY, format!("{name} is given with two addresses"))
                 .hint("write --libraries NAME=ADDRESS once for each library"));
         }
@@ -115,7 +120,7 @@ pub(super) fn link(contract: &str, code: &Code, libraries: &[Library], known: &[
     })
 }
 
-fn marks(code: &Code, known: &[String]) -> Vec<Mark> {
+fn find_placeholders(code: &Code, known: &[String]) -> Vec<Mark> {
     let digits = code.digits.as_str();
     let text = |at: usize| digits.get(at..digits.len().min(at.saturating_add(DIGITS))).unwrap_or_default();
     let mut marks = Vec::new();
@@ -133,8 +138,8 @@ fn marks(code: &Code, known: &[String]) -> Vec<Mark> {
     while let Some(at) = digits.get(from..).and_then(|rest| rest.find("__")).map(|found| from + found) {
         if !marks.iter().any(|mark| mark.at == at) {
             let text = text(at);
-            let named = known.iter().find(|name| mark_of(name) == text).cloned();
-            let name = named.or_else(|| old_name(text).map(str::to_owned));
+            let named = known.iter().find(|name| placeholder_of(name) == text).cloned();
+            let name = named.or_else(|| legacy_placeholder_name(text).map(str::to_owned));
             let name = name.unwrap_or_else(|| text.trim_matches('_').to_owned());
             marks.push(Mark { at, text: text.to_owned(), name });
         }
@@ -144,7 +149,7 @@ fn marks(code: &Code, known: &[String]) -> Vec<Mark> {
 }
 
 /// Returns the distinct library names that the placeholders refer to.
-fn needed(marks: &[Mark]) -> Vec<&str> {
+fn needed_libraries(marks: &[Mark]) -> Vec<&str> {
     let mut names: Vec<&str> = marks.iter().map(|mark| mark.name.as_str()).collect();
     names.sort_unstable();
     names.dedup();
@@ -152,9 +157,12 @@ fn needed(marks: &[Mark]) -> Vec<&str> {
 }
 
 /// Rejects a library that the contract does not use, or whose name matches several libraries.
-fn demand_one(contract: &str, library: &Library, marks: &[Mark], needed: &[&str]) -> Outcome<()> {
-    let mut meant: Vec<&str> =
-        marks.iter().filter(|mark| library.is_meant(mark)).map(|mark| mark.name.as_str()).collect();
+fn require_unique_match(contract: &str, library: &Library, marks: &[Mark], needed: &[&str]) -> Outcome<()> {
+    let mut meant: Vec<&str> = marks
+        .iter()
+        .filter(|mark| library.matches_placeholder(mark))
+        .map(|mark| mark.name.as_str())
+        .collect();
     meant.sort_unstable();
     meant.dedup();
     let contract = shown(contract);
@@ -166,7 +174,7 @@ fn demand_one(contract: &str, library: &Library, marks: &[Mark], needed: &[&str]
             Err(if needed.is_empty() {
                 failure.hint("leave out --libraries")
             } else {
-                failure.hint(format!("it uses {}", list(needed, needed)))
+                failure.hint(format!("it uses {}", format_names(needed, needed)))
             })
         }
         1 => Ok(()),
@@ -174,43 +182,47 @@ fn demand_one(contract: &str, library: &Library, marks: &[Mark], needed: &[&str]
             codes::WHICH_LIBRARY,
             format!("{contract} uses several libraries called {name}"),
         )
-        .hint(format!("name each one with its file: {}", list(&meant, needed)))),
+        .hint(format!("name each one with its file: {}", format_names(&meant, needed)))),
     }
 }
 
-fn unlinked(contract: &str, missing: &[&str], needed: &[&str]) -> Failure {
-    let flags =
-        missing.iter().map(|name| format!("--libraries {}=ADDRESS", shell_word(shortest(name, needed))));
+fn unlinked_error(contract: &str, missing: &[&str], needed: &[&str]) -> Failure {
+    let flags = missing
+        .iter()
+        .map(|name| format!("--libraries {}=ADDRESS", shell_word(unambiguous_name(name, needed))));
     let flags = flags.collect::<Vec<_>>().join(" ");
-    let message =
-        format!("{} uses libraries without a given address: {}", shown(contract), list(missing, needed));
+    let message = format!(
+        "{} uses libraries without a given address: {}",
+        shown(contract),
+        format_names(missing, needed)
+    );
     Failure::usage(codes::UNLINKED, message).hint(format!("deploy them first, then add {flags}"))
 }
 
-fn list(names: &[&str], among: &[&str]) -> String {
-    names.iter().map(|name| shortest(name, among)).collect::<Vec<_>>().join(", ")
+fn format_names(names: &[&str], among: &[&str]) -> String {
+    names.iter().map(|name| unambiguous_name(name, among)).collect::<Vec<_>>().join(", ")
 }
 
 /// Returns a library's name, qualified with its file only if another library has the same name.
-fn shortest(name: &str, among: &[&str]) -> String {
-    let alike = among.iter().filter(|other| simple(other) == simple(name)).count();
-    shown(if alike > 1 { name } else { simple(name) }).into_owned()
+fn unambiguous_name(name: &str, among: &[&str]) -> String {
+    let alike = among.iter().filter(|other| unqualified_name(other) == unqualified_name(name)).count();
+    shown(if alike > 1 { name } else { unqualified_name(name) }).into_owned()
 }
 
-fn simple(name: &str) -> &str {
+fn unqualified_name(name: &str) -> &str {
     name.rsplit(':').next().unwrap_or(name)
 }
 
-fn mark_of(name: &str) -> String {
+fn placeholder_of(name: &str) -> String {
     format!("__${}$__", &hex::encode(keccak256(name))[..34])
 }
 
 /// Extracts the library name from a placeholder of a solc version before 0.5.
-fn old_name(text: &str) -> Option<&str> {
+fn legacy_placeholder_name(text: &str) -> Option<&str> {
     text.strip_prefix("__").filter(|rest| !rest.starts_with('$')).map(|rest| rest.trim_end_matches('_'))
 }
 
-fn cut(name: &str) -> &str {
+fn truncate_to_legacy_length(name: &str) -> &str {
     name.get(..NAME_LENGTH).unwrap_or(name).trim_end_matches('_')
 }
 
@@ -247,7 +259,7 @@ mod tests {
     #[test]
     fn every_compilers_mark_is_filled() {
         // As `solc` 0.8 prints it for this name.
-        let new = mark_of(MATH);
+        let new = placeholder_of(MATH);
         assert_eq!((new.len(), &new[..3]), (40, "__$"));
         let old = format!("__{:_<38}", MATH);
         for mark in [&new, &old] {
@@ -265,7 +277,7 @@ mod tests {
     fn places_that_the_document_lists_have_names() {
         let places = [("Math".to_owned(), vec![LinkReference { start: 1 }])].into();
         let links = Links::from([("contracts/Math.sol".to_owned(), places)]);
-        let code = Code { links, ..code(&[&mark_of(MATH)]) };
+        let code = Code { links, ..code(&[&placeholder_of(MATH)]) };
         let error = link("Box", &code, &[], &[]).unwrap_err();
         assert_eq!(error.to_string(), "Box uses libraries without a given address: Math");
         assert_eq!(error.next_step(), Some("deploy them first, then add --libraries Math=ADDRESS"));
@@ -277,7 +289,7 @@ mod tests {
     #[test]
     fn what_is_missing_unused_or_unclear_is_named() {
         let known = [MATH.to_owned(), OTHER.to_owned()];
-        let both = code(&[&mark_of(MATH), &mark_of(OTHER)]);
+        let both = code(&[&placeholder_of(MATH), &placeholder_of(OTHER)]);
         let link_error = |libraries: &[Library]| {
             let error = link("Box", &both, libraries, &known).unwrap_err();
             format!("{} {error} {}", error.code(), error.next_step().unwrap())
@@ -290,13 +302,14 @@ mod tests {
         let unclear = link_error(&[library("Math", 1)]);
         assert!(unclear.starts_with("which_library ") && unclear.contains(OTHER), "{unclear}");
         assert!(link_error(&[library("Maths", 1)]).starts_with("no_library "));
-        let twice = link("Box", &code(&[&mark_of(MATH)]), &[library(MATH, 1), library("Math", 2)], &known);
+        let twice =
+            link("Box", &code(&[&placeholder_of(MATH)]), &[library(MATH, 1), library("Math", 2)], &known);
         assert_eq!(twice.unwrap_err().to_string(), "Math is given with two addresses");
         let all = [library(OTHER, 2), library(MATH, 1)];
         assert_eq!(link("Box", &both, &all, &known).unwrap(), linked(&[1, 2]));
         // The name is unknown, so the message shows the placeholder.
-        let unknown = link("Box", &code(&[&mark_of(MATH)]), &[], &[]).unwrap_err().to_string();
-        assert!(unknown.ends_with(mark_of(MATH).trim_matches('_')), "{unknown}");
+        let unknown = link("Box", &code(&[&placeholder_of(MATH)]), &[], &[]).unwrap_err().to_string();
+        assert!(unknown.ends_with(placeholder_of(MATH).trim_matches('_')), "{unknown}");
     }
 
     #[test]

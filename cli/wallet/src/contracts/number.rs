@@ -29,7 +29,7 @@ pub enum NumberError {
 
 /// Parses an unsigned integer that must fit in `bits` bits.
 pub fn unsigned(text: &str, bits: usize) -> Result<U256, NumberError> {
-    let (negative, magnitude) = read(text)?;
+    let (negative, magnitude) = parse_sign_and_magnitude(text)?;
     let range = || NumberError::Range(format!("a uint{bits} is 0 to 2^{bits} - 1"));
     if (negative && !magnitude.is_zero()) || magnitude.bit_len() > bits {
         return Err(range());
@@ -39,7 +39,7 @@ pub fn unsigned(text: &str, bits: usize) -> Result<U256, NumberError> {
 
 /// Parses a signed integer that must fit in `bits` bits.
 pub fn signed(text: &str, bits: usize) -> Result<I256, NumberError> {
-    let (negative, magnitude) = read(text)?;
+    let (negative, magnitude) = parse_sign_and_magnitude(text)?;
     let range = || NumberError::Range(format!("an int{bits} is -2^{0} to 2^{0} - 1", bits.saturating_sub(1)));
     // In two's complement, the minimum's magnitude is one greater than the maximum's.
     let least = U256::ONE << bits.saturating_sub(1);
@@ -52,7 +52,7 @@ pub fn signed(text: &str, bits: usize) -> Result<I256, NumberError> {
 }
 
 /// Parses a number into its sign (true if negative) and its magnitude.
-fn read(text: &str) -> Result<(bool, U256), NumberError> {
+fn parse_sign_and_magnitude(text: &str) -> Result<(bool, U256), NumberError> {
     let text = text.trim();
     let (negative, text) = match text.strip_prefix('-') {
         Some(rest) => (true, rest),

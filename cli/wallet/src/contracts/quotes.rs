@@ -26,7 +26,7 @@ const QUOTES: [(char, &str); 12] = [
 /// # Errors
 /// Fails if brackets or quotes are unbalanced.
 pub(super) fn split(text: &str) -> Result<Vec<&str>, String> {
-    parts(text, false)
+    split_at_commas(text, false)
 }
 
 /// Splits the contents of an object into its `name: value` members.
@@ -34,16 +34,16 @@ pub(super) fn split(text: &str) -> Result<Vec<&str>, String> {
 /// # Errors
 /// Fails in the same cases as [`split`].
 pub(super) fn split_members(text: &str) -> Result<Vec<&str>, String> {
-    parts(text, true)
+    split_at_commas(text, true)
 }
 
-fn parts(text: &str, is_object: bool) -> Result<Vec<&str>, String> {
+fn split_at_commas(text: &str, is_object: bool) -> Result<Vec<&str>, String> {
     if text.trim().is_empty() {
         return Ok(Vec::new());
     }
     let mut from = 0;
     let mut parts = Vec::new();
-    for at in places(text, ',', is_object)? {
+    for at in top_level_offsets(text, ',', is_object)? {
         parts.push(&text[from..at]);
         from = at + 1;
     }
@@ -53,13 +53,13 @@ fn parts(text: &str, is_object: bool) -> Result<Vec<&str>, String> {
 
 /// Splits `name: value` into the name and the value.
 pub(super) fn member(text: &str) -> Option<(&str, &str)> {
-    let at = *places(text, ':', true).ok()?.first()?;
+    let at = *top_level_offsets(text, ':', true).ok()?.first()?;
     Some((&text[..at], &text[at + 1..]))
 }
 
 /// Returns the byte offsets of the character `mark` outside brackets and quotes. Inside an object, a quoted
 /// value can also start after a colon.
-fn places(text: &str, mark: char, is_object: bool) -> Result<Vec<usize>, String> {
+fn top_level_offsets(text: &str, mark: char, is_object: bool) -> Result<Vec<usize>, String> {
     let unbalanced = || format!("the brackets or quotes in {text:?} do not match");
     let mut places = Vec::new();
     let mut open = Vec::new();
@@ -77,7 +77,7 @@ fn places(text: &str, mark: char, is_object: bool) -> Result<Vec<usize>, String>
             continue;
         }
         let is_quote = begins || letter == '"';
-        closing = if is_quote { closers(letter) } else { None };
+        closing = if is_quote { closing_quotes(letter) } else { None };
         match letter {
             '[' => open.push(']'),
             '(' => open.push(')'),
@@ -92,7 +92,7 @@ fn places(text: &str, mark: char, is_object: bool) -> Result<Vec<usize>, String>
     if closing.is_some() || !open.is_empty() { Err(unbalanced()) } else { Ok(places) }
 }
 
-fn closers(letter: char) -> Option<&'static str> {
+fn closing_quotes(letter: char) -> Option<&'static str> {
     QUOTES.iter().find_map(|(open, closers)| (*open == letter).then_some(*closers))
 }
 
@@ -103,7 +103,7 @@ fn closers(letter: char) -> Option<&'static str> {
 pub(super) fn unquote(text: &str) -> Result<String, String> {
     let text = text.trim();
     let mut letters = text.chars();
-    let Some(closers) = letters.next().and_then(closers) else { return Ok(text.to_owned()) };
+    let Some(closers) = letters.next().and_then(closing_quotes) else { return Ok(text.to_owned()) };
     let damaged = || format!("{text} is not a quoted string");
     // Rewrite the text as a JSON string, so that serde_json can decode the escapes.
     let mut json = String::from('"');
@@ -113,7 +113,7 @@ pub(super) fn unquote(text: &str) -> Result<String, String> {
             '"' => json.push_str("\\\""),
             '\\' => match letters.next().ok_or_else(damaged)? {
                 'x' => json.push_str("\\u00"),
-                letter if letter != '"' && self::closers(letter).is_some() => json.push(letter),
+                letter if letter != '"' && closing_quotes(letter).is_some() => json.push(letter),
                 letter => json.extend(['\\', letter]),
             },
             letter => json.push(letter),
@@ -143,7 +143,9 @@ pub(super) fn demand_whole_numbers(parts: &[&str]) -> Result<Option<String>, Str
     }
     let several = runs.len() > 1;
     let may_be_one = |run: &&Vec<&str>| {
-        run.len() > 1 && begins_number(run[0].trim()) && run[1..].iter().all(|piece| is_piece(piece))
+        run.len() > 1
+            && may_precede_separator(run[0].trim())
+            && run[1..].iter().all(|piece| may_follow_separator(piece))
     };
     let Some(run) = runs.iter().find(may_be_one) else { return Ok(None) };
     let text = run.join(",");
@@ -164,7 +166,7 @@ pub(super) fn demand_whole_numbers(parts: &[&str]) -> Result<Option<String>, Str
 }
 
 /// Returns true if `text` could precede a thousands separator: one to three digits without a leading zero.
-fn begins_number(text: &str) -> bool {
+fn may_precede_separator(text: &str) -> bool {
     let digits = text.trim_start_matches('-');
     (1..=3).contains(&digits.len())
         && digits.bytes().all(|byte| byte.is_ascii_digit())
@@ -172,7 +174,7 @@ fn begins_number(text: &str) -> bool {
 }
 
 /// Returns true if `text` could follow a thousands separator, because it starts with exactly three digits.
-fn is_piece(text: &str) -> bool {
+fn may_follow_separator(text: &str) -> bool {
     text.bytes().take_while(u8::is_ascii_digit).count() == 3
 }
 

@@ -91,12 +91,12 @@ pub fn object(params: &[Param], values: &[DynSolValue]) -> Value {
     if params.len() != values.len() {
         return values.iter().map(|value| json(value, &[])).collect();
     }
-    keyed(named.collect())
+    object_or_array(named.collect())
 }
 
 /// Builds a JSON object from name and value pairs, or an array of the values if any name is empty or
 /// repeated.
-fn keyed(pairs: Vec<(&str, Value)>) -> Value {
+fn object_or_array(pairs: Vec<(&str, Value)>) -> Value {
     let mut object = Map::new();
     for (name, value) in &pairs {
         let is_new = !name.is_empty() && object.insert((*name).to_owned(), value.clone()).is_none();

@@ -19,13 +19,13 @@ pub(crate) fn account_key(seed: &[u8], index: u32) -> EthereumKey {
 }
 
 fn derive(seed: &[u8], path: &[u32]) -> EthereumKey {
-    let (secret, mut chain_code) = split(b"Bitcoin seed", &[seed]);
+    let (secret, mut chain_code) = hmac_halves(b"Bitcoin seed", &[seed]);
     let mut key = EthereumKey::from_bytes(&secret).expect(A_KEY);
     for step in path {
         let public = key.public_bytes();
         let secret = key.to_bytes();
         let parent: [&[u8]; 2] = if *step < HARDENED { [&[], &public] } else { [&[0], secret.as_slice()] };
-        let (tweak, below) = split(chain_code.as_slice(), &[parent[0], parent[1], &step.to_be_bytes()]);
+        let (tweak, below) = hmac_halves(chain_code.as_slice(), &[parent[0], parent[1], &step.to_be_bytes()]);
         key = key.plus(&tweak).expect(A_KEY);
         chain_code = below;
     }
@@ -35,7 +35,7 @@ fn derive(seed: &[u8], path: &[u32]) -> EthereumKey {
 const A_KEY: &str = "all numbers but one in 2^127 are keys";
 
 /// Computes HMAC-SHA512 over `parts`, and splits the result into the key tweak and the next chain code.
-fn split(mac_key: &[u8], parts: &[&[u8]]) -> (Zeroizing<[u8; 32]>, Zeroizing<[u8; 32]>) {
+fn hmac_halves(mac_key: &[u8], parts: &[&[u8]]) -> (Zeroizing<[u8; 32]>, Zeroizing<[u8; 32]>) {
     let mut mac = Hmac::<Sha512>::new_from_slice(mac_key).expect("HMAC takes keys of any length");
     parts.iter().for_each(|part| mac.update(part));
     let digest = Zeroizing::new(<[u8; 64]>::from(mac.finalize().into_bytes()));

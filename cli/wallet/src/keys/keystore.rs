@@ -105,7 +105,7 @@ impl Keystore {
             }
             Err(error) => return Err(error.into()),
         };
-        let file = KeyFile::from_json(&text).map_err(|error| failure(&error, &path))?;
+        let file = KeyFile::from_json(&text).map_err(|error| key_file_error(&error, &path))?;
         Ok(Some(StoredKey { name: name.clone(), file }))
     }
 
@@ -173,7 +173,7 @@ impl Keystore {
         private_folder(&self.0)?;
         let path = self.path(name);
         write_private(&path, file.to_json().as_bytes(), Existing::Keep).map_err(|error| match error.kind() {
-            std::io::ErrorKind::AlreadyExists => taken(name),
+            std::io::ErrorKind::AlreadyExists => name_taken_error(name),
             _ => Failure::file(&path, &error),
         })
     }
@@ -190,7 +190,7 @@ impl Keystore {
     /// # Errors
     /// Fails if the name is taken.
     pub fn demand_free(&self, name: &Name) -> Outcome<()> {
-        if self.path(name).exists() { Err(taken(name)) } else { Ok(()) }
+        if self.path(name).exists() { Err(name_taken_error(name)) } else { Ok(()) }
     }
 
     /// Returns a warning if other users can read the key file of the account `name`.
@@ -281,12 +281,12 @@ pub fn random_secret() -> Outcome<Zeroizing<[u8; 32]>> {
     Ok(secret)
 }
 
-fn failure(error: &KeyFileError, path: &Path) -> Failure {
+fn key_file_error(error: &KeyFileError, path: &Path) -> Failure {
     Failure::failed(codes::KEY_FILE, format!("{}: {error}", path.display()))
         .hint("restore the file from a backup, or import the account's recovery phrase under another name")
 }
 
-fn taken(name: &Name) -> Failure {
+fn name_taken_error(name: &Name) -> Failure {
     Failure::failed(codes::NAME_TAKEN, format!("there is already a key called {name}"))
         .hint("choose another name; `synod wallet list` shows those in use")
 }

@@ -80,7 +80,7 @@ impl Words {
     pub fn parse(text: &str) -> Result<Self, WordsError> {
         let seen = Zeroizing::new(plain(text).into_owned());
         let lower = Zeroizing::new(seen.to_lowercase());
-        let words = in_order(&lower)?;
+        let words = extract_words(&lower)?;
         let list = Language::English.word_list();
         let unknown = words.iter().filter(|word| !list.contains(word)).count();
         if unknown > 2 && unknown * 2 > words.len() {
@@ -100,7 +100,7 @@ impl Words {
 
     /// Counts the words in a possibly invalid or incomplete recovery phrase.
     pub fn count(text: &str) -> usize {
-        match in_order(text) {
+        match extract_words(text) {
             Ok(words) => words.len(),
             Err(WordsError::Numbers(count)) => count,
             Err(_) => 0,
@@ -149,11 +149,14 @@ impl Words {
 
 /// Extracts the words of a recovery phrase. If the words are numbered, sorts them by number and ignores
 /// unnumbered lines.
-fn in_order(text: &str) -> Result<Vec<&str>, WordsError> {
-    let mut numbered: Vec<(usize, &str)> =
-        text.lines().filter_map(|line| row(&parts(line))).flatten().collect();
+fn extract_words(text: &str) -> Result<Vec<&str>, WordsError> {
+    let mut numbered: Vec<(usize, &str)> = text
+        .lines()
+        .filter_map(|line| parse_numbered_row(&split_words_and_numbers(line)))
+        .flatten()
+        .collect();
     if numbered.is_empty() {
-        return Ok(parts(text));
+        return Ok(split_words_and_numbers(text));
     }
     numbered.sort_unstable();
     if !numbered.iter().map(|(number, _)| *number).eq(1..=numbered.len()) {
@@ -163,12 +166,12 @@ fn in_order(text: &str) -> Result<Vec<&str>, WordsError> {
 }
 
 /// Splits `text` into words and numbers, dropping whitespace and punctuation.
-fn parts(text: &str) -> Vec<&str> {
+fn split_words_and_numbers(text: &str) -> Vec<&str> {
     text.split(|character: char| !character.is_alphanumeric()).filter(|part| !part.is_empty()).collect()
 }
 
 /// Parses a line that consists only of numbered words, such as `1. soap 7. swift`.
-fn row<'a>(parts: &[&'a str]) -> Option<Vec<(usize, &'a str)>> {
+fn parse_numbered_row<'a>(parts: &[&'a str]) -> Option<Vec<(usize, &'a str)>> {
     let (pairs, rest) = parts.as_chunks::<2>();
     let pair = |[number, word]: &[&'a str; 2]| Some((number.parse().ok()?, *word));
     if rest.is_empty() { pairs.iter().map(pair).collect() } else { None }

@@ -189,10 +189,10 @@ impl Names {
         if let Some(address) = address_in(text)? {
             return match self.name_of(address)? {
                 Some(name) => self.signer(name.as_ref()),
-                None => Err(no_key(text)),
+                None => Err(no_key_error(text)),
             };
         }
-        if let Some(stored) = self.stored_as(text)? {
+        if let Some(stored) = self.stored_key_named(text)? {
             return Ok(Signer::Stored(Box::new(stored)));
         }
         match text.parse::<Name>().ok().and_then(|name| Some((name.dev_index()?, name))) {
@@ -204,7 +204,7 @@ impl Names {
                 format!("the key of {name} is public, and this is not a test network"),
             )
             .hint("anybody could take money sent to it; use an account of your own")),
-            None => Err(self.unknown(text)),
+            None => Err(self.unknown_name_error(text)),
         }
     }
 
@@ -291,7 +291,7 @@ impl Names {
     fn hardhat_account(&self, text: &str) -> Option<Account> {
         let digit = text.strip_prefix("hardhat").filter(|digit| self.testnet && digit.len() == 1)?;
         let address = *WELL_KNOWN.get(digit.parse::<usize>().ok()?)?;
-        let is_free = matches!(self.stored_as(text), Ok(None))
+        let is_free = matches!(self.stored_key_named(text), Ok(None))
             && matches!(self.contact(text), Ok(None))
             && matches!(self.contract(text), Ok(None));
         is_free.then(|| Account { name: text.parse().ok(), address })
@@ -301,10 +301,10 @@ impl Names {
         self.contacts.get_or_init(|| contacts::read(&self.home.wallet())).as_ref().map_err(Clone::clone)
     }
 
-    fn stored_as(&self, text: &str) -> Outcome<Option<StoredKey>> {
+    fn stored_key_named(&self, text: &str) -> Outcome<Option<StoredKey>> {
         match text.parse::<Name>() {
             Ok(name) => self.keystore.read(&name),
-            Err(_) => Err(self.unknown(text)),
+            Err(_) => Err(self.unknown_name_error(text)),
         }
     }
 
@@ -315,7 +315,7 @@ impl Names {
         self.book.get_or_init(|| self.network.as_ref().and_then(open).unwrap_or_default())
     }
 
-    fn unknown(&self, text: &str) -> Failure {
+    fn unknown_name_error(&self, text: &str) -> Failure {
         if self.hardhat_account(text).is_some() {
             return Failure::failed(codes::UNKNOWN_KEY, format!("this wallet has no key for {text}")).hint(
                 "pay from dev0 to dev9; or take the key from `synod testnet status --keys`, and import it with \
@@ -377,7 +377,7 @@ pub fn address_in(text: &str) -> Outcome<Option<Address>> {
         .transpose()
 }
 
-fn no_key(address: &str) -> Failure {
+fn no_key_error(address: &str) -> Failure {
     Failure::failed(codes::UNKNOWN_KEY, format!("this wallet has no key for {address}"))
         .hint("`synod wallet list` shows its keys")
 }

@@ -30,7 +30,7 @@ const MOST_CHECKED_RETRIES: usize = 500;
 /// executed anyway.
 pub fn executed_rejections(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
     let mut ids = Vec::new();
-    for (_, store) in stores(wallet, network)? {
+    for (_, store) in open_all_journals(wallet, network)? {
         let journal = store.journal();
         let rejected = journal
             .unresolved()
@@ -53,7 +53,7 @@ pub fn executed_rejections(node: &Node, wallet: &Path, network: &Network) -> Out
 /// since removed. The journal records the warning, because the user may now send the payment again.
 pub fn dropped_payments(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
     let mut warnings = Vec::new();
-    for (sender, mut store) in stores(wallet, network)? {
+    for (sender, mut store) in open_all_journals(wallet, network)? {
         let status = node.status()?;
         if status.syncing.is_some() {
             break;
@@ -85,7 +85,7 @@ pub fn dropped_payments(node: &Node, wallet: &Path, network: &Network) -> Outcom
 /// Returns a warning for each payment that was retried early, and whose superseded transaction has succeeded.
 pub fn revived_payments(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
     let mut warnings = Vec::new();
-    for (sender, mut store) in stores(wallet, network)? {
+    for (sender, mut store) in open_all_journals(wallet, network)? {
         let mut families = store.families()?;
         let journal = store.journal();
         let is_watched = |key: &PaymentKey| {
@@ -161,7 +161,7 @@ fn payment_title(journal: &Journal, key: PaymentKey) -> String {
 
 /// Opens the payment journals of all accounts, read-only. Damaged journals are skipped, so that they do not
 /// block commands for other accounts.
-fn stores(wallet: &Path, network: &Network) -> Outcome<impl Iterator<Item = (Address, Store)>> {
+fn open_all_journals(wallet: &Path, network: &Network) -> Outcome<impl Iterator<Item = (Address, Store)>> {
     let accounts = Store::accounts(wallet, network)?.into_iter();
     Ok(accounts.filter_map(|sender| Some((sender, Store::read_quickly(wallet, network, sender).ok()?))))
 }

@@ -71,7 +71,7 @@ impl Journal {
     }
 
     /// Returns true if a payment that a rollback had undone was executed again without the user's doing.
-    pub(super) fn has_returned(&self, key: PaymentKey) -> bool {
+    pub(super) fn was_reexecuted_after_rollback(&self, key: PaymentKey) -> bool {
         let payment = self.payment(key);
         payment.is_lost && payment.reporting != Reporting::Reported && self.status(key).has_succeeded()
     }
@@ -112,7 +112,7 @@ impl Journal {
         for key in rows.iter().copied() {
             // A list with nothing left to pay does not run the engine, but still shows that its rows are wanted.
             if self.payment(key).obligation == Obligation::GivenUp {
-                self.edit_payment(key, Payment::owe);
+                self.edit_payment(key, Payment::mark_owed);
             }
             match self.status(key) {
                 Status::Ambiguous(_) | Status::Unknown => self.edit_payment(key, Payment::expect_report),
@@ -193,8 +193,8 @@ impl Journal {
             (Status::Ambiguous(inclusion), Decision::NotPaid) => {
                 self.edit_payment(key, |payment| payment.disowned = Some(inclusion.id));
             }
-            (Status::Unknown, Decision::Paid) => self.end(key, Ending::AssumedPaid),
-            (Status::Unknown, Decision::NotPaid) => self.end(key, Ending::Withdrawn),
+            (Status::Unknown, Decision::Paid) => self.set_ending(key, Ending::AssumedPaid),
+            (Status::Unknown, Decision::NotPaid) => self.set_ending(key, Ending::Withdrawn),
             // An awaited payment is exempt, because a script may still be repeating its command.
             (Status::Paid(_), Decision::Paid)
                 if self.slot_of(key).is_unresolved(key.index)

@@ -41,7 +41,7 @@ impl DelayDiagnosis {
     ///
     /// `ids` lists all transactions that the wallet has recorded for the same nonce. `has_grown` is true if
     /// new blocks arrived while the payment was waiting.
-    pub(super) fn ask(
+    pub(super) fn query_node(
         node: &Node,
         transaction: &Unsigned,
         ids: &[TransactionId],
@@ -63,7 +63,7 @@ impl DelayDiagnosis {
         // The nonces and balances of a node that lags are out of date.
         let asks_queue = !is_included && status.syncing.is_none();
         let own = asks_queue.then(queue).flatten().and_then(|queue| queue.diagnose(transaction));
-        match (own, Self::of_network(&status)) {
+        match (own, Self::find_network_problem(&status)) {
             (Some(own), Some(stop)) => {
                 Self { reason: format!("{}; also, {}", own.reason, stop.reason), ..own }
             }
@@ -75,7 +75,7 @@ impl DelayDiagnosis {
     /// Queries the node for a problem that delays all payments.
     pub(super) fn query_network_problem(node: &Node) -> Option<Self> {
         match Self::connected_status(node) {
-            Ok(status) => Self::of_network(&status),
+            Ok(status) => Self::find_network_problem(&status),
             Err(diagnosis) => Some(*diagnosis),
         }
     }
@@ -102,7 +102,7 @@ impl DelayDiagnosis {
 
     /// Looks in the node's status for a problem that delays all payments, such as a lost quorum or an
     /// unfinished sync.
-    fn of_network(status: &StatusView) -> Option<Self> {
+    fn find_network_problem(status: &StatusView) -> Option<Self> {
         if let Some(concern) = status.concerns.iter().find(|concern| concern.stops) {
             let start = if concern.code == codes::NO_QUORUM { "the committee has no quorum; " } else { "" };
             let needs_no_miner = has_committee(status) || concern.code == codes::CHAIN_TIME;

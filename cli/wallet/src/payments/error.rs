@@ -201,7 +201,7 @@ impl PaymentError {
         } else {
             format!(
                 "this payment may be the same debt as {}, which was executed in block {height}: {other}",
-                equal_payment(journal.payment(twin))
+                describe_equal_payment(journal.payment(twin))
             )
         };
         let details =
@@ -231,7 +231,7 @@ impl PaymentError {
         let record = journal.record(payment);
         let is_owed = journal.is_debt(payment);
         let owner = match &record.origin {
-            Some(origin) if record.is_row() => name_of(origin),
+            Some(origin) if record.is_row() => describe_origin(origin),
             _ => "a different payment".to_owned(),
         };
         let status = if is_owed { "still owed" } else { journal.status_of(payment).word() };
@@ -262,7 +262,7 @@ impl PaymentError {
             Status::Unpaid | Status::Failed(_) => "is still owed".to_owned(),
             _ => "may have been paid".to_owned(),
         };
-        let earlier = equal_payment(record);
+        let earlier = describe_equal_payment(record);
         let message =
             format!("nothing was sent, because this may be a repeat of {earlier}, which {status}: {id}");
         let failure = Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
@@ -295,7 +295,7 @@ impl PaymentError {
             ranges(rows.iter().copied())
         );
         for ReplacedRow { row, cancelled_note, replacement } in replaced.iter().take(MOST_DESCRIBED_ROWS) {
-            let other = equal_payment(journal.payment(*replacement));
+            let other = describe_equal_payment(journal.payment(*replacement));
             let status = journal.status(*replacement).word();
             let sent = amount_and_recipient(journal.payment(*replacement));
             let id = journal.id(*replacement);
@@ -324,7 +324,7 @@ impl PaymentError {
              dealt with {}; row {first_row} sends {}, as does {} ({}, recorded on {} UTC)",
             ranges(rows.iter().copied()),
             amount_and_recipient(record),
-            equal_payment(record),
+            describe_equal_payment(record),
             journal.status_of(payment).word(),
             date::brief(record.created_at)
         );
@@ -347,7 +347,7 @@ impl PaymentError {
         let message = format!(
             "nothing was sent, because the file has fewer equal rows than the run, and the wallet cannot tell \
              whether it still contains the unfinished {}{note}: {id}",
-            equal_payment(record)
+            describe_equal_payment(record)
         );
         let remedy = match payment {
             PaymentRef::Signed(key)
@@ -414,9 +414,9 @@ pub(super) fn rejected(refusal: &Refusal) -> Failure {
 }
 
 /// Describes an earlier payment that equals the current request.
-pub(super) fn equal_payment(payment: &Payment) -> String {
+pub(super) fn describe_equal_payment(payment: &Payment) -> String {
     match &payment.origin {
-        Some(origin) => name_of(origin),
+        Some(origin) => describe_origin(origin),
         None if payment.is_salvaged => {
             format!("the salvaged payment of {} UTC", date::brief(payment.created_at))
         }
@@ -425,7 +425,7 @@ pub(super) fn equal_payment(payment: &Payment) -> String {
 }
 
 /// Returns a payment's name, such as `row 2 of run "march"`.
-pub(super) fn name_of(origin: &Origin) -> String {
+pub(super) fn describe_origin(origin: &Origin) -> String {
     let run = in_quotes(&origin.run);
     match origin.row {
         _ if origin.is_reference() => format!("the payment with the reference {run}"),

@@ -323,7 +323,7 @@ impl Journal {
         self.edit(key.nonce, |slot| change(&mut slot.payments[key.index]));
     }
 
-    pub(super) fn end(&mut self, key: PaymentKey, ending: Ending) {
+    pub(super) fn set_ending(&mut self, key: PaymentKey, ending: Ending) {
         self.edit_payment(key, |payment| payment.ending = Some(ending));
     }
 

@@ -41,7 +41,7 @@ pub(super) struct NodeConnection {
 
 /// Returns a `NodeConnection` for each node that the wallet is configured to use. The currently connected node comes
 /// first, and needs no further check of its genesis hash.
-pub(super) fn peers(current: &Node, genesis_hash: B256) -> Vec<Arc<NodeConnection>> {
+pub(super) fn configured_nodes(current: &Node, genesis_hash: B256) -> Vec<Arc<NodeConnection>> {
     let peer = |node: Node| {
         let is_verified = AtomicBool::new(node.url() == current.url());
         Arc::new(NodeConnection { node, genesis_hash, is_verified })

@@ -69,7 +69,7 @@ pub(super) fn observe(node: &Node, sender: Address, query: &Query) -> Result<Acc
     loop {
         let url = node.url();
         // The mempool is read first, so that a transaction that leaves it meanwhile is found in its block.
-        let mempool = if query.needs_mempool { held_transactions(node, sender, query)? } else { None };
+        let mempool = if query.needs_mempool { mempool_transactions(node, sender, query)? } else { None };
         let account = node.account(sender)?;
         let mut reader = AccountReader {
             node,
@@ -100,7 +100,7 @@ pub(super) fn observe(node: &Node, sender: Address, query: &Query) -> Result<Acc
 
 /// Lists the account's transactions in a node's mempool, or returns `None` if the node does not say. The
 /// transactions that the query does not name are verified.
-fn held_transactions(node: &Node, sender: Address, query: &Query) -> Result<Option<Vec<Held>>, CallError> {
+fn mempool_transactions(node: &Node, sender: Address, query: &Query) -> Result<Option<Vec<Held>>, CallError> {
     let mempool = match node.pool(Some(sender)) {
         Err(error) if matches!(error, CallError::Refused(_)) || error.is_unreadable() => return Ok(None),
         mempool => mempool?,
@@ -157,7 +157,7 @@ impl AccountReader<'_> {
             }
         }
         self.confirm_receipts()?;
-        self.skim_history()?;
+        self.search_recent_history()?;
         let ids: Vec<_> = self.missing.iter().flat_map(|nonce| &query.nonces[nonce].ids).copied().collect();
         for group in ids.chunks(LOOKUP_BATCH_SIZE) {
             self.record(self.node.checked_transactions(group)?)?;
@@ -203,7 +203,7 @@ impl AccountReader<'_> {
 
     /// Looks for the wallet's plain coin transfers in the newest entries of the account's history. For many
     /// transfers, this is cheaper than a lookup by id, because the node reads each block only once.
-    fn skim_history(&mut self) -> Result<(), CallError> {
+    fn search_recent_history(&mut self) -> Result<(), CallError> {
         let plain = self
             .missing
             .iter()
@@ -259,7 +259,7 @@ impl AccountReader<'_> {
         let mut pages = Pages::new(self.node, self.sender, HistoryKinds::Transactions, None);
         for _ in 0..SEARCHED_PAGES {
             let Some(lowest) = self.missing.first().copied() else { break };
-            let Some(ids) = self.sent_ids(&mut pages)? else { break };
+            let Some(ids) = self.next_sent_ids(&mut pages)? else { break };
             let views = self.node.transactions(&ids)?;
             let nonces: Vec<_> =
                 views.iter().filter_map(|view| Some((self.nonce_in(view)?, view.id))).collect();
@@ -416,7 +416,7 @@ impl AccountReader<'_> {
         let is_proven = self.proven_account()?.is_some();
         if !is_proven {
             let mut pages = Pages::new(self.node, self.sender, HistoryKinds::Transactions, None);
-            ids.extend(self.sent_ids(&mut pages)?.unwrap_or_default());
+            ids.extend(self.next_sent_ids(&mut pages)?.unwrap_or_default());
         }
         for Checked { value, check } in self.node.checked_transactions(&ids)? {
             match self.nonce_in(&value) {
@@ -471,7 +471,7 @@ impl AccountReader<'_> {
 
     /// Reads the next page of the account's history, and returns the ids of the transactions that the account
     /// sent. Returns `None` after the last page.
-    fn sent_ids(&self, pages: &mut Pages<'_>) -> Result<Option<Vec<TransactionId>>, CallError> {
+    fn next_sent_ids(&self, pages: &mut Pages<'_>) -> Result<Option<Vec<TransactionId>>, CallError> {
         let Some(page) = pages.next(SEARCH_PAGE)? else { return Ok(None) };
         let sent = page.items.iter().filter(|item| item.sender == Some(self.sender));
         Ok(Some(sent.filter_map(|item| item.id).collect()))

@@ -544,7 +544,7 @@ impl Payment {
     }
 
     /// Starts to track the payment as owed. A committee change is exempt, because any account can submit it.
-    pub(super) fn owe(&mut self) {
+    pub(super) fn mark_owed(&mut self) {
         let is_filler = self.call.is_empty() && self.origin.is_none() && self.reporting != Reporting::Awaited;
         if self.obligation == Obligation::GivenUp || !is_filler && self.call.to != Some(COMMITTEE_ADDRESS) {
             self.obligation = Obligation::Owed;

@@ -163,7 +163,7 @@ impl Payer<'_> {
         if decision == Decision::NotPaid && self.engine().is_out_of_reach(key) {
             self.store.update(|journal| {
                 journal.give_up(PaymentRef::Signed(key));
-                journal.end(key, Ending::Withdrawn);
+                journal.set_ending(key, Ending::Withdrawn);
             })?;
             return Ok(payment);
         }

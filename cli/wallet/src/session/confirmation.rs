@@ -31,10 +31,10 @@ impl Session {
         if self.network_has_committee() {
             return;
         }
-        let Some(status) = self.await_sharing(height) else { return };
+        let Some(status) = self.wait_until_peer_has_block(height) else { return };
         if let Some(warning) = branch_warning(&status) {
             self.node.warn(warning);
-        } else if awaits_sharing(&status, height) {
+        } else if no_peer_has_block(&status, height) {
             self.node.warn(NOT_SHARED.to_owned());
         }
         if let (Some(height), Some(by_work)) = (height, status.settled_by_work_height())
@@ -46,11 +46,11 @@ impl Session {
     }
 
     /// Returns the node's status once a peer has the block at `height`, the node warns, or the time is up.
-    fn await_sharing(&self, height: Option<Height>) -> Option<StatusView> {
+    fn wait_until_peer_has_block(&self, height: Option<Height>) -> Option<StatusView> {
         let begun = Instant::now();
         loop {
             let status = self.node.status().ok()?;
-            let keeps_waiting = awaits_sharing(&status, height)
+            let keeps_waiting = no_peer_has_block(&status, height)
                 && status.branch_warning().is_none()
                 && begun.elapsed() < SHARING_TIMEOUT;
             if !keeps_waiting || self.node.pause(SHARING_POLL).is_err() {
@@ -70,6 +70,6 @@ pub(crate) fn branch_warning(status: &StatusView) -> Option<String> {
 }
 
 /// True if no peer is known to have the block at `height`. Receipts on a test network never wait for peers.
-fn awaits_sharing(status: &StatusView, height: Option<Height>) -> bool {
+fn no_peer_has_block(status: &StatusView, height: Option<Height>) -> bool {
     !status.testnet && status.shared_height().zip(height).is_some_and(|(shared, height)| shared < height)
 }

@@ -59,7 +59,7 @@ impl Maturity {
         Self { first_height, last_height, tip, spacing_seconds }
     }
 
-    fn at(&self, height: u64) -> String {
+    fn describe_block(&self, height: u64) -> String {
         let seconds = height.saturating_sub(self.tip).saturating_mul(self.spacing_seconds);
         format!("block {height} (in about {})", duration(seconds))
     }
@@ -67,11 +67,15 @@ impl Maturity {
 
 impl fmt::Display for Maturity {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let last = self.at(self.last_height);
+        let last = self.describe_block(self.last_height);
         match self.first_height {
             Some(first) if first == self.last_height => write!(formatter, "can be spent from {last}"),
             Some(first) => {
-                write!(formatter, "can be spent in part from {}, in full from {last}", self.at(first))
+                write!(
+                    formatter,
+                    "can be spent in part from {}, in full from {last}",
+                    self.describe_block(first)
+                )
             }
             None => write!(formatter, "can be spent by {last} at the latest"),
         }

@@ -47,7 +47,7 @@ struct Used {
 /// # Errors
 /// Fails if the node does not respond.
 pub fn ask(session: &Session, calls: &[(CallRequest, BlockReference)]) -> Outcome<Vec<Option<Bytes>>> {
-    let mut used = session.questions.used();
+    let mut used = session.questions.lock_usage();
     let mut outputs = vec![None; calls.len()];
     for (group, outputs) in calls.chunks(QUESTIONS).zip(outputs.chunks_mut(QUESTIONS)) {
         let mut asked = Vec::new();
@@ -70,14 +70,16 @@ pub fn ask(session: &Session, calls: &[(CallRequest, BlockReference)]) -> Outcom
         if answers
             .iter()
             .flatten()
-            .any(|view| is_nearly(view.gas_used, ORDINARY_GAS) || view.output.len() == OUTPUT_LIMIT)
+            .any(|view| is_near_gas_limit(view.gas_used, ORDINARY_GAS) || view.output.len() == OUTPUT_LIMIT)
         {
             used.time += begun.elapsed();
         }
         for (((call, _), view), place) in asked.iter().zip(answers).zip(places) {
             match (view, call.gas_limit) {
                 (Some(view), _) if view.succeeded => *place = Some(view.output),
-                (Some(view), Some(gas)) if is_nearly(view.gas_used, gas) => used.left_out.extend(call.to),
+                (Some(view), Some(gas)) if is_near_gas_limit(view.gas_used, gas) => {
+                    used.left_out.extend(call.to)
+                }
                 _ => {}
             }
         }
@@ -87,7 +89,7 @@ pub fn ask(session: &Session, calls: &[(CallRequest, BlockReference)]) -> Outcom
 
 /// Returns true if a call used at least three quarters of its gas `limit`, which is treated as running out of
 /// gas. An exact comparison would miss proxies, which retain some gas when the contract behind them runs out.
-fn is_nearly(gas: u64, limit: u64) -> bool {
+fn is_near_gas_limit(gas: u64, limit: u64) -> bool {
     gas >= limit - limit / 4
 }
 
@@ -95,13 +97,13 @@ impl QueryBudget {
     /// Returns the number of tokens whose balance or metadata could not be read within the gas and time
     /// limits.
     pub fn left_out(&self) -> usize {
-        self.used().left_out.len()
+        self.lock_usage().left_out.len()
     }
 
     /// Returns a warning that lists the tokens whose balance or metadata could not be read within the gas and
     /// time limits, if any.
     pub fn warning(&self) -> Option<String> {
-        let tokens = &self.used().left_out;
+        let tokens = &self.lock_usage().left_out;
         let listed = Vec::from_iter(tokens.iter().take(LISTED).map(format_address)).join(", ");
         let all = count(tokens.len() as u64, "token");
         let more = if tokens.len() > LISTED { ", …" } else { "" };
@@ -114,7 +116,7 @@ impl QueryBudget {
         })
     }
 
-    fn used(&self) -> MutexGuard<'_, Used> {
+    fn lock_usage(&self) -> MutexGuard<'_, Used> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

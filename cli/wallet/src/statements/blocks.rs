@@ -28,7 +28,7 @@ impl<'a> Blocks<'a> {
     }
 
     /// Caches the timestamp of the block that contains a history entry.
-    pub(super) fn learn(&mut self, item: &HistoryItem) {
+    pub(super) fn cache_timestamp(&mut self, item: &HistoryItem) {
         self.times.insert(item.height.0, item.time);
     }
 
@@ -42,7 +42,7 @@ impl<'a> Blocks<'a> {
 
     /// Returns the first height above `base` whose timestamp is at least `millis`, or `tip + 1` if there is
     /// none. Once such a block exists, later blocks cannot change the result, whatever their timestamps.
-    pub(super) fn first_from(&mut self, millis: i64) -> Outcome<u64> {
+    pub(super) fn first_height_since(&mut self, millis: i64) -> Outcome<u64> {
         let mut low = self.base.saturating_add(1);
         let mut first = self.tip.saturating_add(1);
         match millis {
@@ -69,9 +69,9 @@ impl<'a> Blocks<'a> {
     /// Extends a search by timestamp to `self.base`, the node's last pruned block. Returns `self.base` if it
     /// directly precedes `first` and its timestamp is also at least `millis`; otherwise returns `first`.
     ///
-    /// This step is separate from `first_from`, because a pruned node reports that block's timestamp only on
+    /// This step is separate from `first_height_since`, because a pruned node reports that block's timestamp only on
     /// the last history page.
-    pub(super) fn or_base(&mut self, first: u64, millis: i64) -> Outcome<u64> {
+    pub(super) fn extend_to_pruned_base(&mut self, first: u64, millis: i64) -> Outcome<u64> {
         let is_earlier =
             first - 1 == self.base && (millis == i64::MIN || self.has_reached(self.base, millis)?);
         Ok(if is_earlier { self.base } else { first })

@@ -21,7 +21,7 @@ use synod_types::{Address, Height, U256, UnixMillis};
 
 use self::blocks::Blocks;
 use self::book::Book;
-use self::rows::{Cause, Row, Span, narrow, wide};
+use self::rows::{Cause, Row, Span, to_signed, to_unsigned};
 use crate::session::pages::{PAGE, Pages};
 use crate::tables::Mark;
 use crate::tables::write::{Cell, file, line};
@@ -66,20 +66,20 @@ pub struct Statement {
 /// # Errors
 /// Fails if the node's history does not add up to the account's balance.
 pub fn make(output: &dyn Observer, book: &mut Book<'_>, period: &Period, mark: Mark) -> Outcome<Statement> {
-    let mut counted = read(output, book, period)?;
+    let mut counted = read_history(output, book, period)?;
     for _ in 1..ATTEMPTS {
         if counted.is_whole && !counted.adds_up() {
-            counted = read(output, book, period)?;
+            counted = read_history(output, book, period)?;
         }
     }
     if !counted.adds_up() {
-        return Err(counted.refusal());
+        return Err(counted.incomplete_history_error());
     }
     let mut text = line(HEADER.map(Cell::Own), mark);
     for row in counted.all_rows(book)? {
         let is_end = matches!(row.cause, Cause::Opening | Cause::Closing);
         if !is_end || *period != (i64::MIN..i64::MAX) {
-            text += &written(book, &row, counted.time(book, &row, period)?, counted.span.base, mark)?;
+            text += &format_row(book, &row, counted.time(book, &row, period)?, counted.span.base, mark)?;
         }
     }
     let mut warnings = Vec::from_iter(counted.remarks().chain(book.session.questions.warning()));
@@ -95,7 +95,7 @@ pub fn make(output: &dyn Observer, book: &mut Book<'_>, period: &Period, mark: M
     Ok(Statement { csv: file(text), warnings })
 }
 
-fn read<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outcome<Counted<'a>> {
+fn read_history<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outcome<Counted<'a>> {
     let session = book.session;
     let holder = book.of.address;
     let progress = output.progress("reading the history");
@@ -104,11 +104,11 @@ fn read<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outc
     let (tip, base) = next.as_ref().map(|page| (page.height, page.base_height)).unwrap_or_default();
     let account = session.node.account_at(holder, BlockReference::Height(tip))?;
     let mut blocks = Blocks::new(session, base, tip);
-    let start = blocks.first_from(period.start)?;
-    let end = blocks.first_from(period.end)?;
+    let start = blocks.first_height_since(period.start)?;
+    let end = blocks.first_height_since(period.end)?;
     // Walk back from the current balance, undoing each entry. Entries outside the period count too, so that
     // the total can be checked.
-    let mut rest = wide(account.balance) + wide(account.immature);
+    let mut rest = to_signed(account.balance) + to_signed(account.immature);
     let mut rows = Vec::new();
     let mut tokens = BTreeMap::new();
     let mut opening = rest;
@@ -121,7 +121,7 @@ fn read<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outc
             let Height(height) = item.height;
             let is_kept = (start..end).contains(&height) || height <= blocks.base;
             if is_kept {
-                blocks.learn(&item);
+                blocks.cache_timestamp(&item);
             }
             let mut row = Row::of(item, holder);
             match row.token {
@@ -130,8 +130,8 @@ fn read<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outc
                 }
                 Some(_) => {}
                 None => {
-                    row.balance = narrow(rest);
-                    rest = rest + wide(row.fee) - row.amount;
+                    row.balance = to_unsigned(rest);
+                    rest = rest + to_signed(row.fee) - row.amount;
                 }
             }
             if height >= start {
@@ -144,7 +144,8 @@ fn read<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outc
         progress.say(&format!("reading the history: {}", count(seen, "item")));
         next = pages.next(PAGE)?;
     }
-    let heights = blocks.or_base(start, period.start)?..blocks.or_base(end, period.end)?;
+    let heights =
+        blocks.extend_to_pruned_base(start, period.start)?..blocks.extend_to_pruned_base(end, period.end)?;
     rows.retain(|row| row.height.is_some_and(|height| heights.contains(&height)));
     rows.reverse();
     let span = Span { heights, base: blocks.base };
@@ -161,12 +162,12 @@ impl Counted<'_> {
     /// opening and closing balance.
     fn all_rows(&mut self, book: &mut Book<'_>) -> Outcome<Vec<Row>> {
         let mut items = std::mem::take(&mut self.rows);
-        let [first, last] = self.span.ends();
-        let opening = first.map_or(self.span.before_base(), |_| narrow(self.opening));
+        let [first, last] = self.span.boundary_heights();
+        let opening = first.map_or(self.span.balance_before_history(), |_| to_unsigned(self.opening));
         let closing = items.iter().rfind(|row| row.token.is_none()).map_or(opening, |row| row.balance);
         let mut rows = vec![
-            Row::stating(Cause::Opening, first, None, opening),
-            Row::stating(Cause::Closing, last, None, closing),
+            Row::balance_row(Cause::Opening, first, None, opening),
+            Row::balance_row(Cause::Closing, last, None, closing),
         ];
         for token in if self.is_whole { Token::in_book(book.session)? } else { Vec::new() } {
             self.tokens.entry(token.contract.address).or_insert(u64::MAX);
@@ -179,7 +180,7 @@ impl Counted<'_> {
             rows.extend(rows::of_token(book, &self.span, *token, *first, transfers)?);
         }
         rows.append(&mut items);
-        rows.sort_by_key(Row::place);
+        rows.sort_by_key(Row::sort_key);
         Ok(rows)
     }
 
@@ -199,9 +200,10 @@ impl Counted<'_> {
         Ok(UnixMillis(u64::try_from(millis).unwrap_or_default()))
     }
 
-    fn refusal(&self) -> Failure {
-        let gap =
-            narrow(self.rest).map(|gap| format!(": {} SYN are missing", format_syn(gap))).unwrap_or_default();
+    fn incomplete_history_error(&self) -> Failure {
+        let gap = to_unsigned(self.rest)
+            .map(|gap| format!(": {} SYN are missing", format_syn(gap)))
+            .unwrap_or_default();
         let message =
             format!("the node's history does not add up to the balance{gap}, so there is no statement");
         Failure::new(Exit::Verification, codes::HISTORY_INCOMPLETE, message).hint(if self.is_whole {
@@ -226,7 +228,7 @@ impl Counted<'_> {
     }
 }
 
-fn written(book: &Book<'_>, row: &Row, time: UnixMillis, base: u64, mark: Mark) -> Outcome<String> {
+fn format_row(book: &Book<'_>, row: &Row, time: UnixMillis, base: u64, mark: Mark) -> Outcome<String> {
     let item = if let Cause::Item(item) = &row.cause { Some(&**item) } else { None };
     let token = book.token(row.token);
     let nft = item.filter(|item| item.kind == HistoryKind::Nft).map(|item| item.value);

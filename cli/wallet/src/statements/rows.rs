@@ -49,7 +49,8 @@ impl Row {
     /// Creates the row for a history entry. The running balance is filled in later.
     pub(super) fn of(item: HistoryItem, holder: Address) -> Self {
         let moved = if item.kind == HistoryKind::Nft { U256::ONE } else { item.value };
-        let if_holder = |side| if side == Some(holder) && item.succeeded { wide(moved) } else { I512::ZERO };
+        let if_holder =
+            |side| if side == Some(holder) && item.succeeded { to_signed(moved) } else { I512::ZERO };
         let amount = if_holder(item.to) - if_holder(item.sender);
         let fee = if item.token.is_none() && item.sender == Some(holder) { item.fee } else { U256::ZERO };
         let height = Some(item.height.0);
@@ -58,7 +59,7 @@ impl Row {
     }
 
     /// Creates a row that reports a balance, with a zero amount and fee.
-    pub(super) fn stating(
+    pub(super) fn balance_row(
         cause: Cause,
         height: Option<u64>,
         token: Option<Address>,
@@ -69,7 +70,7 @@ impl Row {
 
     /// Returns the row's sort key. History entries in one block have equal keys, so a stable sort keeps their
     /// order.
-    pub(super) fn place(&self) -> (Option<u64>, u8) {
+    pub(super) fn sort_key(&self) -> (Option<u64>, u8) {
         let rank = match self.cause {
             Cause::Opening => 0,
             Cause::Item(_) => 1,
@@ -90,13 +91,13 @@ pub(super) struct Span {
 impl Span {
     /// Returns the heights at which to read the opening and closing balances. A height is `None` if it
     /// precedes the node's oldest block.
-    pub(super) fn ends(&self) -> [Option<u64>; 2] {
+    pub(super) fn boundary_heights(&self) -> [Option<u64>; 2] {
         [self.heights.start, self.heights.end].map(|height| (height > self.base).then(|| height - 1))
     }
 
     /// Returns the balance to assume before the node's history begins. It is zero if the history starts at
     /// the genesis, and `None` (unknown) if the node has pruned blocks.
-    pub(super) fn before_base(&self) -> Option<U256> {
+    pub(super) fn balance_before_history(&self) -> Option<U256> {
         (self.base == 0).then_some(U256::ZERO)
     }
 }
@@ -110,19 +111,19 @@ pub(super) fn of_token(
     first: u64,
     transfers: Vec<&mut Row>,
 ) -> Outcome<Vec<Row>> {
-    let [opening, closing] = span.ends();
+    let [opening, closing] = span.boundary_heights();
     let around =
         transfers.iter().filter_map(|row| row.height).flat_map(|height| [height.saturating_sub(1), height]);
     let ends = closing.into_iter().flat_map(|closing| [opening.unwrap_or(span.base), closing]);
     let balances = balances(book, token, first, around.chain(ends).collect())?;
-    let at = |height: Option<u64>| height.map_or(span.before_base(), |height| balances[&height]);
+    let at = |height: Option<u64>| height.map_or(span.balance_before_history(), |height| balances[&height]);
     let is_unused = |balance: &Option<U256>| balance.map_or(first == u64::MAX, |balance| balance.is_zero());
     if transfers.is_empty() && balances.values().all(is_unused) {
         return Ok(Vec::new());
     }
-    let stating = |cause, height| Row::stating(cause, height, Some(token), at(height));
+    let stating = |cause, height| Row::balance_row(cause, height, Some(token), at(height));
     let mut rows = vec![stating(Cause::Opening, opening), stating(Cause::Closing, closing)];
-    let mut sum = if opening.is_some() { at(opening).map(wide) } else { Some(I512::ZERO) };
+    let mut sum = if opening.is_some() { at(opening).map(to_signed) } else { Some(I512::ZERO) };
     let mut transfers = transfers.into_iter().peekable();
     // If a pruned node lacks the state of its oldest block, treat the first difference as the opening
     // balance.
@@ -133,10 +134,12 @@ pub(super) fn of_token(
             sum = sum.map(|sum| sum + row.amount);
             block.push((row, sum));
         }
-        let Some(balance) = balance.map(wide) else { continue };
+        let Some(balance) = balance.map(to_signed) else { continue };
         let place = unopened.take().unwrap_or(*height);
         match sum.replace(balance).map(|sum| balance - sum) {
-            Some(I512::ZERO) => block.into_iter().for_each(|(row, sum)| row.balance = sum.and_then(narrow)),
+            Some(I512::ZERO) => {
+                block.into_iter().for_each(|(row, sum)| row.balance = sum.and_then(to_unsigned))
+            }
             // The difference could have arisen anywhere in the block, so the block's transfers get no running
             // balances.
             Some(amount) => rows.push(Row { amount, ..stating(Cause::Difference, Some(place)) }),
@@ -170,11 +173,11 @@ fn balances(
 }
 
 /// Converts an amount to a signed 512-bit integer, so that sums cannot overflow.
-pub(super) fn wide(amount: U256) -> I512 {
+pub(super) fn to_signed(amount: U256) -> I512 {
     I512::from_raw(U512::from(amount))
 }
 
 /// Converts a signed sum back to a balance. Returns `None` if it is negative or exceeds 256 bits.
-pub(super) fn narrow(amount: I512) -> Option<U256> {
+pub(super) fn to_unsigned(amount: I512) -> Option<U256> {
     U256::checked_from_limbs_slice(amount.into_raw().as_limbs())
 }

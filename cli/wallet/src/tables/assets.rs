@@ -14,7 +14,7 @@ use synod_types::Address;
 use super::layout::Layout;
 use super::number::{Number, is_currency};
 use super::records::Record;
-use super::titles::{Role, is_like_a_symbol, stray_unit, words};
+use super::titles::{Role, foreign_unit_in_caption, is_like_a_symbol, words};
 use super::{Reader, quote};
 use crate::names::as_meant;
 use crate::text::amount::{Units, is_coin_unit};
@@ -117,7 +117,7 @@ impl Reader<'_> {
         let mut others = Vec::new();
         // Every other cell must agree with the asset. Cells that give a unit go into `stated`, and the rest
         // are checked below, once the amount's unit is known.
-        for (column, role, cell) in layout.others(row) {
+        for (column, role, cell) in layout.other_cells(row) {
             let refusal = |problem: &str| {
                 Failure::usage(codes::FOREIGN_UNIT, format!("{}: {problem}", layout.name(column)))
             };
@@ -180,7 +180,7 @@ impl Reader<'_> {
         let number = Number::read(cell, &stated, units)?;
         is_stated |= !stated.is_empty() || cell.ends_with(char::is_alphabetic);
         let amount = Amount { token, number, is_stated };
-        match others.into_iter().find(|(_, role, cell)| self.contradicts(cell, *role, &amount, units)) {
+        match others.into_iter().find(|(_, role, cell)| self.names_other_asset(cell, *role, &amount, units)) {
             None => Ok(amount),
             Some((column, _, cell)) => {
                 let message =
@@ -191,11 +191,11 @@ impl Reader<'_> {
     }
 
     /// Rejects a caption above the table that specifies a different unit, such as `All amounts in EUR`.
-    pub(super) fn check_remark(&self, layout: &Layout, row: &Record) -> Outcome<()> {
+    pub(super) fn check_caption_unit(&self, layout: &Layout, row: &Record) -> Outcome<()> {
         for cell in row.cells() {
             // A header that uses a different separator from the rows is classified as a caption, so check it
             // for units too.
-            let stray = layout.header.is_none().then(|| stray_unit(cell, self.units)).flatten();
+            let stray = layout.header.is_none().then(|| foreign_unit_in_caption(cell, self.units)).flatten();
             let after_in =
                 words(cell).zip(words(cell).skip(1)).filter(|(word, _)| word.eq_ignore_ascii_case("in"));
             let mut places = after_in.map(|(_, word)| word).chain(cell.split(['(', ')', ':']).map(str::trim));
@@ -216,7 +216,7 @@ impl Reader<'_> {
     /// Returns the token that the row's asset columns select. An address takes precedence over a name.
     fn named_token(&self, layout: &Layout, row: &Record) -> Outcome<Option<Rc<Named>>> {
         let mut cells = Vec::new();
-        for (column, role, cell) in layout.others(row).filter(|(.., cell)| !cell.is_empty()) {
+        for (column, role, cell) in layout.other_cells(row).filter(|(.., cell)| !cell.is_empty()) {
             if role == Role::Nft || role == Role::Standard && Standard::of(cell) == Some(Standard::Nft) {
                 let message = format!(
                     "this row transfers an NFT ({} in {}), which a payment list cannot do",
@@ -241,7 +241,7 @@ impl Reader<'_> {
 
     /// Returns true if `cell`, from a note or an unrecognised column, names a different asset or unit from
     /// the one in which the row's `amount` would be paid.
-    fn contradicts(&self, cell: &str, role: Role, amount: &Amount, units: &Units) -> bool {
+    fn names_other_asset(&self, cell: &str, role: Role, amount: &Amount, units: &Units) -> bool {
         if let Some(places) = units.places(cell) {
             return places != amount.number.places();
         }

@@ -54,7 +54,8 @@ impl Layout {
         let samples = SEPARATORS
             .map(|separator| (separator, records(text, separator).take(SAMPLE).collect::<Vec<_>>()));
         let payments = |sample: &[Record]| sample.iter().filter(|row| reader.is_payment(row.cells())).count();
-        let best = samples.iter().rev().max_by_key(|(_, sample)| payments(sample)).ok_or_else(no_rows)?;
+        let best =
+            samples.iter().rev().max_by_key(|(_, sample)| payments(sample)).ok_or_else(no_rows_error)?;
         // Any sentence splits at a space, so consider that separator only if it yields the most payments.
         let likely = samples.iter().filter(|(separator, _)| *separator != PAIRS || best.0 == PAIRS);
         let headers = likely.flat_map(|(separator, sample)| {
@@ -76,7 +77,7 @@ impl Layout {
     /// Returns true if `row` is a caption or a comment, which the parser skips. A row that contains a
     /// recipient and a number is never skipped, even if it uses a different separator, because it may be a
     /// payment.
-    pub(super) fn is_remark(&self, row: &Record, reader: &Reader<'_>) -> bool {
+    pub(super) fn is_caption_or_comment(&self, row: &Record, reader: &Reader<'_>) -> bool {
         let first = row.cell(0);
         let is_comment = (first.starts_with("# ") || first.starts_with("```")) && row.filled_width() == 1;
         (is_comment || row.number < self.first_row)
@@ -87,7 +88,7 @@ impl Layout {
 
     /// Returns the cells of `row` other than the recipient and the amount, each with its column index and
     /// role.
-    pub(super) fn others<'r>(&self, row: &'r Record) -> impl Iterator<Item = (usize, Role, &'r str)> {
+    pub(super) fn other_cells<'r>(&self, row: &'r Record) -> impl Iterator<Item = (usize, Role, &'r str)> {
         let columns =
             (0..row.width().max(self.roles.len())).filter(|column| ![self.to, self.amount].contains(column));
         columns.map(|column| {
@@ -136,12 +137,12 @@ impl Layout {
             tests.into_iter().map(holding).find(|found| !found.is_empty()).unwrap_or(vec![recipients[0]]);
         let only = |columns: Vec<usize>, content: &str| match columns[..] {
             [column] => Ok(column),
-            _ => Err(several(header, &columns, content)
+            _ => Err(ambiguous_columns_error(header, &columns, content)
                 .hint("keep one of these columns, and rename or delete the rest")),
         };
         let amount = only(titles.amounts(), "amounts")?;
-        if let Some(rival) = titles.rival_of(amount, reader.units) {
-            return Err(several(header, &[rival.min(amount), rival.max(amount)], "amounts")
+        if let Some(rival) = titles.other_amount_column(amount, reader.units) {
+            return Err(ambiguous_columns_error(header, &[rival.min(amount), rival.max(amount)], "amounts")
                 .hint("give the column to pay the title amount"));
         }
         let roles = Vec::from_iter((0..header.filled_width()).map(|column| titles.role(column)));
@@ -155,13 +156,13 @@ impl Layout {
             note: roles.iter().position(|role| *role == Role::Note),
             roles,
             units: units_in(header.cell(amount), reader.units),
-            has_row_numbers: numbers_rows(header, below, amount),
+            has_row_numbers: has_row_number_column(header, below, amount),
         })
     }
 
     fn of_content(text: &str, separator: u8, sample: &[Record], reader: &Reader<'_>) -> Outcome<Self> {
-        let is_number = |cell: &str| Number::is_one(cell, reader.units);
-        let first = sample.iter().find(|row| reader.is_payment(row.cells())).ok_or_else(no_rows)?;
+        let is_number = |cell: &str| Number::looks_like_amount(cell, reader.units);
+        let first = sample.iter().find(|row| reader.is_payment(row.cells())).ok_or_else(no_rows_error)?;
         if Standard::of(first.cell(0)).is_some() && is_address_like(first.cell(2)) {
             // This is the Safe wallet's CSV format, without its header.
             let roles = vec![Role::Standard, Role::Contract];
@@ -182,8 +183,9 @@ impl Layout {
         let addresses = Some(columns(&is_address_like)).filter(|found| !found.is_empty());
         let recipients = addresses.unwrap_or_else(|| columns(&|cell| reader.is_recipient(cell)));
         let [to] = recipients[..] else {
-            let without_header = || several(first, &recipients, "recipients").hint(ADD_A_HEADER);
-            return Err(unknown_header(sample, first, reader).unwrap_or_else(without_header));
+            let without_header =
+                || ambiguous_columns_error(first, &recipients, "recipients").hint(ADD_A_HEADER);
+            return Err(unknown_header_error(sample, first, reader).unwrap_or_else(without_header));
         };
         let mut numbers = BTreeSet::new();
         let mut texts = BTreeSet::new();
@@ -198,12 +200,14 @@ impl Layout {
             }
             if numbers.len() > 1 {
                 let columns = Vec::from_iter(numbers);
-                let without_header =
-                    || several(&row, &columns, "numbers, and there is no header").hint(ADD_A_HEADER);
-                return Err(unknown_header(sample, first, reader).unwrap_or_else(without_header));
+                let without_header = || {
+                    ambiguous_columns_error(&row, &columns, "numbers, and there is no header")
+                        .hint(ADD_A_HEADER)
+                };
+                return Err(unknown_header_error(sample, first, reader).unwrap_or_else(without_header));
             }
         }
-        let amount = numbers.first().copied().ok_or_else(no_rows)?;
+        let amount = numbers.first().copied().ok_or_else(no_rows_error)?;
         let above = Vec::from_iter(sample.iter().take_while(|row| row.number < first.number));
         // A row with a mistyped recipient or amount must be reported, not skipped as a caption.
         let is_faulty = |row: &&&Record| is_number(row.cell(amount)) || is_address_like(row.cell(to));
@@ -229,7 +233,7 @@ pub(super) fn is_total(cell: &str) -> bool {
 }
 
 /// Returns the error for a table that contains no payments.
-pub(super) fn no_rows() -> Failure {
+pub(super) fn no_rows_error() -> Failure {
     Failure::usage(codes::BAD_TABLE, "no row has a recipient and an amount").hint(
         "write a header with the titles to, amount and, optionally, note, followed by one payment \
              per row",
@@ -241,7 +245,7 @@ pub(super) fn no_rows() -> Failure {
 ///
 /// The column must have an integer in every row. In addition, either those integers count up, or some amount
 /// has a decimal point.
-fn numbers_rows(header: &Record, rows: &[Record], amount: usize) -> bool {
+fn has_row_number_column(header: &Record, rows: &[Record], amount: usize) -> bool {
     let number = |row: &Record| {
         if row.width() != header.width() {
             return None;
@@ -256,13 +260,13 @@ fn numbers_rows(header: &Record, rows: &[Record], amount: usize) -> bool {
 
 /// Returns an error that lists the unrecognised titles, if the row above the `first` payment looks like a
 /// header.
-fn unknown_header(sample: &[Record], first: &Record, reader: &Reader<'_>) -> Option<Failure> {
+fn unknown_header_error(sample: &[Record], first: &Record, reader: &Reader<'_>) -> Option<Failure> {
     /// The maximum number of column titles listed in the error message.
     const NAMED: usize = 12;
     let header = sample.iter().rfind(|row| row.number < first.number)?;
     let titles: Vec<&str> = header.cells().filter(|cell| !cell.is_empty()).collect();
     if titles.len() < 2
-        || titles.iter().any(|cell| is_address_like(cell) || Number::is_one(cell, reader.units))
+        || titles.iter().any(|cell| is_address_like(cell) || Number::looks_like_amount(cell, reader.units))
     {
         return None;
     }
@@ -287,7 +291,7 @@ fn has_address_and_number(row: &Record) -> bool {
         && words.any(|word| !is_address(word) && word.bytes().any(|byte| byte.is_ascii_digit()))
 }
 
-fn several(row: &Record, columns: &[usize], content: &str) -> Failure {
+fn ambiguous_columns_error(row: &Record, columns: &[usize], content: &str) -> Failure {
     let columns: Vec<String> = columns.iter().map(|column| (column + 1).to_string()).collect();
     let message = format!("row {}: several columns ({}) hold {content}", row.number, columns.join(" and "));
     Failure::usage(codes::BAD_TABLE, message)

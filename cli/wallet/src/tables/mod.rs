@@ -122,7 +122,7 @@ impl<'a> Reader<'a> {
         let mut table = Table::default();
         let candidates = self.candidates(text, &layout, &mut table)?;
         if candidates.is_empty() && table.faults.is_empty() {
-            return Err(layout::no_rows());
+            return Err(layout::no_rows_error());
         }
         let marks = Marks::of(self.decimal, candidates.iter().map(|row| (row.number, &row.amount.number)));
         let has_tokens = candidates.iter().any(|row| row.amount.token.is_some());
@@ -152,9 +152,9 @@ impl<'a> Reader<'a> {
         let mut rows = 0;
         let mut other_unit = None;
         for row in records(text, layout.separator).filter(|row| !layout.is_header(row)) {
-            if layout.is_remark(&row, self) {
+            if layout.is_caption_or_comment(&row, self) {
                 other_unit =
-                    other_unit.or_else(|| Some((row.number, self.check_remark(layout, &row).err()?)));
+                    other_unit.or_else(|| Some((row.number, self.check_caption_unit(layout, &row).err()?)));
                 remarks.push(row.number);
                 continue;
             }
@@ -163,7 +163,7 @@ impl<'a> Reader<'a> {
                 let message = format!("the table has more than {} rows", self.most_rows);
                 return Err(Failure::usage(codes::TOO_MANY_ROWS, message).hint("split it into several files"));
             }
-            let unread = layout.others(&row).filter(|(column, role, cell)| {
+            let unread = layout.other_cells(&row).filter(|(column, role, cell)| {
                 matches!(role, Role::Ignored | Role::Note)
                     && layout.note != Some(*column)
                     && self.units.places(cell).is_none()
@@ -212,7 +212,7 @@ impl<'a> Reader<'a> {
             ));
         }
         let next = layout
-            .others(record)
+            .other_cells(record)
             .find(|(column, role, _)| *column == layout.amount + 1 && *role == Role::Ignored);
         if let Some((column, _, cell)) = next.filter(|(.., cell)| {
             !amount.is_stated && is_like_a_symbol(cell) && self.units.places(cell).is_none()
@@ -266,7 +266,7 @@ impl<'a> Reader<'a> {
             role == Role::Standard && Standard::of(cell).is_some_and(|kind| kind != Standard::Nft)
         };
         let fills_id = !layout.has_row_numbers
-            && layout.others(record).any(is_fungible)
+            && layout.other_cells(record).any(is_fungible)
             && layout.title(layout.amount + 1).is_none_or(|title| title.eq_ignore_ascii_case("id"))
             && record.cell(layout.amount + 1) != "0";
         if let Some(joined) = split
@@ -319,7 +319,7 @@ impl<'a> Reader<'a> {
     /// Returns true if `cells` contains both a recipient and an amount.
     fn is_payment<'c>(&self, cells: impl Iterator<Item = &'c str> + Clone) -> bool {
         let mut cells = cells.map(|cell| cell.trim().trim_matches('"'));
-        cells.clone().any(|cell| Number::is_one(cell, self.units))
+        cells.clone().any(|cell| Number::looks_like_amount(cell, self.units))
             && cells.any(|cell| self.is_recipient(cell))
     }
 }

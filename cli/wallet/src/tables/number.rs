@@ -139,7 +139,7 @@ impl Number {
     /// Fails if the cell is not an amount, or if its unit is not in `units`.
     pub(super) fn read(cell: &str, stated: &[&str], units: &Units) -> Outcome<Self> {
         let wrong = |problem: &str| Failure::usage(codes::BAD_AMOUNT, format!("{} {problem}", quote(cell)));
-        let text = narrow(cell);
+        let text = normalise_characters(cell);
         if text.is_empty() {
             return Err(Failure::usage(codes::BAD_AMOUNT, "this row has no amount"));
         }
@@ -176,11 +176,14 @@ impl Number {
 
     /// Returns true if a cell is meant as an amount, even an invalid one. `Invoice 12` and `1.3.2026` are not
     /// amounts.
-    pub(super) fn is_one(cell: &str, units: &Units) -> bool {
-        let text = narrow(cell);
+    pub(super) fn looks_like_amount(cell: &str, units: &Units) -> bool {
+        let text = normalise_characters(cell);
         Parts::of(&text).is_some_and(|Parts { number, unit, .. }| {
             let is_unit = units.places(unit).is_some() || is_coin_unit(unit) || is_currency(unit);
-            is_unit && [Mark::Point, Mark::Comma].into_iter().any(|mark| digits(number, mark).is_some())
+            is_unit
+                && [Mark::Point, Mark::Comma]
+                    .into_iter()
+                    .any(|mark| split_at_decimal_mark(number, mark).is_some())
         }) && !is_mangled_address(&text)
     }
 
@@ -193,7 +196,7 @@ impl Number {
         let text = &self.text;
         let (whole, fraction) = match (marks, self.readings()) {
             (Marks::Unknown, [Some(by_point), Some(by_comma)]) if by_point != by_comma => {
-                return Err(ambiguous(text));
+                return Err(ambiguous_amount_error(text));
             }
             (Marks::Unknown, [by_point, by_comma]) => by_point.or(by_comma).unwrap_or_default(),
             (Marks::Given(mark), _) => self.reading(*mark).ok_or_else(|| {
@@ -241,7 +244,7 @@ impl Number {
         if self.shift != 0 && self.text.contains(mark.other().sign()) {
             return None;
         }
-        digits(&self.text, mark)
+        split_at_decimal_mark(&self.text, mark)
     }
 }
 
@@ -292,7 +295,7 @@ fn exponent(text: &str) -> Option<i32> {
 
 /// Splits a number into its integer and fraction digits. Returns `None` if the number is invalid with `mark`
 /// as its decimal mark.
-fn digits(number: &str, mark: Mark) -> Option<(String, &str)> {
+fn split_at_decimal_mark(number: &str, mark: Mark) -> Option<(String, &str)> {
     let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     let (whole, fraction) = number.split_once(mark.sign()).unwrap_or((number, "0"));
     let groups: Vec<&str> =
@@ -316,7 +319,7 @@ fn digits(number: &str, mark: Mark) -> Option<(String, &str)> {
 
 /// Removes invisible characters from a cell, and converts the full-width characters of East Asian keyboards
 /// to ASCII.
-fn narrow(cell: &str) -> String {
+fn normalise_characters(cell: &str) -> String {
     let ascii = |character: char| match character {
         '\u{FF01}'..='\u{FF5E}' => char::from_u32(u32::from(character) - 0xFEE0).unwrap_or(character),
         '’' => '\'',
@@ -325,7 +328,7 @@ fn narrow(cell: &str) -> String {
     if cell.is_ascii() { cell.to_owned() } else { as_meant(cell).chars().map(ascii).collect() }
 }
 
-fn ambiguous(text: &str) -> Failure {
+fn ambiguous_amount_error(text: &str) -> Failure {
     let mark = if text.contains('.') { Mark::Point } else { Mark::Comma };
     let thousands = text.replace(mark.sign(), "");
     let fraction = text.replace(',', ".");

@@ -63,14 +63,14 @@ pub(super) fn records(text: &str, separator: u8) -> impl Iterator<Item = Record>
         let start =
             cells.position().and_then(|position| usize::try_from(position.byte()).ok()).unwrap_or_default();
         number += 1 + text.as_bytes()[start..].iter().take_while(|byte| **byte == b'\n').count();
-        Record { number, cells: if separator == PAIRS { pair(cells) } else { cells } }
+        Record { number, cells: if separator == PAIRS { split_at_first_space(cells) } else { cells } }
     });
     numbered.filter(|record| record.cells().any(|cell| !cell.is_empty()))
 }
 
 /// Splits a line such as `ADDRESS 12.5` into two cells at its first space. A line that was already split at
 /// an equals sign is returned unchanged.
-fn pair(cells: StringRecord) -> StringRecord {
+fn split_at_first_space(cells: StringRecord) -> StringRecord {
     match cells.as_slice().trim().split_once(char::is_whitespace) {
         Some((first, rest)) if cells.len() == 1 => StringRecord::from(vec![first, rest]),
         _ => cells,

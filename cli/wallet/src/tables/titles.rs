@@ -89,7 +89,7 @@ impl Titles {
 
     /// Returns another plausible amount column, if the chosen column `amount` has a vague title such as
     /// `value`.
-    pub(super) fn rival_of(&self, amount: usize, own: &Units) -> Option<usize> {
+    pub(super) fn other_amount_column(&self, amount: usize, own: &Units) -> Option<usize> {
         let is_rival = |title: &str| {
             !title.is_empty() && (own.places(title).is_some() || has("quantity qty salary payout net", title))
         };
@@ -153,7 +153,7 @@ pub(super) fn units_in(title: &str, own: &Units) -> Vec<String> {
 
 /// Looks for a unit other than the default in a caption above a payment table, such as the `EUR` in `Amount
 /// in EUR`. Only lines that contain the word "amount" or "value" are examined.
-pub(super) fn stray_unit(line: &str, own: &Units) -> Option<String> {
+pub(super) fn foreign_unit_in_caption(line: &str, own: &Units) -> Option<String> {
     let line = line.replace(['=', ';', ','], " ");
     words(&line).find(|word| has("amount value", word))?;
     let is_title =

@@ -30,7 +30,7 @@ pub fn line<'a>(cells: impl IntoIterator<Item = Cell<'a>>, mark: Mark) -> String
     let written = |cell| match cell {
         Cell::Own(own) => own.to_owned(),
         Cell::Number(number) => number.replace('.', &mark.sign().to_string()),
-        Cell::Text(text) => as_text(text),
+        Cell::Text(text) => escape_text_cell(text),
     };
     let cells: Vec<String> = cells.into_iter().map(written).collect();
     cells.join(if mark == Mark::Point { "," } else { ";" }) + "\n"
@@ -45,7 +45,7 @@ pub fn file(mut lines: String) -> String {
     lines
 }
 
-fn as_text(text: &str) -> String {
+fn escape_text_cell(text: &str) -> String {
     let lines: Vec<_> = text.split('\n').map(|line| shown(&line.replace('\t', " ")).into_owned()).collect();
     let text = lines.join("\n");
     let is_formula = text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);

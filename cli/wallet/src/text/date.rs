@@ -56,15 +56,15 @@ pub fn millis(time: UnixMillis) -> i64 {
 
 /// Formats a time in RFC 3339 form, such as `2026-03-31T14:30:05Z`.
 pub fn exact(time: UnixMillis) -> String {
-    written(time, "%Y-%m-%dT%H:%M:%SZ")
+    format_time(time, "%Y-%m-%dT%H:%M:%SZ")
 }
 
 /// Formats a UTC time to the minute, such as `2026-03-31 14:30`.
 pub fn brief(time: UnixMillis) -> String {
-    written(time, "%Y-%m-%d %H:%M")
+    format_time(time, "%Y-%m-%d %H:%M")
 }
 
-fn written(time: UnixMillis, form: &str) -> String {
+fn format_time(time: UnixMillis, form: &str) -> String {
     Timestamp::from_millisecond(millis(time)).unwrap_or(Timestamp::MAX).strftime(form).to_string()
 }
 

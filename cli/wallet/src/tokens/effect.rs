@@ -37,7 +37,7 @@ pub type Included<'a> = (Transfer, Height, &'a ReceiptView);
 /// # Errors
 /// Fails if the node does not respond.
 pub fn of_transfers(node: &Node, sender: Address, all: &[Included<'_>]) -> Result<Vec<Effect>, CallError> {
-    let mut effects: Vec<Option<Effect>> = all.iter().map(by_receipt).collect();
+    let mut effects: Vec<Option<Effect>> = all.iter().map(effect_from_receipt).collect();
     let silent = Vec::from_iter((0..all.len()).filter(|index| effects[*index].is_none()));
     let questions = silent.iter().flat_map(|index| {
         let (Transfer { token, to, .. }, after, _) = all[*index];
@@ -98,7 +98,7 @@ pub fn change_made_by(view: &TransactionStatusView) -> Option<SignedChange> {
         .then(|| SignedChange::from_bytes(body.data).ok())?
 }
 
-fn by_receipt((transfer, _, receipt): &Included<'_>) -> Option<Effect> {
+fn effect_from_receipt((transfer, _, receipt): &Included<'_>) -> Option<Effect> {
     if receipt.succeeded { by_events(transfer, &receipt.logs) } else { Some(Effect::Nothing) }
 }
 

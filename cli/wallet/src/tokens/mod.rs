@@ -85,7 +85,8 @@ impl Token {
     /// # Errors
     /// Fails if there is no such contract, or if it is not an ERC-20 token.
     pub fn named(session: &Session, text: &str) -> Outcome<Self> {
-        let contract = session.names.account(text).map_err(|failure| unknown(session, text, failure))?;
+        let contract =
+            session.names.account(text).map_err(|failure| unknown_token_error(session, text, failure))?;
         let token = Self::ask(session, &[contract.address])?.pop().flatten().ok_or_else(|| {
             let message = format!(
                 "{} is not an ERC-20 token: it reports neither decimals nor balances",
@@ -115,7 +116,9 @@ impl Token {
         let mut seen = BTreeSet::new();
         let addresses = session.names.book().entries().iter().map(|entry| entry.address);
         let addresses: Vec<Address> = addresses.filter(|address| seen.insert(*address)).collect();
-        let tokens = Self::ask_by(&session.names, &addresses, |calls| Ok(session.node.outputs(calls)?))?;
+        let tokens = Self::query_metadata_with(&session.names, &addresses, |calls| {
+            Ok(session.node.outputs(calls)?)
+        })?;
         Ok(tokens.into_iter().flatten().collect())
     }
 
@@ -125,7 +128,8 @@ impl Token {
     /// # Errors
     /// Fails if the node does not respond, or if a token's decimals differ from those recorded at first use.
     pub fn ask(session: &Session, addresses: &[Address]) -> Outcome<Vec<Option<Self>>> {
-        let tokens = Self::ask_by(&session.names, addresses, |calls| Ok(session.node.outputs(calls)?))?;
+        let tokens =
+            Self::query_metadata_with(&session.names, addresses, |calls| Ok(session.node.outputs(calls)?))?;
         for (address, token) in addresses.iter().zip(&tokens) {
             let file = session.decimals.as_ref().map(|folder| decimals_file(folder, *address));
             if let Some(token) = token {
@@ -185,11 +189,11 @@ impl Token {
     /// # Errors
     /// Fails if the node does not respond.
     pub fn query_unpinned(node: &Node, names: &Names, addresses: &[Address]) -> Outcome<Vec<Self>> {
-        let tokens = Self::ask_by(names, addresses, |calls| Ok(node.outputs(calls)?))?;
+        let tokens = Self::query_metadata_with(names, addresses, |calls| Ok(node.outputs(calls)?))?;
         Ok(tokens.into_iter().flatten().collect())
     }
 
-    fn ask_by(
+    fn query_metadata_with(
         names: &Names,
         addresses: &[Address],
         ask: impl FnOnce(&[(CallRequest, BlockReference)]) -> Outcome<Vec<Option<Bytes>>>,
@@ -211,7 +215,7 @@ impl Token {
             let places = places.filter(|places| *places <= MOST_DECIMALS);
             let decimals = places.unwrap_or_default();
             let has_decimals = places.is_some();
-            let symbol = symbol.as_ref().map(symbol_in).unwrap_or_default();
+            let symbol = symbol.as_ref().map(decode_symbol).unwrap_or_default();
             let is_token = has_decimals || balance.as_ref().and_then(number).is_some();
             Ok(is_token.then_some(Self { contract, symbol, decimals, has_decimals }))
         };
@@ -228,7 +232,8 @@ impl Token {
             let contract = Account { name: session.names.title(*address)?, address: *address };
             Ok(token.unwrap_or(Self { contract, symbol: String::new(), decimals: 0, has_decimals: false }))
         };
-        let tokens = Self::ask_by(&session.names, addresses, |calls| query_budget::ask(session, calls))?;
+        let tokens =
+            Self::query_metadata_with(&session.names, addresses, |calls| query_budget::ask(session, calls))?;
         addresses.iter().zip(tokens).map(or_bare).collect()
     }
 
@@ -375,7 +380,7 @@ impl Holdings {
         let known =
             known.iter().zip(amounts).filter_map(|(token, amount)| Some((token.clone(), held(amount)?)));
         let search = || {
-            let Some(mut others) = met(session, holder)? else { return Ok(None) };
+            let Some(mut others) = recently_transferred_tokens(session, holder)? else { return Ok(None) };
             others.retain(|other| !addresses.contains(other));
             let amounts = balances(session, &others, holder, at)?;
             let others = others.into_iter().zip(amounts).filter(|(_, amount)| held(*amount).is_some());
@@ -389,7 +394,7 @@ impl Holdings {
 
 /// Returns the token contracts in an account's recent transfers, or `None` if the node does not list token
 /// transfers.
-fn met(session: &Session, holder: Address) -> Outcome<Option<Vec<Address>>> {
+fn recently_transferred_tokens(session: &Session, holder: Address) -> Outcome<Option<Vec<Address>>> {
     let mut pages = Pages::new(&session.node, holder, HistoryKinds::Tokens, None);
     let mut tokens = BTreeSet::new();
     for _ in 0..SEARCHED_PAGES {
@@ -409,7 +414,7 @@ fn call_request(to: Address, data: Bytes) -> CallRequest {
 }
 
 /// Decodes the output of `symbol()`, which is a string, or `bytes32` in early tokens.
-fn symbol_in(output: &Bytes) -> String {
+fn decode_symbol(output: &Bytes) -> String {
     match (output.get(..32), DynSolType::String.abi_decode(output)) {
         (Some(word), _) if word[0] != 0 => String::from_utf8_lossy(word).trim_end_matches('\0').to_owned(),
         (_, Ok(DynSolValue::String(symbol))) => symbol,
@@ -418,7 +423,7 @@ fn symbol_in(output: &Bytes) -> String {
 }
 
 /// Improves the error for an unknown token name, in case the user typed a symbol instead.
-fn unknown(session: &Session, text: &str, failure: Failure) -> Failure {
+fn unknown_token_error(session: &Session, text: &str, failure: Failure) -> Failure {
     if failure.code() != codes::UNKNOWN_NAME {
         return failure;
     }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use synod_types::Gas;
 
-use super::replacing::adopt;
+use super::replacing::record_signed_transaction;
 use super::{Action, Engine, Notice, RequestKind, Sign, Stop};
 use crate::payments::fees::{Fees, TRANSFER_GAS};
 use crate::payments::journal::Journal;
@@ -30,7 +30,7 @@ impl Engine {
         let replaced: BTreeSet<_> =
             payments.iter().filter_map(|payment| self.nonce_to_replace(journal, *payment)).collect();
         // Cancellations below the first gap fill no gap, so they release nothing.
-        if replaced.last().is_none_or(|highest| *highest < self.first_gap(journal))
+        if replaced.last().is_none_or(|highest| *highest < self.first_nonce_gap(journal))
             || is_broken(Mutant::CancelIgnoresRows)
         {
             return Vec::new();
@@ -48,7 +48,8 @@ impl Engine {
     pub(crate) fn blocked_payments(&self, journal: &Journal) -> Vec<PaymentKey> {
         let is_blocked = |key: &PaymentKey| {
             let slot = journal.slot_of(*key);
-            let is_held = || slot.attempts_of(key.index).any(|attempt| self.is_held(key.nonce, attempt.id));
+            let is_held =
+                || slot.attempts_of(key.index).any(|attempt| self.is_in_mempool(key.nonce, attempt.id));
             !self.active.contains_key(key)
                 && journal.status(*key) == Status::Pending
                 && (journal.payment(*key).is_row() || journal.is_rejected(*key))
@@ -56,7 +57,7 @@ impl Engine {
                 && (!journal.is_displaced(*key) || is_held())
         };
         journal
-            .slots_from(self.first_gap(journal).saturating_add(1))
+            .slots_from(self.first_nonce_gap(journal).saturating_add(1))
             .flat_map(Slot::keys)
             .filter(is_blocked)
             .collect()
@@ -77,9 +78,10 @@ impl Engine {
     /// Gives up the payments that the command cancels, and queues one request for each nonce to replace.
     pub(super) fn give_up_targets(&mut self, journal: &mut Journal) {
         for index in &self.awaiting_nonce {
-            journal.give_up(self.target(*index));
+            journal.give_up(self.cancellation_target(*index));
         }
-        let with_nonce = |index: &usize| Some((self.nonce_to_replace(journal, self.target(*index))?, *index));
+        let with_nonce =
+            |index: &usize| Some((self.nonce_to_replace(journal, self.cancellation_target(*index))?, *index));
         let by_nonce: BTreeMap<_, _> = self.awaiting_nonce.iter().filter_map(with_nonce).collect();
         self.awaiting_nonce = by_nonce.into_values().rev().collect();
         if is_broken(Mutant::CancelLowestFirst) {
@@ -101,10 +103,12 @@ impl Engine {
             else {
                 return Ok(None);
             };
-            let Some(nonce) = self.nonce_to_replace(journal, self.target(index)) else { continue };
+            let Some(nonce) = self.nonce_to_replace(journal, self.cancellation_target(index)) else {
+                continue;
+            };
             let signer = signer.ok_or(Stop::NeedsKey)?;
             let key = journal.edit(nonce, |slot| self.sign_cancellation(slot, signer));
-            self.bind(index, key, true);
+            self.assign_payment(index, key, true);
             self.cancellation = Some(key);
         }
         let Some(key) = self.cancellation.filter(|key| self.submitted_nonces.insert(key.nonce)) else {
@@ -123,7 +127,7 @@ impl Engine {
         }
         let call = Call::empty(self.settings.filler_recipient);
         let transaction = signer.sign(slot.nonce, &call, &highest.raised(&self.settings.fees));
-        adopt(slot, &transaction, None, &Payment::default())
+        record_signed_transaction(slot, &transaction, None, &Payment::default())
     }
 
     fn nonce_to_replace(&self, journal: &Journal, payment: PaymentRef) -> Option<u64> {
@@ -133,7 +137,7 @@ impl Engine {
         }
     }
 
-    fn target(&self, index: usize) -> PaymentRef {
+    fn cancellation_target(&self, index: usize) -> PaymentRef {
         match self.jobs[index].request.kind {
             RequestKind::Cancel(target) => target,
             _ => unreachable!("a command that cancels has no other requests"),
@@ -142,7 +146,7 @@ impl Engine {
 
     /// Returns the lowest nonce that may lack a transaction. A node's claim to hold a rejected transaction does
     /// not count.
-    fn first_gap(&self, journal: &Journal) -> u64 {
+    fn first_nonce_gap(&self, journal: &Journal) -> u64 {
         let claimed = self.view.held_below.max(self.view.nonce);
         let mut slots = journal.slots_from(self.view.nonce).take_while(|slot| slot.nonce < claimed);
         slots

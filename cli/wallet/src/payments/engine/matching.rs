@@ -50,13 +50,13 @@ impl Engine {
             match self.jobs[index].request.kind {
                 RequestKind::Row(Some(key)) => {
                     if journal.payment(key).obligation == Obligation::GivenUp {
-                        journal.edit_payment(key, Payment::owe);
+                        journal.edit_payment(key, Payment::mark_owed);
                     }
                     if journal.status(key) == Status::Pending {
                         let origin = journal.payment(key).origin.clone();
                         journal.begin_row(origin.as_ref(), key.nonce);
                     }
-                    self.bind(index, key, true);
+                    self.assign_payment(index, key, true);
                 }
                 RequestKind::Signed { .. } => self.attach_signed(journal, index)?,
                 _ => self.awaiting_nonce.push_back(index),
@@ -100,7 +100,7 @@ impl Engine {
     pub(super) fn new_payment(&mut self, journal: &mut Journal, index: usize, nonce: u64) -> Payment {
         let job = &mut self.jobs[index];
         let mut payment = job.request.payment.clone();
-        payment.owe();
+        payment.mark_owed();
         for failed in std::mem::take(&mut job.failed) {
             if !journal.payment(failed).is_superseded {
                 payment.early_retry = payment.early_retry.or(journal.continue_family(failed));
@@ -178,7 +178,7 @@ impl Engine {
             is_unseen
                 && payment.is_equal_to(wanted)
                 && !journal.is_debt(PaymentRef::Signed(*key))
-                && !journal.has_returned(*key)
+                && !journal.was_reexecuted_after_rollback(*key)
         };
         let awaited: Vec<_> = journal.unresolved().rev().filter(is_awaited).collect();
         match (&job.request.kind, job.debt) {
@@ -275,7 +275,8 @@ impl Engine {
         let candidates: Vec<_> = equal.filter(|payment| self.may_be_retried(journal, *payment)).collect();
         let repeated = candidates.iter().rfind(|payment| {
             // The user may know that a lost payment is back, and mean the next one.
-            let has_returned = matches!(payment, PaymentRef::Signed(key) if journal.has_returned(*key));
+            let has_returned =
+                matches!(payment, PaymentRef::Signed(key) if journal.was_reexecuted_after_rollback(*key));
             journal.record(**payment).reporting == Reporting::Awaited && !has_returned
         });
         let found = match (repeated, &candidates[..]) {
@@ -304,7 +305,9 @@ impl Engine {
             status if status.allows_retry() => record.is_wanted(),
             Status::AssumedPaid => false,
             status if record.may_be_revived() && !status.has_succeeded() => false,
-            _ if record.reporting == Reporting::OutcomeDue || journal.has_returned(key) => true,
+            _ if record.reporting == Reporting::OutcomeDue || journal.was_reexecuted_after_rollback(key) => {
+                true
+            }
             _ if record.origin.is_none() => false,
             _ if journal.is_rejected(key) || journal.is_in_stopped_run(key) => true,
             Status::Pending => {
@@ -327,12 +330,12 @@ impl Engine {
                 _ => payment.reporting = Reporting::Awaited,
             }
             if payment.obligation == Obligation::GivenUp && !keeps_cancellation {
-                payment.owe();
+                payment.mark_owed();
             }
         });
         self.notices.push(Notice::Resumed(key));
         self.jobs[index].debt = None;
-        self.bind(index, key, true);
+        self.assign_payment(index, key, true);
         self.awaiting_nonce.pop_front();
     }
 

@@ -209,12 +209,15 @@ impl Engine {
 
     /// Returns the number of payment requests that the command no longer has to wait for.
     pub fn finished_count(&self, journal: &Journal) -> usize {
-        self.jobs.len() - self.awaiting_nonce.len() - self.waiting(journal).count()
+        self.jobs.len() - self.awaiting_nonce.len() - self.waiting_payments(journal).count()
     }
 
     /// Returns the index of the first payment request for which the command still waits.
     pub(crate) fn first_unfinished(&self, journal: &Journal) -> Option<usize> {
-        self.waiting(journal).map(|(_, index)| index).chain(self.awaiting_nonce.iter().copied()).next()
+        self.waiting_payments(journal)
+            .map(|(_, index)| index)
+            .chain(self.awaiting_nonce.iter().copied())
+            .next()
     }
 
     /// Returns three counters: finished payment requests, the account's nonce, and the chain height. The
@@ -223,7 +226,7 @@ impl Engine {
     /// The height is reported only while a payment waits for confirmations, and only if the node's blocks
     /// count as confirmations (`can_settle`).
     pub fn progress(&self, journal: &Journal, can_settle: bool) -> [u64; 3] {
-        let waits_for_depth = self.waiting(journal).any(|(key, index)| {
+        let waits_for_depth = self.waiting_payments(journal).any(|(key, index)| {
             let inclusion = if self.jobs[index].is_row() {
                 journal.slot_of(key).inclusion
             } else {
@@ -321,7 +324,7 @@ impl Engine {
             self.announce_release(blocked);
             return Ok(Action::Submit(batch));
         }
-        if self.awaiting_nonce.is_empty() && self.waiting(journal).next().is_none() {
+        if self.awaiting_nonce.is_empty() && self.waiting_payments(journal).next().is_none() {
             return Ok(Action::Finish(Ok(())));
         }
         Ok(Action::Sleep)
@@ -339,7 +342,7 @@ impl Engine {
 
     /// Returns the payments that have a nonce but have not reached the required stage (submitted, included or
     /// final), each with its index in `jobs`.
-    fn waiting(&self, journal: &Journal) -> impl Iterator<Item = (PaymentKey, usize)> {
+    fn waiting_payments(&self, journal: &Journal) -> impl Iterator<Item = (PaymentKey, usize)> {
         let active = self.active.iter().map(|(key, index)| (*key, *index));
         active.filter(|(key, index)| !self.has_reached_stage(journal, *key, &self.jobs[*index]))
     }
@@ -368,7 +371,7 @@ impl Engine {
 
     /// Assigns the journal's payment `key` to the request at `index`. The caller must remove the request from
     /// the `awaiting_nonce` queue.
-    fn bind(&mut self, index: usize, key: PaymentKey, is_resumed: bool) {
+    fn assign_payment(&mut self, index: usize, key: PaymentKey, is_resumed: bool) {
         let job = &mut self.jobs[index];
         job.payment = Some(key);
         job.is_resumed = is_resumed;

@@ -11,7 +11,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::receipts::reopen;
+use super::receipts::reopen_slot;
 use super::{AccountSnapshot, Engine, Notice, Observation, Query, SettledAccount, Wanted};
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
@@ -35,7 +35,7 @@ impl Engine {
             let is_settled = slot.inclusion.is_some_and(|inclusion| inclusion.settled);
             let is_given_up = self.has_observed && journal.hidden.contains(&slot.nonce);
             if !is_settled && !is_given_up && !slot.is_carried_over {
-                nonces.entry(slot.nonce).or_insert_with(|| self.wanted(journal, slot));
+                nonces.entry(slot.nonce).or_insert_with(|| self.lookup_for_slot(journal, slot));
             }
         }
         self.compared.clear();
@@ -56,7 +56,7 @@ impl Engine {
             || unused.any(|slot| !self.jobs_at(slot.nonce).any(|(_, index)| self.jobs[index].is_accepted))
     }
 
-    fn wanted(&self, journal: &Journal, slot: &Slot) -> Wanted {
+    fn lookup_for_slot(&self, journal: &Journal, slot: &Slot) -> Wanted {
         let attempts = slot.attempts.iter().map(|attempt| attempt.id);
         let ids: BTreeSet<_> = attempts.chain(slot.inclusion.map(|inclusion| inclusion.id)).collect();
         // An unsettled block is looked up again only if this command may report it, because lists have many.
@@ -133,7 +133,7 @@ impl Engine {
             let is_shown =
                 |nonce: &u64| observations.iter().any(|other| other.inclusions.contains_key(nonce));
             for nonce in observation.hidden.iter().filter(|nonce| !is_shown(nonce)) {
-                record_hidden(journal, *nonce, observation);
+                record_unidentified_transaction(journal, *nonce, observation);
             }
         }
     }
@@ -153,15 +153,15 @@ impl Engine {
             // seems to hold its nonce. The user has just asked for this transaction, so it must not be withdrawn.
             let given =
                 self.jobs_at(nonce).find(|(_, index)| !self.has_observed && self.jobs[*index].is_signed());
-            for key in journal.edit(nonce, |slot| reopen(slot, given.map(|(key, _)| key))) {
+            for key in journal.edit(nonce, |slot| reopen_slot(slot, given.map(|(key, _)| key))) {
                 if !node_is_behind {
-                    self.notice_dropped(journal, key);
+                    self.report_dropped(journal, key);
                 }
             }
         }
     }
 
-    fn notice_dropped(&mut self, journal: &mut Journal, key: PaymentKey) {
+    fn report_dropped(&mut self, journal: &mut Journal, key: PaymentKey) {
         journal.retract([key]);
         self.notices.push(Notice::Dropped(key));
     }
@@ -194,9 +194,9 @@ impl Engine {
             let status = journal.status(key);
             let fails_now = earlier.is_paid() && matches!(status, Status::Failed(_));
             if earlier.inclusion().is_some() && status.inclusion().is_none() || fails_now {
-                self.notice_dropped(journal, key);
+                self.report_dropped(journal, key);
             } else if earlier == Status::Pending && status == Status::Unpaid {
-                self.notice_not_made(journal, key);
+                self.report_not_made(journal, key);
             }
         }
     }
@@ -218,9 +218,9 @@ impl Engine {
         let pending = journal.unresolved().filter(|key| journal.status(*key) == Status::Pending);
         let expired: Vec<_> = pending.filter(is_unused).filter(has_expired).collect();
         for key in expired {
-            journal.end(key, Ending::Expired);
+            journal.set_ending(key, Ending::Expired);
             self.submitted_nonces.remove(&key.nonce);
-            self.notice_not_made(journal, key);
+            self.report_not_made(journal, key);
         }
     }
 
@@ -239,7 +239,7 @@ impl Engine {
         }
     }
 
-    fn notice_not_made(&mut self, journal: &mut Journal, key: PaymentKey) {
+    fn report_not_made(&mut self, journal: &mut Journal, key: PaymentKey) {
         let payment = journal.payment(key);
         let is_expected = payment.obligation == Obligation::GivenUp || payment.call.is_empty();
         if !is_expected && !self.active.contains_key(&key) && !journal.is_rejected(key) {
@@ -251,7 +251,7 @@ impl Engine {
 
 /// Updates the payment journal for a nonce that is used on the chain, but whose transaction no node returns,
 /// for example because the block was pruned.
-fn record_hidden(journal: &mut Journal, nonce: u64, observation: &Observation) {
+fn record_unidentified_transaction(journal: &mut Journal, nonce: u64, observation: &Observation) {
     let Some(slot) = journal.slot(nonce) else { return };
     let seen = slot.inclusion.filter(|seen| seen.height <= observation.pruned_height);
     let is_reported = |seen: &Inclusion| {

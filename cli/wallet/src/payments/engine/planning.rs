@@ -190,7 +190,7 @@ impl Engine {
         let is_held_by_other_row = offer.is_some_and(|offer| {
             offer.payment != key.index
                 && !slot.payments[offer.payment].call.is_empty()
-                && self.is_held(nonce, offer.id)
+                && self.is_in_mempool(nonce, offer.id)
         });
         if job.is_signed() || is_held_by_other_row {
             return Some(NoncePlan::Skip);
@@ -254,7 +254,7 @@ impl Engine {
                     let key = slot.add_payment(payment);
                     add_transaction(slot, key, &fees, !job.is_row(), signer)
                 });
-                self.bind(index, planned.payment, false);
+                self.assign_payment(index, planned.payment, false);
                 planned
             }
             SigningTask::FillGap => {

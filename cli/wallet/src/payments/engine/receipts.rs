@@ -83,7 +83,7 @@ impl Engine {
                 continue;
             }
             journal.edit(nonce, |slot| {
-                let executed = reopen(slot, None);
+                let executed = reopen_slot(slot, None);
                 slot.inclusion = current;
                 for key in executed {
                     if !slot.status(key.index).is_paid() && mark_lost(slot, key) {
@@ -97,7 +97,7 @@ impl Engine {
 
 /// Removes a slot's inclusion, and returns the payments that were executed and can now execute again. The
 /// payment `kept` stays pending in any case.
-pub(super) fn reopen(slot: &mut Slot, kept: Option<PaymentKey>) -> Vec<PaymentKey> {
+pub(super) fn reopen_slot(slot: &mut Slot, kept: Option<PaymentKey>) -> Vec<PaymentKey> {
     let mut executed = Vec::new();
     for key in slot.keys() {
         let status = slot.status(key.index);
@@ -114,7 +114,7 @@ pub(super) fn reopen(slot: &mut Slot, kept: Option<PaymentKey>) -> Vec<PaymentKe
         } else if status.inclusion().is_some() || status == Status::AssumedPaid {
             payment.ending = None;
             if is_untracked {
-                payment.owe();
+                payment.mark_owed();
             }
             executed.push(key);
         } else {

@@ -13,7 +13,7 @@ impl Engine {
     pub fn rival(&self, journal: &Journal, key: PaymentKey) -> Option<TransactionId> {
         let slot = journal.slot_of(key);
         // If the payment's own transaction is in a mempool, the other payment has not taken its place.
-        let is_held = slot.attempts_of(key.index).any(|attempt| self.is_held(key.nonce, attempt.id));
+        let is_held = slot.attempts_of(key.index).any(|attempt| self.is_in_mempool(key.nonce, attempt.id));
         if !is_held
             && let Some(offer) = slot.offer()
             && offer.payment != key.index
@@ -35,7 +35,7 @@ impl Engine {
     }
 
     /// Returns true if a node lists the transaction in its mempool.
-    pub(super) fn is_held(&self, nonce: u64, id: TransactionId) -> bool {
+    pub(super) fn is_in_mempool(&self, nonce: u64, id: TransactionId) -> bool {
         self.view.held.get(&nonce).is_some_and(|held| held.iter().any(|pending| pending.id == id))
     }
 
@@ -58,15 +58,16 @@ impl Engine {
         }) {
             return Err(Stop::NotOwed);
         }
-        let key = journal
-            .edit(transaction.nonce, |slot| adopt(slot, transaction, replaces.as_deref(), &request.payment));
+        let key = journal.edit(transaction.nonce, |slot| {
+            record_signed_transaction(slot, transaction, replaces.as_deref(), &request.payment)
+        });
         if cancels
             && let Some(original) = replaces
             && let Some(cancelled) = journal.find(original.id)
         {
             journal.give_up(PaymentRef::Signed(cancelled));
         }
-        self.bind(index, key, false);
+        self.assign_payment(index, key, false);
         self.jobs[index].is_first_submission = known.is_none();
         Ok(())
     }
@@ -74,7 +75,7 @@ impl Engine {
 
 /// Records an already signed transaction as the one to submit for its nonce. Returns the payment that the
 /// transaction belongs to, which is created if no recorded payment matches.
-pub(super) fn adopt(
+pub(super) fn record_signed_transaction(
     slot: &mut Slot,
     transaction: &Signed,
     replaces: Option<&Signed>,
@@ -82,7 +83,7 @@ pub(super) fn adopt(
 ) -> PaymentKey {
     if let Some(original) = replaces.filter(|original| slot.attempt_with_id(original.id).is_none()) {
         let known_count = slot.payments.len();
-        let key = adopt(slot, original, None, template);
+        let key = record_signed_transaction(slot, original, None, template);
         if key.index == known_count {
             // Another wallet has signed the original, under a name that this wallet does not know. Without the
             // mark, the record would explain its nonce, and that name could be paid again without a warning.
@@ -111,7 +112,7 @@ pub(super) fn adopt(
     let payment = &mut slot.payments[index];
     payment.is_lost = false;
     if payment.obligation == Obligation::GivenUp {
-        payment.owe();
+        payment.mark_owed();
     }
     if payment.origin.is_none() || payment.is_wanted() {
         payment.ending = None;

@@ -37,7 +37,7 @@ impl Engine {
         let mut result = Ok(());
         let submitted = std::mem::take(&mut self.in_flight);
         for (position, ((payment, id), responses)) in submitted.iter().copied().zip(responses).enumerate() {
-            let response = combine(responses);
+            let response = combine_responses(responses);
             if matches!(response, Response::Accepted | Response::Rejected(ErrorCode::NonceTooHigh)) {
                 // A node that rejects a nonce as too high does not hold the cancelled transaction, either.
                 self.cancellation.take_if(|key| *key == payment);
@@ -68,7 +68,8 @@ impl Engine {
         let mut result = Ok(());
         for PendingRejection { payment, id, position, is_trusted } in std::mem::take(&mut self.rejections) {
             // A proxy may have sent the request twice, so that the node rejected only the second copy.
-            let is_found = self.is_held(payment.nonce, id) || journal.status(payment).inclusion().is_some();
+            let is_found =
+                self.is_in_mempool(payment.nonce, id) || journal.status(payment).inclusion().is_some();
             if is_trusted && is_found {
                 journal.edit(payment.nonce, |slot| slot.set_rejected(payment.index, false));
                 let job = &mut self.jobs[self.active[&payment]];
@@ -82,7 +83,7 @@ impl Engine {
             // Ending the payment allows a retry with another nonce. That would pay twice if a node that was
             // not heard, or that counts an unlisted transaction for this nonce, still held the transaction.
             if is_trusted && is_complete && is_explained {
-                journal.end(payment, Ending::Withdrawn);
+                journal.set_ending(payment, Ending::Withdrawn);
             }
             result = result.and(Err(Stop::Rejected { payment, id, position }));
         }
@@ -127,7 +128,7 @@ impl Engine {
             }
         };
         if code == ErrorCode::NonceTooLow && is_broken(Mutant::NodeIsBelieved) {
-            journal.end(key, Ending::Withdrawn);
+            journal.set_ending(key, Ending::Withdrawn);
         }
         let job = &self.jobs[index];
         let is_persistent = self.settings.is_persistent;
@@ -193,7 +194,7 @@ fn mark_rejected(journal: &mut Journal, key: PaymentKey) {
 
 /// Combines all nodes' responses to one transaction. The transaction counts as rejected only if no node has
 /// accepted it or may still do so.
-fn combine(mut responses: &[Response]) -> Response {
+fn combine_responses(mut responses: &[Response]) -> Response {
     if is_broken(Mutant::FirstNodeDecides) {
         responses = &responses[..1];
     }

@@ -84,7 +84,7 @@ impl Engine {
         }
         for (index, key) in &revived {
             self.jobs[*index].debt = None;
-            self.bind(*index, *key, true);
+            self.assign_payment(*index, *key, true);
         }
         if !revived.is_empty() {
             self.awaiting_nonce.retain(|index| self.jobs[*index].payment.is_none());

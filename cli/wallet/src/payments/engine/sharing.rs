@@ -41,7 +41,7 @@ impl Engine {
     ) -> Result<Vec<(usize, Inclusion)>, Stop> {
         for index in std::mem::take(&mut self.awaiting_nonce) {
             match self.jobs[index].request.kind {
-                RequestKind::Row(Some(key)) => self.bind(index, key, true),
+                RequestKind::Row(Some(key)) => self.assign_payment(index, key, true),
                 _ => self.awaiting_nonce.push_back(index),
             }
         }
@@ -69,7 +69,7 @@ impl Engine {
                 self.notices.push(Notice::SharesNonce(key));
             }
             if !journal.status(key).allows_retry() && !is_broken(Mutant::NoNonceSharing) {
-                self.join(journal, index, key);
+                self.share_twin_nonce(journal, index, key);
             }
         }
         self.awaiting_nonce.retain(|index| self.jobs[*index].payment.is_none());
@@ -174,7 +174,8 @@ impl Engine {
             }
             // The user has asked for a second payment after learning that the lost one is back.
             (TwinReason::Rejected, _)
-                if self.jobs[0].request.kind == RequestKind::SendAgain && journal.has_returned(key) =>
+                if self.jobs[0].request.kind == RequestKind::SendAgain
+                    && journal.was_reexecuted_after_rollback(key) =>
             {
                 false
             }
@@ -183,14 +184,14 @@ impl Engine {
     }
 
     /// Records the request as a payment with the nonce of `twin`. It has no transaction yet.
-    fn join(&mut self, journal: &mut Journal, index: usize, twin: PaymentKey) {
+    fn share_twin_nonce(&mut self, journal: &mut Journal, index: usize, twin: PaymentKey) {
         let mut payment = self.new_payment(journal, index, twin.nonce);
         if journal.status(twin).inclusion().is_some() {
             // A request that is identified by its purpose may not have built its call yet.
             payment.call = journal.payment(twin).call.clone();
         }
         let key = journal.edit(twin.nonce, |slot| slot.join(payment, self.jobs[index].request.gas_limit));
-        self.bind(index, key, true);
+        self.assign_payment(index, key, true);
     }
 }
 

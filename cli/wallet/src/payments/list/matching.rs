@@ -136,7 +136,7 @@ impl RowMatcher<'_> {
         }
         let pairs: Vec<_> = equal
             .into_values()
-            .flat_map(|(payments, indexes)| self.pair(payments, indexes, entries, &debts))
+            .flat_map(|(payments, indexes)| self.pair_rows_with_payments(payments, indexes, entries, &debts))
             .collect();
         for entry in entries.iter_mut() {
             entry.payment = None;
@@ -152,7 +152,7 @@ impl RowMatcher<'_> {
 
     /// Pairs list rows (`indexes`) one-to-one with earlier `payments`, where all have the same token,
     /// recipient and amount. `payments` must be sorted newest first.
-    fn pair(
+    fn pair_rows_with_payments(
         &self,
         mut payments: Vec<RunPayment<'_>>,
         mut indexes: Vec<usize>,

@@ -4,7 +4,7 @@
 //! journal. That store starts with only the open payments in memory, so a forgotten load changes a decision.
 
 use super::commands::Command;
-use super::everything;
+use super::full_scenario;
 use super::records::Records;
 use super::search::Scenario;
 use super::world::{Event, World};
@@ -28,7 +28,7 @@ fn the_comparison_detects_a_forgotten_load() {
     let scenario = Scenario {
         mutant: Some(Mutant::UnseenRowsStayOnDisk),
         forms: super::SEND_AND_LIST.to_vec(),
-        ..everything(true)
+        ..full_scenario(true)
     };
     assert!((1..=2_000).any(|seed| compare_walk(&scenario, seed).is_err()));
 }
@@ -36,7 +36,7 @@ fn the_comparison_detects_a_forgotten_load() {
 fn check_walks(count: u64) {
     for seed in super::seeds(count) {
         for has_committee in [true, false] {
-            if let Err(difference) = compare_walk(&everything(has_committee), seed) {
+            if let Err(difference) = compare_walk(&full_scenario(has_committee), seed) {
                 panic!(
                     "committee: {has_committee}; {difference}\nreplay: SYNOD_SEED={seed} SYNOD_PAYMENT_WALKS=1 cargo \
                      test -p synod-wallet --lib partly_loaded"

@@ -55,7 +55,7 @@ const SEND_AND_LIST: [Form; 2] = [Form::Send(1), Form::List("march", &[1, 2])];
 const RUNS: [&str; 3] = ["march", "april", UNNAMED];
 
 /// Returns the scenario with every command and fault, which is too large for an exhaustive search.
-fn everything(has_committee: bool) -> Scenario {
+fn full_scenario(has_committee: bool) -> Scenario {
     let mut forms = vec![
         Form::Send(1),
         Form::Send(1),
@@ -86,7 +86,7 @@ fn everything(has_committee: bool) -> Scenario {
     }
 }
 
-fn small(has_committee: bool, forms: &[Form], commands: u8, faults: u8) -> Scenario {
+fn small_scenario(has_committee: bool, forms: &[Form], commands: u8, faults: u8) -> Scenario {
     let forms = forms.to_vec();
     Scenario {
         forms,
@@ -95,7 +95,7 @@ fn small(has_committee: bool, forms: &[Form], commands: u8, faults: u8) -> Scena
         homes: 1,
         commands,
         faults,
-        ..everything(has_committee)
+        ..full_scenario(has_committee)
     }
 }
 
@@ -116,7 +116,8 @@ fn check_walks(count: u64) {
     let mut failures = Vec::new();
     for seed in seeds(count) {
         for has_committee in [true, false] {
-            failures.extend(everything(has_committee).walk(seed).map(|found| (seed, has_committee, found)));
+            failures
+                .extend(full_scenario(has_committee).walk(seed).map(|found| (seed, has_committee, found)));
         }
     }
     failures.sort_by_key(|(_, _, (_, events))| events.len());
@@ -151,7 +152,7 @@ fn the_invariants_hold_on_many_walks() {
 #[test]
 fn the_invariants_hold_on_rare_walks_with_early_retries() {
     for seed in [940_164, 936_641, 927_480] {
-        if let Some(found) = everything(false).walk(seed) {
+        if let Some(found) = full_scenario(false).walk(seed) {
             panic!("seed {seed}: {}", describe(&found));
         }
     }
@@ -162,7 +163,7 @@ fn the_invariants_hold_on_rare_walks_with_early_retries() {
 fn the_invariants_hold_for_early_retries() {
     let count = std::env::var("SYNOD_PAYMENT_WALKS").map_or(500, |count| count.parse().expect("a number"));
     for form in [Form::Send(1), Form::Reference("invoice-1", 1), Form::List("march", &[1, 2])] {
-        let scenario = Scenario { forms: vec![form], ..everything(false) };
+        let scenario = Scenario { forms: vec![form], ..full_scenario(false) };
         let failures = (1..=count).filter_map(|seed| scenario.walk(seed));
         if let Some(found) = failures.min_by_key(|(_, events)| events.len()) {
             panic!("{}", describe(&found));
@@ -172,7 +173,7 @@ fn the_invariants_hold_for_early_retries() {
 
 #[test]
 fn the_invariants_hold_for_any_two_commands_and_one_fault() {
-    check_every_state(&small(true, &SEND_AND_LIST, 2, 1));
+    check_every_state(&small_scenario(true, &SEND_AND_LIST, 2, 1));
 }
 
 #[test]
@@ -180,10 +181,13 @@ fn the_invariants_hold_for_any_two_commands_and_one_fault() {
 fn the_invariants_hold_for_more_commands_and_faults() {
     let payroll = [Form::Send(1), Form::List("march", &[1]), Form::List("april", &[1])];
     let singles = [Form::Send(1), Form::Reference("invoice-1", 1)];
-    check_every_state(&small(false, &SEND_AND_LIST, 2, 1));
-    check_every_state(&Scenario { uses_ids: false, ..small(true, &payroll, 3, 1) });
-    check_every_state(&Scenario { uses_ids: false, ..small(false, &[Form::Send(1), Form::Look], 3, 1) });
-    check_every_state(&Scenario { homes: 2, uses_ids: false, ..small(true, &singles, 2, 2) });
+    check_every_state(&small_scenario(false, &SEND_AND_LIST, 2, 1));
+    check_every_state(&Scenario { uses_ids: false, ..small_scenario(true, &payroll, 3, 1) });
+    check_every_state(&Scenario {
+        uses_ids: false,
+        ..small_scenario(false, &[Form::Send(1), Form::Look], 3, 1)
+    });
+    check_every_state(&Scenario { homes: 2, uses_ids: false, ..small_scenario(true, &singles, 2, 2) });
 }
 
 #[test]
@@ -193,7 +197,7 @@ fn each_mutant_breaks_an_invariant() {
         let scenarios = [true, false].map(|has_committee| Scenario {
             mutant: Some(mutant),
             forms: forms_for(mutant),
-            ..everything(has_committee)
+            ..full_scenario(has_committee)
         });
         let is_killed = |scenario: &Scenario, seed| {
             let failure = scenario.walk(seed)?;
@@ -222,6 +226,6 @@ fn forms_for(mutant: Mutant) -> Vec<Form> {
         Mutant::EarlyRetryIsSeparate | Mutant::PendingCancellationAllowsRetry | Mutant::RevivalIsIgnored => {
             vec![Form::Send(1), Form::Reference("invoice-1", 1)]
         }
-        _ => everything(true).forms,
+        _ => full_scenario(true).forms,
     }
 }

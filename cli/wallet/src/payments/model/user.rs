@@ -67,7 +67,7 @@ impl User {
     }
 
     /// Notes what a running command has signed, and reads its notices from `first_notice` onwards.
-    pub(super) fn follow(&mut self, command: &Command, first_notice: usize) {
+    pub(super) fn observe_command(&mut self, command: &Command, first_notice: usize) {
         let Command { journal, line, .. } = command;
         let known_count = self.intentions.len();
         self.note_early_retries(command, first_notice);
@@ -80,7 +80,7 @@ impl User {
             for key in command.payments() {
                 let Some(wanted) = self.of_key(line.home, journal, key) else { continue };
                 if !matches!(line.form, Form::Resume(_)) {
-                    self.want(wanted);
+                    self.mark_wanted(wanted);
                 }
                 if line.form.list().is_none() {
                     self.retried = vec![wanted];
@@ -103,7 +103,7 @@ impl User {
     }
 
     /// Believes that a payment has succeeded. Returns false if its transaction belongs to another intention.
-    pub(super) fn believe(&mut self, command: &Command, key: PaymentKey) -> bool {
+    pub(super) fn record_reported_success(&mut self, command: &Command, key: PaymentKey) -> bool {
         let Command { journal, line, .. } = command;
         let Some(paid) = self.of_key(line.home, journal, key) else { return true };
         self.intentions[paid].has_succeeded = true;
@@ -221,7 +221,7 @@ impl User {
             for (id, payment) in listing(journal).into_iter().filter(|(id, _)| journal.find(*id).is_none()) {
                 let intention = self.label(command, payment);
                 self.owners.insert(id, intention);
-                self.want(intention);
+                self.mark_wanted(intention);
             }
         }
     }
@@ -250,7 +250,7 @@ impl User {
     }
 
     /// Notes that the user wants a payment, even if it was given up or replaced before.
-    fn want(&mut self, wanted: usize) {
+    fn mark_wanted(&mut self, wanted: usize) {
         self.intentions[wanted].is_given_up = false;
         for intention in &mut self.intentions {
             intention.replaces.take_if(|replaced| *replaced == wanted);

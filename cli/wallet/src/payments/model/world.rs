@@ -167,7 +167,7 @@ impl World {
         let command = self.command.as_mut().expect("a command is running");
         let first_notice = command.notices.len();
         command.step(input, &self.network);
-        self.user.follow(command, first_notice);
+        self.user.observe_command(command, first_notice);
         let disk = &mut self.homes[command.line.home];
         if command.line.form != Form::Look {
             persist(&mut command.journal, disk);
@@ -187,7 +187,7 @@ impl World {
         self.advice =
             advised_line(&command, self.network.has_committee).map(|line| Advice { line, is_current });
         for key in successes {
-            if !self.user.believe(&command, key) {
+            if !self.user.record_reported_success(&command, key) {
                 self.violation.get_or_insert(Violation::ForeignReceipt);
             }
         }

@@ -40,7 +40,7 @@ impl Payer<'_> {
             origins.map(|origin| origin.run.clone()).chain(journal.runs_of(&released)).collect();
         let message = format!(
             "nothing was cancelled, because that would fill a nonce gap, and could pay {}",
-            self.names(&released)
+            self.describe_payments(&released)
         );
         let failure = Failure::failed(codes::WOULD_RELEASE, message).details(json!({"runs": runs}));
         Err(PaymentError::new(failure, Remedy::CancelRuns(Vec::from_iter(runs))))

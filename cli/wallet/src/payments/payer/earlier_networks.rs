@@ -38,7 +38,7 @@ impl Payer<'_> {
         let earlier = Store::read_for_linking(&self.wallet, network, self.sender)?;
         self.store.whole_journal()?;
         self.store.update(|journal| {
-            carry_over(journal, earlier.journal(), genesis_nonce);
+            copy_earlier_journal(journal, earlier.journal(), genesis_nonce);
             journal.account.earlier_networks.insert(network.to_owned(), true);
         })?;
         Ok(true)
@@ -176,7 +176,7 @@ impl Payer<'_> {
 
 /// Copies an earlier network's journal. The nonces below `genesis_nonce` were used there. The later payments
 /// are not part of the state, and their transactions are invalid here.
-fn carry_over(journal: &mut Journal, earlier: &Journal, genesis_nonce: u64) {
+fn copy_earlier_journal(journal: &mut Journal, earlier: &Journal, genesis_nonce: u64) {
     let identity = |payment: &Payment| {
         (payment.origin.as_ref().map(|origin| origin.run.to_lowercase()), payment.call.digest())
     };
@@ -199,7 +199,7 @@ fn carry_over(journal: &mut Journal, earlier: &Journal, genesis_nonce: u64) {
         let reporting = if origin.is_some() { Reporting::ByName } else { Reporting::Awaited };
         let mut debt =
             Payment { call, origin, note, purpose, created_at, is_repeated, reporting, ..Payment::default() };
-        debt.owe();
+        debt.mark_owed();
         if debt.is_wanted() {
             journal.add_unsigned(debt);
         }

@@ -16,7 +16,7 @@ use crate::payments::alerts::dropped_message;
 use crate::payments::diagnosis::DelayDiagnosis;
 use crate::payments::draft::Unsigned;
 use crate::payments::engine::{Notice, Stop};
-use crate::payments::error::{PaymentError, Remedy, equal_payment, name_of, rejected};
+use crate::payments::error::{PaymentError, Remedy, describe_equal_payment, describe_origin, rejected};
 use crate::payments::record::{Inclusion, Origin, PaymentKey, Status};
 use crate::tables::ranges;
 use crate::text::{bar, date, in_quotes, shown};
@@ -24,7 +24,7 @@ use crate::text::{bar, date, in_quotes, shown};
 impl Payer<'_> {
     /// Prints the payment engine's notices. `will_restart` means that the engine will run again with a
     /// signing key; the notice about a resumed payment is then omitted, so that it does not appear twice.
-    pub(super) fn announce(&self, notices: Vec<Notice>, will_restart: bool) {
+    pub(super) fn print_notices(&self, notices: Vec<Notice>, will_restart: bool) {
         let journal = self.journal();
         let warn = |warning: String| self.session.node.warn(warning);
         let mut replaced = Vec::new();
@@ -42,19 +42,19 @@ impl Payer<'_> {
                 Notice::SharesNonce(key) => warn(format!(
                     "this payment takes the nonce of {}, which is unpaid and stays owed; if both are the \
                      same debt, cancel that payment afterwards: {}",
-                    equal_payment(journal.payment(key)),
+                    describe_equal_payment(journal.payment(key)),
                     journal.id(key)
                 )),
                 Notice::RetriedEarly(key) => retried.push(key),
                 Notice::Replaced(origin) => replaced.push(origin),
                 Notice::PaysRow(origin) => warn(format!(
                     "this payment counts as {}, so the run will not pay that row again",
-                    name_of(&origin)
+                    describe_origin(&origin)
                 )),
                 Notice::Releases(keys) => warn(format!(
                     "this command fills a nonce gap, so these earlier payments may now be executed, unless \
                      it replaces them: {}",
-                    self.names(&keys)
+                    self.describe_payments(&keys)
                 )),
                 Notice::EqualPending(key) => {
                     let origin = journal.payment(key).origin.as_ref();
@@ -68,7 +68,7 @@ impl Payer<'_> {
                 }
                 Notice::MadeEarlier(key) => self.output.note(&format_args!(
                     "{} was made, and is no longer listed: {}",
-                    equal_payment(journal.payment(key)),
+                    describe_equal_payment(journal.payment(key)),
                     journal.id(key)
                 )),
                 Notice::Resubmitted(key) => {
@@ -92,7 +92,7 @@ impl Payer<'_> {
         if !retried.is_empty() {
             self.output.note(&format_args!(
                 "retrying early, so a reorganisation that revives the first transaction would pay twice: {}",
-                self.names(&retried)
+                self.describe_payments(&retried)
             ));
         }
         if !replaced.is_empty() {
@@ -101,7 +101,7 @@ impl Payer<'_> {
     }
 
     /// Names payments by their rows, or else by their ids.
-    pub(super) fn names(&self, keys: &[PaymentKey]) -> String {
+    pub(super) fn describe_payments(&self, keys: &[PaymentKey]) -> String {
         let journal = self.journal();
         let (rows, singles): (Vec<PaymentKey>, Vec<_>) =
             keys.iter().partition(|key| journal.payment(**key).is_row());
@@ -147,7 +147,7 @@ impl Payer<'_> {
 
     /// Converts the reason why the payment engine stopped into an error for the user. Returns `None` if the
     /// engine only needs a signing key to continue.
-    pub(super) fn explain(&self, stop: Stop) -> Option<PaymentError> {
+    pub(super) fn error_for_stop(&self, stop: Stop) -> Option<PaymentError> {
         let refusal = |position: usize| {
             self.latest.refusals[position].as_ref().expect("a node rejected the transaction")
         };
@@ -160,7 +160,7 @@ impl Payer<'_> {
                 PaymentError::new(failure, Remedy::AwaitCommand(id))
             }
             Stop::ReferenceTaken(payment) => PaymentError::reference_taken(self.journal(), payment),
-            Stop::Rejected { payment, id, position } => self.rejection(payment, id, refusal(position)),
+            Stop::Rejected { payment, id, position } => self.rejection_error(payment, id, refusal(position)),
             Stop::Blocked { id, position } => PaymentError::blocked(id, refusal(position)),
             Stop::TooLate => Failure::new(
                 Exit::Refused,
@@ -173,8 +173,10 @@ impl Payer<'_> {
             Stop::EqualsUnknown(key) => {
                 let mut error =
                     PaymentError::of_status(self.journal(), key).expect("the outcome is undetermined");
-                let place =
-                    format!("nothing was sent, because of {}", equal_payment(self.journal().payment(key)));
+                let place = format!(
+                    "nothing was sent, because of {}",
+                    describe_equal_payment(self.journal().payment(key))
+                );
                 error.failure = error.failure.at(&place);
                 error
             }
@@ -182,7 +184,7 @@ impl Payer<'_> {
                 let id = self.journal().id(key);
                 let message = format!(
                     "nothing was sent, because this row was cancelled, and {} may have replaced it: {id}",
-                    equal_payment(self.journal().payment(key))
+                    describe_equal_payment(self.journal().payment(key))
                 );
                 Failure::new(Exit::Indeterminate, codes::EQUAL_PAYMENT, message)
                     .hint("if the row is owed too, pay it under a new name")
@@ -196,14 +198,14 @@ impl Payer<'_> {
                     .details(json!({"id": id}))
                     .into()
             }
-            Stop::RolledBack { id, height } => other_chain(
+            Stop::RolledBack { id, height } => other_chain_error(
                 self.sender,
                 codes::ROLLED_BACK,
                 "the network was rolled back, and its chain contradicts",
                 id,
                 height,
             ),
-            Stop::ChainBehind { id, height } => other_chain(
+            Stop::ChainBehind { id, height } => other_chain_error(
                 self.sender,
                 codes::CHAIN_BEHIND,
                 "the node is behind or was rolled back, and lacks",
@@ -221,7 +223,7 @@ impl Payer<'_> {
         })
     }
 
-    fn rejection(&self, key: PaymentKey, id: TransactionId, refusal: &Refusal) -> PaymentError {
+    fn rejection_error(&self, key: PaymentKey, id: TransactionId, refusal: &Refusal) -> PaymentError {
         let journal = self.journal();
         let payment = journal.payment(key);
         let mut failure = rejected(&Refusal { hint: None, ..refusal.clone() });
@@ -326,7 +328,7 @@ impl Payer<'_> {
             Unsigned::new(self.sender, key.nonce, slot.payments[attempt.payment].call.clone(), &attempt.fees);
         let ids: Vec<_> = slot.attempts.iter().map(|attempt| attempt.id).collect();
         let has_grown = self.latest.height > self.session.status.head.height;
-        let mut found = DelayDiagnosis::ask(
+        let mut found = DelayDiagnosis::query_node(
             &self.peers[self.latest.best_node].node,
             &transaction,
             &ids,
@@ -376,7 +378,7 @@ impl Payer<'_> {
     }
 }
 
-fn other_chain(
+fn other_chain_error(
     sender: Address,
     code: &'static str,
     problem: &str,

@@ -3,13 +3,13 @@
 //! A [`Payer`] decides nothing about a payment. It keeps one rule: the journal is durable before an action is performed.
 
 mod cancel;
-mod cautions;
 mod earlier_networks;
 mod messages;
 mod pace;
 mod receipt;
 mod recovery;
 mod waiting;
+mod warnings;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -144,7 +144,7 @@ impl<'a> Payer<'a> {
         sender: Address,
         output: &'a dyn Observer,
     ) -> Self {
-        let peers = nodes::peers(&session.node, session.network.genesis_hash);
+        let peers = nodes::configured_nodes(&session.node, session.network.genesis_hash);
         Self {
             session,
             wallet: wallet.to_owned(),
@@ -261,7 +261,7 @@ impl<'a> Payer<'a> {
     ) -> Result<Vec<(usize, Inclusion)>, PaymentError> {
         let engine = self.engine.with_rows(self.with_network(settings), rows);
         let foreseen = self.store.foresee(engine)?;
-        foreseen.map_err(|stop| self.explain(stop).expect("a dry run needs no key"))
+        foreseen.map_err(|stop| self.error_for_stop(stop).expect("a dry run needs no key"))
     }
 
     /// Records that the user has seen the results of these payments.
@@ -299,7 +299,7 @@ impl<'a> Payer<'a> {
         let equal: Vec<_> = journal.unresolved().filter(is_candidate).collect();
         for key in &equal {
             // Only a holder of the account lock takes claims, so a free claim stays free.
-            if !self.claims.contains_key(key) && self.claim(*key)?.is_none() {
+            if !self.claims.contains_key(key) && self.try_lock_payment(*key)?.is_none() {
                 settings.in_progress.insert(*key);
             }
         }
@@ -324,7 +324,7 @@ impl<'a> Payer<'a> {
             || matches!(request.kind, RequestKind::Resume(_)))
     }
 
-    fn claim(&self, key: PaymentKey) -> Outcome<Option<Claim>> {
+    fn try_lock_payment(&self, key: PaymentKey) -> Outcome<Option<Claim>> {
         Claim::take(
             &self.wallet,
             &format!("{}-{}-{}-{}", self.session.network.short(), self.sender, key.nonce, key.index),
@@ -360,7 +360,7 @@ impl<'a> Payer<'a> {
         let signer = key.map(|key| KeySigner::new(key, network, &self.engine.settings.fees)).transpose()?;
         match self.drive(signer.as_ref().map(|signer| signer as &dyn Sign)) {
             Ok(Ok(())) => Ok(true),
-            Ok(Err(stop)) => self.explain(stop).map_or(Ok(false), Err),
+            Ok(Err(stop)) => self.error_for_stop(stop).map_or(Ok(false), Err),
             Err(failure) => Err(match self.engine.payment(0) {
                 Some(_) if self.is_list() => failure.with_payment_in_flight().into(),
                 Some(key) if failure.code() != codes::FILE => {
@@ -402,7 +402,9 @@ impl<'a> Payer<'a> {
                     let [_, _, confirming_height] = counters;
                     let has_waited_for_chain =
                         self.engine.waits_for_chain() && waited >= self.catch_up_timeout;
-                    if has_waited_for_chain || self.gives_up(&mut stall, confirming_height > 0, &mut report) {
+                    if has_waited_for_chain
+                        || self.should_stop_waiting(&mut stall, confirming_height > 0, &mut report)
+                    {
                         Input::Timeout
                     } else {
                         if !has_progressed {
@@ -429,7 +431,7 @@ impl<'a> Payer<'a> {
         if self.lock.is_some()
             && !self.is_list()
             && let Some(key) = self.engine.payment(0).filter(|key| !self.claims.contains_key(key))
-            && let Some(claim) = self.claim(key)?
+            && let Some(claim) = self.try_lock_payment(key)?
         {
             self.claims.insert(key, claim);
         }
@@ -439,7 +441,7 @@ impl<'a> Payer<'a> {
             let dropped: Vec<_> = retracted.map(|key| (key.nonce, self.journal().id(key))).collect();
             Store::retract(&self.wallet, &self.session.network, self.sender, &dropped)?;
         }
-        self.announce(notices, action == Action::Finish(Err(Stop::NeedsKey)));
+        self.print_notices(notices, action == Action::Finish(Err(Stop::NeedsKey)));
         Ok(action)
     }
 

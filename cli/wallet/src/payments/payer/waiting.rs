@@ -158,7 +158,7 @@ impl Payer<'_> {
     }
 
     /// Returns true if the wait must end. `waits_for_depth` is true if each new block counts as progress.
-    pub(super) fn gives_up(
+    pub(super) fn should_stop_waiting(
         &mut self,
         stall: &mut StallPeriod,
         waits_for_depth: bool,

@@ -119,7 +119,7 @@ impl Key {
 
     /// Combines two index keys into one, which finds the payments that are in the given batch (`run`) and
     /// also have the given recipient, value and data (`call`).
-    pub(super) fn both(run: Self, call: Self) -> Self {
+    pub(super) fn run_and_call(run: Self, call: Self) -> Self {
         Self((run.0 ^ call.0) | !Self::LAST_NONCE.0)
     }
 
@@ -152,7 +152,7 @@ pub(super) fn add_entries(entries: &mut Vec<IndexEntry>, slot: &Slot, offset: u6
         let call = Key::call(&payment.call);
         let recipient = Key::recipient(payment.call.amount_sent().to);
         entries.extend(
-            [run, call, Key::both(run, call), Key::list(&origin.list), recipient]
+            [run, call, Key::run_and_call(run, call), Key::list(&origin.list), recipient]
                 .map(|key| (key, slot.nonce)),
         );
     }

@@ -116,14 +116,16 @@ impl JournalFile {
     pub(super) fn slot_at(&self, offset: u64) -> Outcome<Slot> {
         match self.record_at(offset)? {
             JournalRecord::Slot(slot) => Ok(slot.into_owned()),
-            _ => Err(self.missing(offset)),
+            _ => Err(self.missing_record_error(offset)),
         }
     }
 
     pub(super) fn record_at(&self, offset: u64) -> Outcome<JournalRecord<'static>> {
         let mut reader = BufReader::with_capacity(2_048, &self.file);
         reader.seek(SeekFrom::Start(offset)).map_err(|error| self.failure(&error))?;
-        self.read_line(&mut reader, offset)?.map(|(record, _)| record).ok_or_else(|| self.missing(offset))
+        self.read_line(&mut reader, offset)?
+            .map(|(record, _)| record)
+            .ok_or_else(|| self.missing_record_error(offset))
     }
 
     /// Appends records to the journal file, and returns their byte offsets. The caller must hold the file
@@ -195,7 +197,7 @@ impl JournalFile {
             .hint("use the release that wrote this journal")
     }
 
-    fn missing(&self, offset: u64) -> Failure {
+    fn missing_record_error(&self, offset: u64) -> Failure {
         damaged(&self.path, &format!("the record at byte {offset} is missing"))
     }
 

@@ -124,7 +124,7 @@ impl Store {
     /// Loads the rows that a stopped run has worked on. If `call` is given, only equal rows are loaded.
     pub(super) fn load_stopped_run(&mut self, run: &str, call: Option<&Call>) -> Outcome<()> {
         let Some(first) = self.journal.account.stopped_runs.get(run).copied() else { return Ok(()) };
-        let key = call.map_or(Key::run(run), |call| Key::both(Key::run(run), Key::call(call)));
+        let key = call.map_or(Key::run(run), |call| Key::run_and_call(Key::run(run), Key::call(call)));
         self.load_matching(key, |slot| slot.nonce < first)
     }
 

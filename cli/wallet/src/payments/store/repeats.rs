@@ -26,13 +26,13 @@ impl Store {
     /// Begins or continues the repeat of the list in `file`. The rows must have been matched with their payments.
     pub fn begin_repeat_of_file(&mut self, file: &Path, entries: &[Entry]) -> Outcome<()> {
         let since = self.start_of_repeat(file, entries).unwrap_or_else(date::now);
-        self.update(|journal| journal.account.repeating_files.insert(identify(file), since))?;
+        self.update(|journal| journal.account.repeating_files.insert(canonical_file_name(file), since))?;
         self.begin_repeat(entries.iter().map(|entry| entry.transfer))
     }
 
     /// Records that the list in `file` has shown its results, which finishes the repeats of its rows.
     pub fn finish_repeat_of_file(&mut self, file: &Path, entries: &[Entry]) -> Outcome<()> {
-        let name = identify(file);
+        let name = canonical_file_name(file);
         let has_other_file = self.journal.account.repeating_files.keys().any(|other| *other != name);
         // In this order, a kill between the two steps causes a stop, and not a second payment.
         self.finish_rows(entries, has_other_file)?;
@@ -42,7 +42,7 @@ impl Store {
     /// Records that no later command continues the `--again` of `file`.
     pub fn forget_repeating_file(&mut self, file: &Path) -> Outcome<()> {
         self.update(|journal| {
-            journal.account.repeating_files.remove(&identify(file));
+            journal.account.repeating_files.remove(&canonical_file_name(file));
         })
     }
 
@@ -142,7 +142,7 @@ impl Store {
     fn start_of_repeat(&self, file: &Path, entries: &[Entry]) -> Option<UnixMillis> {
         let transfers: HashSet<_> = entries.iter().map(|entry| entry.transfer).collect();
         let rows = self.records_in_repeat().filter(|row| transfers.contains(&row.call.amount_sent()));
-        let start_of_file = self.journal.account.repeating_files.get(&identify(file)).copied();
+        let start_of_file = self.journal.account.repeating_files.get(&canonical_file_name(file)).copied();
         rows.map(Payment::requested_at).chain(start_of_file).min()
     }
 
@@ -218,7 +218,7 @@ impl Store {
 }
 
 /// Returns a name for `file` that does not depend on the working directory. A pipe keeps the name that it was given.
-fn identify(file: &Path) -> String {
+fn canonical_file_name(file: &Path) -> String {
     let path = std::fs::canonicalize(file).unwrap_or_else(|_| file.to_owned());
     path.to_string_lossy().into_owned()
 }

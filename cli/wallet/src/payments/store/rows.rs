@@ -134,7 +134,7 @@ impl Store {
         let renamed = renamed_payments(&self.journal, entries);
         let payments = renamed.iter().filter_map(|key| RunPayment::new(&self.journal, *key));
         let keys: BTreeSet<_> = payments
-            .map(|payment| Key::both(Key::run(&payment.origin.run), Key::call(&payment.record.call)))
+            .map(|payment| Key::run_and_call(Key::run(&payment.origin.run), Key::call(&payment.record.call)))
             .collect();
         for key in keys {
             self.load_matching(key, |_| false)?;
@@ -197,7 +197,7 @@ impl Store {
         }
         for (transfer, row_count) in row_counts {
             let call = Call::from(transfer);
-            let key = run.map_or(Key::call(&call), |run| Key::both(Key::run(run), Key::call(&call)));
+            let key = run.map_or(Key::call(&call), |run| Key::run_and_call(Key::run(run), Key::call(&call)));
             let mut found = 0;
             self.load_matching(key, |slot| {
                 for (index, payment) in slot.payments.iter().enumerate() {

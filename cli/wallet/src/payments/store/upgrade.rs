@@ -15,7 +15,7 @@ pub(super) fn track_open_payments(journal: &mut Journal) {
                 journal.edit_payment(key, |payment| payment.obligation = Obligation::GivenUp);
             }
             Status::Pending => {
-                journal.edit_payment(key, Payment::owe);
+                journal.edit_payment(key, Payment::mark_owed);
                 journal.begin_row(row.as_ref(), key.nonce);
             }
             // When 0.5.0 imported a row of 0.4.0, it could reopen the row for the next equal plain request.
@@ -24,8 +24,8 @@ pub(super) fn track_open_payments(journal: &mut Journal) {
             {
                 journal.edit_payment(key, |payment| payment.reporting = Reporting::OutcomeDue);
             }
-            Status::Paid(_) => journal.edit_payment(key, Payment::owe),
-            Status::Ambiguous(_) if !payment.is_forgotten() => journal.edit_payment(key, Payment::owe),
+            Status::Paid(_) => journal.edit_payment(key, Payment::mark_owed),
+            Status::Ambiguous(_) if !payment.is_forgotten() => journal.edit_payment(key, Payment::mark_owed),
             _ => {}
         }
     }

@@ -112,7 +112,11 @@ async fn read(node: usize, client: &Client, payer: Address) -> Result<Read, Test
 /// Returns a description of each account read that is not linearizable. `final_heights` lists the times at which the
 /// load generator saw block heights become final. `included` maps each of the account's nonces to the height
 /// of the block that used it.
-pub(super) fn judge(reads: &[Read], final_heights: &[FinalAt], included: &BTreeMap<u64, u64>) -> Vec<String> {
+pub(super) fn find_linearizability_violations(
+    reads: &[Read],
+    final_heights: &[FinalAt],
+    included: &BTreeMap<u64, u64>,
+) -> Vec<String> {
     let mut wrong = Vec::new();
     let ends = reads.iter().map(|read| (read.ended, read.height));
     let mut final_heights: Vec<FinalAt> = final_heights.iter().copied().chain(ends).collect();
@@ -161,7 +165,7 @@ mod tests {
         let final_heights = [(at(start, 5), 3), (at(start, 20), 7)];
         let included = BTreeMap::from([(0, 2), (1, 3), (2, 6), (3, 7)]);
         let right = [read(6, 8, 3, 2), read(15, 30, 6, 3), read(21, 40, 7, 4), read(0, 50, 0, 0)];
-        assert_eq!(judge(&right, &final_heights, &included), Vec::<String>::new());
+        assert_eq!(find_linearizability_violations(&right, &final_heights, &included), Vec::<String>::new());
         for (what, wrong) in [
             ("after the load was told", read(21, 22, 6, 3)),
             ("after another read", read(41, 42, 6, 3)),
@@ -169,10 +173,10 @@ mod tests {
             ("a transfer too many", read(15, 30, 6, 4)),
         ] {
             let reads = [&right[..], &[wrong]].concat();
-            assert_eq!(judge(&reads, &final_heights, &included).len(), 1, "{what}");
+            assert_eq!(find_linearizability_violations(&reads, &final_heights, &included).len(), 1, "{what}");
         }
         // A read must not be older than any read that ended before it began; overlapping reads may differ.
         let seen = [read(1, 10, 9, 4), read(9, 12, 8, 4), read(11, 12, 8, 4)];
-        assert_eq!(judge(&seen, &[], &included).len(), 1);
+        assert_eq!(find_linearizability_violations(&seen, &[], &included).len(), 1);
     }
 }

@@ -6,7 +6,7 @@
 //! exchange.json   the exchanged paths; the exchange is complete once this file is gone
 //! ```
 //!
-//! If the process exits before the exchange is complete, [`Exchange::undo`] restores the old files. This also
+//! If the process exits before the exchange is complete, [`Exchange::roll_back`] restores the old files. This also
 //! works after a power cut, because directories are synced before `exchange.json` is created and again before
 //! it is removed. All paths are relative to the home directory, which is the parent of the network's
 //! directory.
@@ -60,13 +60,13 @@ impl<'a> Exchange<'a> {
     }
 
     /// Returns the staging directory, in which each new file is placed under its relative path.
-    pub(crate) fn incoming(&self) -> PathBuf {
+    pub(crate) fn staging_directory(&self) -> PathBuf {
         self.root.join(INCOMING)
     }
 
     /// Returns true if a replacement of the network's files was begun, but has been neither committed nor
     /// rolled back.
-    pub(crate) fn is_open(&self) -> bool {
+    pub(crate) fn is_unfinished(&self) -> bool {
         self.root.join(LIST).exists()
     }
 
@@ -74,20 +74,20 @@ impl<'a> Exchange<'a> {
     /// file ends up absent.
     ///
     /// # Errors
-    /// Fails if a file cannot be moved. The caller must then call [`Exchange::undo`].
+    /// Fails if a file cannot be moved. The caller must then call [`Exchange::roll_back`].
     pub(crate) fn begin(&self, paths: &[PathBuf]) -> Result<(), TestnetError> {
-        self.list(paths)?;
+        self.write_list(paths)?;
         paths.iter().try_for_each(|path| self.exchange(path))?;
-        self.sync_around(paths.iter())
+        self.sync_parents(paths.iter())
     }
 
     /// Records the paths that are about to be replaced in `exchange.json`. A rollback after a crash needs
     /// this list, so it is synced before any file is moved.
-    fn list(&self, paths: &[PathBuf]) -> Result<(), TestnetError> {
+    fn write_list(&self, paths: &[PathBuf]) -> Result<(), TestnetError> {
         let exchanged =
             |path: &PathBuf| Exchanged { path: path.clone(), existed: exists(&self.home().join(path)) };
         let list: Vec<Exchanged> = paths.iter().map(exchanged).collect();
-        let written = self.incoming().join(LIST);
+        let written = self.staging_directory().join(LIST);
         write_json(&written, &list)?;
         rename(&written, &self.root.join(LIST))?;
         sync(self.root)
@@ -95,7 +95,7 @@ impl<'a> Exchange<'a> {
 
     fn exchange(&self, path: &Path) -> Result<(), TestnetError> {
         let place = self.home().join(path);
-        let new = self.incoming().join(path);
+        let new = self.staging_directory().join(path);
         if exists(&place) {
             rename(&place, &self.root.join(REPLACED).join(path))?;
         }
@@ -106,7 +106,7 @@ impl<'a> Exchange<'a> {
     ///
     /// # Errors
     /// Fails if a file cannot be removed.
-    pub(crate) fn complete(&self) -> Result<(), TestnetError> {
+    pub(crate) fn commit_replacement(&self) -> Result<(), TestnetError> {
         self.end()
     }
 
@@ -115,8 +115,8 @@ impl<'a> Exchange<'a> {
     ///
     /// # Errors
     /// Fails if a file cannot be moved.
-    pub(crate) fn undo(&self) -> Result<(), TestnetError> {
-        if self.is_open() {
+    pub(crate) fn roll_back(&self) -> Result<(), TestnetError> {
+        if self.is_unfinished() {
             let list = self.read_list()?;
             for Exchanged { path, existed } in &list {
                 let place = self.home().join(path);
@@ -128,7 +128,7 @@ impl<'a> Exchange<'a> {
                     remove(&place)?;
                 }
             }
-            self.sync_around(list.iter().map(|entry| &entry.path))?;
+            self.sync_parents(list.iter().map(|entry| &entry.path))?;
         }
         self.end()
     }
@@ -148,7 +148,7 @@ impl<'a> Exchange<'a> {
     /// The list is removed first: while it exists, a crash leads to a rollback, which needs the saved old
     /// files.
     fn end(&self) -> Result<(), TestnetError> {
-        if self.is_open() {
+        if self.is_unfinished() {
             remove(&self.root.join(LIST))?;
             sync(self.root)?;
         }
@@ -156,7 +156,7 @@ impl<'a> Exchange<'a> {
     }
 
     /// Syncs the parent directories of `paths`.
-    fn sync_around<'p>(&self, paths: impl Iterator<Item = &'p PathBuf>) -> Result<(), TestnetError> {
+    fn sync_parents<'p>(&self, paths: impl Iterator<Item = &'p PathBuf>) -> Result<(), TestnetError> {
         let folders: BTreeSet<&Path> = paths.filter_map(|path| path.parent()).collect();
         let mut folders = folders.into_iter().map(|folder| self.home().join(folder));
         folders.try_for_each(|folder| if folder.is_dir() { sync(&folder) } else { Ok(()) })
@@ -235,13 +235,13 @@ mod tests {
         let root = home.path().join("testnet");
         let exchange = Exchange::of(&root);
         exchange.begin(&paths()).expect("exchanged");
-        assert!(exchange.is_open());
-        exchange.complete().expect("completed");
+        assert!(exchange.is_unfinished());
+        exchange.commit_replacement().expect("completed");
         let left = files(home.path());
         assert!(left.iter().all(|(_, text)| text == "new"), "{left:?}");
         assert_eq!(left.len(), 4);
         // The next command finds nothing to undo.
-        exchange.undo().expect("nothing to do");
+        exchange.roll_back().expect("nothing to do");
         assert_eq!(files(home.path()), left);
     }
 
@@ -255,7 +255,7 @@ mod tests {
                 let root = home.path().join("testnet");
                 let old: Vec<_> = files(home.path()).into_iter().filter(|(_, text)| text == "old").collect();
                 let exchange = Exchange::of(&root);
-                exchange.list(&paths()).expect("written");
+                exchange.write_list(&paths()).expect("written");
                 for path in &paths()[..moved] {
                     exchange.exchange(path).expect("moved");
                 }
@@ -267,7 +267,7 @@ mod tests {
                         rename(&replaced, &place).expect("moved back");
                     }
                 }
-                exchange.undo().expect("undone");
+                exchange.roll_back().expect("undone");
                 assert_eq!(files(home.path()), old, "{moved} moved, {moved_back} moved back");
                 assert!(![LIST, INCOMING, REPLACED].iter().any(|name| root.join(name).exists()));
             }
@@ -280,7 +280,7 @@ mod tests {
         let root = home.path().join("testnet");
         for path in ["../victim", "/victim"] {
             write(&root.join(LIST), &format!("[{{\"path\": \"{path}\", \"existed\": false}}]"));
-            assert!(matches!(Exchange::of(&root).undo(), Err(TestnetError::Damaged { .. })), "{path}");
+            assert!(matches!(Exchange::of(&root).roll_back(), Err(TestnetError::Damaged { .. })), "{path}");
         }
     }
 }

@@ -17,8 +17,8 @@ use crate::process_table::find_by_command_line;
 /// Returns the process id of the node that uses this data directory, even if the node is still starting or
 /// has lost its pid file.
 pub(crate) fn find(folder: &Path) -> Option<i32> {
-    listening(folder).or_else(|| {
-        let lock = identity(&folder.join(LOCK_FILE))?;
+    listening_pid(folder).or_else(|| {
+        let lock = file_identity(&folder.join(LOCK_FILE))?;
         let Ok(processes) = fs::read_dir("/proc") else { return find_by_arguments(folder) };
         let mut pids = processes.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok());
         // An import or a backup may have the lock open, too.
@@ -36,12 +36,12 @@ fn find_by_arguments(folder: &Path) -> Option<i32> {
 
 /// Returns the node's process id only if the node has written its pid file, which it does once it is
 /// listening.
-pub(crate) fn listening(folder: &Path) -> Option<i32> {
+pub(crate) fn listening_pid(folder: &Path) -> Option<i32> {
     let pid = fs::read_to_string(folder.join(PID_FILE)).ok()?.trim().parse().ok().filter(|pid| *pid > 0)?;
     // Open files cannot be inspected for another user's process, or without `/proc`. The pid file of a locked
     // directory can then be trusted, because a node removes a stale pid file when it takes the lock.
     let by_lock = || probe(pid) != Err(Errno::SRCH) && is_node(pid) != Some(false) && is_locked(folder);
-    has_open(pid, identity(&folder.join(LOCK_FILE))?).unwrap_or_else(by_lock).then_some(pid)
+    has_open(pid, file_identity(&folder.join(LOCK_FILE))?).unwrap_or_else(by_lock).then_some(pid)
 }
 
 /// Checks whether the process exists and may be signalled, without sending a signal.
@@ -50,13 +50,13 @@ pub(crate) fn probe(pid: i32) -> Result<(), Errno> {
 }
 
 /// Returns a file's device and inode numbers, which identify it regardless of its path.
-pub(crate) fn identity(path: &Path) -> Option<(u64, u64)> {
+pub(crate) fn file_identity(path: &Path) -> Option<(u64, u64)> {
     fs::metadata(path).ok().map(|file| (file.dev(), file.ino()))
 }
 
 fn has_open(pid: i32, file: (u64, u64)) -> Option<bool> {
     let open = fs::read_dir(format!("/proc/{pid}/fd")).ok()?.flatten();
-    let mut visible = open.filter_map(|entry| identity(&entry.path())).peekable();
+    let mut visible = open.filter_map(|entry| file_identity(&entry.path())).peekable();
     visible.peek()?;
     Some(visible.any(|open_file| open_file == file))
 }
@@ -92,7 +92,7 @@ mod tests {
             assert_eq!(find(folder), None);
         }
         let node = start("node", LOCK_FILE);
-        assert_eq!((find(folder), listening(folder)), (node.id().try_into().ok(), None));
+        assert_eq!((find(folder), listening_pid(folder)), (node.id().try_into().ok(), None));
         for mut child in [backup, stranger, node] {
             child.wait().unwrap();
         }

@@ -68,17 +68,17 @@ impl Books {
     }
 
     /// Executes a block in the reference ledger, unless its resulting state is already recorded.
-    pub(super) fn keep(&mut self, block: &Block) -> Result<(), Complaint> {
+    pub(super) fn execute_once(&mut self, block: &Block) -> Result<(), Complaint> {
         let hash = block.hash();
         if self.books.contains_key(&hash) {
             return Ok(());
         }
         let Some(parent) = self.books.get(&block.header.parent) else {
-            return Err(wrong("A2", format!("the parent of block {hash} was never executed")));
+            return Err(violation("A2", format!("the parent of block {hash} was never executed")));
         };
         let mut book = Book::clone(parent);
         book.execute(&self.genesis, block)
-            .map_err(|problem| wrong("A2", format!("block {hash}: {problem}")))?;
+            .map_err(|problem| violation("A2", format!("block {hash}: {problem}")))?;
         self.books.insert(hash, Rc::new(book));
         Ok(())
     }
@@ -87,7 +87,7 @@ impl Books {
     /// is conserved.
     pub(super) fn compare(&self, hash: BlockHash, view: &View) -> Result<(), Complaint> {
         let Some(book) = self.books.get(&hash) else {
-            return Err(wrong("A2", format!("the tip {hash} was never executed")));
+            return Err(violation("A2", format!("the tip {hash} was never executed")));
         };
         let entries = view.entries();
         let real: BTreeMap<Address, (u64, u128)> = entries
@@ -96,7 +96,7 @@ impl Books {
             .map(|(address, account)| (*address, (account.nonce, account.balance.to::<u128>())))
             .collect();
         if real != book.accounts {
-            return Err(wrong(
+            return Err(violation(
                 "A12",
                 format!("the accounts after {hash} are {real:?}, not {:?}", book.accounts),
             ));
@@ -109,7 +109,10 @@ impl Books {
         let held = balances + immature.to::<u128>() + burnt.to::<u128>();
         let made = self.genesis.supply().to::<u128>() + issued.to::<u128>();
         if held != made || issued.to::<u128>() != book.issued || burnt.to::<u128>() != book.burnt {
-            return Err(wrong("A4", format!("after {hash} there are {held} wei, but {made} were issued")));
+            return Err(violation(
+                "A4",
+                format!("after {hash} there are {held} wei, but {made} were issued"),
+            ));
         }
         Ok(())
     }
@@ -122,7 +125,7 @@ impl Book {
         if let Some((recipient, amount)) = born.and_then(|born| self.immature.remove(&born)) {
             self.accounts.entry(recipient).or_default().1 += amount;
         }
-        self.move_fee(genesis, block.time().0);
+        self.update_base_fee(genesis, block.time().0);
         if self.base_fee != block.commitment.base_fee {
             return Err(format!("its base fee is {}, not {}", block.commitment.base_fee, self.base_fee));
         }
@@ -209,7 +212,7 @@ impl Book {
         Ok(())
     }
 
-    fn move_fee(&mut self, genesis: &Genesis, time: u64) {
+    fn update_base_fee(&mut self, genesis: &Genesis, time: u64) {
         let fees = &self.settings.fees;
         let period = time.saturating_sub(genesis.time.0) / fees.period_ms;
         let target = u128::from(fees.target_gas_per_second) * u128::from(fees.period_ms) / 1000;
@@ -228,6 +231,6 @@ impl Book {
     }
 }
 
-pub(super) fn wrong(oracle: &'static str, message: String) -> Complaint {
+pub(super) fn violation(oracle: &'static str, message: String) -> Complaint {
     Complaint { oracle, message }
 }

@@ -10,7 +10,7 @@ use synod_client::failure::Outcome;
 
 use super::Payer;
 use crate::payments::engine::Notice;
-use crate::payments::error::equal_payment;
+use crate::payments::error::describe_equal_payment;
 use crate::payments::list::List;
 use crate::payments::list::runs::Scope;
 use crate::payments::record::{Call, PaymentKey, PaymentRef, Status};
@@ -64,16 +64,16 @@ impl Payer<'_> {
                 && !retried.origin.as_ref().is_some_and(|own| other.is_in_run(&own.run))
         };
         if let Some(key) = later.into_iter().rfind(is_equal) {
-            self.session.node.warn(self.equal_success("this payment", key));
+            self.session.node.warn(self.duplicate_payment_warning("this payment", key));
         }
         Ok(())
     }
 
-    fn equal_success(&self, subject: &str, key: PaymentKey) -> String {
+    fn duplicate_payment_warning(&self, subject: &str, key: PaymentKey) -> String {
         format!(
             "{subject} may be paid twice: {} has the same recipient and amount, and has succeeded in the \
              meantime: {}",
-            equal_payment(self.journal().payment(key)),
+            describe_equal_payment(self.journal().payment(key)),
             self.journal().id(key)
         )
     }
@@ -83,21 +83,21 @@ impl List<'_> {
     /// Warns of the other payments that paying the list would release, and of owed or cancelled rows whose debts may
     /// have been paid in another way.
     pub fn warn_before_consent(&mut self, scope: Scope<'_>) -> Outcome<()> {
-        if self.that_are(is_due).is_empty() {
+        if self.that_are(is_unpaid_or_pending).is_empty() {
             return Ok(());
         }
         let own: BTreeSet<_> = self.entries.iter().filter_map(|entry| entry.payment).collect();
         let mut blocked = self.payer.engine.blocked_payments(self.payer.journal());
         blocked.retain(|key| !own.contains(key));
         if !blocked.is_empty() {
-            self.payer.announce(vec![Notice::Releases(blocked)], false);
+            self.payer.print_notices(vec![Notice::Releases(blocked)], false);
         }
         self.warn_of_equal_successes(scope)
     }
 
     fn warn_of_equal_successes(&mut self, scope: Scope<'_>) -> Outcome<()> {
         let mut due: BTreeMap<Call, Vec<usize>> = BTreeMap::new();
-        for entry in self.that_are(is_due) {
+        for entry in self.that_are(is_unpaid_or_pending) {
             due.entry(entry.transfer.into()).or_default().push(entry.row);
         }
         let journal = self.payer.journal();
@@ -124,12 +124,12 @@ impl List<'_> {
         }
         if let Some(key) = example {
             rows.sort_unstable();
-            self.payer.session.node.warn(self.payer.equal_success(&ranges(rows), key));
+            self.payer.session.node.warn(self.payer.duplicate_payment_warning(&ranges(rows), key));
         }
         Ok(())
     }
 }
 
-fn is_due(status: Status) -> bool {
+fn is_unpaid_or_pending(status: Status) -> bool {
     matches!(status, Status::Unpaid | Status::Pending)
 }
