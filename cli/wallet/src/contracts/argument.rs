@@ -83,7 +83,7 @@ impl Reader<'_> {
         let unquoted = unquote(text)?;
         let trimmed = unquoted.trim();
         if matches!(wanted, DynSolType::Uint(_) | DynSolType::Int(_)) {
-            self.doubts.borrow_mut().extend(amount::doubt(trimmed));
+            self.doubts.borrow_mut().extend(amount::ambiguity_warning(trimmed));
         }
         let numbered = |error: number::NumberError| format!("{} {error}", in_quotes(trimmed));
         Ok(match wanted {

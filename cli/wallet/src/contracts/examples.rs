@@ -48,7 +48,8 @@ fn amounts_are_read_as_the_table_says() {
     for example in examples()["amounts"].as_array().unwrap() {
         let wei = parse_amount(example["text"].as_str().unwrap()).ok().map(|wei| json!(wei.to_string()));
         assert_eq!(wei.as_ref(), example.get("wei"), "{example}");
-        let warns = wei.is_some() && crate::text::amount::doubt(example["text"].as_str().unwrap()).is_some();
+        let warns = wei.is_some()
+            && crate::text::amount::ambiguity_warning(example["text"].as_str().unwrap()).is_some();
         assert_eq!(warns, example.get("warns").is_some(), "{example}");
     }
 }

@@ -71,9 +71,15 @@ impl Call {
     }
 
     /// Formats the call for display, such as `transfer(to: bob (0x…), value: 5)`.
-    pub fn told(&self, titles: &dyn Titles) -> String {
+    pub fn describe(&self, titles: &dyn Titles) -> String {
         let arguments = show::named_texts(&self.function.inputs, &self.arguments, titles).join(", ");
         format!("{}({arguments})", self.function.name)
+    }
+
+    /// The former name of [`Self::describe`].
+    #[deprecated(note = "use `describe`")]
+    pub fn told(&self, titles: &dyn Titles) -> String {
+        self.describe(titles)
     }
 
     /// Returns true if the function may change the contract's state, so that calling it requires a

@@ -170,7 +170,7 @@ impl fmt::Display for Draft<'_> {
         let transaction = self.transaction;
         let fees = transaction.fees();
         let gwei = |wei: u128| format_gwei(U256::from(wei));
-        writeln!(formatter, "  amount   {}", both(transaction.value))?;
+        writeln!(formatter, "  amount   {}", format_syn_and_wei(transaction.value))?;
         writeln!(formatter, "  from     {}", self.from)?;
         match self.to {
             Some(to) => writeln!(formatter, "  to       {to}")?,
@@ -181,7 +181,7 @@ impl fmt::Display for Draft<'_> {
         } else if !transaction.data.is_empty() {
             writeln!(formatter, "  data     {}", count(transaction.data.len() as u64, "byte"))?;
         }
-        writeln!(formatter, "  fee      at most {}", both(fees.most()))?;
+        writeln!(formatter, "  fee      at most {}", format_syn_and_wei(fees.most()))?;
         let max_fee = gwei(fees.max_fee);
         let tip = gwei(fees.max_tip);
         writeln!(
@@ -197,8 +197,14 @@ impl fmt::Display for Draft<'_> {
 }
 
 /// Formats an amount in both SYN and wei: `12.5 SYN (12500000000000000000 wei)`.
-pub fn both(wei: U256) -> String {
+pub fn format_syn_and_wei(wei: U256) -> String {
     format!("{} SYN ({wei} wei)", format_syn(wei))
+}
+
+/// The former name of [`format_syn_and_wei`].
+#[deprecated(note = "use `format_syn_and_wei`")]
+pub fn both(wei: U256) -> String {
+    format_syn_and_wei(wei)
 }
 
 /// An amount of the native coin. It is displayed in SYN, and serialised as a decimal string of wei.

@@ -113,7 +113,7 @@ fn ends_with_number(word: &str) -> bool {
 
 /// Returns a warning if the point in an amount may be a thousands separator, as in `1.000`, `250.000 SYN` or
 /// `1.500e18`.
-pub fn doubt(amount: &str) -> Option<String> {
+pub fn ambiguity_warning(amount: &str) -> Option<String> {
     let amount = amount.trim();
     let (whole, rest) = amount.trim_start_matches('-').split_once('.')?;
     let digits = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
@@ -124,6 +124,12 @@ pub fn doubt(amount: &str) -> Option<String> {
     is_doubtful.then(|| {
         format!("the point in {amount} is read as a decimal point; write thousands without separators")
     })
+}
+
+/// The former name of [`ambiguity_warning`].
+#[deprecated(note = "use `ambiguity_warning`")]
+pub fn doubt(amount: &str) -> Option<String> {
+    ambiguity_warning(amount)
 }
 
 #[cfg(test)]
@@ -150,10 +156,10 @@ mod tests {
     #[test]
     fn an_amount_that_may_be_thousands_is_told_from_a_fraction() {
         for amount in ["1.000", "250.500", "250.000 SYN", "1.000gwei", "1.500e18", "-1.000syn"] {
-            assert!(doubt(amount).is_some(), "{amount}");
+            assert!(ambiguity_warning(amount).is_some(), "{amount}");
         }
         for amount in ["0.125", "12.5", "1000.000", "1.0000", "1.5e18", "1000"] {
-            assert_eq!(doubt(amount), None, "{amount}");
+            assert_eq!(ambiguity_warning(amount), None, "{amount}");
         }
     }
 }

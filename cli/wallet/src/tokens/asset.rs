@@ -64,8 +64,15 @@ impl Asset {
     }
 
     /// Formats an amount with its unit, such as `12.5 SYN` or `12.5 GLD (gold)`.
+    pub fn format_amount(&self, amount: U256) -> String {
+        self.token()
+            .map_or_else(|| format!("{} SYN", format_syn(amount)), |token| token.format_amount(amount))
+    }
+
+    /// The former name of [`Self::format_amount`].
+    #[deprecated(note = "use `format_amount`")]
     pub fn told(&self, amount: U256) -> String {
-        self.token().map_or_else(|| format!("{} SYN", format_syn(amount)), |token| token.told(amount))
+        self.format_amount(amount)
     }
 }
 
@@ -90,9 +97,15 @@ impl Assets {
     }
 
     /// Formats the totals as text, such as `12.5 SYN and 3 GLD (gold)`.
-    pub fn told(&self, sums: &Sums) -> String {
-        let each = Vec::from_iter(sums.iter().map(|(token, sum)| self.of(*token).told(*sum)));
+    pub fn format_sums(&self, sums: &Sums) -> String {
+        let each = Vec::from_iter(sums.iter().map(|(token, sum)| self.of(*token).format_amount(*sum)));
         if each.is_empty() { "nothing".to_owned() } else { each.join(" and ") }
+    }
+
+    /// The former name of [`Self::format_sums`].
+    #[deprecated(note = "use `format_sums`")]
+    pub fn told(&self, sums: &Sums) -> String {
+        self.format_sums(sums)
     }
 
     /// Converts the totals to their JSON representation.

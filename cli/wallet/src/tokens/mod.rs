@@ -270,10 +270,16 @@ impl Token {
 
     /// Returns a warning if the token does not report its decimals, so that amounts are read in its smallest
     /// unit.
-    pub fn doubt(&self) -> Option<String> {
+    pub fn decimals_warning(&self) -> Option<String> {
         let name = self.contract.short();
         (!self.has_decimals)
             .then(|| format!("{name} does not report its decimals, so amounts are in its smallest unit"))
+    }
+
+    /// The former name of [`Self::decimals_warning`].
+    #[deprecated(note = "use `decimals_warning`")]
+    pub fn doubt(&self) -> Option<String> {
+        self.decimals_warning()
     }
 
     /// Queries the token balance of `holder`, in the smallest unit.
@@ -313,8 +319,14 @@ impl Token {
     }
 
     /// Formats an amount, given in the smallest unit, as text such as `12.5 GLD (gold)`.
-    pub fn told(&self, amount: U256) -> String {
+    pub fn format_amount(&self, amount: U256) -> String {
         self.with_unit(&decimal(amount, self.decimals))
+    }
+
+    /// The former name of [`Self::format_amount`].
+    #[deprecated(note = "use `format_amount`")]
+    pub fn told(&self, amount: U256) -> String {
+        self.format_amount(amount)
     }
 
     /// Returns an amount together with the token's metadata, for the JSON output.
@@ -459,7 +471,7 @@ mod tests {
         let formatted = |name: &str, symbol: &str| {
             let contract = Account { name: name.parse().ok(), address: Address::repeat_byte(0x11) };
             Token { contract, symbol: symbol.to_owned(), decimals: 2, has_decimals: true }
-                .told(U256::from(1250))
+                .format_amount(U256::from(1250))
         };
         assert_eq!(formatted("gold", "GLD"), "12.5 GLD (gold)");
         for symbol in ["SYN", "Syn", "gwei", "SУN", "SYN ", "000", ""] {

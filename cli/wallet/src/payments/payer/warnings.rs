@@ -83,7 +83,7 @@ impl List<'_> {
     /// Warns of the other payments that paying the list would release, and of owed or cancelled rows whose debts may
     /// have been paid in another way.
     pub fn warn_before_consent(&mut self, scope: Scope<'_>) -> Outcome<()> {
-        if self.that_are(is_unpaid_or_pending).is_empty() {
+        if self.rows_with_status(is_unpaid_or_pending).is_empty() {
             return Ok(());
         }
         let own: BTreeSet<_> = self.entries.iter().filter_map(|entry| entry.payment).collect();
@@ -97,7 +97,7 @@ impl List<'_> {
 
     fn warn_of_equal_successes(&mut self, scope: Scope<'_>) -> Outcome<()> {
         let mut due: BTreeMap<Call, Vec<usize>> = BTreeMap::new();
-        for entry in self.that_are(is_unpaid_or_pending) {
+        for entry in self.rows_with_status(is_unpaid_or_pending) {
             due.entry(entry.transfer.into()).or_default().push(entry.row);
         }
         let journal = self.payer.journal();
