@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn after_an_exchange_the_new_files_are_there_and_nothing_else() {
+    fn a_committed_replacement_leaves_only_the_new_files() {
         let home = home();
         let root = home.path().join("testnet");
         let exchange = Exchange::of(&root);
@@ -248,7 +248,7 @@ mod tests {
     /// The old files are restored even if the process crashes at any point of the exchange, and again at any
     /// point of the rollback.
     #[test]
-    fn wherever_an_exchange_ends_the_old_files_come_back() {
+    fn a_replacement_interrupted_at_any_step_rolls_back_to_the_old_files() {
         for moved in 0..=PATHS.len() {
             for moved_back in 0..=PATHS.len() {
                 let home = home();
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_that_names_other_places_moves_nothing() {
+    fn a_rollback_rejects_paths_outside_the_home_directory() {
         let home = home();
         let root = home.path().join("testnet");
         for path in ["../victim", "/victim"] {

@@ -176,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_copy_has_every_byte_and_mode_and_leaves_the_process_out() {
+    fn a_copy_preserves_contents_and_permissions_and_skips_process_files() {
         let folder = tempfile::tempdir().expect("a folder");
         let node = folder.path().join("node0");
         fs::create_dir_all(node.join("blocks")).expect("made");
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn an_interrupted_copy_ends_and_a_file_that_cannot_be_copied_is_named() {
+    fn an_interrupted_copy_stops_and_a_copy_error_names_the_file() {
         let folder = tempfile::tempdir().expect("a folder");
         let node = folder.path().join("node0");
         fs::create_dir(&node).expect("made");

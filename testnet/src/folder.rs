@@ -503,7 +503,7 @@ mod tests {
     }
 
     #[test]
-    fn endpoints_that_are_lost_are_written_anew() {
+    fn a_missing_or_corrupt_endpoints_file_is_rebuilt() {
         let root = tempfile::tempdir().expect("a folder");
         let folder = Folder::lock(root.path()).expect("free");
         assert!(matches!(folder.endpoints(), Err(TestnetError::NoNetwork(_))));
@@ -531,7 +531,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_names_the_nodes_in_it() {
+    fn a_copied_network_uses_its_own_node_directories_and_not_the_original_proxy() {
         let first = tempfile::tempdir().expect("a folder");
         let copy = tempfile::tempdir().expect("a folder");
         let (folder, endpoints) = made(first.path());
@@ -556,7 +556,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_half_made_or_half_deleted_is_cleared_and_a_chain_is_not() {
+    fn leftovers_of_interrupted_creation_or_deletion_are_cleared_but_chain_data_is_kept() {
         let root = tempfile::tempdir().expect("a folder");
         let (folder, _) = made(root.path());
         std::fs::remove_file(root.path().join("network.json")).expect("there");

@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
-    fn only_a_node_with_the_open_lock_is_found_whatever_the_pid_file_says() {
+    fn only_a_node_with_the_lock_file_open_is_found_regardless_of_the_pid_file() {
         let folder = tempfile::tempdir().unwrap();
         let folder = folder.path();
         let start = |name: &str, opens: &str| {

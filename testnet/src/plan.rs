@@ -372,7 +372,7 @@ pub(crate) mod tests {
     use super::*;
 
     #[test]
-    fn random_chain_ids_are_those_that_metamask_takes() {
+    fn random_chain_ids_are_in_the_range_that_metamask_accepts() {
         let id = |random: u64| random_chain_id(random.to_be_bytes());
         assert_eq!([id(0), id(4_503_599_627_370_475)], [1, 4_503_599_627_370_476]);
         assert_eq!([id(4_503_599_627_370_476), id(CHAIN_ID_LIMIT - 2)], [1, 19]);
@@ -403,7 +403,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn every_node_knows_every_other_and_has_ports_of_its_own() {
+    fn every_node_has_all_others_as_peers_and_unique_ports() {
         let plan = Plan::new(&options()).expect("free ports");
         let mut ports: Vec<u16> = plan
             .nodes
@@ -427,7 +427,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_seed_repeats_keys_and_chain_id_and_no_seed_does_not() {
+    fn keys_and_chain_id_are_deterministic_only_with_a_seed() {
         let first = Plan::new(&options()).expect("free ports");
         let second = Plan::new(&options()).expect("free ports");
         assert_eq!(first.genesis.chain_id, second.genesis.chain_id);
@@ -448,7 +448,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_first_target_follows_the_measured_rate() {
+    fn the_initial_difficulty_scales_with_the_measured_hash_rate() {
         let at = |hash_rate| mining_targets(&Options { hash_rate, ..options() });
         let work = |bits| Target::from_compact(bits).unwrap().work().0;
         assert!(work(at(1e8).0) > work(at(1e6).0) * U256::from(50));
@@ -456,7 +456,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn counts_out_of_range_are_refused() {
+    fn node_counts_out_of_range_are_rejected() {
         for nodes in [0, 17] {
             assert!(matches!(
                 Plan::new(&Options { nodes, ..options() }),

@@ -305,7 +305,7 @@ mod tests {
     use synod_types::genesis::Ordering;
 
     #[test]
-    fn a_port_that_was_taken_gives_way_in_every_file() {
+    fn a_port_in_use_is_replaced_in_every_configuration_file() {
         let root = tempfile::tempdir().expect("a folder");
         let folder = Folder::lock(root.path()).expect("free");
         let first = synod_node::ports::block().expect("free ports");

@@ -347,7 +347,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_without_its_settings_leads_to_a_new_network() {
+    fn starting_a_node_without_its_config_or_genesis_fails_with_a_reset_hint() {
         let folder = tempfile::tempdir().unwrap();
         let endpoint = endpoint(folder.path());
         for file in ["node.toml", "genesis.json"] {

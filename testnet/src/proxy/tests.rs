@@ -87,7 +87,7 @@ async fn a_cut_link_closes_and_refuses_until_it_heals() {
 }
 
 #[tokio::test]
-async fn a_held_direction_moves_nothing_and_loses_nothing() {
+async fn a_held_direction_delays_all_data_until_healed_and_loses_none() {
     let (link, control) = start_proxied_link().await;
     let mut stream = TcpStream::connect(link.listen).await.unwrap();
     assert_eq!(round_trip(&mut stream, b"one").await.unwrap(), b"one");
@@ -106,7 +106,7 @@ async fn a_held_direction_moves_nothing_and_loses_nothing() {
 }
 
 #[tokio::test]
-async fn damaged_data_arrives_and_differs_in_one_bit() {
+async fn a_corrupting_link_flips_one_bit() {
     let (link, control) = start_proxied_link().await;
     let mut stream = TcpStream::connect(link.listen).await.unwrap();
     send_order(control, Order::Begin(on_links("corrupt", Effect::Corrupt(100), &[(0, 1)]))).await;
@@ -115,7 +115,7 @@ async fn damaged_data_arrives_and_differs_in_one_bit() {
 }
 
 #[tokio::test]
-async fn a_narrow_link_takes_its_time() {
+async fn a_bandwidth_limit_slows_the_transfer() {
     let (link, control) = start_proxied_link().await;
     let mut stream = TcpStream::connect(link.listen).await.unwrap();
     send_order(control, Order::Begin(on_links("bandwidth", Effect::Bandwidth(800), &[(0, 1)]))).await;
@@ -132,7 +132,7 @@ async fn a_narrow_link_takes_its_time() {
 }
 
 #[tokio::test]
-async fn nonsense_on_the_control_port_is_ignored() {
+async fn malformed_input_on_the_control_port_is_ignored() {
     let (_, control) = start_proxied_link().await;
     let mut stream = TcpStream::connect(control).await.unwrap();
     stream.write_all(b"{]\n").await.unwrap();
@@ -143,7 +143,7 @@ async fn nonsense_on_the_control_port_is_ignored() {
 }
 
 #[test]
-fn lost_packets_come_later_and_more_of_them_later_still() {
+fn retransmission_delay_grows_with_packet_loss_and_data_size() {
     let mut rng = Rng::default();
     assert_eq!(rng.retransmissions(0, 1_000_000), Duration::ZERO);
     let mut mean =
@@ -158,7 +158,7 @@ fn lost_packets_come_later_and_more_of_them_later_still() {
 }
 
 #[test]
-fn of_two_faults_the_newer_counts_until_it_ends() {
+fn the_newer_of_two_overlapping_faults_applies_until_it_expires() {
     let mut table = Table::default();
     let now = Instant::now();
     let after = |seconds| now + Duration::from_secs(seconds);
@@ -186,7 +186,7 @@ fn of_two_faults_the_newer_counts_until_it_ends() {
 }
 
 #[test]
-fn the_faults_of_a_node_add_up_and_one_that_ended_by_itself_is_forgotten() {
+fn node_faults_combine_and_a_released_fault_is_removed() {
     let mut table = Table::default();
     let now = Instant::now();
     table.begin(on_nodes("clock", Effect::Clock(-5_000), &[1, 2]), now).unwrap();
@@ -202,7 +202,7 @@ fn the_faults_of_a_node_add_up_and_one_that_ended_by_itself_is_forgotten() {
 
 #[test]
 #[allow(deprecated)]
-fn the_first_releases_partition_cuts_the_links_between_groups() {
+fn the_deprecated_partition_function_cuts_the_links_between_groups() {
     let [Order::Heal { .. }, Order::Begin(fault)] = &partition(&[vec![0, 1], vec![2]], Rule::Cut)[..] else {
         panic!("it heals, and then begins one fault");
     };

@@ -118,7 +118,7 @@ fn whole_members_keep_every_rule(subject: Subject, first: u64, count: u64) {
 }
 
 #[test]
-fn a11_a_seed_of_whole_nodes_run_twice_tells_one_story() {
+fn a11_two_full_node_runs_with_the_same_seed_give_the_same_trace() {
     for seed in 0..seeds(1).min(2) {
         assert_eq!(run(&Options::real(seed)), run(&Options::real(seed)));
         let member = Options { real: true, ..Options::pbft(seed) };
@@ -129,7 +129,7 @@ fn a11_a_seed_of_whole_nodes_run_twice_tells_one_story() {
 /// Some check catches every mutant of the ledger's log.
 #[cfg(feature = "mutants")]
 #[test]
-fn the_mutants_of_the_block_log_die() {
+fn every_block_log_mutant_is_detected() {
     use synod_consensus::sim::mutants::hunt;
 
     let mut survivors = Vec::new();

@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn a3_stale_and_wrong_reads_are_found() {
+    fn a3_stale_and_wrong_reads_are_reported_as_violations() {
         let start = Instant::now();
         let read = |begun, ended, height, nonce| Read {
             node: 0,

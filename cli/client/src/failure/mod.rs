@@ -250,7 +250,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_failure_is_one_object_with_four_members() {
+    fn a_failure_serialises_to_json_with_code_message_hint_and_details() {
         let failure = Failure::new(Exit::Refused, "nonce_too_low", "used").hint("run it again");
         let expected = json!({"error": {
             "code": "nonce_too_low", "message": "used", "hint": "run it again", "details": null

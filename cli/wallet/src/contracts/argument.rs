@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn words_become_values_of_every_type() {
+    fn text_arguments_are_parsed_into_every_abi_type() {
         let alice = DynSolValue::Address(Address::repeat_byte(0xa1));
         let text = |text: &str| DynSolValue::String(text.to_owned());
         for (wanted, typed, expected) in [
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_and_structs_are_read_as_people_copy_them() {
+    fn arrays_and_structs_are_parsed_with_any_quotes_and_brackets() {
         let text = |text: &str| DynSolValue::String(text.to_owned());
         let numbers = DynSolValue::Array(vec![uint(1), uint(2)]);
         for typed in ["[\"1\",\"2\"]", "['1', '2']", "[“1”, „2“]", "(1, 2)", "'[1, 2]'"] {
@@ -320,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn an_object_gives_a_structs_members_by_name() {
+    fn a_struct_argument_is_parsed_from_an_object_with_named_members() {
         let param: Param =
             serde_json::from_value(serde_json::json!({"name": "one", "type": "tuple[]", "components": [
             {"name": "note", "type": "string"}, {"name": "amount", "type": "uint256"}]}))
@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_refused_with_a_sentence() {
+    fn invalid_arguments_are_rejected_with_an_explanation() {
         for (wanted, typed, expected_error) in [
             ("bool", "yes", "neither true nor false"),
             ("uint8", "256", "does not fit"),

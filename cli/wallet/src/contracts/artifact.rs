@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn every_compilers_form_is_read() {
+    fn every_compilers_artifact_format_is_loaded() {
         for (form, value, name) in [
             (
                 "foundry",
@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn hex_alone_is_a_contract_without_an_interface() {
+    fn raw_hex_bytecode_loads_as_a_contract_without_an_abi() {
         for artifact in [
             Artifact::load("0x6001").unwrap(),
             Artifact::load("0X6001").unwrap(),
@@ -350,14 +350,14 @@ mod tests {
     }
 
     #[test]
-    fn a_bare_interface_is_good_for_calls_alone() {
+    fn an_abi_without_bytecode_loads_but_cannot_be_deployed() {
         let artifact = load(&abi()).unwrap();
         assert!(artifact.abi.as_ref().unwrap().functions.contains_key("poke"));
         assert_eq!(artifact.creation(&[]).unwrap_err().code(), "no_bytecode");
     }
 
     #[test]
-    fn of_several_contracts_one_must_be_named() {
+    fn a_file_with_several_contracts_requires_a_contract_name() {
         let two = json!({"contracts": {"a.sol": {
             "Box": {"abi": [], "evm": {"bytecode": {"object": "6001"}}},
             "Bag": {"abi": [], "evm": {"bytecode": {"object": "6002"}}}}}})
@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn of_one_name_each_can_be_chosen_as_the_hint_says() {
+    fn contracts_with_the_same_name_are_selected_by_the_qualified_name_in_the_hint() {
         let code = |object: &str| json!({"Box": {"abi": [], "evm": {"bytecode": {"object": object}}}});
         let build =
             json!({"contracts": {"a/Box.sol": code("6001"), "b/c/Box.sol": code("6002")}}).to_string();
@@ -391,20 +391,20 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_in_the_file_is_named_with_its_place() {
+    fn a_json_syntax_error_reports_the_file_and_line() {
         let error = load_as("{\n  \"abi\": [],,\n}", "").unwrap_err();
         assert!(error.to_string().contains("Thing.json") && error.to_string().contains("line 2"), "{error}");
     }
 
     #[test]
-    fn bytecode_in_a_text_names_its_libraries_below() {
+    fn raw_bytecode_with_library_comments_loads_and_is_reported_as_unlinked() {
         let mark = "__$1234567890123456789012345678901234$__";
         let text = format!("60{mark}00\n\n// $1234567890123456789012345678901234$ -> a.sol:Math\n");
         assert_eq!(load_as(&text, "").unwrap().creation(&[]).unwrap_err().code(), "unlinked");
     }
 
     #[test]
-    fn what_cannot_be_deployed_says_why() {
+    fn unlinked_malformed_and_missing_artifacts_fail_with_their_error_codes() {
         let unlinked = json!({"abi": [], "bytecode": {"object": "0x60__$aabb$__"}});
         assert_eq!(load(&unlinked).unwrap().creation(&[]).unwrap_err().code(), "unlinked");
         let code = |text: &str| load_as(text, "").unwrap_err().code().to_owned();
@@ -418,7 +418,7 @@ mod tests {
     }
 
     #[test]
-    fn a_source_file_is_answered_with_the_command_that_compiles_it() {
+    fn a_source_file_is_rejected_with_a_hint_to_compile_it() {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name).display().to_string();
         let hint = |named: &str| Artifact::load(named).unwrap_err().next_step().unwrap().to_owned();

@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hardhat_project_has_its_deployed_builds_and_the_libraries_of_its_packages() {
+    fn reading_a_hardhat_project_includes_deployed_builds_and_package_libraries() {
         let library =
             artifact("Sums", "error Overdrawn()", &format!("73{}301460806040525f5ffd", "00".repeat(20)));
         let outdated = artifact("Shop", "function buy(uint8 outdated)", "0x6001");

@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn what_solidity_declares_becomes_a_signature() {
+    fn solidity_declarations_are_parsed_into_canonical_signatures() {
         for (text, whole) in [
             ("f()", "f()()"),
             ("f(uint)", "f(uint256)()"),
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sources_own_types_are_known_from_the_interface() {
+    fn enum_and_contract_type_names_match_through_the_abis_internal_types() {
         let input = |kind: &str, internal: &str| serde_json::json!({"name": "", "type": kind, "internalType": internal});
         let function = serde_json::json!({"type": "function", "name": "set", "outputs": [], "stateMutability": "view",
             "inputs": [input("uint8", "enum Box.Kind"), input("address", "contract IERC20"), input("uint256", "uint256")]});

@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_type_that_the_user_chose_tolerates_dirty_padding() {
+    fn lenient_decoding_accepts_nonzero_padding() {
         let decoded = values(&[Param::parse("bool").unwrap()], &[2; WORD], Padding::Lenient);
         assert_eq!(decoded, Ok(vec![DynSolValue::Bool(true)]));
     }

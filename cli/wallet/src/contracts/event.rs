@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn an_event_is_told_with_its_arguments_in_their_order() {
+    fn an_event_is_decoded_with_its_arguments_in_declaration_order() {
         let alice = Address::repeat_byte(0xa1);
         let bob = Address::repeat_byte(0xb0);
         let topics = [abi().events["Transfer"][0].selector(), alice.into_word(), bob.into_word()];
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn an_indexed_text_is_known_by_its_hash_alone() {
+    fn an_indexed_string_is_shown_as_its_hash() {
         let topics = [abi().events["Note"][0].selector(), keccak256("title")];
         let data = DynSolValue::Tuple(vec![DynSolValue::String("hello".to_owned())]).abi_encode_params();
         let decoded = decode_test_log(&topics, &data).unwrap();
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_of_another_shape_is_not_explained() {
+    fn a_log_with_mismatched_topics_or_data_is_not_decoded() {
         let selector = abi().events["Transfer"][0].selector();
         let word = B256::repeat_byte(1);
         for (topics, length) in
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn events_are_named_by_name_or_signature() {
+    fn events_are_selected_by_name_or_signature() {
         let transfer = abi().events["Transfer"][0].selector();
         assert_eq!(selectors(&abi(), "Transfer").unwrap(), [transfer]);
         assert_eq!(selectors(&abi(), "Transfer(address, uint256, address)").unwrap(), [transfer]);

@@ -44,7 +44,7 @@ fn to_example_json(value: &DynSolValue) -> Value {
 }
 
 #[test]
-fn amounts_are_read_as_the_table_says() {
+fn amounts_are_parsed_as_the_examples_file_specifies() {
     for example in examples()["amounts"].as_array().unwrap() {
         let wei = parse_amount(example["text"].as_str().unwrap()).ok().map(|wei| json!(wei.to_string()));
         assert_eq!(wei.as_ref(), example.get("wei"), "{example}");
@@ -55,7 +55,7 @@ fn amounts_are_read_as_the_table_says() {
 }
 
 #[test]
-fn arguments_are_read_as_the_table_says() {
+fn arguments_are_parsed_as_the_examples_file_specifies() {
     let examples = examples();
     let names = Names(examples["names"].clone());
     for example in examples["arguments"].as_array().unwrap() {

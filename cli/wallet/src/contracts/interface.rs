@@ -334,7 +334,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn overloads_are_told_apart_by_count_by_types_and_by_signature() {
+    fn overloads_are_resolved_by_argument_count_types_or_signature() {
         let signature = |name: &str, words: &[&str]| call(name, words).unwrap().function.signature();
         assert_eq!(signature("set", &["1", "2"]), "set(uint256,uint256)");
         assert_eq!(signature("set", &["hello"]), "set(string)");
@@ -348,7 +348,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn mistakes_are_answered_with_what_was_meant() {
+    fn wrong_function_names_and_arguments_fail_with_helpful_hints() {
         let hint = |name: &str, words: &[&str]| {
             let error = call(name, words).unwrap_err();
             (error.code().to_owned(), error.next_step().unwrap().to_owned())
@@ -366,7 +366,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn numbers_that_may_be_meant_otherwise_are_read_with_a_warning() {
+    fn ambiguous_numbers_are_accepted_with_a_warning() {
         let abi =
             JsonAbi::parse(["function f(uint256[] all, uint256 one)", "constructor(uint256 one)"]).unwrap();
         let read = |words: &[&str]| {
@@ -382,7 +382,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_constructors_arguments_follow_its_code() {
+    fn constructor_arguments_are_appended_to_the_bytecode() {
         let code = Bytes::from_static(&[0x60, 0x01]);
         let abi = JsonAbi::parse(["constructor(uint8 a, bool b)"]).unwrap();
         let (data, _) = creation(&code, Some(&abi), &["7".into(), "true".into()], &Nobody).unwrap();
@@ -397,7 +397,7 @@ pub(super) mod tests {
     /// test converts to hex.
     #[test]
     #[ignore = "needs SYNOD_VECTORS"]
-    fn the_official_vectors() {
+    fn calls_are_encoded_as_in_the_official_vectors() {
         let text = crate::vectors("../ethereum/ABITests/basic_abi_tests.json");
         let tests: serde_json::Value = serde_json::from_str(&text).unwrap();
         for (name, test) in tests.as_object().unwrap() {

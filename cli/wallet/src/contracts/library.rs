@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn every_compilers_mark_is_filled() {
+    fn old_and_new_solc_placeholders_are_linked() {
         // As `solc` 0.8 prints it for this name.
         let new = placeholder_of(MATH);
         assert_eq!((new.len(), &new[..3]), (40, "__$"));
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn places_that_the_document_lists_have_names() {
+    fn link_references_in_the_artifact_name_the_libraries_to_link() {
         let places = [("Math".to_owned(), vec![LinkReference { start: 1 }])].into();
         let links = Links::from([("contracts/Math.sol".to_owned(), places)]);
         let code = Code { links, ..code(&[&placeholder_of(MATH)]) };
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_unused_or_unclear_is_named() {
+    fn missing_unused_and_ambiguous_libraries_are_reported() {
         let known = [MATH.to_owned(), OTHER.to_owned()];
         let both = code(&[&placeholder_of(MATH), &placeholder_of(OTHER)]);
         let link_error = |libraries: &[Library]| {
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn libraries_are_typed_as_solc_and_forge_have_them() {
+    fn library_arguments_are_parsed_in_solc_and_forge_syntax() {
         let address = "0x0707070707070707070707070707070707070707";
         for (text, name) in
             [("Math=", "Math"), ("a/Math.sol:Math=", "a/Math.sol:Math"), ("a.sol:Math:", "a.sol:Math")]

@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_read_as_people_write_them() {
+    fn numbers_are_parsed_in_decimal_hex_exponent_and_unit_forms() {
         let coin = U256::from(10).pow(U256::from(18));
         for (text, value) in [
             ("0", U256::ZERO),
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn other_texts_are_refused_never_rounded() {
+    fn malformed_and_fractional_numbers_are_rejected_and_never_rounded() {
         for text in
             ["", "-", "x", "1,000", "1e", "1e-3", "0x", "0xg", ".5", "5.", "1.5.2", "1e18gwei", "1 2", "+1"]
         {
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn signed_numbers_reach_from_one_end_to_the_other() {
+    fn signed_numbers_are_parsed_up_to_the_limits_of_their_type() {
         assert_eq!(signed("-128", 8), Ok(I256::try_from(-128).unwrap()));
         assert_eq!(signed("127", 8), Ok(I256::try_from(127).unwrap()));
         assert!(signed("-129", 8).is_err() && signed("128", 8).is_err());
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn long_numbers_are_told_shortly_and_read_back() {
+    fn large_numbers_are_abbreviated_with_an_exponent_and_parse_back() {
         let number = |text: &str| unsigned(text, 256).unwrap();
         for (text, short) in [
             ("12e18", "12e18"),

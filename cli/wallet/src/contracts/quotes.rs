@@ -184,7 +184,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_end_at_commas_outside_of_quotes_and_brackets() {
+    fn lists_are_split_at_commas_outside_quotes_and_brackets() {
         for (text, parts) in [
             ("", &[][..]),
             ("a, b", &["a", "b"]),
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn quotes_are_taken_off_and_what_stands_in_them_stays() {
+    fn unquoting_strips_quotes_and_resolves_escapes() {
         for (text, value) in [
             ("plain", "plain"),
             (" don't ", "don't"),
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn separators_within_numbers_are_not_between_them() {
+    fn commas_that_may_be_thousands_separators_are_rejected_in_lists() {
         let check = |text: &str| demand_whole_numbers(&split(text).unwrap());
         for text in ["1,000, 2,500", "1,000", "12,345, 7", "5, 1,234,567", "10,050", "-1,000.5syn"] {
             let error = check(text).unwrap_err();

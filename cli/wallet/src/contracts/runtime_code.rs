@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn immutables_libraries_and_a_librarys_own_address_may_differ() {
+    fn a_code_pattern_ignores_immutables_and_library_addresses() {
         let placeholder = format!("__${}$__", "a".repeat(34));
         let digits = format!("{}7f{}73{placeholder}00", hex::encode(LIBRARY_GUARD), "00".repeat(32));
         let deployed =

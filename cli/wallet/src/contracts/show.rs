@@ -127,7 +127,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn people_see_names_and_short_numbers() {
+    fn text_output_shows_address_names_and_abbreviated_numbers() {
         let alice = Address::repeat_byte(0xa1);
         for (value, expected) in [
             (uint(5), "5".to_owned()),
@@ -165,7 +165,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn programs_get_objects_where_there_are_names() {
+    fn json_output_uses_objects_only_if_all_members_are_named() {
         let output = |name: &str, ty: &str| json!({"name": name, "type": ty});
         let mut list = output("list", "tuple[]");
         list["components"] = json!([output("id", "uint256"), output("ok", "bool")]);

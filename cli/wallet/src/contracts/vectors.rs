@@ -46,7 +46,7 @@ fn decode(vector: &Vector) -> Option<Value> {
 }
 
 #[test]
-fn data_is_decoded_as_the_vectors_say() {
+fn abi_data_is_decoded_as_the_test_vectors_specify() {
     let file: Value =
         serde_json::from_str(include_str!("../../../../node/api/src/catalogue/vectors.json")).unwrap();
     for vector in Vec::<Vector>::deserialize(&file["vectors"]).unwrap() {

@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_network_is_pinned_and_another_refused() {
+    fn the_first_network_is_pinned_and_another_is_rejected() {
         let folder = tempfile::tempdir().unwrap();
         let pin = Pin::new(folder.path());
         assert_eq!(pin.check(&network(1, false), None).unwrap(), Pinned::First);
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reset_of_the_local_test_network_is_followed_and_no_other_change() {
+    fn only_a_reset_of_the_local_test_network_renews_the_pin() {
         let folder = tempfile::tempdir().unwrap();
         let pin = Pin::new(folder.path());
         let local = network(2, true).genesis_hash.to_string();

@@ -55,7 +55,7 @@ mod tests {
     /// Checks the start of BIP-32's test vector 1: the master key, a hardened child, and a non-hardened
     /// grandchild.
     #[test]
-    fn the_published_vector() {
+    fn derived_keys_match_the_bip32_test_vector() {
         let seed = hex!("000102030405060708090a0b0c0d0e0f");
         for (path, expected) in [
             (&[][..], "e8f32e723decf4051aefac8e2c93c9c5b214313817cdb01a1494b917c8436b35"),

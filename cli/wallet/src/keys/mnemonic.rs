@@ -186,7 +186,7 @@ mod tests {
     /// Checks the BIP-39 reference vectors: entropy, phrase, and the seed for the passphrase "TREZOR".
     #[test]
     #[ignore = "needs SYNOD_VECTORS"]
-    fn the_official_vectors() {
+    fn phrases_and_seeds_match_the_official_vectors() {
         let text = crate::vectors("bip39_trezor_vectors.json");
         let vectors: serde_json::Value = serde_json::from_str(&text).unwrap();
         let cases = vectors["english"].as_array().unwrap();
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn slips_are_told_apart_and_never_echoed() {
+    fn invalid_phrases_get_specific_errors_that_do_not_echo_the_input() {
         let words = Words::from_entropy(&[7; 32]);
         assert_eq!(words.as_str().split(' ').count(), 24);
         let shouted = format!("  {}\n", words.as_str().to_uppercase().replace(' ', "   "));
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn words_are_read_as_people_keep_them() {
+    fn phrases_are_parsed_from_numbered_lists_columns_and_other_layouts() {
         let words = Words::from_entropy(&[7; 32]);
         let list: Vec<&str> = words.as_str().split(' ').collect();
         let table = words.columns();
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn words_of_another_language_are_called_so() {
+    fn a_non_english_phrase_is_rejected_with_a_language_error() {
         let japanese = "あいこくしん\u{3000}".repeat(12);
         let french = "abaisser abandon abdiquer abeille abolir aborder aboutir aboyer abrasif abreuver abriter abroger";
         for text in [&*japanese, french] {
@@ -264,7 +264,7 @@ mod tests {
 
     /// The standard "test … junk" phrase must yield the accounts that Hardhat, anvil and MetaMask show.
     #[test]
-    fn ethereum_accounts_are_those_that_other_wallets_show() {
+    fn derived_ethereum_addresses_match_other_wallets() {
         let words = Words::parse("test test test test test test test test test test test junk").unwrap();
         let address = |index| words.account_key(Kind::Ethereum, index).address().to_string();
         assert_eq!(address(0), "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266");
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn one_mnemonic_has_many_accounts() {
+    fn one_phrase_derives_a_different_account_for_each_index() {
         let words = Words::from_entropy(&[7; 32]);
         let address = |kind, index| words.account_key(kind, index).address();
         assert_ne!(address(Kind::Native, 0), address(Kind::Native, 1));

@@ -66,7 +66,7 @@ mod tests {
     /// Checks the private and public keys of every ed25519 test vector in the SLIP-0010 specification.
     #[test]
     #[ignore = "needs SYNOD_VECTORS"]
-    fn the_official_vectors() {
+    fn derived_keys_match_the_official_vectors() {
         let text = crate::vectors("slip-0010.md");
         let mut checked = 0;
         for part in text

@@ -157,7 +157,7 @@ mod tests {
     /// A keystore must open even if its password had a decomposed "ä", as macOS may produce, or a byte order
     /// mark.
     #[test]
-    fn a_keystore_opens_with_the_password_in_any_form() {
+    fn a_keystore_opens_with_any_unicode_form_of_its_password() {
         let salt = [5; 32];
         let iv = [6; 16];
         let secret = [7; 32];
@@ -184,7 +184,7 @@ mod tests {
     /// A small keystore file must not be able to exhaust memory. Some of these parameters would need 8 GiB or
     /// more.
     #[test]
-    fn a_costly_derivation_is_refused_before_it_begins() {
+    fn excessive_kdf_parameters_are_rejected_before_derivation() {
         let salt = Bytes::from_static(&[1; 32]);
         for (n, r, p) in [(2, 1 << 22, 16), (1 << 26, 8, 1), (u64::MAX, 8, 1), (1 << 18, 8, 17), (3, 8, 1)] {
             let refused = Kdf::Scrypt { n, r, p, salt: salt.clone() }.derive(b"").unwrap_err();

@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn a_contract_is_known_by_name_on_its_own_network() {
+    fn a_contract_name_resolves_only_on_its_own_network() {
         let fixture = fixture();
         let mut book = Book::open(&fixture.home, &network(1)).unwrap();
         book.remember(entry("token", 1)).unwrap();
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn free_names_follow_the_source_and_avoid_what_is_taken() {
+    fn generated_names_derive_from_the_source_name_and_avoid_taken_names() {
         let fixture = fixture();
         let mut book = Book::open(&fixture.home, &network(1)).unwrap();
         let name = |book: &Book, source| book.free_name(source, &fixture.names).to_string();
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn names_of_contracts_stand_where_addresses_do() {
+    fn contract_names_resolve_wherever_an_address_is_expected() {
         let fixture = fixture();
         let mut book = Book::open(&fixture.home, &network(1)).unwrap();
         book.remember(entry("token", 1)).unwrap();
@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn of_two_names_the_one_asked_for_is_shown() {
+    fn a_contract_with_two_names_is_shown_under_the_requested_name() {
         let fixture = fixture();
         let mut book = Book::open(&fixture.home, &network(1)).unwrap();
         book.remember(entry("token", 1)).unwrap();
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_file_says_so() {
+    fn a_corrupt_contract_file_is_reported_as_damaged() {
         let fixture = fixture();
         let mut book = Book::open(&fixture.home, &network(1)).unwrap();
         book.remember(entry("token", 1)).unwrap();

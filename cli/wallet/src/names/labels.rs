@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_label_is_kept_changed_and_taken_away() {
+    fn a_label_can_be_saved_changed_and_removed() {
         let folder = tempfile::tempdir().unwrap();
         let address = Address::repeat_byte(1);
         Labels::read(folder.path()).unwrap().set(address, " rent ").unwrap();

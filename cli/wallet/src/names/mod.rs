@@ -401,7 +401,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_short_and_plain() {
+    fn names_allow_only_up_to_32_lowercase_letters_digits_and_hyphens() {
         for name in ["a", "alice", "cold-storage-2", &"a".repeat(32)] {
             assert!(name.parse::<Name>().is_ok(), "{name}");
         }
@@ -411,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn dev_accounts_exist_on_test_networks_alone() {
+    fn dev_accounts_exist_only_on_test_networks() {
         let folder = tempfile::tempdir().unwrap();
         let names = |testnet| Names::new(Home::at(folder.path()), testnet);
         let dev0 = names(true).account("dev0").unwrap();
@@ -434,7 +434,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_name_is_answered_with_what_was_meant() {
+    fn an_unknown_name_fails_with_a_suggestion() {
         let folder = tempfile::tempdir().unwrap();
         let names = Names::new(Home::at(folder.path()), true);
         assert_eq!(names.account("dve0").unwrap_err().next_step(), Some("did you mean dev0?"));
@@ -444,7 +444,7 @@ mod tests {
     }
 
     #[test]
-    fn a_label_leads_to_its_address_and_never_to_a_new_account() {
+    fn a_label_used_as_a_name_fails_with_its_address_in_the_hint() {
         let folder = tempfile::tempdir().unwrap();
         let home = Home::at(folder.path());
         let address = Address::repeat_byte(0xab);
@@ -457,7 +457,7 @@ mod tests {
     }
 
     #[test]
-    fn spaces_and_invisible_characters_around_an_account_do_not_count() {
+    fn spaces_and_invisible_characters_around_an_account_are_ignored() {
         let folder = tempfile::tempdir().unwrap();
         let names = Names::new(Home::at(folder.path()), true);
         let dev0 = names.account("dev0").unwrap();

@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn each_reason_gets_the_remedy_that_fits_it() {
+    fn each_cause_of_a_stuck_payment_gets_the_matching_remedy() {
         assert_eq!(diagnose(Some(2), 2, 3), None);
         assert_eq!(diagnose(Some(2), 1, 3).unwrap().remedy, Remedy::Bump);
         let sender = Address::repeat_byte(1);

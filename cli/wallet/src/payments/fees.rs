@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn the_defaults_leave_room_for_the_base_fee_to_double() {
+    fn the_default_fee_cap_allows_the_base_fee_to_double() {
         let fees = options().decide(Some(&seen()), TRANSFER_GAS).unwrap();
         assert_eq!((fees.max_fee, fees.max_tip), (5 * GWEI, GWEI));
         assert_eq!(fees.most(), U256::from(105_000 * GWEI));
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn contradictions_and_slips_are_refused() {
+    fn contradictory_and_absurd_fee_options_are_rejected() {
         let code =
             |options: FeeChoice| options.decide(Some(&seen()), TRANSFER_GAS).unwrap_err().code().to_owned();
         assert_eq!(code(FeeChoice { max_fee: Some(1), tip: Some(2), ..options() }), "tip_above_fee");
@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn a_salt_changes_any_transaction_and_keeps_the_users_limits() {
+    fn different_salts_give_different_fees_within_the_users_limits() {
         let base_fee = seen().next_base_fee;
         for max_fee in [None, Some(base_fee), Some(9 * GWEI)] {
             for (valid_until, can_expire) in [(None, true), (Some(7), true), (None, false)] {
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn a_raise_is_always_enough_to_replace() {
+    fn a_fee_bump_raises_cap_and_tip_by_at_least_ten_percent() {
         let offer = options().decide(Some(&seen()), TRANSFER_GAS).unwrap();
         for fee in [0, 1, 7, 9, 10, GWEI, 3 * GWEI + 1] {
             let old = Fees { max_fee: fee, max_tip: fee, ..offer };

@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rewards_mature_as_many_blocks_after_their_own_as_the_genesis_says() {
+    fn mining_rewards_become_spendable_after_the_maturity_depth() {
         let maturity_text =
             |mined: &[u64]| Maturity::find(150, 100, 2, |height| Some(mined.contains(&height))).to_string();
         assert_eq!(maturity_text(&[50, 60]), "can be spent from block 160 (in about 20 s)");

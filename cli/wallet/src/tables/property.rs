@@ -59,7 +59,7 @@ proptest! {
     })]
 
     #[test]
-    fn a_table_gives_what_was_written_or_is_refused(
+    fn a_random_table_parses_to_the_written_payments_or_is_rejected(
         form in 0..FORMS.len(),
         separator in select(SEPARATORS),
         first_separator in prop::option::weighted(0.2, select(SEPARATORS)),

@@ -42,7 +42,7 @@ fn amounts(text: &str, mark: Option<Mark>) -> Vec<String> {
 }
 
 #[test]
-fn every_way_to_save_a_table_gives_the_same_payments() {
+fn every_table_format_parses_to_the_same_payments() {
     for text in [
         "to,amount\n@a,12.5\n@b,1234.5\n",
         "To;Amount;Note\r\n@a;12,50;Miete, März\r\n@b;1.234,50;Gehalt\r\n",
@@ -72,7 +72,7 @@ fn every_way_to_save_a_table_gives_the_same_payments() {
 }
 
 #[test]
-fn notes_keep_their_letters_in_every_encoding() {
+fn non_ascii_notes_are_preserved_in_every_encoding() {
     let text = "to;amount;note\r\nbob;1;März 5 €\r\n";
     let wide: Vec<u8> = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     for bytes in [text.as_bytes(), &wide, b"to;amount;note\r\nbob;1;M\xe4rz 5 \x80\r\n"] {
@@ -82,7 +82,7 @@ fn notes_keep_their_letters_in_every_encoding() {
 }
 
 #[test]
-fn thousands_are_told_from_decimals_by_the_other_amounts_or_by_the_flag() {
+fn the_decimal_mark_is_inferred_from_other_amounts_or_set_by_the_flag() {
     assert_eq!(amounts("@a;1.000\n@b;2,5", None), ["1000", "2.5"]);
     assert_eq!(amounts("@a;1.000\n@b;2.5", None), ["1", "2.5"]);
     assert_eq!(amounts("@a;1,000\n@b;12,34,567", None), ["1000", "1234567"]);
@@ -93,7 +93,7 @@ fn thousands_are_told_from_decimals_by_the_other_amounts_or_by_the_flag() {
 }
 
 #[test]
-fn a_fault_is_named_with_its_row() {
+fn an_invalid_row_is_reported_with_its_row_number() {
     for (text, expected_error) in [
         (
             "to;amount\n@a;7\n@b;1.000",
@@ -163,7 +163,7 @@ fn a_fault_is_named_with_its_row() {
 }
 
 #[test]
-fn all_faults_are_named_at_once() {
+fn all_invalid_rows_are_reported_at_once() {
     let failure = read_with("to,amount\n0x12,x\n@a,1\nbbo,2", None).unwrap_err();
     let faults = failure.to_json()["error"]["details"]["faults"].as_array().unwrap().clone();
     assert_eq!(faults.iter().map(|fault| fault["row"].as_u64().unwrap()).collect::<Vec<_>>(), [2, 2, 4]);
@@ -171,7 +171,7 @@ fn all_faults_are_named_at_once() {
 }
 
 #[test]
-fn a_file_of_safe_has_several_assets_and_ignored_parts_are_named() {
+fn a_safe_wallet_csv_may_mix_assets_and_ignored_columns_and_rows_are_reported() {
     let rows = "erc20,@g,@a,1.5,\nnative,,@b,7.3671443180267e-05,\n";
     for header in ["token_type,token_address,receiver,amount,id\n", ""] {
         let read = read_with(&[header, rows].concat(), None).unwrap();
@@ -184,7 +184,7 @@ fn a_file_of_safe_has_several_assets_and_ignored_parts_are_named() {
 }
 
 #[test]
-fn a_numbered_id_column_is_no_decimal_comma() {
+fn a_numeric_id_column_is_not_mistaken_for_the_fraction_of_an_amount() {
     let file = |first: &str, second: &str| {
         format!("token_type,token_address,receiver,amount,id\nnative,,@a,{first}\nnative,,@b,{second}\n")
     };
@@ -199,7 +199,7 @@ fn a_numbered_id_column_is_no_decimal_comma() {
 }
 
 #[test]
-fn unknown_titles_are_named_beside_the_expected_ones() {
+fn unknown_column_titles_are_reported_with_the_expected_titles() {
     let message = read_with("payee,share,points\n@a,1,2\n", None).unwrap_err().to_string();
     assert!(
         ["payee", "points", "\"to\"", "\"amount\""].iter().all(|title| message.contains(title)),

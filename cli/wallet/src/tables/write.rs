@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_stay_texts_and_numbers_stay_numbers() {
+    fn text_cells_are_escaped_against_formula_injection_and_numbers_are_not() {
         for (text, written) in [
             ("Miete für März", "Miete für März"),
             ("=1+1", "'=1+1"),

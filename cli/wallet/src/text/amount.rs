@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_is_read_and_written_in_its_own_decimals() {
+    fn token_amounts_are_parsed_and_formatted_with_the_tokens_decimals() {
         let units = Units(vec![("GLD".to_owned(), 6), ("gold".to_owned(), 6)]);
         for text in ["12.5", "12.500000000", "12.5GLD", " 12.5 Gold"] {
             assert_eq!(units.read(text), Ok(U256::from(12_500_000)), "{text}");
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn an_amount_that_may_be_thousands_is_told_from_a_fraction() {
+    fn only_a_point_that_may_be_a_thousands_separator_causes_a_warning() {
         for amount in ["1.000", "250.500", "250.000 SYN", "1.000gwei", "1.500e18", "-1.000syn"] {
             assert!(ambiguity_warning(amount).is_some(), "{amount}");
         }

@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_bar_fills_and_never_overflows() {
+    fn the_progress_bar_fills_and_never_overflows() {
         assert_eq!(bar(0, 4, "block"), format!("{} 0 of 4 blocks", "░".repeat(24)));
         assert_eq!(bar(1, 4, "block"), format!("{}{} 1 of 4 blocks", "█".repeat(6), "░".repeat(18)));
         assert_eq!(bar(7, 5, "row"), format!("{} 7 of 5 rows", "█".repeat(24)));

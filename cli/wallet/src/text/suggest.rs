@@ -21,7 +21,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slip_of_the_finger_is_recognised_and_another_word_is_not() {
+    fn a_typo_gets_a_suggestion_and_an_unrelated_word_does_not() {
         let known = ["alice", "bob", "savings", "dev0"];
         for (typed, meant) in [
             ("alcie", Some("alice")),

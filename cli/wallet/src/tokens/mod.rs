@@ -467,7 +467,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_token_passes_for_the_coin_or_for_a_known_one() {
+    fn a_token_symbol_cannot_impersonate_the_native_coin_or_a_known_token() {
         let formatted = |name: &str, symbol: &str| {
             let contract = Account { name: name.parse().ok(), address: Address::repeat_byte(0x11) };
             Token { contract, symbol: symbol.to_owned(), decimals: 2, has_decimals: true }

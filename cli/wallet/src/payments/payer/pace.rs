@@ -95,14 +95,14 @@ mod tests {
     }
 
     #[test]
-    fn a_working_miner_is_awaited_even_if_one_thirty_times_faster_has_just_left() {
+    fn an_active_miner_extends_the_timeout_to_cover_a_thirtyfold_hash_rate_drop() {
         let pace = BlockPace::new(30, 30, 100);
         assert_eq!(pace.timeout().as_secs(), 480);
         assert!(BlockPace { has_miner: true, ..pace }.timeout().as_secs() >= 30 * 480);
     }
 
     #[test]
-    fn a_false_estimate_neither_shortens_a_wait_nor_makes_it_endless() {
+    fn a_nodes_block_gap_estimate_is_clamped_at_both_ends() {
         assert_eq!(BlockPace::new(30, 1, 100).gap_seconds, 30);
         assert_eq!(BlockPace::new(30, u64::MAX, 100).gap_seconds, 3_600);
     }

@@ -145,7 +145,7 @@ fn two_commands_see_each_others_changes() {
 }
 
 #[test]
-fn a_command_reads_only_the_open_slots_and_those_that_it_asks_for() {
+fn a_command_loads_only_open_slots_and_queried_slots() {
     let home = Home::with_history();
     let mut store = home.open().unwrap();
     assert_eq!(nonces(&store), [600]);
@@ -237,7 +237,7 @@ fn a_damaged_record_of_an_earlier_release_stops_the_migration() {
 }
 
 #[test]
-fn a_journal_that_has_lost_synced_bytes_is_not_taken_for_a_shorter_one() {
+fn a_journal_truncated_below_its_synced_length_is_detected() {
     let home = Home::new();
     let path = home.paths().0;
     add_rows(&mut home.open().unwrap(), 0..1, "run", true);
@@ -397,7 +397,7 @@ fn a_cancelled_unsigned_row_is_found_through_the_index_but_not_loaded_on_opening
 }
 
 #[test]
-fn a_recent_payment_is_found_below_older_rows() {
+fn a_recent_payment_is_found_even_if_older_rows_have_higher_nonces() {
     let home = Home::new();
     let mut store = home.open().unwrap();
     add_rows(&mut store, 0..300, "March", true);
