@@ -400,7 +400,7 @@ fn of_pow() -> Vec<String> {
 }
 
 #[test]
-fn what_members_say_and_keep_has_the_bytes_that_it_had() {
+fn messages_and_journal_records_match_their_golden_encodings() {
     let found = [of_pbft(), of_paxos(), of_zab(), of_fast_paxos(), of_bpcon(), of_epaxos(), of_pow()]
         .concat()
         .join("\n")

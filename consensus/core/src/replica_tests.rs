@@ -114,7 +114,7 @@ fn a_vote_waits_for_its_frame() {
 }
 
 #[test]
-fn gen_1_a_vote_leaves_only_when_its_frame_is_durable() {
+fn gen_1_a_vote_is_sent_only_after_its_journal_frame_is_durable() {
     a_vote_waits_for_its_frame();
 }
 
@@ -173,7 +173,7 @@ fn gen_4_a_failed_write_stops_the_replica() {
 }
 
 #[test]
-fn gen_1_a_restart_goes_on_after_the_last_durable_frame() {
+fn gen_1_a_restart_resumes_after_the_last_durable_frame() {
     let mut journal = MemoryJournal::default();
     let mut replica = start(&journal);
     step(&mut replica, 2);
@@ -187,7 +187,7 @@ fn gen_1_a_restart_goes_on_after_the_last_durable_frame() {
 
 #[test]
 #[should_panic(expected = "never got")]
-fn a_foreign_journal_is_refused() {
+fn a_durability_proof_from_another_journal_panics() {
     let foreign = MemoryJournal {
         written: vec![Frame { number: FrameNumber(9), records: vec![], restates: false }],
         synced: 1,
@@ -197,7 +197,7 @@ fn a_foreign_journal_is_refused() {
 
 #[cfg(feature = "mutants")]
 #[test]
-fn the_mutants_of_the_boundary_die() {
+fn the_send_before_persist_and_fsync_retry_mutants_are_detected() {
     type Story = fn();
     let table: [(&str, Story); 2] = [
         ("gen-1-send-before-persist", a_vote_waits_for_its_frame),

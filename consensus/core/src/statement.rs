@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn each_kind_of_statement_is_described_in_its_orderings_words() {
+    fn each_kind_of_signed_statement_is_described_in_its_protocols_terms() {
         let stage = Stage::new(1);
         let one = choice(2, 7, &body("one"));
         let digest = one.digest.unwrap().to_string()[..4].to_owned();

@@ -115,7 +115,7 @@ fn swapping(memory: &mut dyn Memory, me: usize) -> Answer {
 }
 
 #[test]
-fn shm_3_compare_and_swap_bears_crashes_and_publishes_what_was_written_before() {
+fn shm_3_compare_and_swap_consensus_tolerates_crashes_and_fails_with_relaxed_ordering() {
     // Three operations are enough for each thread in every interleaving: the algorithm is wait-free.
     run("compare-and-swap", swapping, &[3, 3], agree_and_end);
     run("compare-and-swap, three threads", swapping, &[3, 3, 3], agree_and_end);
@@ -139,7 +139,7 @@ fn locking(memory: &mut dyn Memory, me: usize) -> Answer {
 
 /// SHM-2. The first thread takes the lock, looks, writes, and never gives the lock back.
 #[test]
-fn shm_2_a_lock_is_safe_and_the_crash_of_its_holder_blocks() {
+fn shm_2_lock_based_consensus_is_safe_but_blocks_if_the_holder_crashes() {
     run("lock", locking, &[usize::MAX, usize::MAX], agree_and_end);
     run("lock, the holder crashes", locking, &[2, 8], |answers| {
         agree(answers);
@@ -163,7 +163,7 @@ fn a_versioned_register_is_safe_if_a_thread_crashes() {
 
 /// ABA: thread 0 is slow to propose in decision 0, and thread 1 opens the same word for decision 1 meanwhile.
 #[test]
-fn shm_4_a_word_that_is_open_again_is_not_taken_for_the_old_one() {
+fn shm_4_a_reused_atomic_word_has_no_aba_problem() {
     let algorithm: Algorithm = |memory, me| {
         if me == 0 {
             reused::decide(memory, 0, 5)?;

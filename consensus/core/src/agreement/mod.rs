@@ -532,7 +532,7 @@ mod tests {
     /// A lagging member accepts the certificate of its epoch's end from members that already run another
     /// protocol.
     #[test]
-    fn a_certificate_is_read_out_of_any_orderings_message_and_nothing_else_is() {
+    fn only_valid_certificates_are_accepted_in_messages_of_another_protocol() {
         for ordering in ORDERINGS {
             let (config, certificate) = under(ordering);
             for (sender, _) in ORDERINGS {
@@ -552,7 +552,7 @@ mod tests {
     /// Releases before Fast Paxos can decode only PBFT, Multi-Paxos and Zab messages, so certificates must be
     /// sent in one of these.
     #[test]
-    fn a_certificate_is_sent_in_what_every_release_reads() {
+    fn a_certificate_is_sent_in_a_message_type_that_old_releases_can_decode() {
         let (_, certificate) = under(ORDERINGS[3]);
         assert!(matches!(Message::certified("fast-paxos", certificate.clone()), Message::Pbft(_)));
         assert!(matches!(Message::certified("zab", certificate), Message::Zab(_)));

@@ -62,7 +62,7 @@ mod tests {
 
     /// A7: the NEW-BALLOT fits into a message for every committee size.
     #[test]
-    fn the_beginning_of_a_ballot_fits_into_a_message_however_many_members_there_are() {
+    fn the_largest_new_ballot_fits_the_message_limit_for_every_committee_size() {
         for members in [4, 7, 10, 16, 21, 31, 40, 64] {
             let config = Stage::of(members, 0, Limits::default()).config;
             let bytes = codec::encode(&largest_new_ballot(&config)).len();

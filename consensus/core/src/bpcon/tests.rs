@@ -127,7 +127,7 @@ fn bpx_1_invalid_proposals_are_not_echoed() {
 
 /// S-B5: a proof with any error is refused.
 #[test]
-fn bpx_2_a_proof_that_proves_nothing_is_refused() {
+fn bpx_2_a_prepare_with_an_invalid_echo_proof_is_rejected() {
     let stage = Stage::new(1);
     let one = choice(0, 1, &body("one"));
     let other = choice(0, 1, &body("other"));
@@ -151,7 +151,7 @@ fn bpx_2_a_proof_that_proves_nothing_is_refused() {
 
 /// BPX-1: a member asks for a missing payload, and votes once it has it.
 #[test]
-fn bpx_1_votes_wait_for_the_body() {
+fn bpx_1_a_member_requests_a_missing_payload_and_votes_only_when_it_arrives() {
     let mut stage = Stage::new(1);
     let payload = body("one");
     let one = choice(0, 1, &payload);
@@ -196,7 +196,7 @@ fn a9_a_primary_that_equivocates_is_caught_by_its_own_proof() {
 
 /// A9: neither proposal got a quorum. Members that leave the ballot report the proposals that they echoed.
 #[test]
-fn a9_a_primary_that_equivocates_is_caught_when_its_ballot_is_left() {
+fn a9_promises_in_a_ballot_change_expose_an_equivocating_primary() {
     let mut one = Stage::new(1);
     let mut other = Stage::new(2);
     one.propose(choice(0, 1, &body("one")), &body("one"));
@@ -212,7 +212,7 @@ fn a9_a_primary_that_equivocates_is_caught_when_its_ballot_is_left() {
 
 /// Equal bytes that were valid as one kind of statement are checked again as another.
 #[test]
-fn pbft_17_a_checked_statement_is_remembered_with_its_kind() {
+fn pbft_17_the_verification_cache_distinguishes_equal_bytes_of_different_kinds() {
     let horizon = crate::views::horizon::Horizon::default();
     assert_eq!(horizon.check_once("vote", &7_u8, || Ok::<(), ()>(())), Ok(()));
     assert_eq!(horizon.check_once("vote", &7_u8, || Err(())), Ok(()));
@@ -221,7 +221,7 @@ fn pbft_17_a_checked_statement_is_remembered_with_its_kind() {
 
 /// A9: a member's promises must include the proposals that it accepted before. Otherwise it lied.
 #[test]
-fn a9_a_promise_that_forgets_is_evidence() {
+fn a9_a_promise_that_omits_an_accepted_proposal_is_byzantine_evidence() {
     let mut stage = Stage::new(0);
     let one = choice(0, 1, &body("one"));
     stage.hear(2, Message::Accepted(stage.vote(2, Phase::Accept, one)));
@@ -235,7 +235,7 @@ fn a9_a_promise_that_forgets_is_evidence() {
 
 /// BPX-7: a member leaves a silent primary after a timeout, but only while transactions wait.
 #[test]
-fn bpx_7_a_silent_primary_is_left_when_there_is_demand() {
+fn bpx_7_a_silent_primary_causes_a_ballot_change_only_while_transactions_are_pending() {
     let mut stage = Stage::new(1);
     stage.pass_ms(5_000);
     assert!(!stage.has_said(|said| matches!(said, Message::Complaint(_))), "a lull is no crime");
@@ -261,7 +261,7 @@ fn bpx_7_a_silent_primary_is_left_when_there_is_demand() {
 
 /// BPX-4, BPX-5: gaps get empty payloads, the highest ballot wins, and the primary has no choice.
 #[test]
-fn bpx_4_a_new_primary_proposes_what_follows() {
+fn bpx_4_a_new_primary_must_repropose_the_highest_accepted_values_and_fill_gaps() {
     let mut stage = Stage::new(2);
     let old = body("old");
     let new = body("new");
@@ -325,7 +325,7 @@ fn bpx_4_a_new_ballot_with_a_distant_slot_is_rejected_before_it_is_planned() {
 }
 
 #[test]
-fn bpx_4_the_highest_certificate_of_all_counts() {
+fn bpx_4_a_new_ballot_starts_above_the_highest_certificate_in_any_promise() {
     let stage = Stage::new(0);
     let mut promises: Vec<Promise> = (0..3).map(|member| stage.promise(member, 1, Vec::new())).collect();
     promises[1].content.stable = Some(stage.certificate(7));
@@ -339,7 +339,7 @@ fn bpx_4_the_highest_certificate_of_all_counts() {
 /// BPX-7: the primary gathers votes but withholds the certificates. After half a timeout, members send their
 /// votes to each other.
 #[test]
-fn bpx_7_members_gather_votes_themselves_when_the_primary_keeps_them_back() {
+fn bpx_7_members_broadcast_their_votes_if_the_primary_withholds_certificates() {
     let mut stage = Stage::new(1);
     let one = choice(0, 1, &body("one"));
     stage.propose(one, &body("one"));
@@ -364,7 +364,7 @@ fn bpx_7_members_gather_votes_themselves_when_the_primary_keeps_them_back() {
 
 /// BPX-7: a member joins f + 1 others that want a higher ballot. The timer starts once a quorum wants it.
 #[test]
-fn bpx_7_f_plus_one_members_take_one_along() {
+fn bpx_7_a_member_joins_a_ballot_change_that_f_plus_one_members_request() {
     let mut stage = Stage::new(0);
     stage.hear(2, Message::Promise(stage.promise(2, 9, Vec::new())));
     assert_eq!(stage.fact("ballot"), "0", "one may be a liar");
@@ -378,7 +378,7 @@ fn bpx_7_f_plus_one_members_take_one_along() {
 
 /// A10, GEN-2: a member keeps all its promises after a power cut, even if the journal was rewritten.
 #[test]
-fn a10_a_restart_forgets_no_promise() {
+fn a10_votes_survive_a_restart_and_are_not_contradicted() {
     for journal_bytes in [usize::MAX, 100] {
         let mut stage = Stage::with(1, Limits { journal_bytes, ..Limits::default() });
         for (slot, text) in [(1, "one"), (2, "two")] {
@@ -438,7 +438,7 @@ fn gen_3_a_learner_follows_and_does_not_vote() {
 
 /// The last block of an epoch is attested, and nothing after it is decided.
 #[test]
-fn an_epoch_ends_with_its_last_block() {
+fn the_last_block_of_an_epoch_is_attested_and_no_further_block_follows() {
     let mut stage = Stage::new(1);
     let one = choice(0, 1, &body("one"));
     let two = choice(0, 2, &body("two"));
@@ -456,7 +456,7 @@ fn an_epoch_ends_with_its_last_block() {
 
 /// PBFT-17: only the primary checks echoes, and no member checks votes for slots that it does not keep.
 #[test]
-fn pbft_17_what_comes_to_nothing_is_not_looked_at() {
+fn pbft_17_irrelevant_and_repeated_messages_cost_no_signature_check() {
     let mut stage = Stage::new(1);
     let one = choice(0, 1, &body("one"));
     let far = choice(0, 1_000_000, &body("far"));

@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn gen_21_another_hash_is_reported_before_and_after_execution_and_after_the_certificate() {
+    fn gen_21_an_attestation_of_a_different_block_hash_is_reported_whenever_it_arrives() {
         let mut stage = after_first_block::<Pbft>();
         attest_other_hash(&mut stage, 3, 1);
         attest_other_hash(&mut stage, 3, 2);
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn gen_21_absent_members_and_dissent_in_different_slots_do_not_add_up() {
+    fn gen_21_absent_members_and_dissent_in_different_slots_are_not_reported_as_a_hash_split() {
         let mut stage = after_first_block::<Pbft>();
         stage.execute(2);
         attest_other_hash(&mut stage, 2, 1);
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn gen_21_every_protocol_names_the_height_and_the_members_of_a_split() {
+    fn gen_21_every_protocol_reports_the_height_and_members_of_a_block_hash_split() {
         split::<Pbft>();
         split::<crate::bpcon::Bpcon>();
         split::<crate::paxos::Paxos>();

@@ -43,7 +43,7 @@ mod tests {
     }
 
     #[test]
-    fn epx_10_payments_meet_where_one_side_pays_and_credits_commute() {
+    fn epx_10_payments_conflict_only_if_a_shared_account_is_a_sender() {
         assert!(payment(1, 2).meets(&payment(1, 3)), "one account's nonces");
         assert!(payment(1, 2).meets(&payment(2, 3)) && payment(2, 3).meets(&payment(1, 2)));
         assert!(!payment(1, 3).meets(&payment(2, 3)), "both are paid");

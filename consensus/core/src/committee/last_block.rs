@@ -149,7 +149,7 @@ fn a6_the_last_block_becomes_final_on_an_idle_chain_and_at_the_end_of_an_epoch()
 }
 
 #[test]
-fn pbft_24_without_its_timer_the_block_never_becomes_final() {
+fn pbft_24_the_last_block_never_becomes_final_under_the_mutant_without_a_certificate_timer() {
     for ends in [false, true] {
         assert_eq!(mutant::with("pbft-24-content", || becomes_final::<Pbft>(ends, 1, 0)), Some(false));
         assert_eq!(mutant::with("pbft-24-content", || becomes_final::<Bpcon>(ends, 1, 0)), Some(false));

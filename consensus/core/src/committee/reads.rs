@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a3_a_read_misses_nothing_that_was_certified_whoever_answers_and_whoever_lies() {
+    fn a3_a_read_includes_every_certified_block_for_any_quorum_and_any_byzantine_responses() {
         let byzantine = every_case(4, FaultModel::Byzantine, &[0, 4, 5, u64::MAX]);
         let larger = every_case(7, FaultModel::Byzantine, &[0, u64::MAX]);
         let crash = every_case(3, FaultModel::Crash, &[0]) + every_case(5, FaultModel::Crash, &[0]);
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn gen_3_who_does_not_vote_or_is_elsewhere_or_no_member_does_not_count() {
+    fn gen_3_a_read_ignores_responses_from_learners_other_epochs_and_non_members() {
         let mut round = ReadRound::new(committee(3, FaultModel::Crash));
         round.count(MemberIndex(0), stand(7));
         round.count(MemberIndex(1), Stand { votes: false, ..stand(0) });

@@ -155,7 +155,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn larger_committees_repeat_later_but_within_half_a_timeout() {
+    fn larger_committees_retransmit_later_but_within_half_a_timeout() {
         let pauses = [1, 4, 7, 8, 16, 64].map(|members| first_pause_ms(&Limits::default(), members));
         assert_eq!(pauses, [50, 50, 50, 100, 200, 200]);
     }

@@ -64,7 +64,7 @@ fn pbft_1_two_quorums_share_an_honest_member() {
 }
 
 #[test]
-fn pbft_1_three_members_are_refused_with_the_arithmetic() {
+fn pbft_1_a_byzantine_committee_of_three_is_rejected_with_an_explanation() {
     let refusal = Quorums::new(3, FaultModel::Byzantine).unwrap_err().to_string();
     assert_eq!(
         refusal,
@@ -74,7 +74,7 @@ fn pbft_1_three_members_are_refused_with_the_arithmetic() {
 }
 
 #[test]
-fn two_members_with_one_key_are_no_committee() {
+fn a_committee_with_a_duplicate_or_weak_key_is_rejected() {
     let (committee, _) = committee(4, 0, 1);
     let mut record = committee.record().clone();
     record.members[3].key = record.members[1].key;
@@ -85,7 +85,7 @@ fn two_members_with_one_key_are_no_committee() {
 }
 
 #[test]
-fn golden_bytes_of_a_record_and_a_certificate() {
+fn an_epoch_record_and_a_certificate_match_their_golden_encodings() {
     let (committee, signers) = committee(4, 2, 1);
     let certificate = certificate(&committee, &signers[..3], statement(2, 5));
     let bytes = certificate.to_bytes();
@@ -101,7 +101,7 @@ fn golden_bytes_of_a_record_and_a_certificate() {
 }
 
 #[test]
-fn cry_4_a_certificate_of_another_network_or_epoch_proves_nothing() {
+fn cry_4_a_certificate_of_another_network_or_epoch_is_rejected() {
     let (here, signers) = committee(4, 2, 1);
     let good = certificate(&here, &signers[..3], statement(2, 5));
     assert_eq!(good.verify(&here), Ok(()));
@@ -149,7 +149,7 @@ fn pbft_15_wrong_certificates_are_refused_with_the_reason() {
 }
 
 #[test]
-fn a9_two_attested_blocks_at_one_place_are_evidence_and_one_is_not() {
+fn a9_only_two_different_attestations_for_one_slot_are_equivocation_evidence() {
     let (committee, signers) = committee(4, 0, 1);
     let first = Attestation::new(&committee, &signers[2], statement(0, 5));
     let other = Attested { block_hash: BlockHash(B256::ZERO), ..statement(0, 5) };
@@ -210,7 +210,7 @@ fn no_protocol_imports_another() {
 }
 
 #[test]
-fn a_payload_begins_with_its_time_as_the_ledgers_does() {
+fn a_consensus_payload_reads_its_timestamp_from_the_ledger_payload_encoding() {
     let ledgers = synod_types::Payload {
         time: UnixMillis(77),
         proposer: alloy_primitives::Address::ZERO,

@@ -410,7 +410,7 @@ fn asked_for(name: &str, usual: u8) -> u8 {
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn epx_3_three_members_agree_however_two_payloads_go() {
+fn epx_3_three_members_agree_in_every_interleaving_of_two_conflicting_payloads() {
     let bounds = Bounds {
         members: 3,
         recoveries: asked_for("SYNOD_EXPLORE_RECOVERIES", 1),

@@ -58,7 +58,7 @@ fn reaches(committed: &Committed) -> BTreeSet<(Vertex, Vertex)> {
 }
 
 #[test]
-fn epx_32_n_numbers_say_what_the_largest_cut_covers() {
+fn epx_32_the_largest_cut_is_dependency_closed_and_contains_every_other_cut() {
     let mut random = Random::new(32);
     let mut reached = 0;
     for _ in 0..4_000 {
@@ -75,7 +75,7 @@ fn epx_32_n_numbers_say_what_the_largest_cut_covers() {
 }
 
 #[test]
-fn epx_34_components_come_after_what_they_depend_on_and_by_ids() {
+fn epx_34_components_are_ordered_by_dependency_and_then_by_id() {
     let mut random = Random::new(34);
     let mut cycles = 0;
     for _ in 0..2_000 {
@@ -143,7 +143,7 @@ fn epx_33_the_order_of_seals_does_not_depend_on_when_they_are_seen() {
 
 /// A published bug: execution followed dependencies by recursion, as deep as the chain was long.
 #[test]
-fn epx_8_a_long_chain_needs_no_stack() {
+fn epx_8_a_long_dependency_chain_does_not_overflow_the_stack() {
     let length = 100_000;
     let mut committed = Committed::new();
     for number in 1..=length {

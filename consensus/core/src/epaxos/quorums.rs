@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn epx_1_the_quorums_of_three_to_seven_members() {
+    fn epx_1_quorum_sizes_are_as_specified_for_three_to_seven_members() {
         let sizes = |members: usize| {
             let Quorums { classic, fast, .. } = Quorums::new(members, (members - 1) / 2);
             (classic, fast)

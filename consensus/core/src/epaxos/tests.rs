@@ -19,7 +19,7 @@ fn anything(_: u8, _: u8, _: &Message) -> bool {
 }
 
 #[test]
-fn a_payload_is_committed_after_one_exchange_cut_and_executed_everywhere() {
+fn an_uncontended_payload_commits_on_the_fast_path_and_every_member_executes_it() {
     for members in [1, 2, 3, 5, 7] {
         let mut all = Members::new(members);
         all.0[0].offer(&body("one"));
@@ -34,7 +34,7 @@ fn a_payload_is_committed_after_one_exchange_cut_and_executed_everywhere() {
 
 /// Concurrent payloads that interfere get the same order at all members.
 #[test]
-fn epx_3_payloads_that_cross_each_other_have_one_order() {
+fn epx_3_concurrent_conflicting_payloads_get_the_same_order_at_every_member() {
     for members in [3_u8, 4, 5] {
         let mut all = Members::new(members);
         for round in 0..6 {
@@ -58,7 +58,7 @@ fn epx_3_payloads_that_cross_each_other_have_one_order() {
 /// A published bug (Sutra 2019): one variable held both the promised and the accepted ballot. So an old value
 /// seemed newer than a later one.
 #[test]
-fn epx_5_a_promise_does_not_raise_the_ballot_of_what_was_accepted() {
+fn epx_5_a_promise_does_not_raise_the_accepted_ballot() {
     let mut stage = Stage::with(3, 1);
     let id = payload(1, 0);
     let one = body("one");
@@ -99,7 +99,7 @@ fn pre_accepted(body: &Payload, initial: Vec<u64>, deps: Vec<u64>) -> State {
 /// A published bug: a recovery adopted dependencies that only one member had added. The coordinator may have
 /// committed without them.
 #[test]
-fn epx_20_what_one_member_added_is_never_taken_over() {
+fn epx_20_recovery_never_adopts_dependencies_that_only_one_member_added() {
     let id = payload(1, 0);
     let one = body("one");
     let quorums = Quorums::new(3, 1);
@@ -122,7 +122,7 @@ fn epx_20_what_one_member_added_is_never_taken_over() {
 
 /// A published bug: the check whether enough members agree looked at the wrong ones, and always passed.
 #[test]
-fn epx_20_a_recovery_counts_those_who_agree_and_not_those_who_answer() {
+fn epx_20_recovery_counts_only_reports_that_match_the_initial_proposal() {
     let id = payload(1, 0);
     let one = body("one");
     let quorums = Quorums::new(5, 2);
@@ -144,7 +144,7 @@ fn epx_20_a_recovery_counts_those_who_agree_and_not_those_who_answer() {
 
 /// A published bug: the answer to a proposal was not durable, and a power cut erased it.
 #[test]
-fn epx_5_an_answer_survives_a_power_cut() {
+fn epx_5_a_pre_accept_response_is_the_same_after_a_restart() {
     let mut stage = Stage::with(3, 1);
     let id = payload(1, 0);
     let one = body("one");
@@ -163,7 +163,7 @@ fn epx_5_an_answer_survives_a_power_cut() {
 /// value. Here the coordinator commits, sends the commit to one member, crashes, restarts, and answers a
 /// recovery.
 #[test]
-fn epx_5_a_coordinator_that_was_killed_stands_by_its_commit() {
+fn epx_5_a_restarted_coordinator_reports_its_commit_to_a_recovery() {
     let mut all = Members::new(3);
     all.0[0].offer(&body("one"));
     let is_seal = |said: &Message| matches!(said, Message::PreAccept { id, .. } if id.kind == Kind::Seal);
@@ -183,7 +183,7 @@ fn epx_5_a_coordinator_that_was_killed_stands_by_its_commit() {
 /// A published bug: execution blocked on an instance that was not committed, and so did the recovery of this
 /// instance.
 #[test]
-fn epx_8_what_execution_waits_for_is_recovered_meanwhile() {
+fn epx_8_an_uncommitted_dependency_that_blocks_execution_is_recovered() {
     let mut all = Members::new(3);
     all.0[0].offer(&body("lost"));
     all.talk(|from, to, _| (from, to) == (0, 1));
@@ -200,7 +200,7 @@ fn epx_8_what_execution_waits_for_is_recovered_meanwhile() {
 /// A committed payload depends on one that this member only heard of. After a power cut it still takes over
 /// the missing one, because nothing can be cut before that.
 #[test]
-fn epx_8_what_is_missing_is_recovered_after_a_power_cut() {
+fn epx_8_a_missing_dependency_is_recovered_after_a_restart() {
     let mut stage = Stage::with(3, 1);
     let one = body("one");
     stage.hear_proposal(2, 1, vec![0, 0, 0], &one);
@@ -213,7 +213,7 @@ fn epx_8_what_is_missing_is_recovered_after_a_power_cut() {
 
 /// When a connection breaks, the lowest remaining member takes over at once.
 #[test]
-fn epx_8_the_lowest_member_takes_over_what_a_dead_one_left() {
+fn epx_8_the_lowest_member_at_once_recovers_the_instances_of_a_disconnected_member() {
     let mut all = Members::new(3);
     all.0[2].offer(&body("left"));
     all.talk(|from, _, said| from == 2 && matches!(said, Message::PreAccept { .. }));
@@ -229,7 +229,7 @@ fn epx_8_the_lowest_member_takes_over_what_a_dead_one_left() {
 
 /// A member dies after any number of its messages. The others decide their next payload without any timer.
 #[test]
-fn epx_8_no_payload_waits_for_a_timer_after_a_death() {
+fn epx_8_the_next_payload_is_decided_without_a_timeout_after_a_member_crashes() {
     let places = [(0, 1, 2), (0, 2, 1), (2, 0, 1), (2, 1, 0)];
     for ((dead, next, other), heard) in
         places.into_iter().flat_map(|it| (0..25).map(move |heard| (it, heard)))
@@ -257,7 +257,7 @@ fn epx_8_no_payload_waits_for_a_timer_after_a_death() {
 
 /// No id is used twice, because a member remembers its proposals after a power cut.
 #[test]
-fn epx_5_no_id_is_used_twice() {
+fn epx_5_an_instance_id_is_not_reused_after_a_restart() {
     let mut stage = Stage::with(3, 0);
     stage.offer(&body("one"));
     stage.restart(History::default());
@@ -272,7 +272,7 @@ fn epx_5_no_id_is_used_twice() {
 /// EPX-6: a dependency that the coordinator did not know costs a second exchange, and is part of the
 /// committed value.
 #[test]
-fn epx_6_one_member_that_knows_more_costs_a_second_exchange() {
+fn epx_6_a_dependency_unknown_to_the_coordinator_forces_the_slow_path() {
     let mut stage = Stage::with(3, 0);
     let one = body("one");
     stage.offer(&one);
@@ -290,7 +290,7 @@ fn epx_6_one_member_that_knows_more_costs_a_second_exchange() {
 
 /// A member that is gone is not waited for.
 #[test]
-fn epx_6_a_broken_connection_begins_the_second_exchange() {
+fn epx_6_the_slow_path_starts_at_once_when_the_awaited_member_disconnects() {
     let mut stage = Stage::with(3, 0);
     stage.offer(&body("one"));
     stage.hear(1, Message::PreAccepted { id: payload(1, 0), deps: reach(vec![0, 1, 0]) });
@@ -300,7 +300,7 @@ fn epx_6_a_broken_connection_begins_the_second_exchange() {
 
 /// Each member reports when it picks up other nodes' transactions. The lowest connected one does so first.
 #[test]
-fn the_lowest_member_picks_up_first() {
+fn the_lowest_connected_member_is_first_to_propose_other_nodes_transactions() {
     let told = |stage: &Stage| {
         let pickups = stage.told.iter().filter_map(|event| match event {
             Event::Pickup(pickup) => Some(*pickup),
@@ -317,7 +317,7 @@ fn the_lowest_member_picks_up_first() {
 
 /// EPX-7: when an instance is given up, its payload goes back to the pool.
 #[test]
-fn epx_7_what_was_given_up_goes_back_to_the_pool() {
+fn epx_7_a_payload_replaced_by_a_no_op_returns_to_the_mempool() {
     let mut stage = Stage::with(3, 0);
     let one = body("one");
     stage.offer(&one);
@@ -327,7 +327,7 @@ fn epx_7_what_was_given_up_goes_back_to_the_pool() {
 
 /// EPX-11: a member that asks about a covered instance gets the cut.
 #[test]
-fn epx_11_whoever_speaks_of_a_covered_instance_is_shown_the_cut() {
+fn epx_11_a_request_about_an_executed_instance_gets_its_cut_in_response() {
     let mut all = Members::new(3);
     all.0[0].offer(&body("one"));
     all.talk(|_, to, _| to != 2);
@@ -341,7 +341,7 @@ fn epx_11_whoever_speaks_of_a_covered_instance_is_shown_the_cut() {
 
 /// A member that lags far behind fetches blocks, and continues from the cut that ends with them.
 #[test]
-fn epx_32_whoever_fetched_blocks_goes_on_from_their_cut() {
+fn epx_32_a_lagging_member_fetches_blocks_and_resumes_from_their_cut() {
     let mut all = Members::new(3);
     for round in 0..50 {
         all.0[0].offer(&body(&format!("{round}")));
@@ -365,7 +365,7 @@ fn epx_32_whoever_fetched_blocks_goes_on_from_their_cut() {
 
 /// Only a cut's last block is attested.
 #[test]
-fn epx_32_a_cut_is_attested_by_its_last_block() {
+fn epx_32_only_the_last_block_of_a_cut_is_attested() {
     let mut stage = Stage::with(3, 2);
     let one = body("one");
     let two = body("two");
@@ -413,7 +413,7 @@ fn epx_32_a_cut_that_is_learned_late_is_attested() {
 }
 
 #[test]
-fn what_is_out_of_bounds_or_another_s_is_refused() {
+fn malformed_and_impersonated_messages_are_rejected() {
     let stage = Stage::with(3, 1);
     let one = body("one");
     let propose = |id, initial| Message::PreAccept { id, initial, body: None };
@@ -461,7 +461,7 @@ fn first_seal(gap_ms: u64, is_answered: bool) -> (Command, u64) {
 }
 
 #[test]
-fn gen_15_a_seal_waits_half_a_round_trip_at_most_for_the_payload_just_behind() {
+fn gen_15_a_seal_waits_at_most_half_a_round_trip_for_the_next_payload_to_commit() {
     let sealing = |payloads| Command::Seal(reach(vec![payloads, 0, 0]));
     assert_eq!(first_seal(70, true), (sealing(2), 70));
     assert_eq!(first_seal(70, false), (sealing(1), 150));

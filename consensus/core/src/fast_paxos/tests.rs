@@ -13,7 +13,7 @@ use crate::protocol::{Input, Peer};
 
 /// FPX-1: the required quorum sizes, and both inequalities for all committee sizes.
 #[test]
-fn fpx_1_quorums_share_enough_members() {
+fn fpx_1_classic_and_fast_quorums_intersect_for_every_committee_size() {
     let sizes = |members, faults| {
         let Quorums { classic, fast, .. } = Quorums::new(members, faults);
         (classic, fast)
@@ -28,7 +28,7 @@ fn fpx_1_quorums_share_enough_members() {
 
 /// FPX-2: a ballot's classic round follows its fast one, and no other round lies between.
 #[test]
-fn fpx_2_each_ballot_has_a_fast_round_and_a_classic_one() {
+fn fpx_2_a_classic_round_sorts_between_its_fast_round_and_the_next_ballot() {
     let one = ballot(3, 1);
     let other = ballot(3, 2);
     assert!(Round::fast(one) < Round::classic(one) && Round::classic(one) < Round::fast(other));
@@ -36,7 +36,7 @@ fn fpx_2_each_ballot_has_a_fast_round_and_a_classic_one() {
 
 /// FPX-4: the normal case of one payload, at a member that did not propose it.
 #[test]
-fn fpx_4_a_member_votes_for_the_first_that_it_hears_and_learns_by_counting() {
+fn fpx_4_a_member_votes_for_the_first_proposal_and_decides_on_a_fast_quorum() {
     let mut stage = Stage::new(1);
     let first = ballot(1, 0);
     let one = body("one");
@@ -75,7 +75,7 @@ fn fpx_4_a_vote_survives_a_power_cut() {
 
 /// For a member that missed the proposal, a vote replaces it.
 #[test]
-fn a_vote_is_a_proposal_too() {
+fn a_member_that_missed_the_proposal_votes_for_the_value_in_a_peers_vote() {
     let mut stage = Stage::new(1);
     let first = ballot(1, 0);
     let one = body("one");
@@ -88,7 +88,7 @@ fn a_vote_is_a_proposal_too() {
 
 /// FPX-5: the leader proposes the value that may be chosen already, otherwise the one with the most votes.
 #[test]
-fn fpx_5_what_may_be_chosen_is_proposed_again() {
+fn fpx_5_recovery_picks_the_value_that_may_already_be_chosen() {
     let old = ballot(1, 0);
     let new = ballot(2, 1);
     let one = body("one");
@@ -107,7 +107,7 @@ fn fpx_5_what_may_be_chosen_is_proposed_again() {
 
 /// FPX-3: the leader proposes the reported values and fills gaps. Only the slots above are open.
 #[test]
-fn fpx_3_only_what_nobody_reports_is_open() {
+fn fpx_3_a_new_leader_opens_the_fast_round_only_above_all_reported_slots() {
     let mut stage = Stage::new(0);
     let one = body("one");
     stage.hear(1, Message::Heartbeat { ballot: ballot(1, 1) });
@@ -119,7 +119,7 @@ fn fpx_3_only_what_nobody_reports_is_open() {
 
 /// FPX-7: two payloads collide in one slot. The leader picks one by the votes, in the classic round.
 #[test]
-fn fpx_7_a_collision_is_ended_by_the_leader() {
+fn fpx_7_the_leader_resolves_a_collision_in_a_classic_round() {
     let mut stage = Stage::new(0);
     stage.step(Input::Disconnected(Peer(3)));
     let ours = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
@@ -151,7 +151,7 @@ fn collided(one: &Payload, other: &Payload) -> Stage {
 
 /// FPX-8: two members vote for each payload. Both sides pick the same one, without a proposal of the leader.
 #[test]
-fn fpx_8_members_end_a_collision_themselves() {
+fn fpx_8_members_resolve_a_collision_without_the_leader() {
     let first = ballot(1, 0);
     let a = body("one");
     let b = body("other");
@@ -171,7 +171,7 @@ fn fpx_8_members_end_a_collision_themselves() {
 
 /// FPX-8: a member that missed a fast vote learns the picked value from a classic one.
 #[test]
-fn fpx_8_a_classic_vote_shows_the_picked_value() {
+fn fpx_8_a_member_that_missed_fast_votes_adopts_the_value_of_a_classic_vote() {
     let first = ballot(1, 0);
     let one = body("one");
     let other = body("other");
@@ -182,7 +182,7 @@ fn fpx_8_a_classic_vote_shows_the_picked_value() {
 
 /// FPX-8: the fourth vote stays away. Another member may have it, so the leader may pick only in a new ballot.
 #[test]
-fn fpx_8_the_leader_falls_back_when_a_vote_stays_away() {
+fn fpx_8_the_leader_resolves_a_collision_in_a_new_ballot_if_a_vote_is_missing() {
     let mut stage = Stage::new(0);
     let first = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
     let one = body("one");
@@ -202,7 +202,7 @@ fn fpx_8_the_leader_falls_back_when_a_vote_stays_away() {
 
 /// FPX-6: votes of a fast round and of the classic one after it do not add up.
 #[test]
-fn fpx_6_rounds_are_counted_apart() {
+fn fpx_6_fast_and_classic_votes_do_not_add_up_to_a_quorum() {
     let mut stage = Stage::new(1);
     let first = ballot(1, 0);
     let one = body("one");
@@ -232,7 +232,7 @@ fn fpx_9_after_many_collisions_the_leader_proposes_alone() {
 
 /// FPX-12: member 3 has voted for its own payload, which nobody received, and has crashed.
 #[test]
-fn fpx_12_the_leader_ends_a_slot_whose_payload_died_with_its_holder() {
+fn fpx_12_the_leader_proposes_a_no_op_if_the_only_holder_of_a_payload_crashed() {
     let mut stage = Stage::new(0);
     let ours = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
     let lost = fast(ours, 1, &body("lost"));
@@ -254,7 +254,7 @@ fn fpx_12_the_leader_ends_a_slot_whose_payload_died_with_its_holder() {
 
 /// A leader whose fast quorum misses one vote decides with a classic one.
 #[test]
-fn silent_members_cost_a_delay_and_not_the_order() {
+fn the_leader_falls_back_to_a_classic_round_if_no_fast_quorum_votes() {
     let mut stage = Stage::with(5, 0);
     stage.step(Input::Disconnected(Peer(4)));
     let ours = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
@@ -274,7 +274,7 @@ fn silent_members_cost_a_delay_and_not_the_order() {
 }
 
 #[test]
-fn what_is_out_of_bounds_or_another_s_is_refused() {
+fn malformed_and_impersonated_messages_are_rejected() {
     let stage = Stage::new(1);
     let bad = body("bad");
     assert_eq!(

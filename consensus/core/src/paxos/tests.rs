@@ -47,7 +47,7 @@ fn mpx_2_a_follower_accepts_learns_delivers_and_attests() {
 /// MPX-2: a member refuses ballots below its promise, and accepts equal or higher ones. The promise rises
 /// with them.
 #[test]
-fn mpx_2_the_promise_rises_on_accept_too() {
+fn mpx_2_accepting_a_proposal_raises_the_promise_so_lower_ballots_are_rejected() {
     let mut stage = Stage::new(1);
     let payload = body("one");
     let low = vote(1, 0, 1, &payload);
@@ -70,7 +70,7 @@ fn mpx_2_the_promise_rises_on_accept_too() {
 
 /// A member requests a missing body, and votes only once it has it.
 #[test]
-fn mpx_2_a_vote_waits_for_its_body() {
+fn mpx_2_a_member_requests_a_missing_payload_and_votes_only_when_it_arrives() {
     let mut stage = Stage::new(1);
     let payload = body("one");
     let one = vote(1, 0, 1, &payload);
@@ -99,7 +99,7 @@ fn mpx_1_a_ballot_is_never_used_twice() {
 
 /// MPX-12: if only one member has lost the leader, it gets no quorum, and so starts no ballot.
 #[test]
-fn mpx_12_nobody_deposes_a_leader_that_a_quorum_hears() {
+fn mpx_12_the_pre_vote_stops_an_isolated_member_from_deposing_a_live_leader() {
     let mut stage = Stage::new(1);
     stage.hear(0, Message::Heartbeat { ballot: ballot(1, 0) });
     stage.take_said();
@@ -149,7 +149,7 @@ fn mpx_12_failed_ballots_back_off() {
 /// MPX-3: a promise counts only when all its parts have arrived. A repetition that is divided differently
 /// does not complete it.
 #[test]
-fn mpx_3_half_a_promise_is_none() {
+fn mpx_3_a_promise_counts_only_when_all_its_parts_have_arrived() {
     let mut stage = Stage::new(0);
     stage.hear(1, Message::Heartbeat { ballot: ballot(1, 1) });
     stage.prepare([1].into_iter());
@@ -176,7 +176,7 @@ fn slot_of(said: &Message) -> Option<u64> {
 
 /// MPX-3: an acceptor reports all accepted values, in as many parts as needed.
 #[test]
-fn mpx_3_an_acceptor_reports_everything() {
+fn mpx_3_a_promise_reports_all_accepted_values_in_several_parts() {
     let mut stage = Stage::new(1);
     let payload = body("one");
     for slot in 1..=5 {
@@ -197,7 +197,7 @@ fn mpx_3_an_acceptor_reports_everything() {
 /// MPX-4: a certificate settles the slots that an acceptor has trimmed. The leader fetches them, and proposes
 /// only above them.
 #[test]
-fn mpx_4_what_is_trimmed_is_fetched_and_not_filled() {
+fn mpx_4_a_new_leader_fetches_trimmed_slots_instead_of_filling_them_with_no_ops() {
     let mut stage = Stage::new(0);
     stage.hear(1, Message::Heartbeat { ballot: ballot(1, 1) });
     stage.prepare([1].into_iter());
@@ -219,7 +219,7 @@ fn mpx_4_what_is_trimmed_is_fetched_and_not_filled() {
 
 /// MPX-4: an acceptor's promise has the certificate for its trimmed slots.
 #[test]
-fn mpx_4_an_acceptor_tells_what_it_trimmed() {
+fn mpx_4_a_promise_includes_the_certificate_for_trimmed_slots() {
     let mut stage = Stage::new(1);
     stage.hear(0, Message::Certified(stage.certificate(3)));
     stage.take_said();
@@ -247,7 +247,7 @@ fn mpx_5_the_highest_ballot_decides_and_gaps_are_filled() {
 /// MPX-5: a recovered value does not stop the leader if the only member with its body is down. The leader
 /// starts another ballot, and the members that answer do not report the value.
 #[test]
-fn mpx_5_a_lost_body_costs_a_ballot_and_not_the_order() {
+fn mpx_5_a_leader_retries_with_a_higher_ballot_if_a_reported_payload_is_unavailable() {
     let mut stage = Stage::new(0);
     stage.hear(1, Message::Heartbeat { ballot: ballot(1, 1) });
     let first = stage.lead(&[(1, vec![vote(1, 1, 1, &body("lost"))])]);
@@ -288,7 +288,7 @@ fn mpx_6_votes_of_two_ballots_are_never_counted_together() {
 
 /// MPX-7: a ballot's commit index does not cover another ballot's proposals.
 #[test]
-fn mpx_7_a_commit_index_counts_within_its_ballot() {
+fn mpx_7_a_commit_index_does_not_commit_proposals_of_another_ballot() {
     let mut stage = Stage::new(1);
     let payload = body("old");
     stage.hear(0, Message::Accept { vote: vote(1, 0, 1, &payload), body: Some(payload.clone()) });
@@ -305,7 +305,7 @@ fn mpx_7_a_commit_index_counts_within_its_ballot() {
 
 /// MPX-7: a commit index that arrives before its proposal is remembered.
 #[test]
-fn mpx_7_a_commit_index_may_come_first() {
+fn mpx_7_a_commit_index_that_arrives_before_its_proposal_still_commits_it() {
     let mut stage = Stage::new(1);
     let payload = body("one");
     stage.hear(0, Message::Commit { ballot: ballot(1, 0), through: Slot(1) });
@@ -315,7 +315,7 @@ fn mpx_7_a_commit_index_may_come_first() {
 
 /// MPX-8: slots reach the ledger in order, even if they are chosen out of order.
 #[test]
-fn mpx_8_holes_stop_delivery() {
+fn mpx_8_chosen_slots_are_delivered_in_order_once_the_gap_is_filled() {
     let mut stage = Stage::new(1);
     for slot in [3u64, 2] {
         let payload = body(&slot.to_string());
@@ -331,7 +331,7 @@ fn mpx_8_holes_stop_delivery() {
 
 /// MPX-10: decisions after the epoch's last block are void. That block's certificate ends the epoch.
 #[test]
-fn mpx_10_slots_after_the_last_are_void() {
+fn mpx_10_slots_after_the_last_block_of_an_epoch_are_not_delivered() {
     let mut stage = Stage::new(1);
     stage.hear(0, Message::Chosen { slot: Slot(1), digest: None });
     let position = Position { epoch: Epoch(0), slot: Slot(1) };
@@ -372,7 +372,7 @@ fn an_executed_slot_is_proposed_again_until_it_is_certified() {
 
 /// A proposal leaves before the leader's own acceptance is durable; its commit index does not.
 #[test]
-fn gen_1_what_is_promised_waits_for_the_journal() {
+fn gen_1_votes_and_commits_wait_for_the_journal_sync_but_proposals_do_not() {
     let index = Message::Commit { ballot: ballot(1, 0), through: Slot(1) };
     let proposal = Message::Accept { vote: vote(1, 0, 1, &body("one")), body: None };
     assert!(Paxos::is_promise_free(&proposal));
@@ -385,7 +385,7 @@ fn gen_1_what_is_promised_waits_for_the_journal() {
 }
 
 #[test]
-fn what_is_out_of_bounds_or_another_s_is_refused() {
+fn malformed_and_impersonated_messages_are_rejected() {
     let stage = Stage::new(1);
     let stolen = Message::Heartbeat { ballot: ballot(1, 2) };
     assert_eq!(stage.refuse(0, stolen), Fault::Impersonation(crate::committee::MemberIndex(2)));
@@ -416,7 +416,7 @@ fn what_is_out_of_bounds_or_another_s_is_refused() {
 
 /// A compacted journal keeps all promises, and a restart restores them.
 #[test]
-fn gen_13_a_restated_journal_keeps_what_is_promised() {
+fn gen_13_a_compacted_journal_restores_all_promises_and_votes() {
     let limits = Limits { journal_bytes: 600, ..Limits::default() };
     let mut stage = Stage::with(3, 1, limits);
     for slot in 1..=9u64 {
@@ -432,7 +432,7 @@ fn gen_13_a_restated_journal_keeps_what_is_promised() {
 
 /// A lagging member sends its standing, and receives the chosen values.
 #[test]
-fn a_laggard_is_told_what_is_chosen() {
+fn a_lagging_member_is_sent_the_chosen_values() {
     let mut stage = Stage::new(1);
     stage.hear(0, Message::Chosen { slot: Slot(1), digest: None });
     stage.take_said();

@@ -82,7 +82,7 @@ fn pbft_2_invalid_proposals_are_not_accepted() {
 
 /// PBFT-2, PBFT-10: a member requests a missing body, and votes only once it has it.
 #[test]
-fn pbft_2_a_vote_waits_for_its_body() {
+fn pbft_2_a_member_requests_a_missing_payload_and_votes_only_when_it_arrives() {
     let mut stage = Stage::new(1);
     let payload = body("one");
     let vote = stage.vote(0, Phase::PrePrepare, choice(0, 1, &payload));
@@ -116,7 +116,7 @@ fn a9_an_equivocating_primary_is_caught_with_evidence() {
 
 /// PBFT-18: a member gives up a silent primary after a timeout, but only while a transaction waits.
 #[test]
-fn pbft_18_a_silent_primary_is_left_when_there_is_demand() {
+fn pbft_18_a_silent_primary_causes_a_view_change_only_while_transactions_are_pending() {
     let mut stage = Stage::new(1);
     stage.pass_ms(5_000);
     assert!(!stage.has_said(|said| matches!(said, Message::Complaint(_))), "a lull is no crime");
@@ -147,7 +147,7 @@ fn pbft_18_a_silent_primary_is_left_when_there_is_demand() {
 
 /// PBFT-8, PBFT-9, PBFT-22: gaps are filled with null requests, and the highest view wins.
 #[test]
-fn pbft_8_a_new_primary_carries_over_what_was_prepared() {
+fn pbft_8_a_new_primary_must_repropose_the_highest_prepared_values_and_fill_gaps() {
     let mut stage = Stage::new(2);
     let old = body("old");
     let new = body("new");
@@ -193,7 +193,7 @@ fn pbft_8_a_new_view_with_a_distant_slot_is_rejected_before_it_is_planned() {
 }
 
 #[test]
-fn pbft_8_min_s_is_the_highest_checkpoint_of_all() {
+fn pbft_8_a_new_view_starts_above_the_highest_checkpoint_in_any_view_change() {
     let stage = Stage::new(0);
     let mut changes: Vec<ViewChange> = (0..3).map(|member| stage.change(member, 1, Vec::new())).collect();
     changes[1].content.stable = Some(stage.certificate(7));
@@ -207,7 +207,7 @@ fn pbft_8_min_s_is_the_highest_checkpoint_of_all() {
 /// PBFT-12, PBFT-13: a member joins f + 1 others that want a higher view. The timer starts with the quorum,
 /// and the back-off is capped.
 #[test]
-fn pbft_12_f_plus_one_members_take_one_along() {
+fn pbft_12_a_member_joins_a_view_change_that_f_plus_one_members_request() {
     let mut stage = Stage::new(0);
     stage.hear(2, Message::ViewChange(stage.change(2, 9, Vec::new())));
     assert_eq!(stage.fact("view"), "0", "one may be a liar");
@@ -221,7 +221,7 @@ fn pbft_12_f_plus_one_members_take_one_along() {
 
 /// PBFT-14: a member in a lower view receives the proof of the current one.
 #[test]
-fn pbft_14_a_member_that_is_behind_is_shown_the_view() {
+fn pbft_14_a_member_in_an_old_view_is_sent_the_new_view_message() {
     let mut stage = Stage::new(1);
     for member in [2, 3] {
         stage.hear(member, Message::ViewChange(stage.change(member, 1, Vec::new())));
@@ -238,7 +238,7 @@ fn pbft_14_a_member_that_is_behind_is_shown_the_view() {
 
 /// A10, GEN-2: a member keeps all its promises after a power cut, even if the journal was compacted.
 #[test]
-fn a10_a_restart_forgets_no_promise() {
+fn a10_votes_survive_a_restart_and_are_not_contradicted() {
     for journal_bytes in [usize::MAX, 100] {
         let mut stage = Stage::with(1, Limits { journal_bytes, ..Limits::default() });
         for (slot, text) in [(1, "one"), (2, "two")] {
@@ -318,7 +318,7 @@ fn pbft_22_the_primary_fills_its_pipeline_and_no_more() {
 
 /// A proposal that the next view does not carry over returns to the pool.
 #[test]
-fn proposals_that_a_view_change_loses_are_given_up() {
+fn a_proposal_dropped_by_a_view_change_returns_to_the_mempool() {
     let mut stage = Stage::new(0);
     stage.step(Input::Demand { oldest_since: Some(Time(0)), turn_since: Some(Time(0)), bytes: 100 });
     let lost = body("lost");
@@ -334,7 +334,7 @@ fn proposals_that_a_view_change_loses_are_given_up() {
 
 /// The last block of an epoch is attested, and nothing after it is decided.
 #[test]
-fn an_epoch_ends_with_its_last_block() {
+fn the_last_block_of_an_epoch_is_attested_and_no_further_block_follows() {
     let mut stage = Stage::new(0);
     stage.step(Input::Demand { oldest_since: Some(Time(0)), turn_since: Some(Time(0)), bytes: 1 << 20 });
     stage.step(Input::Done(Outcome::Assembled(Some(body("one")))));
@@ -358,7 +358,7 @@ fn an_epoch_ends_with_its_last_block() {
 
 /// PBFT-18: a member complains about a primary that leaves its first sender out, however full the batches are.
 #[test]
-fn pbft_18_a_censoring_primary_is_left_and_a_busy_one_is_not() {
+fn pbft_18_a_member_complains_about_a_censoring_primary_but_not_about_a_busy_one() {
     let complains = |blocks: u64, is_served: bool| {
         let mut stage = Stage::with(1, Limits { batch_bytes: 8, ..Limits::default() });
         for slot in 1..=blocks {
@@ -376,7 +376,7 @@ fn pbft_18_a_censoring_primary_is_left_and_a_busy_one_is_not() {
 
 /// A member that has left its view knows from the others' standings when they go on without it.
 #[test]
-fn pbft_14_a_member_knows_when_it_is_alone_in_its_view() {
+fn pbft_14_the_status_reports_when_a_quorum_is_still_active_in_a_lower_view() {
     let mut stage = Stage::new(1);
     [2, 3].into_iter().for_each(|member| stage.hear(member, Message::Complaint(View(0))));
     let sync_status = |view, is_active| {

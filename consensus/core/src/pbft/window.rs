@@ -59,7 +59,7 @@ mod tests {
 
     /// A7: a NEW-VIEW fits into a message for every size of committee.
     #[test]
-    fn a_new_view_fits_into_a_message_however_many_members_there_are() {
+    fn the_largest_new_view_fits_the_message_limit_for_every_committee_size() {
         for members in [4, 7, 10, 16, 21, 22, 31, 40, 64] {
             let config = Stage::of(members, 0, Limits::default()).config;
             let bytes = codec::encode(&largest_new_view(&config)).len();

@@ -63,7 +63,7 @@ fn share_recovered(factor: f64) -> f64 {
 }
 
 #[test]
-fn pow_4_a_tenfold_change_is_met_within_twenty_blocks() {
+fn pow_4_the_target_adapts_to_a_tenfold_hash_rate_change_within_twenty_blocks() {
     for factor in [10.0, 0.1] {
         let share = share_recovered(factor);
         println!(
@@ -75,7 +75,7 @@ fn pow_4_a_tenfold_change_is_met_within_twenty_blocks() {
 }
 
 #[test]
-fn pow_4_steady_power_keeps_the_target_within_a_factor_of_six() {
+fn pow_4_a_steady_hash_rate_keeps_the_target_within_a_factor_of_six() {
     let mut chain = ExecutionQueue::new();
     let mut random = Random::new(8);
     let mut eases: Vec<f64> = (0..20 * runs())

@@ -46,7 +46,7 @@ fn replay(text: &str) -> usize {
 
 #[test]
 #[ignore = "needs SYNOD_VECTORS"]
-fn pow_4_the_published_runs_are_met_exactly_in_official_vectors() {
+fn pow_4_asert_reproduces_the_published_targets_in_official_vectors() {
     let vectors = std::env::var("SYNOD_VECTORS").expect("SYNOD_VECTORS names the folder of the vectors");
     let lines: usize = (1..=8)
         .map(|run| replay(&std::fs::read_to_string(format!("{vectors}/asert/run{run:02}")).unwrap()))

@@ -136,7 +136,7 @@ mod tests {
     /// Checks the invalid encodings in Bitcoin Core's test vectors for compact targets (arith_uint256_tests,
     /// `bignum_SetCompact`).
     #[test]
-    fn pow_1_traps_of_the_compact_form_are_refused() {
+    fn pow_1_zero_negative_overflowing_and_non_canonical_targets_are_rejected() {
         use CompactError::{Negative, NotCanonical, Overflow, Zero};
         let cases = [
             (0x0000_0000, Zero(0x0000_0000)),
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn pow_2_sums_pass_64_bits_and_saturate_at_256() {
+    fn pow_2_work_sums_exceed_64_bits_and_saturate_at_256() {
         let sum = Work(U256::from(u64::MAX)).plus(Work(U256::ONE));
         assert_eq!(sum.0, U256::from(1) << 64);
         assert_eq!(Work(U256::MAX).plus(sum), Work(U256::MAX));

@@ -63,7 +63,7 @@ mod tests {
     use alloy_primitives::B256;
 
     #[test]
-    fn pow_7_the_newest_records_live_each_once() {
+    fn pow_7_compaction_keeps_only_the_newest_records_without_duplicates() {
         let record = |byte| Record::Condemned { block_hash: BlockHash(B256::repeat_byte(byte)) };
         let limits = Limits { condemned: 3, ..Limits::default() };
         let live = live_records([1, 2, 2, 3, 4, 1, 5].map(record).to_vec(), &limits);

@@ -33,7 +33,7 @@ fn retargeted(old: Target, first: u32, last: u32) -> u32 {
 
 #[test]
 #[ignore = "needs SYNOD_VECTORS"]
-fn pow_1_every_retarget_of_bitcoin_is_met_in_official_vectors() {
+fn pow_1_every_bitcoin_retarget_is_reproduced_in_official_vectors() {
     let rows = table("retarget_boundary_headers.tsv");
     let mut retargets = 0;
     for (height, bytes) in &rows {
@@ -79,7 +79,7 @@ fn pow_3_two_real_periods_chain_up_and_pass_the_median_rule_in_official_vectors(
 
 #[test]
 #[ignore = "needs SYNOD_VECTORS"]
-fn pow_2_bitcoins_cumulative_work_is_met_in_official_vectors() {
+fn pow_2_bitcoins_cumulative_work_is_reproduced_in_official_vectors() {
     let rows = table("chainwork.tsv");
     let headers = table("retarget_boundary_headers.tsv");
     let mut checked = 0;
@@ -98,7 +98,7 @@ fn pow_2_bitcoins_cumulative_work_is_met_in_official_vectors() {
 
 #[test]
 #[ignore = "needs SYNOD_VECTORS"]
-fn pow_1_one_bit_more_and_the_work_is_gone_in_official_vectors() {
+fn pow_1_a_flipped_nonce_bit_invalidates_the_proof_of_work_in_official_vectors() {
     let rows = table("retarget_boundary_headers.tsv");
     for (height, bytes) in rows.iter().step_by(40) {
         let mut spoilt = bytes.clone();
@@ -112,7 +112,7 @@ fn pow_1_one_bit_more_and_the_work_is_gone_in_official_vectors() {
 }
 
 #[test]
-fn pow_3_the_median_is_of_eleven_and_the_higher_of_two() {
+fn pow_3_the_median_time_uses_eleven_blocks_and_the_higher_middle_value() {
     assert_eq!(median_time(&[7]), 7);
     assert_eq!(median_time(&[1, 9]), 9);
     assert_eq!(median_time(&[11, 10, 9, 8, 7, 6, 5, 4, 3, 2, 1]), 6);

@@ -59,7 +59,7 @@ fn pow_15_a_pause_of_any_length_halves_the_difficulty_once() {
 }
 
 #[test]
-fn pow_15_no_timestamps_make_a_block_cheaper_than_without_the_rule() {
+fn pow_15_forgiving_pauses_never_makes_the_difficulty_lower_than_plain_asert() {
     let new = default_rules(true);
     let old = default_rules(false);
     for seed in 0..50 {
@@ -77,7 +77,7 @@ fn pow_15_no_timestamps_make_a_block_cheaper_than_without_the_rule() {
 }
 
 #[test]
-fn pow_15_a_miner_who_backdates_blocks_still_collects_the_backlog() {
+fn pow_15_backdated_blocks_that_hide_a_pause_still_lower_the_difficulty_to_its_minimum() {
     let rules = default_rules(true);
     let steps = (1..=24).map(|hours| START as u32 + hours * HOUR);
     let parent = steps.fold(first_parent(), |parent, time| after(&rules, parent, time));
@@ -93,7 +93,7 @@ fn forgiving(recent_blocks: u64) -> Config {
 }
 
 #[test]
-fn pow_15_each_branch_has_its_own_pauses_also_in_the_trunk_and_after_a_restart() {
+fn pow_15_forgiven_pauses_are_tracked_per_branch_in_old_headers_and_across_a_restart() {
     let config = forgiving(4);
     let mut common = branch(&config, &[], 1, 1_000, 1);
     common.extend(branch(&config, &common, 9, 2, 1));

@@ -142,7 +142,7 @@ fn pow_16_a_slow_descent_with_false_timestamps_does_not_lower_the_level() {
 }
 
 #[test]
-fn pow_16_racing_blocks_keep_the_level_after_it_has_ceased_to_be_recent() {
+fn pow_16_many_fast_cheap_blocks_do_not_lower_the_work_required_to_settle() {
     let by_work = || {
         let mut node = Observer::new(false);
         node.mine(30_000, FLOOR, 170);
@@ -156,7 +156,7 @@ fn pow_16_racing_blocks_keep_the_level_after_it_has_ceased_to_be_recent() {
 }
 
 #[test]
-fn pow_16_a_smaller_group_settles_by_time_first_and_by_work_later() {
+fn pow_16_after_a_hash_rate_drop_blocks_settle_by_time_first_and_by_work_later() {
     let mut node = Observer::new(false);
     node.mine(110, NORMAL / 100, SPACING * 1_000);
     assert_eq!(node.heights(), [304, 210, 152]);
@@ -167,7 +167,7 @@ fn pow_16_a_smaller_group_settles_by_time_first_and_by_work_later() {
 }
 
 #[test]
-fn pow_16_an_idle_night_does_not_count_as_watched_mining() {
+fn pow_16_a_long_mining_pause_does_not_count_towards_settlement_by_time() {
     let mut node = Observer::new(false);
     node.mine(150, FLOOR, 170);
     node.mine(1, FLOOR, 12 * 3_600_000);
@@ -175,7 +175,7 @@ fn pow_16_an_idle_night_does_not_count_as_watched_mining() {
 }
 
 #[test]
-fn pow_16_a_restart_keeps_the_heights_only_with_the_watched_ones() {
+fn pow_16_heights_settled_by_time_survive_a_restart_only_if_they_are_restored() {
     let mut node = Observer::new(false);
     node.mine(110, NORMAL / 100, SPACING * 1_000);
     let before = node.heights();
@@ -187,7 +187,7 @@ fn pow_16_a_restart_keeps_the_heights_only_with_the_watched_ones() {
 }
 
 #[test]
-fn pow_16_the_blocks_of_a_new_branch_are_watched_anew() {
+fn pow_16_settlement_by_time_starts_again_for_the_blocks_of_a_new_branch() {
     let mut node = Observer::new(false);
     node.mine(300, NORMAL / 100, SPACING * 1_000);
     assert_eq!(node.heights()[1], 400);
@@ -198,7 +198,7 @@ fn pow_16_the_blocks_of_a_new_branch_are_watched_anew() {
 }
 
 #[test]
-fn pow_16_short_runs_add_up_to_the_watched_time_but_the_nights_do_not_count() {
+fn pow_16_uptime_adds_up_across_restarts_for_settlement_by_time_but_downtime_does_not() {
     let mut node = Observer::new(false);
     node.mine(150, FLOOR, 170);
     // The first block of a run adds no time, so each run adds 20 minutes.
@@ -213,7 +213,7 @@ fn pow_16_short_runs_add_up_to_the_watched_time_but_the_nights_do_not_count() {
 }
 
 #[test]
-fn pow_16_restarts_alone_add_no_watched_time() {
+fn pow_16_restarts_alone_do_not_advance_settlement_by_time() {
     let mut node = Observer::new(false);
     node.mine(150, FLOOR, 170);
     let before = node.heights()[1];
@@ -246,7 +246,7 @@ fn pow_16_a_reorganisation_discards_the_stored_time_of_the_dropped_blocks() {
 }
 
 #[test]
-fn the_pace_leaves_out_a_pause_but_follows_slow_mining() {
+fn the_block_interval_estimate_ignores_a_pause_but_follows_slow_mining() {
     let mut node = Observer::new(false);
     node.mine(1, NORMAL, WEEK * 1_000);
     node.mine(1, NORMAL, 40 * 60_000);
@@ -272,14 +272,14 @@ fn assert_estimate_holds(mut node: Observer, difficulty: u64, work_per_interval:
 }
 
 #[test]
-fn the_estimate_of_low_work_holds_after_a_large_miner_has_left() {
+fn the_settlement_delay_estimate_is_accurate_after_a_large_miner_has_left() {
     for factor in [5, 30, 100] {
         assert_estimate_holds(Observer::new(false), NORMAL, NORMAL / factor);
     }
 }
 
 #[test]
-fn the_estimate_of_low_work_holds_when_the_same_miners_return_after_a_pause() {
+fn the_settlement_delay_estimate_is_accurate_when_the_same_miners_return_after_a_pause() {
     let mut node = Observer::new(false);
     node.mine(1, NORMAL, WEEK * 1_000);
     assert_estimate_holds(node, NORMAL / 100, NORMAL);

@@ -80,7 +80,7 @@ fn pow_19_other_messages_do_not_keep_a_request_open_for_ever() {
 }
 
 #[test]
-fn pow_19_a_lost_request_is_repeated_without_blame_and_its_second_response_starts_nothing() {
+fn pow_19_a_lost_request_is_repeated_without_penalty_and_a_duplicate_response_is_ignored() {
     let (mut story, chain) = joiner(Limits { headers_per_message: 16, ..Limits::default() });
     story.pass_ms(2_000);
     story.hear(1, tip_message(&chain));

@@ -254,7 +254,7 @@ fn easy(config: &Config, below: &[Body], length: usize, tag: u8) -> Vec<Body> {
 }
 
 #[test]
-fn pow_9_a_reorganisation_deeper_than_the_spine_comes_out_of_the_trunk() {
+fn pow_9_a_reorganisation_deeper_than_the_recent_blocks_succeeds_and_is_reported() {
     let config = config(Limits { recent_blocks: 4, ..Limits::default() });
     let old = easy(&config, &[], 40, 1);
     let new = easy(&config, &[], 41, 2);
@@ -277,7 +277,7 @@ fn pow_9_a_reorganisation_deeper_than_the_spine_comes_out_of_the_trunk() {
 
 /// A miner whose clock is behind its parent's takes the parent's time, and need not wait.
 #[test]
-fn pow_3_where_the_genesis_says_so_times_never_go_back() {
+fn pow_3_a_timestamp_before_the_parents_is_rejected_only_with_monotonic_time() {
     for monotonic_time in [false, true] {
         let mut config = Config { mines: true, ..config(Limits::default()) };
         config.rules.monotonic_time = monotonic_time;
@@ -315,7 +315,7 @@ fn a_peer_counts_as_caught_up_with_only_once_its_heavier_branch_is_executed() {
 }
 
 #[test]
-fn pow_2_of_equal_branches_the_first_stays() {
+fn pow_2_the_first_seen_branch_wins_a_tie_in_work() {
     let config = config(Limits::default());
     let first = easy(&config, &[], 3, 1);
     let second = easy(&config, &[], 3, 2);
@@ -326,7 +326,7 @@ fn pow_2_of_equal_branches_the_first_stays() {
 }
 
 #[test]
-fn pow_7_a_refused_block_condemns_its_subtree_over_a_restart() {
+fn pow_7_an_invalid_block_and_its_descendants_stay_rejected_after_a_restart() {
     let config = config(Limits::default());
     let good = easy(&config, &[], 2, 1);
     let bad = easy(&config, &good[..1], 3, 2);
@@ -347,7 +347,7 @@ fn pow_7_a_refused_block_condemns_its_subtree_over_a_restart() {
 }
 
 #[test]
-fn pow_9_a_node_cut_off_amid_a_reorganisation_finds_the_heavier_branch_in_its_log() {
+fn pow_9_a_node_restarted_during_a_reorganisation_returns_to_the_heaviest_logged_branch() {
     let config = config(Limits::default());
     let old = easy(&config, &[], 6, 1);
     let new = easy(&config, &[], 7, 2);
@@ -385,7 +385,7 @@ fn pow_6_a_wrong_body_blames_its_sender_and_the_right_one_is_taken_from_another(
 }
 
 #[test]
-fn p2p_9_sync_ends_with_one_honest_peer_among_liars() {
+fn p2p_9_sync_completes_with_one_honest_peer_among_peers_that_claim_false_tips() {
     let config = config(Limits { headers_per_message: 16, ..Limits::default() });
     let chain = easy(&config, &[], 60, 1);
     let mut story = Story::new(config);
@@ -462,7 +462,7 @@ fn a9_pow_5_an_honest_peer_with_a_long_light_branch_is_not_accused() {
 /// An attacker mines one short branch after another from the genesis block. An honest node forwards only
 /// headers with more work than before, so our node detects the flood. Its memory stays bounded.
 #[test]
-fn s_p1_a_flood_of_light_branches_is_bounded_and_found_out() {
+fn s_p1_a_flood_of_low_work_branches_uses_bounded_memory_and_its_sender_is_reported() {
     let config = config(Limits { side_headers_per_peer: 8, ..Limits::default() });
     let ours = easy(&config, &[], 20, 1);
     let mut story = Story::new(config.clone());
@@ -482,7 +482,7 @@ fn s_p1_a_flood_of_light_branches_is_bounded_and_found_out() {
 /// Orphans are kept only in memory, with a limit for each peer and for all. Their parents are requested only
 /// from the peer that sent them.
 #[test]
-fn pow_8_orphans_are_few_and_their_parents_are_asked_of_their_sender_alone() {
+fn pow_8_orphans_are_bounded_and_their_parents_are_requested_only_from_their_sender() {
     let config = config(Limits { orphans: 40, ..Limits::default() });
     let chain = easy(&config, &[], 40, 1);
     let mut story = Story::new(config);
@@ -508,7 +508,7 @@ fn pow_8_orphans_are_few_and_their_parents_are_asked_of_their_sender_alone() {
 }
 
 #[test]
-fn pow_12_a_block_is_as_deep_as_what_stands_on_it_and_has_its_work_on_top() {
+fn pow_12_confirmations_report_a_blocks_depth_and_the_work_on_top_of_it() {
     let config = config(Limits::default());
     let chain = easy(&config, &[], 10, 1);
     let mut story = Story::new(config);
@@ -550,7 +550,7 @@ fn a7_a_branch_larger_than_memory_is_executed_while_it_is_fetched() {
 }
 
 #[test]
-fn pow_11_a_template_dies_with_its_tip() {
+fn pow_11_a_new_tip_cancels_and_replaces_the_mining_template() {
     let mut config = config(Limits::default());
     config.mines = true;
     let blocks = easy(&config, &[], 1, 1);
@@ -593,7 +593,7 @@ fn messages_round_trip_and_hostile_lengths_are_refused() {
 
 #[cfg(feature = "mutants")]
 #[test]
-fn pow_2_the_mutant_of_64_bit_work_dies() {
+fn pow_2_the_mutant_that_sums_work_in_64_bits_is_detected() {
     let sum = || Work(alloy_primitives::U256::from(u64::MAX)).plus(Work(alloy_primitives::U256::from(1)));
     assert_eq!(sum().0.bit_len(), 65);
     assert_ne!(synod_types::mutant::with("pow-u64-work", sum), sum());

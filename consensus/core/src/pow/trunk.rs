@@ -130,7 +130,7 @@ mod tests {
     use alloy_primitives::{B256, U256};
 
     #[test]
-    fn blocks_go_in_and_come_back_with_the_same_figures() {
+    fn stored_headers_are_read_back_with_the_same_height_and_cumulative_work() {
         let mut trunk = OldHeaders::default();
         let mut parent = BlockHash::default();
         let headers: Vec<HashedHeader> = (0..600_u32)

@@ -29,7 +29,7 @@ fn with_peers(config: Config, peers: u64) -> Story {
 }
 
 #[test]
-fn pow_17_only_a_majority_blames_the_local_clock() {
+fn pow_17_the_local_clock_is_reported_as_wrong_only_if_a_majority_of_clocks_disagrees() {
     let mut story = with_peers(config(Limits::default()), 2);
     story.read_clock(1, 90);
     story.read_clock(2, 0);

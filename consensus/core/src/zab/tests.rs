@@ -22,27 +22,27 @@ macro_rules! zookeeper {
 
 zookeeper! {
     /// Transactions that were only in memory counted in the election, and servers diverged.
-    zookeeper_2845_a_vote_speaks_of_the_log: a_vote_speaks_of_the_log;
+    zookeeper_2845_an_election_vote_reports_only_logged_proposals: a_vote_speaks_of_the_log;
     /// Followers acknowledged before the log was synced, so committed transactions could be lost.
     zookeeper_3911_acknowledgements_wait_for_the_journal: acknowledgements_wait_for_the_journal;
     /// `currentEpoch` was written before the history, so committed transactions were truncated after a crash.
-    zookeeper_4643_the_log_comes_before_the_epoch: the_log_comes_before_the_epoch;
+    zookeeper_4643_the_history_is_journalled_before_the_current_epoch: the_log_comes_before_the_epoch;
     /// ACK-LD left before the history was synced.
     zookeeper_4646_acknowledgements_wait_for_the_journal: acknowledgements_wait_for_the_journal;
     /// The ACK of a proposal left before the ACK of NEWLEADER.
     zookeeper_4685_no_proposal_is_acknowledged_before_the_history: no_proposal_is_acknowledged_before_the_history;
     /// A server logged requests for a role that it had left.
-    zookeeper_4712_a_role_that_was_left_logs_nothing: a_role_that_was_left_logs_nothing;
-    zookeeper_4712_a_vote_waits_for_the_writer: a_vote_waits_for_the_writer;
+    zookeeper_4712_a_follower_discards_unlogged_proposals_when_it_loses_its_leader: a_role_that_was_left_logs_nothing;
+    zookeeper_4712_an_election_vote_waits_for_the_journal_sync: a_vote_waits_for_the_writer;
     /// A gap in a leader's messages became a gap in every log.
-    zookeeper_4925_a_hole_is_not_skipped: a_hole_is_not_skipped;
+    zookeeper_4925_a_proposal_after_a_gap_is_neither_logged_nor_acknowledged: a_hole_is_not_skipped;
     /// An interrupted synchronization left half of the history in memory.
-    zookeeper_5094_half_a_history_is_dropped: half_a_history_is_dropped;
+    zookeeper_5094_an_interrupted_synchronisation_leaves_the_log_unchanged: half_a_history_is_dropped;
     /// Found by model checking the protocol's description: a follower that joined during synchronization
     /// missed proposals.
-    zab_6_who_was_sent_the_history_is_sent_what_follows: who_was_sent_the_history_is_sent_what_follows;
+    zab_6_a_synchronising_follower_also_receives_new_proposals: who_was_sent_the_history_is_sent_what_follows;
     /// Found in the same way: a follower that joined late learned of too few commits.
-    zab_6_who_joins_late_is_told_how_far_the_leader_is: who_joins_late_is_told_how_far_the_leader_is;
+    zab_6_a_late_follower_is_sent_the_leaders_newest_commit_index: who_joins_late_is_told_how_far_the_leader_is;
 }
 
 /// ZAB-6: a proposal that arrives twice, within the history and by itself, is logged once.
@@ -63,7 +63,7 @@ fn zab_6_a_proposal_that_comes_twice_is_logged_once() {
 
 /// ZAB-1: names are ordered by epoch, then counter. A leader whose counter is used up ends its epoch.
 #[test]
-fn zab_1_a_counter_that_is_used_up_ends_its_epoch() {
+fn zab_1_a_leader_starts_a_new_epoch_when_its_zxid_counter_runs_out() {
     assert!(zxid(1, u32::MAX) < zxid(2, 1) && zxid(2, 1) < zxid(2, 2));
     assert!(zxid(1, 7).is_followed_by(zxid(1, 8)) && zxid(1, 7).is_followed_by(zxid(4, 1)));
     assert!(!zxid(1, 7).is_followed_by(zxid(1, 9)) && !zxid(1, 7).is_followed_by(zxid(2, 2)));
@@ -87,7 +87,7 @@ fn zab_1_a_counter_that_is_used_up_ends_its_epoch() {
 /// ZAB-3: NEWEPOCH is above all epochs that the quorum accepted. A member that accepted a later one refuses
 /// it.
 #[test]
-fn zab_3_an_epoch_is_above_all_that_a_quorum_accepted() {
+fn zab_3_a_new_epoch_is_higher_than_every_epoch_that_the_quorum_accepted() {
     let mut stage = Stage::new(2);
     let vote = Vote { supports: Some(MemberIndex(2)), ..Vote::default() };
     stage.hear(0, Message::Vote(vote));
@@ -105,7 +105,7 @@ fn zab_3_an_epoch_is_above_all_that_a_quorum_accepted() {
 /// ZAB-4, ZAB-8: in one step, a follower cuts off the transactions that the leader lacks, and appends the
 /// leader's.
 #[test]
-fn zab_4_truncation_and_what_follows_are_one_step() {
+fn zab_4_a_follower_truncates_its_log_and_appends_the_leaders_entries_atomically() {
     let mut stage = Stage::new(1);
     let one = body("one");
     let two = body("two");
@@ -128,7 +128,7 @@ fn zab_4_truncation_and_what_follows_are_one_step() {
 
 /// GEN-13: a rewritten journal restores the same state.
 #[test]
-fn gen_13_a_journal_that_began_anew_says_the_same() {
+fn gen_13_a_compacted_journal_restores_the_same_epochs_and_log() {
     let limits = Limits { journal_bytes: 2_000, window: 12, in_flight: 6, ..Limits::default() };
     let mut stage = Stage::of(3, 1, limits);
     stage.take(0, 3, Basis::Diff(Point::default()), Vec::new());
@@ -151,7 +151,7 @@ fn gen_13_a_journal_that_began_anew_says_the_same() {
 
 /// Followers take no part in elections. So a member that does not hear its leader cannot depose it.
 #[test]
-fn who_follows_is_not_disturbed_by_who_looks() {
+fn a_follower_ignores_election_votes() {
     let mut stage = Stage::new(1);
     stage.take(0, 1, Basis::Diff(Point::default()), Vec::new());
     stage.take_said();

@@ -121,12 +121,12 @@ where
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn multi_paxos_decides_once_wherever_power_is_cut() {
+fn multi_paxos_is_safe_with_a_power_cut_at_any_point() {
     explore::<Paxos>(asked_for(bounds(2, 1)));
 }
 
 #[test]
-fn multi_paxos_decides_once_under_three_timeouts() {
+fn multi_paxos_is_safe_with_up_to_three_timeouts() {
     explore::<Paxos>(bounds(3, 0));
 }
 
@@ -140,7 +140,7 @@ fn multi_paxos_fills_gaps_in_two_slots() {
 /// If a mutant survives, the exploration does not cover what it claims.
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn the_wrong_lines_of_multi_paxos_are_found() {
+fn the_safety_mutants_of_multi_paxos_are_found() {
     for (mutant, rule, power_cuts) in [
         ("gen-1-send-before-persist", AGREEMENT, 1),
         ("mpx-1-ballot-reuse", AGREEMENT, 1),
@@ -156,7 +156,7 @@ fn the_wrong_lines_of_multi_paxos_are_found() {
 
 /// Bugs in the order, in promises with several parts and in gaps need a second slot.
 #[test]
-fn the_wrong_lines_of_two_slots_are_found() {
+fn the_multi_paxos_mutants_that_need_two_slots_are_found() {
     for (mutant, rule) in [("mpx-3-truncated-promise", ONE_DECISION), ("delivered-out-of-order", MEMORY)] {
         hunt::<Paxos>(Bounds { slots: 2, candidates: 2, ..bounds(2, 0) }, mutant, rule);
     }
@@ -165,12 +165,12 @@ fn the_wrong_lines_of_two_slots_are_found() {
 /// Two members compete for the vote of a third, in as many epochs as three timeouts allow.
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn zab_commits_once_under_three_timeouts() {
+fn zab_is_safe_with_up_to_three_timeouts() {
     explore::<Zab>(asked_for(Bounds { candidates: 2, ..bounds(3, 0) }));
 }
 
 #[test]
-fn the_wrong_lines_of_zab_are_found() {
+fn the_safety_mutants_of_zab_are_found() {
     for (mutant, rule, timeouts, power_cuts) in [
         ("zab-10-one-fewer", AGREEMENT, 3, 0),
         ("zab-3-forget-accepted", PROMISES, 1, 1),
@@ -188,11 +188,11 @@ fn two_proposers(power_cuts: u8) -> Bounds {
 }
 
 #[test]
-fn fast_paxos_decides_once_however_two_payloads_collide() {
+fn fast_paxos_is_safe_in_every_collision_of_two_payloads() {
     explore::<FastPaxos>(asked_for(two_proposers(0)));
 }
 
 #[test]
-fn the_wrong_lines_of_fast_paxos_are_found() {
+fn the_safety_mutants_of_fast_paxos_are_found() {
     hunt::<FastPaxos>(two_proposers(1), "fpx-4-forget-vote", PROMISES);
 }

@@ -142,7 +142,7 @@ fn two_byzantine_members_cause_a_fork() {
 
 #[test]
 #[should_panic(expected = "the search misses the state")]
-fn random_runs_notice_a_state_that_the_search_lacks() {
+fn random_runs_detect_a_state_that_the_exhaustive_search_missed() {
     let mut search = Search::<Pbft, 3>::new(ONE_VIEW, &[0]);
     search.run().unwrap();
     for seed in 0..100 {
@@ -151,7 +151,7 @@ fn random_runs_notice_a_state_that_the_search_lacks() {
 }
 
 #[test]
-fn each_rule_catches_a_mutant() {
+fn each_checked_invariant_detects_a_mutant() {
     for hunt in [hunt::<Pbft>, hunt::<Bpcon>] {
         hunt("gen-1-send-before-persist", ONE_VIEW, 0, Durability);
         hunt("gen-7-duplicate-signer", ONE_VIEW, 0, Agreement);
