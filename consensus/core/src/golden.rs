@@ -79,7 +79,7 @@ where
     samples.into_iter().map(line).collect()
 }
 
-fn of_pbft() -> Vec<String> {
+fn pbft_lines() -> Vec<String> {
     use pbft::messages::{
         CarriedOver, Choice, Decision, NewView, Phase, Prepared, ViewChange, ViewStatus, Vote,
     };
@@ -124,7 +124,7 @@ fn of_pbft() -> Vec<String> {
     [messages, lines("record of pbft", records, agreement::Record::Pbft)].concat()
 }
 
-fn of_paxos() -> Vec<String> {
+fn paxos_lines() -> Vec<String> {
     use paxos::messages::{Promise, SyncStatus, Vote};
     use paxos::{Ballot, Message, Record};
 
@@ -160,7 +160,7 @@ fn of_paxos() -> Vec<String> {
     [messages, lines("record of paxos", records, agreement::Record::Paxos)].concat()
 }
 
-fn of_zab() -> Vec<String> {
+fn zab_lines() -> Vec<String> {
     use zab::messages::{Basis, Entry, SyncStatus, Vote};
     use zab::{Message, Point, Record, State, ZabEpoch, Zxid};
 
@@ -206,7 +206,7 @@ fn of_zab() -> Vec<String> {
     [messages, lines("record of zab", records, agreement::Record::Zab)].concat()
 }
 
-fn of_fast_paxos() -> Vec<String> {
+fn fast_paxos_lines() -> Vec<String> {
     use fast_paxos::messages::{Promise, Vote};
     use fast_paxos::{Ballot, Message, Record, Round};
 
@@ -245,7 +245,7 @@ fn of_fast_paxos() -> Vec<String> {
     [messages, lines("record of fast-paxos", records, agreement::Record::FastPaxos)].concat()
 }
 
-fn of_epaxos() -> Vec<String> {
+fn epaxos_lines() -> Vec<String> {
     use epaxos::messages::{Command, Cut, Id, Kind, Phase, State, Value};
     use epaxos::{Ballot, Message, Record, Vertex};
 
@@ -297,7 +297,7 @@ fn of_epaxos() -> Vec<String> {
     [messages, lines("record of epaxos", records, agreement::Record::EPaxos)].concat()
 }
 
-fn of_bpcon() -> Vec<String> {
+fn bpcon_lines() -> Vec<String> {
     use bpcon::messages::{
         CarriedOver, Choice, Decision, NewBallot, Phase, Promise, Proof, ViewStatus, Vote,
     };
@@ -376,7 +376,7 @@ fn mined_block() -> Block {
     Block { header, commitment, transactions: Vec::new() }
 }
 
-fn of_pow() -> Vec<String> {
+fn pow_lines() -> Vec<String> {
     use pow::{Body, Message, Record, Work};
 
     let block_hash = statement().block_hash;
@@ -401,9 +401,17 @@ fn of_pow() -> Vec<String> {
 
 #[test]
 fn messages_and_journal_records_match_their_golden_encodings() {
-    let found = [of_pbft(), of_paxos(), of_zab(), of_fast_paxos(), of_bpcon(), of_epaxos(), of_pow()]
-        .concat()
-        .join("\n")
+    let found = [
+        pbft_lines(),
+        paxos_lines(),
+        zab_lines(),
+        fast_paxos_lines(),
+        bpcon_lines(),
+        epaxos_lines(),
+        pow_lines(),
+    ]
+    .concat()
+    .join("\n")
         + "\n";
     assert!(found == include_str!("golden.txt"), "the bytes are now:\n{found}");
 }

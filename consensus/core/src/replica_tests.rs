@@ -7,7 +7,7 @@ use crate::protocol::{Peer, Verified};
 use synod_types::{BlockHash, Position};
 
 #[derive(Debug, Clone, PartialEq, serde::Serialize, serde::Deserialize)]
-enum Word {
+enum VoterMessage {
     Vote(u64),
     Hint(u64),
 }
@@ -20,7 +20,7 @@ struct Voter {
 impl Protocol for Voter {
     const NAME: &'static str = "voter";
     type Config = ();
-    type Message = Word;
+    type Message = VoterMessage;
     type Record = u64;
     type History = ();
     type Job = ();
@@ -28,12 +28,12 @@ impl Protocol for Voter {
     type Event = ();
     type Fault = String;
 
-    fn check(_: &(), _: Peer, message: Word) -> Result<Verified<Word>, String> {
+    fn check(_: &(), _: Peer, message: VoterMessage) -> Result<Verified<VoterMessage>, String> {
         Ok(Verified::new(message))
     }
 
-    fn is_promise_free(message: &Word) -> bool {
-        matches!(message, Word::Hint(_))
+    fn is_promise_free(message: &VoterMessage) -> bool {
+        matches!(message, VoterMessage::Hint(_))
     }
 
     fn recover((): (), voted: Vec<u64>, (): (), _: &mut Context<'_, Self>) -> Self {
@@ -47,8 +47,8 @@ impl Protocol for Voter {
             context.persist(number);
             self.voted.push(number);
         }
-        context.broadcast(Word::Hint(number));
-        context.broadcast(Word::Vote(number));
+        context.broadcast(VoterMessage::Hint(number));
+        context.broadcast(VoterMessage::Vote(number));
     }
 
     fn wake_at(&self) -> Option<Time> {
@@ -90,7 +90,7 @@ fn step(replica: &mut Replica<Voter>, number: u64) {
     replica.step(Input::Done(number), Time(0), UnixMillis(0));
 }
 
-fn sent(replica: &mut Replica<Voter>) -> Vec<Word> {
+fn sent(replica: &mut Replica<Voter>) -> Vec<VoterMessage> {
     std::iter::from_fn(|| replica.next_effect())
         .map(|effect| match effect {
             Effect::Broadcast(word) => word,
@@ -100,22 +100,22 @@ fn sent(replica: &mut Replica<Voter>) -> Vec<Word> {
 }
 
 /// A vote leaves once its frame is durable. A hint does not wait.
-fn a_vote_waits_for_its_frame() {
+fn assert_vote_waits_for_its_frame() {
     let mut journal = MemoryJournal::default();
     let mut replica = start(&journal);
     step(&mut replica, 2);
-    assert_eq!(sent(&mut replica), [Word::Hint(2)], "only what promises nothing leaves at once");
+    assert_eq!(sent(&mut replica), [VoterMessage::Hint(2)], "only what promises nothing leaves at once");
     journal.written.push(replica.take_frame().unwrap());
     replica.durable(&Durable::proven_by(&journal));
     assert_eq!(sent(&mut replica), [], "written is not durable");
     journal.synced = 1;
     replica.durable(&Durable::proven_by(&journal));
-    assert_eq!(sent(&mut replica), [Word::Vote(2)]);
+    assert_eq!(sent(&mut replica), [VoterMessage::Vote(2)]);
 }
 
 #[test]
 fn gen_1_a_vote_is_sent_only_after_its_journal_frame_is_durable() {
-    a_vote_waits_for_its_frame();
+    assert_vote_waits_for_its_frame();
 }
 
 #[test]
@@ -131,13 +131,13 @@ fn gen_1_steps_keep_their_order_and_share_the_next_frame() {
     sent(&mut replica);
     journal.synced = 1;
     replica.durable(&Durable::proven_by(&journal));
-    assert_eq!(sent(&mut replica), [Word::Vote(2)]);
+    assert_eq!(sent(&mut replica), [VoterMessage::Vote(2)]);
     let group = replica.take_frame().unwrap();
     assert_eq!((group.number, group.records.as_slice()), (FrameNumber(2), [4, 6].as_slice()));
     journal.written.push(group);
     journal.synced = 2;
     replica.durable(&Durable::proven_by(&journal));
-    assert_eq!(sent(&mut replica), [Word::Vote(4), Word::Vote(5), Word::Vote(6)]);
+    assert_eq!(sent(&mut replica), [VoterMessage::Vote(4), VoterMessage::Vote(5), VoterMessage::Vote(6)]);
 }
 
 #[test]
@@ -145,15 +145,15 @@ fn gen_1_a_step_without_records_waits_only_for_its_predecessors() {
     let journal = MemoryJournal::default();
     let mut replica = start(&journal);
     step(&mut replica, 3);
-    assert_eq!(sent(&mut replica), [Word::Hint(3), Word::Vote(3)]);
+    assert_eq!(sent(&mut replica), [VoterMessage::Hint(3), VoterMessage::Vote(3)]);
     step(&mut replica, 2);
     step(&mut replica, 5);
-    assert_eq!(sent(&mut replica), [Word::Hint(2), Word::Hint(5)]);
+    assert_eq!(sent(&mut replica), [VoterMessage::Hint(2), VoterMessage::Hint(5)]);
     assert_eq!(replica.sealed_steps(), 2);
 }
 
 /// After a failed write, the replica releases no effects and ignores all inputs.
-fn a_failed_write_is_the_end() {
+fn assert_failed_write_stops_replica() {
     let mut journal = MemoryJournal::default();
     let mut replica = start(&journal);
     step(&mut replica, 2);
@@ -169,7 +169,7 @@ fn a_failed_write_is_the_end() {
 
 #[test]
 fn gen_4_a_failed_write_stops_the_replica() {
-    a_failed_write_is_the_end();
+    assert_failed_write_stops_replica();
 }
 
 #[test]
@@ -198,13 +198,13 @@ fn a_durability_proof_from_another_journal_panics() {
 #[cfg(feature = "mutants")]
 #[test]
 fn the_send_before_persist_and_fsync_retry_mutants_are_detected() {
-    type Story = fn();
-    let table: [(&str, Story); 2] = [
-        ("gen-1-send-before-persist", a_vote_waits_for_its_frame),
-        ("gen-4-retry-fsync", a_failed_write_is_the_end),
+    type Scenario = fn();
+    let table: [(&str, Scenario); 2] = [
+        ("gen-1-send-before-persist", assert_vote_waits_for_its_frame),
+        ("gen-4-retry-fsync", assert_failed_write_stops_replica),
     ];
-    for (mutant, story) in table {
-        let survived = std::panic::catch_unwind(|| synod_types::mutant::with(mutant, story)).is_ok();
+    for (mutant, scenario) in table {
+        let survived = std::panic::catch_unwind(|| synod_types::mutant::with(mutant, scenario)).is_ok();
         assert!(!survived, "{mutant} survived");
     }
 }

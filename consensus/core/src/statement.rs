@@ -26,20 +26,24 @@ pub struct Described {
 }
 
 /// A protocol's names for a view and for the messages of a view change.
-struct Words {
+struct ProtocolTerms {
     view: &'static str,
     change: &'static str,
     beginning: &'static str,
 }
 
-const PBFT: Words = Words { view: "view", change: "VIEW-CHANGE", beginning: "NEW-VIEW" };
-const BPCON: Words = Words { view: "ballot", change: "PROMISE", beginning: "NEW-BALLOT" };
+const PBFT: ProtocolTerms = ProtocolTerms { view: "view", change: "VIEW-CHANGE", beginning: "NEW-VIEW" };
+const BPCON: ProtocolTerms = ProtocolTerms { view: "ballot", change: "PROMISE", beginning: "NEW-BALLOT" };
 
 /// Describes a statement; `None` if it is of an unknown kind, or malformed.
 pub fn describe(statement: &SignedStatement) -> Option<Described> {
     attestation(statement)
-        .or_else(|| in_view::<pbft::messages::Phase, pbft::messages::CarriedOver>(statement, &PBFT))
-        .or_else(|| in_view::<bpcon::messages::Phase, bpcon::messages::CarriedOver>(statement, &BPCON))
+        .or_else(|| {
+            describe_view_statement::<pbft::messages::Phase, pbft::messages::CarriedOver>(statement, &PBFT)
+        })
+        .or_else(|| {
+            describe_view_statement::<bpcon::messages::Phase, bpcon::messages::CarriedOver>(statement, &BPCON)
+        })
 }
 
 fn decode<T: Serialize + DeserializeOwned>(statement: &SignedStatement) -> Option<T> {
@@ -63,9 +67,9 @@ fn attestation(statement: &SignedStatement) -> Option<Described> {
     Some(Described { kind: "ATTESTATION".to_owned(), fields })
 }
 
-fn in_view<P: Phase, C: Carried + DeserializeOwned>(
+fn describe_view_statement<P: Phase, C: Carried + DeserializeOwned>(
     statement: &SignedStatement,
-    words: &Words,
+    words: &ProtocolTerms,
 ) -> Option<Described> {
     let tag = &statement.tag[..];
     if let Some(phase) = P::ALL.into_iter().find(|phase| phase.tag() == tag) {
@@ -108,7 +112,7 @@ mod tests {
     use crate::committee::Attestation;
     use crate::committee::stage::body;
 
-    fn told(statement: &SignedStatement) -> String {
+    fn summary(statement: &SignedStatement) -> String {
         let Described { kind, fields } = describe(statement).unwrap();
         let fields =
             fields.into_iter().map(|(name, value)| format!("{name} {}", value.get(..4).unwrap_or(&value)));
@@ -121,12 +125,12 @@ mod tests {
         let one = choice(2, 7, &body("one"));
         let digest = one.digest.unwrap().to_string()[..4].to_owned();
         let votes = of_votes(&stage.vote(0, Phase::Echo, one), &stage.vote(0, Phase::Echo, null(2, 7)));
-        assert_eq!(told(&votes.first), format!("ECHO: ballot 2, slot 7, payload {digest}"));
-        assert_eq!(told(&votes.second), "ECHO: ballot 2, slot 7, payload none");
+        assert_eq!(summary(&votes.first), format!("ECHO: ballot 2, slot 7, payload {digest}"));
+        assert_eq!(summary(&votes.second), "ECHO: ballot 2, slot 7, payload none");
 
         let promise = stage.promise(2, 3, vec![stage.proof(one)]);
         let forgotten = of_forgotten(&promise, &stage.vote(2, Phase::Accept, one));
-        assert_eq!(told(&forgotten.first), format!("PROMISE: ballot 3, certified 0, slot 7 {digest}"));
+        assert_eq!(summary(&forgotten.first), format!("PROMISE: ballot 3, certified 0, slot 7 {digest}"));
 
         let begun = stage.new_ballot(1, &[]);
         let other = NewBallot { pre_prepares: vec![stage.pre_prepare(null(1, 1))], ..begun.clone() };

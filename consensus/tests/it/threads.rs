@@ -52,12 +52,12 @@ impl Atomic for Word {
 }
 
 /// A process that crashes after `left` operations.
-struct Mortal<M> {
+struct CrashingMemory<M> {
     memory: M,
     left: usize,
 }
 
-impl<M: Memory> Memory for Mortal<M> {
+impl<M: Memory> Memory for CrashingMemory<M> {
     fn apply(&mut self, word: usize, operation: Operation) -> Answer {
         self.left = self.left.checked_sub(1).ok_or(Stopped::Crashed)?;
         self.memory.apply(word, operation)
@@ -83,7 +83,7 @@ fn run(name: &str, algorithm: Algorithm, lives: &'static [usize], judge: fn(&[An
         let words: Arc<Vec<Word>> = Arc::new((0..4).map(|_| Word(AtomicU64::new(0))).collect());
         let threads = lives.iter().enumerate().map(|(me, left)| {
             let words = words.clone();
-            thread::spawn(move || algorithm(&mut Mortal { memory: Shared(&words), left: *left }, me))
+            thread::spawn(move || algorithm(&mut CrashingMemory { memory: Shared(&words), left: *left }, me))
         });
         let threads: Vec<_> = threads.collect();
         let answers: Vec<Answer> = threads.into_iter().map(|thread| thread.join().unwrap()).collect();
@@ -93,61 +93,86 @@ fn run(name: &str, algorithm: Algorithm, lives: &'static [usize], judge: fn(&[An
 }
 
 /// All threads that decided have decided the same proposal.
-fn agree(answers: &[Answer]) {
+fn assert_agreement(answers: &[Answer]) {
     let decided: BTreeSet<u64> = answers.iter().filter_map(|answer| answer.ok()).collect();
     assert!(decided.len() <= 1, "two decisions: {answers:?}");
     assert!(decided.iter().all(|value| (10..10 + answers.len() as u64).contains(value)), "{answers:?}");
 }
 
 /// The threads agree, and the last one, which never crashes, has decided.
-fn agree_and_end(answers: &[Answer]) {
-    agree(answers);
+fn assert_agreement_and_termination(answers: &[Answer]) {
+    assert_agreement(answers);
     assert!(answers.last().unwrap().is_ok(), "no decision: {answers:?}");
 }
 
 /// Whether a run goes wrong under a mutant.
-fn dies(id: &str, body: impl FnOnce()) -> bool {
+fn fails_under_mutant(id: &str, body: impl FnOnce()) -> bool {
     mutant::with(id, || catch_unwind(AssertUnwindSafe(body))).is_err()
 }
 
-fn swapping(memory: &mut dyn Memory, me: usize) -> Answer {
+fn decide_by_compare_and_swap(memory: &mut dyn Memory, me: usize) -> Answer {
     compare_and_swap::decide(memory, me, 10 + me as u64)
 }
 
 #[test]
 fn shm_3_compare_and_swap_consensus_tolerates_crashes_and_fails_with_relaxed_ordering() {
     // Three operations are enough for each thread in every interleaving: the algorithm is wait-free.
-    run("compare-and-swap", swapping, &[3, 3], agree_and_end);
-    run("compare-and-swap, three threads", swapping, &[3, 3, 3], agree_and_end);
+    run("compare-and-swap", decide_by_compare_and_swap, &[3, 3], assert_agreement_and_termination);
+    run(
+        "compare-and-swap, three threads",
+        decide_by_compare_and_swap,
+        &[3, 3, 3],
+        assert_agreement_and_termination,
+    );
     for crash in 0..3 {
         let lives: &'static [usize] = [&[0, 3], &[1, 3], &[2, 3]][crash];
-        run("compare-and-swap with a crash", swapping, lives, agree_and_end);
+        run(
+            "compare-and-swap with a crash",
+            decide_by_compare_and_swap,
+            lives,
+            assert_agreement_and_termination,
+        );
     }
-    assert!(dies("shm-3-relaxed", || run("relaxed", swapping, &[3, 3], agree_and_end)));
+    assert!(fails_under_mutant("shm-3-relaxed", || run(
+        "relaxed",
+        decide_by_compare_and_swap,
+        &[3, 3],
+        assert_agreement_and_termination
+    )));
 }
 
 #[test]
 fn two_threads_decide_by_test_and_set() {
     let algorithm: Algorithm = |memory, me| two::decide(memory, two::Object::TestAndSet, me, 10 + me as u64);
-    run("test-and-set", algorithm, &[3, 3], agree_and_end);
-    assert!(dies("shm-3-relaxed", || run("relaxed", algorithm, &[3, 3], agree_and_end)));
+    run("test-and-set", algorithm, &[3, 3], assert_agreement_and_termination);
+    assert!(fails_under_mutant("shm-3-relaxed", || run(
+        "relaxed",
+        algorithm,
+        &[3, 3],
+        assert_agreement_and_termination
+    )));
 }
 
-fn locking(memory: &mut dyn Memory, me: usize) -> Answer {
+fn decide_by_lock(memory: &mut dyn Memory, me: usize) -> Answer {
     lock::decide(memory, 10 + me as u64)
 }
 
 /// SHM-2. The first thread takes the lock, looks, writes, and never gives the lock back.
 #[test]
 fn shm_2_lock_based_consensus_is_safe_but_blocks_if_the_holder_crashes() {
-    run("lock", locking, &[usize::MAX, usize::MAX], agree_and_end);
-    run("lock, the holder crashes", locking, &[2, 8], |answers| {
-        agree(answers);
+    run("lock", decide_by_lock, &[usize::MAX, usize::MAX], assert_agreement_and_termination);
+    run("lock, the holder crashes", decide_by_lock, &[2, 8], |answers| {
+        assert_agreement(answers);
         assert_eq!(answers[0], Err(Stopped::Crashed));
     });
-    let blocked = catch_unwind(|| run("lock", locking, &[2, 8], agree_and_end));
+    let blocked = catch_unwind(|| run("lock", decide_by_lock, &[2, 8], assert_agreement_and_termination));
     assert!(blocked.is_err(), "the other thread waits for ever");
-    assert!(dies("shm-2-look-then-lock", || run("lock", locking, &[9, 9], agree)));
+    assert!(fails_under_mutant("shm-2-look-then-lock", || run(
+        "lock",
+        decide_by_lock,
+        &[9, 9],
+        assert_agreement
+    )));
 }
 
 #[test]
@@ -156,9 +181,14 @@ fn a_versioned_register_is_safe_if_a_thread_crashes() {
         let decided = versioned::attempt(memory, &[0], 1 + me as u16, 10 + me as u32)?;
         decided.map(u64::from).ok_or(Stopped::Crashed)
     };
-    run("versioned", algorithm, &[20, 20], agree);
-    run("versioned with a crash", algorithm, &[3, 20], agree);
-    assert!(dies("versioned-late-write", || run("versioned", algorithm, &[20, 20], agree)));
+    run("versioned", algorithm, &[20, 20], assert_agreement);
+    run("versioned with a crash", algorithm, &[3, 20], assert_agreement);
+    assert!(fails_under_mutant("versioned-late-write", || run(
+        "versioned",
+        algorithm,
+        &[20, 20],
+        assert_agreement
+    )));
 }
 
 /// ABA: thread 0 is slow to propose in decision 0, and thread 1 opens the same word for decision 1 meanwhile.
@@ -174,6 +204,11 @@ fn shm_4_a_reused_atomic_word_has_no_aba_problem() {
         let second = reused::decide(memory, next, 10)?.unwrap();
         Ok(second.into())
     };
-    run("reused word", algorithm, &[9, 9], agree_and_end);
-    assert!(dies("shm-4-no-number", || run("reused word", algorithm, &[9, 9], agree_and_end)));
+    run("reused word", algorithm, &[9, 9], assert_agreement_and_termination);
+    assert!(fails_under_mutant("shm-4-no-number", || run(
+        "reused word",
+        algorithm,
+        &[9, 9],
+        assert_agreement_and_termination
+    )));
 }

@@ -30,7 +30,7 @@ use crate::time::Time;
 use crate::zab::{self, Zab};
 
 /// The maximum size of an encoded message of any protocol, in bytes.
-pub const MESSAGE_LIMIT: usize = largest(&[
+pub const MESSAGE_LIMIT: usize = largest_limit(&[
     pbft::MESSAGE_LIMIT,
     paxos::MESSAGE_LIMIT,
     zab::MESSAGE_LIMIT,
@@ -39,11 +39,11 @@ pub const MESSAGE_LIMIT: usize = largest(&[
     epaxos::MESSAGE_LIMIT,
 ]) + 16;
 
-const fn largest(limits: &[usize]) -> usize {
+const fn largest_limit(limits: &[usize]) -> usize {
     match limits {
         [] => 0,
         [first, rest @ ..] => {
-            let other = largest(rest);
+            let other = largest_limit(rest);
             if *first > other { *first } else { other }
         }
     }
@@ -228,7 +228,7 @@ impl Config {
 
     /// Wraps a certificate in a message of the active protocol, to send to a lagging member.
     pub fn certified(&self, certificate: Certificate) -> Message {
-        each!(Config: self, _config of P => P::wrap(CommitteeMessage::certified(certificate)))
+        each!(Config: self, _config of P => P::wrap_message(CommitteeMessage::certified(certificate)))
     }
 }
 
@@ -290,39 +290,39 @@ impl Agreement {
 /// Converts one consensus protocol's state machine, messages and journal records to and from the enums that
 /// cover all protocols.
 trait WrappedProtocol: CommitteeProtocol {
-    fn machine(self) -> Agreement;
-    fn wrap(message: Self::Message) -> Message;
-    fn record(record: Self::Record) -> Record;
+    fn into_agreement(self) -> Agreement;
+    fn wrap_message(message: Self::Message) -> Message;
+    fn wrap_record(record: Self::Record) -> Record;
     /// Unwraps a message of this protocol. Returns `None` for another protocol's message.
-    fn own(message: Message) -> Option<Self::Message>;
-    fn as_own(message: &Message) -> Option<&Self::Message>;
-    fn own_record(record: Record) -> Option<Self::Record>;
+    fn unwrap_message(message: Message) -> Option<Self::Message>;
+    fn unwrap_message_ref(message: &Message) -> Option<&Self::Message>;
+    fn unwrap_record(record: Record) -> Option<Self::Record>;
 }
 
 macro_rules! member {
     ($module:ident::$protocol:ident) => {
         impl WrappedProtocol for $protocol {
-            fn machine(self) -> Agreement {
+            fn into_agreement(self) -> Agreement {
                 Agreement::$protocol(Box::new(self))
             }
 
-            fn wrap(message: $module::Message) -> Message {
+            fn wrap_message(message: $module::Message) -> Message {
                 Message::$protocol(message)
             }
 
-            fn record(record: $module::Record) -> Record {
+            fn wrap_record(record: $module::Record) -> Record {
                 Record::$protocol(record)
             }
 
-            fn own(message: Message) -> Option<$module::Message> {
+            fn unwrap_message(message: Message) -> Option<$module::Message> {
                 if let Message::$protocol(message) = message { Some(message) } else { None }
             }
 
-            fn as_own(message: &Message) -> Option<&$module::Message> {
+            fn unwrap_message_ref(message: &Message) -> Option<&$module::Message> {
                 if let Message::$protocol(message) = message { Some(message) } else { None }
             }
 
-            fn own_record(record: Record) -> Option<$module::Record> {
+            fn unwrap_record(record: Record) -> Option<$module::Record> {
                 if let Record::$protocol(record) = record { Some(record) } else { None }
             }
         }
@@ -337,7 +337,7 @@ member!(bpcon::Bpcon);
 member!(epaxos::EPaxos);
 
 /// Runs a step of protocol `P`, and forwards the step's records and effects to the outer context.
-fn within<P: WrappedProtocol, T>(
+fn run_in_inner_context<P: WrappedProtocol, T>(
     outer: &mut Context<'_, Agreement>,
     step: impl FnOnce(&mut Context<'_, P>) -> T,
 ) -> T {
@@ -348,22 +348,22 @@ fn within<P: WrappedProtocol, T>(
     let wall = outer.wall();
     let mut inner = Context::new(now, wall, outer.random(), &mut records, &mut restates, &mut effects);
     let result = step(&mut inner);
-    let records = records.into_iter().map(P::record);
+    let records = records.into_iter().map(P::wrap_record);
     if restates {
         outer.restate(records.collect());
     } else {
         records.for_each(|record| outer.persist(record));
     }
     for effect in effects {
-        outer.effect(widen::<P>(effect));
+        outer.effect(wrap_effect::<P>(effect));
     }
     result
 }
 
-fn widen<P: WrappedProtocol>(effect: Effect<P>) -> Effect<Agreement> {
+fn wrap_effect<P: WrappedProtocol>(effect: Effect<P>) -> Effect<Agreement> {
     match effect {
-        Effect::Send { to, message } => Effect::Send { to, message: P::wrap(message) },
-        Effect::Broadcast(message) => Effect::Broadcast(P::wrap(message)),
+        Effect::Send { to, message } => Effect::Send { to, message: P::wrap_message(message) },
+        Effect::Broadcast(message) => Effect::Broadcast(P::wrap_message(message)),
         Effect::Append { position, block_hash, body, digest, settled } => {
             Effect::Append { position, block_hash, body, digest, settled }
         }
@@ -377,10 +377,10 @@ fn widen<P: WrappedProtocol>(effect: Effect<P>) -> Effect<Agreement> {
 }
 
 /// Converts an input to the input type of protocol `P`. Returns `None` for another protocol's message.
-fn narrow<P: WrappedProtocol>(input: Input<Agreement>) -> Option<Input<P>> {
+fn unwrap_input<P: WrappedProtocol>(input: Input<Agreement>) -> Option<Input<P>> {
     Some(match input {
         Input::Message { from, message } => {
-            Input::Message { from, message: Verified::new(P::own(message.into_inner())?) }
+            Input::Message { from, message: Verified::new(P::unwrap_message(message.into_inner())?) }
         }
         Input::Connected(peer) => Input::Connected(peer),
         Input::Disconnected(peer) => Input::Disconnected(peer),
@@ -404,10 +404,10 @@ fn check<P: WrappedProtocol>(
         if mutant!("certificate-of-one-ordering") { None } else { message.as_certified().cloned() };
     let message = match certificate {
         Some(certificate) => CommitteeMessage::certified(certificate),
-        None => P::own(message).ok_or(Fault::OtherProtocol)?,
+        None => P::unwrap_message(message).ok_or(Fault::OtherProtocol)?,
     };
     let verified = P::check(config, from, message)?;
-    Ok(Verified::new(P::wrap(verified.into_inner())))
+    Ok(Verified::new(P::wrap_message(verified.into_inner())))
 }
 
 fn recover<P: WrappedProtocol>(
@@ -416,13 +416,13 @@ fn recover<P: WrappedProtocol>(
     history: History,
     context: &mut Context<'_, Agreement>,
 ) -> P {
-    let records = records.into_iter().filter_map(P::own_record).collect();
-    within(context, |inner| P::recover(config, records, history, inner))
+    let records = records.into_iter().filter_map(P::unwrap_record).collect();
+    run_in_inner_context(context, |inner| P::recover(config, records, history, inner))
 }
 
 fn step<P: WrappedProtocol>(machine: &mut P, input: Input<Agreement>, context: &mut Context<'_, Agreement>) {
-    if let Some(input) = narrow(input) {
-        within(context, |inner| machine.step(input, inner));
+    if let Some(input) = unwrap_input(input) {
+        run_in_inner_context(context, |inner| machine.step(input, inner));
     }
 }
 
@@ -445,7 +445,7 @@ impl Protocol for Agreement {
     /// True if the message is worth verifying. Another protocol's message always passes, so that `check` can
     /// report the fault.
     fn awaits(config: &Config, message: &Message) -> bool {
-        each!(Config: config, config of P => P::as_own(message).is_none_or(|own| P::awaits(config, own)))
+        each!(Config: config, config of P => P::unwrap_message_ref(message).is_none_or(|own| P::awaits(config, own)))
     }
 
     fn is_promise_free(message: &Message) -> bool {
@@ -458,7 +458,7 @@ impl Protocol for Agreement {
         history: History,
         context: &mut Context<'_, Self>,
     ) -> Self {
-        each!(Config: config, config of P => recover::<P>(*config, records, history, context).machine())
+        each!(Config: config, config of P => recover::<P>(*config, records, history, context).into_agreement())
     }
 
     fn step(&mut self, input: Input<Self>, context: &mut Context<'_, Self>) {
@@ -505,7 +505,7 @@ mod tests {
 
     /// Returns a non-voting node's configuration for the given protocol, and a certificate signed by its
     /// committee.
-    fn under((ordering, model): (&str, FaultModel)) -> (Config, Certificate) {
+    fn learner_config_and_certificate((ordering, model): (&str, FaultModel)) -> (Config, Certificate) {
         let keys: Vec<_> = (1..=4).map(|seed| SecretKey::from_seed(&[seed; 32])).collect();
         let member = |key: &SecretKey| Member::new(key.public().to_string()[..8].to_owned(), key.public());
         let members = keys.iter().map(member).collect();
@@ -534,7 +534,7 @@ mod tests {
     #[test]
     fn only_valid_certificates_are_accepted_in_messages_of_another_protocol() {
         for ordering in ORDERINGS {
-            let (config, certificate) = under(ordering);
+            let (config, certificate) = learner_config_and_certificate(ordering);
             for (sender, _) in ORDERINGS {
                 let message = Message::certified(sender, certificate.clone());
                 let checked = Agreement::check(&config, Peer(9), message).unwrap().into_inner();
@@ -544,7 +544,7 @@ mod tests {
             forged.statement.height = Height(11);
             assert!(Agreement::check(&config, Peer(9), Message::certified("zab", forged)).is_err());
         }
-        let (config, _) = under(ORDERINGS[1]);
+        let (config, _) = learner_config_and_certificate(ORDERINGS[1]);
         let vote = Message::Zab(zab::Message::AskBody { digest: B256::ZERO });
         assert_eq!(Agreement::check(&config, Peer(1), vote).unwrap_err(), Fault::OtherProtocol);
     }
@@ -553,7 +553,7 @@ mod tests {
     /// sent in one of these.
     #[test]
     fn a_certificate_is_sent_in_a_message_type_that_old_releases_can_decode() {
-        let (_, certificate) = under(ORDERINGS[3]);
+        let (_, certificate) = learner_config_and_certificate(ORDERINGS[3]);
         assert!(matches!(Message::certified("fast-paxos", certificate.clone()), Message::Pbft(_)));
         assert!(matches!(Message::certified("zab", certificate), Message::Zab(_)));
     }

@@ -117,7 +117,7 @@ impl<V> LeaderElection<V> {
     /// Starts a pre-vote to find out whether a quorum has lost contact with the leader. Returns the ballot if
     /// Paxos phase 1 may begin immediately. A member that is missing final blocks starts no pre-vote until it
     /// has caught up.
-    pub(crate) fn probe<P: BallotProtocol>(
+    pub(crate) fn start_pre_vote<P: BallotProtocol>(
         &mut self,
         common: &Common,
         cx: &mut Context<'_, P>,
@@ -266,7 +266,7 @@ impl<V> LeaderElection<V> {
 
     /// Handles the ballot in a leader's message, and returns whether this member follows that leader. Raises
     /// the promised ballot to the leader's ballot (MPX-2).
-    pub(crate) fn follow<P: BallotProtocol>(
+    pub(crate) fn try_follow<P: BallotProtocol>(
         &mut self,
         from: MemberIndex,
         ballot: Ballot,
@@ -384,8 +384,8 @@ impl<V> LeaderElection<V> {
 
     /// Resets the election timeout's back-off. Called when a decided log slot has been passed to the ledger
     /// or executed.
-    pub(crate) fn made_progress(&mut self) {
-        self.timers.made_progress();
+    pub(crate) fn reset_election_back_off(&mut self) {
+        self.timers.reset_election_back_off();
     }
 
     /// Returns the time at which this member gives up on a leader that is alive but makes no progress.
@@ -421,7 +421,7 @@ impl<V> LeaderElection<V> {
             return None;
         }
         match self.role {
-            ElectionRole::Following => self.probe(common, cx).map(ElectionAction::Prepare),
+            ElectionRole::Following => self.start_pre_vote(common, cx).map(ElectionAction::Prepare),
             ElectionRole::Probing { .. } => None,
             ElectionRole::Preparing { .. } => {
                 self.attempt_failed(common, cx);
@@ -500,7 +500,7 @@ impl<V> LeaderElection<V> {
     }
 
     /// Returns the number of failed ballots and the current timeout, for the status report.
-    pub(crate) fn back_off(&self, common: &Common) -> [(&'static str, String); 2] {
+    pub(crate) fn back_off_facts(&self, common: &Common) -> [(&'static str, String); 2] {
         [
             ("failed_ballots", self.timers.failed.to_string()),
             ("timeout_ms", self.timeout_ms(common).to_string()),

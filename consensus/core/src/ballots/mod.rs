@@ -137,7 +137,7 @@ pub(crate) trait BallotProtocol: Rules {
                 leadership.on_refused(ballot, promised, common, cx);
             }
             ElectionMessage::Heartbeat(ballot) => {
-                if leadership.follow(from, ballot, common, cx) && common.votes() {
+                if leadership.try_follow(from, ballot, common, cx) && common.votes() {
                     cx.send(from.peer(), Self::election(ElectionMessage::Following(ballot)));
                 }
             }
@@ -177,7 +177,7 @@ pub(crate) trait BallotProtocol: Rules {
         let ElectionRole::Preparing { ballot, phase1 } = &mut leadership.role else { return };
         // A promise for another ballot may omit later votes. Fewer promises than a quorum may all come from
         // members that missed a chosen value. In both cases, the leader could overwrite that value.
-        if *ballot != promise.ballot || phase1.take(member, promise) < common.quorum() {
+        if *ballot != promise.ballot || phase1.add_part(member, promise) < common.quorum() {
             return;
         }
         let role = std::mem::replace(&mut leadership.role, ElectionRole::Following);
@@ -205,7 +205,7 @@ pub(crate) trait BallotProtocol: Rules {
         let (leadership, common) = self.leadership();
         if to.is_none()
             && matches!(leadership.role, ElectionRole::Probing { .. })
-            && let Some(ballot) = leadership.probe(common, cx)
+            && let Some(ballot) = leadership.start_pre_vote(common, cx)
         {
             // The ballot may be higher than in the previous probe, because of messages received since.
             self.prepare(ballot, cx);
@@ -216,7 +216,7 @@ pub(crate) trait BallotProtocol: Rules {
 
     /// Records the value that was chosen (decided) for a log slot. This member either counted a quorum of
     /// votes itself, or learned the decision from another member.
-    fn choose(&mut self, slot: Slot, digest: Option<B256>, cx: &mut Context<'_, Self>) {
+    fn record_chosen(&mut self, slot: Slot, digest: Option<B256>, cx: &mut Context<'_, Self>) {
         // Decisions for pruned or distant slots are dropped, so that memory stays bounded.
         if !self.common().is_slot_tracked(slot) {
             return;
@@ -231,7 +231,7 @@ pub(crate) trait BallotProtocol: Rules {
     fn deliver(&mut self, cx: &mut Context<'_, Self>) {
         let (leadership, common) = self.leadership();
         if common.deliver(cx) {
-            leadership.made_progress();
+            leadership.reset_election_back_off();
         }
     }
 
@@ -289,6 +289,6 @@ impl Common {
     pub(crate) fn is_slot_tracked(&self, slot: Slot) -> bool {
         let above = self.limits().window.saturating_mul(2);
         let high = self.certified().max(self.executed).0.saturating_add(above);
-        slot > self.floor() && slot.0 <= high
+        slot > self.prune_floor() && slot.0 <= high
     }
 }

@@ -79,14 +79,14 @@ impl<V: Accepted> Promise<V> {
     pub(crate) fn check(&self, committee: &Committee) -> Result<(), Fault> {
         self.ballot.check(committee)?;
         if self.part >= self.parts || self.parts > PARTS_LIMIT || self.accepted.len() > PART_LIMIT {
-            return Err(Fault::wrong("promise", "its parts are out of bounds"));
+            return Err(Fault::malformed("promise", "its parts are out of bounds"));
         }
         let mut low = self.from;
         for vote in &self.accepted {
             vote.ballot().check(committee)?;
             let slot = vote.slot();
             if slot < low || slot.0 - self.from.0 > SPAN || vote.ballot() > self.ballot {
-                return Err(Fault::wrong("promise", "a slot or a ballot is out of place"));
+                return Err(Fault::malformed("promise", "a slot or a ballot is out of place"));
             }
             low = Slot(slot.0.saturating_add(1));
         }
@@ -103,7 +103,7 @@ struct PromiseParts<V> {
 }
 
 impl<V> PromiseParts<V> {
-    fn take(&mut self, promise: Promise<V>) {
+    fn add_part(&mut self, promise: Promise<V>) {
         let [known, new] = [&self.trimmed, &promise.trimmed].map(|it| it.as_ref().map(Certificate::slot));
         // This part is left over from a promise that the sender has since replaced.
         if new < known {
@@ -138,11 +138,11 @@ impl<V> CollectedPromises<V> {
 
     /// Stores one part of a member's promise, and returns the number of members whose promises are now
     /// complete.
-    pub(crate) fn take(&mut self, member: MemberIndex, promise: Promise<V>) -> usize {
+    pub(crate) fn add_part(&mut self, member: MemberIndex, promise: Promise<V>) -> usize {
         // A promise that starts at another slot does not describe the requested slots.
         if promise.from == self.from {
             let none = || PromiseParts { expected_parts: 0, trimmed: None, received: BTreeMap::new() };
-            self.by_member.entry(member).or_insert_with(none).take(promise);
+            self.by_member.entry(member).or_insert_with(none).add_part(promise);
         }
         // An incomplete promise does not count, because its missing part may report a chosen value.
         self.by_member.values().filter(|parts| parts.is_complete()).count()

@@ -36,7 +36,7 @@ impl ElectionTimers {
     /// The duration doubles with each failed election, because the silence may come from a slow disk. Members
     /// do not vote during this wait, and the guaranteed recovery time (A6) is derived from the maximum
     /// timeout. The duration is therefore limited to a quarter of that maximum.
-    pub(crate) fn silence_ms(&self, limits: &Limits) -> u64 {
+    pub(crate) fn max_leader_silence_ms(&self, limits: &Limits) -> u64 {
         let timeout = self.timeout_ms(limits);
         if mutant!("zab-silence-like-attempts") {
             return timeout;
@@ -67,11 +67,11 @@ impl ElectionTimers {
     }
 
     pub(crate) fn schedule_heartbeat(&mut self, limits: &Limits, now: Time) {
-        self.due_at = now.plus_ms((limits.pulse_ms() / 4).max(1));
+        self.due_at = now.plus_ms((limits.base_interval_ms() / 4).max(1));
     }
 
     /// Resets the election timeout's back-off, because consensus has made progress.
-    pub(crate) fn made_progress(&mut self) {
+    pub(crate) fn reset_election_back_off(&mut self) {
         self.failed = 0;
         self.failed_at = None;
     }

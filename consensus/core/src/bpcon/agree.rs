@@ -26,7 +26,7 @@ impl Bpcon {
         if !self.common.is_buffered(slot) {
             return;
         }
-        let is_new = if self.is_under_way(ballot) {
+        let is_new = if self.is_active_ballot(ballot) {
             self.note_proposal(vote, cx)
         } else {
             // The lowest ballot above the current one is the next that can begin.
@@ -47,14 +47,14 @@ impl Bpcon {
     }
 
     /// True if `ballot` is the current ballot and this member has entered it.
-    fn is_under_way(&self, ballot: Ballot) -> bool {
+    fn is_active_ballot(&self, ballot: Ballot) -> bool {
         ballot == self.ballot && (self.is_active || mutant!("bpx-6-between-ballots"))
     }
 
     /// Stores the current ballot's proposal for a slot. Returns `false` if it contradicts the known one.
     fn note_proposal(&mut self, vote: Vote, cx: &mut Cx<'_>) -> bool {
         let state = self.slots.entry(vote.choice.slot).or_default();
-        match state.in_ballot(vote.choice.view) {
+        match state.proposal_in_ballot(vote.choice.view) {
             Some(known) if known.choice == vote.choice => true,
             // The primary has signed two proposals for one slot. The first one stays, and the pair is
             // evidence.
@@ -80,7 +80,7 @@ impl Bpcon {
 
     /// Casts the slot's ECHO and ACCEPTED votes in the current ballot if their preconditions are met.
     pub(super) fn try_vote(&mut self, slot: Slot, cx: &mut Cx<'_>) {
-        let is_under_way = self.is_under_way(self.ballot);
+        let is_under_way = self.is_active_ballot(self.ballot);
         // A vote for a ballot that this member has left, or for a slot outside the window, would be missing
         // from its PROMISE. The next primary could then replace a decided value (BPX-6).
         if is_under_way && self.common.is_in_window(slot) && !self.common.is_past_end(slot) {
@@ -93,7 +93,7 @@ impl Bpcon {
     /// until the proposed transaction batch is available (BPX-1).
     fn try_echo(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let Some(state) = self.slots.get(&slot) else { return };
-        let Some(vote) = state.in_ballot(self.ballot) else { return };
+        let Some(vote) = state.proposal_in_ballot(self.ballot) else { return };
         let is_proven = state.proof_in(self.ballot).is_some();
         let has_echoed = state.has_echoed_in(self.ballot) && !mutant!("bpx-1-echo-all");
         // If honest members echoed twice in a ballot, a Byzantine primary could get proofs for two values
@@ -109,7 +109,7 @@ impl Bpcon {
             // execute.
             Some(digest) if self.lacks_body(digest, slot, cx) => {}
             // A carried-over value may already be decided, so only a new proposal is held back for its time.
-            Some(digest) if is_new_proposal && self.is_ahead(digest, cx) => {}
+            Some(digest) if is_new_proposal && self.is_payload_from_future(digest, cx) => {}
             _ => self.echo(vote, cx),
         }
     }
@@ -127,7 +127,7 @@ impl Bpcon {
 
     /// True if a payload's timestamp is too far ahead of this member's clock. The vote on a new proposal is
     /// then delayed until the clock catches up.
-    fn is_ahead(&self, digest: B256, cx: &Cx<'_>) -> bool {
+    fn is_payload_from_future(&self, digest: B256, cx: &Cx<'_>) -> bool {
         self.common.bodies.get(digest).is_some_and(|body| body.is_ahead_of(cx.wall()))
     }
 
@@ -146,7 +146,7 @@ impl Bpcon {
         state.since.get_or_insert(cx.now());
         state.echoes.insert(echo.member, echo);
         self.send_to_primary(Message::Echo(echo), cx);
-        self.check_proven(slot, cx);
+        self.broadcast_proof_if_quorum(slot, cx);
     }
 
     /// Writes the transaction batch that this member votes for to the vote journal. Also writes the newest
@@ -171,7 +171,7 @@ impl Bpcon {
         if vote.choice.view < self.ballot {
             self.send_ballot_proof(vote.member.peer(), cx);
         } else if self.record_vote(vote, |state| &mut state.echoes, cx) {
-            self.check_proven(vote.choice.slot, cx);
+            self.broadcast_proof_if_quorum(vote.choice.slot, cx);
         }
     }
 
@@ -198,7 +198,7 @@ impl Bpcon {
 
     /// As primary, broadcasts PREPARE once a quorum has sent ECHO votes for the slot's proposal. The PREPARE
     /// carries those votes as proof.
-    fn check_proven(&mut self, slot: Slot, cx: &mut Cx<'_>) {
+    fn broadcast_proof_if_quorum(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let ballot = self.ballot;
         let quorum = self.common.quorum();
         if !self.is_active || self.common.me() != Some(self.primary()) {
@@ -207,7 +207,7 @@ impl Bpcon {
         let Some(state) = self.slots.get_mut(&slot).filter(|state| state.proof_in(ballot).is_none()) else {
             return;
         };
-        let proposal = state.in_ballot(ballot);
+        let proposal = state.proposal_in_ballot(ballot);
         if let Some(proof) = proposal.and_then(|proposal| state.gather_proof(proposal, quorum)) {
             state.proof = Some(proof.clone());
             cx.broadcast(Message::Prepare(proof));
@@ -222,7 +222,7 @@ impl Bpcon {
         if ballot < self.ballot {
             return self.send_ballot_proof(from.peer(), cx);
         }
-        if !self.is_under_way(ballot) || !self.common.is_buffered(slot) {
+        if !self.is_active_ballot(ballot) || !self.common.is_buffered(slot) {
             return;
         }
         self.note_proposal(proof.pre_prepare, cx);
@@ -259,7 +259,7 @@ impl Bpcon {
             self.persist(Record::Accepted(proof), cx);
         }
         self.send_to_primary(Message::Accepted(accepted), cx);
-        self.check_decided(slot, cx);
+        self.decide_if_quorum(slot, cx);
     }
 
     /// Counts an ACCEPTED vote. These votes normally go to the primary, and are broadcast only if the primary
@@ -270,13 +270,13 @@ impl Bpcon {
             if let Some(promise) = promise.filter(|promise| evidence::is_forgotten(&promise.content, &vote)) {
                 self.common.report_equivocation(evidence::of_forgotten(promise, &vote), cx);
             }
-            self.check_decided(vote.choice.slot, cx);
+            self.decide_if_quorum(vote.choice.slot, cx);
         }
     }
 
     /// Decides a slot once a quorum has accepted the same proposal. The primary broadcasts the commit
     /// certificate.
-    fn check_decided(&mut self, slot: Slot, cx: &mut Cx<'_>) {
+    fn decide_if_quorum(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let committee = &self.common.config.committee;
         let quorum = self.common.quorum();
         // Only a full quorum of acceptances shares an honest member with every quorum of promises (BPX-3).

@@ -25,7 +25,7 @@ impl Bpcon {
     /// complained.
     pub(super) fn act_on_complaints(&mut self, cx: &mut Cx<'_>) {
         loop {
-            self.common.progress.open_since = self.open_since();
+            self.common.progress.open_since = self.oldest_undecided_since();
             let ballot = self.ballot;
             let promises = &self.promises;
             let deadline = self.common.view_deadline(&self.timers, self.is_active);
@@ -52,7 +52,7 @@ impl Bpcon {
             return;
         }
         let Some(signer) = self.common.config.signer.clone() else { return };
-        let promise = Promise::new(&self.common.config.committee, &signer, self.carried_over());
+        let promise = Promise::new(&self.common.config.committee, &signer, self.promise_content());
         // Without this record, a restarted member would vote in the old ballot again, although its PROMISE
         // has told the next primary that its list of votes is complete.
         if !mutant!("bpx-6-forget-promise") {
@@ -60,12 +60,12 @@ impl Bpcon {
         }
         cx.broadcast(Message::Promise(promise.clone()));
         self.promises.insert(signer.index(), promise);
-        self.consider_promises(cx);
+        self.act_on_promise_quorum(cx);
     }
 
     /// Builds the content of this member's PROMISE: the newest block certificate, and its votes for the slots
     /// above that certificate.
-    fn carried_over(&self) -> CarriedOver {
+    fn promise_content(&self) -> CarriedOver {
         let low = self.common.certified();
         let last = Slot(low.0.saturating_add(self.common.limits().window));
         let open =
@@ -98,7 +98,7 @@ impl Bpcon {
             return self.send_ballot_proof(member.peer(), cx);
         }
         self.join_higher_ballot(cx);
-        self.consider_promises(cx);
+        self.act_on_promise_quorum(cx);
     }
 
     /// Searches a PROMISE for evidence of Byzantine behaviour. A PROMISE lists the proposals that its sender
@@ -144,13 +144,13 @@ impl Bpcon {
 
     /// Starts the ballot's timer once a quorum has requested the ballot. If this member is the primary, it
     /// also begins the ballot.
-    fn consider_promises(&mut self, cx: &mut Cx<'_>) {
+    fn act_on_promise_quorum(&mut self, cx: &mut Cx<'_>) {
         if self.is_active {
             return;
         }
         let requesting = self.promises.values().filter(|promise| promise.view() >= self.ballot).count();
         if requesting >= self.common.quorum() || mutant!("bpx-7-eager-timer") {
-            self.timers.view_is_wanted(self.common.limits(), cx.now());
+            self.timers.note_view_change_quorum(self.common.limits(), cx.now());
         }
         self.begin_ballot(cx);
     }
@@ -230,13 +230,13 @@ impl Bpcon {
         self.last_carried_slot = plan.last();
         self.common.proposing.next = Slot(plan.last().0 + 1);
         for vote in &new_ballot.pre_prepares {
-            if vote.choice.slot > self.common.floor() {
+            if vote.choice.slot > self.common.prune_floor() {
                 self.slots.entry(vote.choice.slot).or_default().pre_prepare = Some(*vote);
             }
         }
         self.begun = Some(new_ballot);
         for slot in self.slots.values_mut() {
-            slot.promote_early(self.ballot);
+            slot.promote_buffered_proposal(self.ballot);
         }
     }
 
@@ -249,7 +249,8 @@ impl Bpcon {
         let is_kept = |slot: Slot, digest: B256| {
             let state = slots.get(&slot);
             let decided = state.and_then(|state| state.decision.as_ref()).map(|known| known.choice.digest);
-            let carried = state.and_then(|state| state.in_ballot(ballot)).map(|vote| vote.choice.digest);
+            let carried =
+                state.and_then(|state| state.proposal_in_ballot(ballot)).map(|vote| vote.choice.digest);
             slot <= low || decided.or(carried) == Some(Some(digest))
         };
         let lost = self.common.proposing.retain(is_kept);

@@ -120,10 +120,10 @@ fn check_promise(config: &Config, promise: &Promise) -> Result<(), Fault> {
     let echoed = content.echoed.iter().map(|vote| vote.choice);
     let window = config.limits.window;
     if content.view.0 == 0
-        || !are_in_place(accepted, content, window)
-        || !are_in_place(echoed, content, window)
+        || !are_sorted_and_in_window(accepted, content, window)
+        || !are_sorted_and_in_window(echoed, content, window)
     {
-        return Err(Fault::wrong("promise", "its ballot, or what it carries over, is out of place"));
+        return Err(Fault::malformed("promise", "its ballot, or what it carries over, is out of place"));
     }
     config.horizon.check_once("promise", promise, || {
         if !promise.is_signed(committee) && !mutant!("bpx-4-unsigned") {
@@ -144,7 +144,11 @@ fn check_promise(config: &Config, promise: &Promise) -> Result<(), Fault> {
 /// True if the proposals listed in a PROMISE are from lower ballots, have strictly increasing slots, and are
 /// at most `window` slots past the PROMISE's finality certificate. A valid list therefore has at most
 /// `window` entries.
-fn are_in_place(choices: impl Iterator<Item = Choice>, content: &CarriedOver, window: u64) -> bool {
+fn are_sorted_and_in_window(
+    choices: impl Iterator<Item = Choice>,
+    content: &CarriedOver,
+    window: u64,
+) -> bool {
     let low = content.stable_slot();
     let mut last = low;
     for Choice { view: ballot, slot, .. } in choices {
@@ -163,14 +167,14 @@ fn check_new_ballot(config: &Config, new_ballot: &NewBallot) -> Result<(), Fault
     let committee = &config.committee;
     let primary = ballot.primary(&config.committee);
     if promises.len() < committee.quorum() || promises.len() > committee.len() {
-        return Err(Fault::wrong("NEW-BALLOT", "it has no quorum of promises"));
+        return Err(Fault::malformed("NEW-BALLOT", "it has no quorum of promises"));
     }
     // Otherwise a Byzantine primary could fill the quorum with copies of one promise, or with old promises
     // that predate a decision.
     if promises.windows(2).any(|pair| pair[0].member >= pair[1].member)
         || promises.iter().any(|promise| promise.view() != *ballot)
     {
-        return Err(Fault::wrong(
+        return Err(Fault::malformed(
             "NEW-BALLOT",
             "its promises are not from distinct members, or are for another ballot",
         ));
@@ -183,7 +187,7 @@ fn check_new_ballot(config: &Config, new_ballot: &NewBallot) -> Result<(), Fault
     // The receiver repeats the primary's computation, so a Byzantine primary cannot drop a decided value.
     let is_planned = plan(promises).choices(*ballot).eq(pre_prepares.iter().map(|vote| vote.choice));
     if !is_planned && !mutant!("bpx-4-not-forced") {
-        return Err(Fault::wrong("NEW-BALLOT", "its proposals do not follow from its promises"));
+        return Err(Fault::malformed("NEW-BALLOT", "its proposals do not follow from its promises"));
     }
     pre_prepares.iter().try_for_each(|vote| check_pre_prepare(config, vote))
 }

@@ -78,7 +78,7 @@ impl Rules for Bpcon {
         machine.prune_old_slots();
         machine.restore_votes();
         machine.retry_delayed_proposals(cx);
-        machine.common.show_horizon();
+        machine.common.publish_horizon();
         machine
     }
 
@@ -131,7 +131,7 @@ impl Rules for Bpcon {
             Message::NewBallot(new_ballot) => self.on_new_ballot(new_ballot, cx),
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => {
-                let unblocked = self.common.bodies.hold_wanted(body);
+                let unblocked = self.common.bodies.hold_if_requested(body);
                 self.resume_slots(unblocked, cx);
             }
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
@@ -140,7 +140,7 @@ impl Rules for Bpcon {
                 self.on_status(from.peer(), sync_status, cx);
             }
             Message::Complaint(ballot) if ballot < self.ballot => self.send_ballot_proof(from.peer(), cx),
-            Message::Complaint(ballot) => self.complaints.hear(from, ballot, cx.now()),
+            Message::Complaint(ballot) => self.complaints.record_complaint(from, ballot, cx.now()),
         }
     }
 
@@ -182,18 +182,18 @@ impl Rules for Bpcon {
     /// ahead until now.
     fn on_new_certificate(&mut self, cx: &mut Cx<'_>) {
         self.settled_at = cx.now();
-        self.timers.certificate_came(cx.now());
+        self.timers.note_certificate(cx.now());
         self.prune_old_slots();
         self.retry_delayed_proposals(cx);
     }
 
     fn after_input(&mut self, cx: &mut Cx<'_>) {
         self.act_on_complaints(cx);
-        self.common.show_horizon();
+        self.common.publish_horizon();
         if self.may_propose() {
             self.common.request_payload_as_leader(self.common.proposing.next, cx);
         }
-        if let Some(at) = self.waits_for_primary_until().filter(|at| *at > cx.now()) {
+        if let Some(at) = self.primary_certificate_deadline().filter(|at| *at > cx.now()) {
             self.common.retransmission.schedule_by(at);
         }
     }
@@ -211,7 +211,8 @@ impl Rules for Bpcon {
         let mut open = open.filter(|(slot, _)| !self.common.is_past_end(**slot));
         !self.is_active
             || self.common.is_lagging()
-            || open.any(|(_, state)| state.in_ballot(self.ballot).is_some() && state.decision.is_none())
+            || open
+                .any(|(_, state)| state.proposal_in_ballot(self.ballot).is_some() && state.decision.is_none())
     }
 
     /// Returns the messages to retransmit. They include this member's last vote in each undecided slot of the
@@ -250,7 +251,7 @@ impl Rules for Bpcon {
 
     fn on_retransmission_due(&mut self, cx: &mut Cx<'_>) {
         let primary = self.primary();
-        let is_kept_waiting = self.waits_for_primary_until().is_some_and(|at| at <= cx.now());
+        let is_kept_waiting = self.primary_certificate_deadline().is_some_and(|at| at <= cx.now());
         if !self.is_active || self.common.me() == Some(primary) || is_kept_waiting {
             return self.retransmit(None, cx);
         }
@@ -263,9 +264,9 @@ impl Rules for Bpcon {
     }
 
     /// Returns the members that voted for the payload, and therefore should have it.
-    fn holders(&self, digest: B256) -> Vec<MemberIndex> {
-        let states = self.common.bodies.wanted_for(digest).filter_map(|slot| self.slots.get(&slot));
-        states.flat_map(|state| state.holders(digest)).collect()
+    fn payload_holders(&self, digest: B256) -> Vec<MemberIndex> {
+        let states = self.common.bodies.slots_waiting_for(digest).filter_map(|slot| self.slots.get(&slot));
+        states.flat_map(|state| state.payload_holders(digest)).collect()
     }
 }
 
@@ -282,15 +283,17 @@ impl Bpcon {
 
     /// Returns when this member first saw the ballot's first undecided proposal. A proposal carried over from
     /// an earlier ballot counts from the start of the current ballot.
-    pub(super) fn open_since(&self) -> Option<Time> {
+    pub(super) fn oldest_undecided_since(&self) -> Option<Time> {
         let open = self.slots.range(Slot(self.common.delivered.0 + 1)..);
         let mut undecided = open.filter(|(_, state)| state.decision.is_none());
-        undecided.find_map(|(_, state)| state.in_ballot(self.ballot).map(|_| state.since.unwrap_or_default()))
+        undecided.find_map(|(_, state)| {
+            state.proposal_in_ballot(self.ballot).map(|_| state.since.unwrap_or_default())
+        })
     }
 
     /// Returns the deadline for the commit certificate or block certificate that is expected from the
     /// primary, or `None` if nothing is expected.
-    fn waits_for_primary_until(&self) -> Option<Time> {
+    fn primary_certificate_deadline(&self) -> Option<Time> {
         if mutant!("bpx-7-trust-the-primary") {
             return None;
         }

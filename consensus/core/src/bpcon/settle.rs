@@ -27,15 +27,16 @@ impl Bpcon {
     pub(super) fn retry_delayed_proposals(&mut self, cx: &mut Cx<'_>) {
         let ballot = self.ballot;
         let open = self.slots.range(Slot(self.common.certified().0 + 1)..);
-        let open = open
-            .filter(|(_, state)| state.in_ballot(ballot).is_some() && state.accepted_in(ballot).is_none());
+        let open = open.filter(|(_, state)| {
+            state.proposal_in_ballot(ballot).is_some() && state.accepted_in(ballot).is_none()
+        });
         for slot in open.map(|(slot, _)| *slot).collect::<Vec<_>>() {
             self.try_vote(slot, cx);
         }
     }
 
     pub(super) fn prune_old_slots(&mut self) {
-        let floor = self.common.floor();
+        let floor = self.common.prune_floor();
         self.slots = self.slots.split_off(&Slot(floor.0 + 1));
         self.common.prune(self.common.executed_and_certified(), floor);
     }

@@ -37,11 +37,11 @@ pub(super) struct SlotState {
 
 impl SlotState {
     /// Makes a buffered proposal the slot's current proposal when its ballot begins.
-    pub(super) fn promote_early(&mut self, ballot: Ballot) {
+    pub(super) fn promote_buffered_proposal(&mut self, ballot: Ballot) {
         let Some(early) = self.early else { return };
         // A value that the NEW-BALLOT carries over may have been decided. If an early proposal could displace
         // it, a Byzantine primary could have a second value decided for this slot.
-        let is_vacant = self.in_ballot(ballot).is_none() || mutant!("bpx-4-early-proposal-wins");
+        let is_vacant = self.proposal_in_ballot(ballot).is_none() || mutant!("bpx-4-early-proposal-wins");
         if early.choice.view == ballot && is_vacant {
             self.pre_prepare = self.early.take();
         } else if early.choice.view < ballot {
@@ -50,7 +50,7 @@ impl SlotState {
     }
 
     /// Returns the slot's proposal if it belongs to `ballot`.
-    pub(super) fn in_ballot(&self, ballot: Ballot) -> Option<Vote> {
+    pub(super) fn proposal_in_ballot(&self, ballot: Ballot) -> Option<Vote> {
         self.pre_prepare.filter(|vote| vote.choice.view == ballot)
     }
 
@@ -102,7 +102,7 @@ impl SlotState {
     }
 
     /// Returns the members whose votes show that they have the payload with this digest.
-    pub(super) fn holders(&self, digest: B256) -> Vec<MemberIndex> {
+    pub(super) fn payload_holders(&self, digest: B256) -> Vec<MemberIndex> {
         let has = |choice: Choice| choice.digest == Some(digest);
         let votes = self.pre_prepares().chain(self.echoes.values()).chain(self.acceptances.values());
         let mut holders: Vec<MemberIndex> =

@@ -21,21 +21,21 @@ impl Stage {
     }
 
     pub(crate) fn with(me: usize, limits: Limits) -> Self {
-        Self::of(4, me, limits)
+        Self::with_members(4, me, limits)
     }
 
     /// Delivers a message to the member under test, unless the member would discard it as irrelevant before
     /// verification.
-    pub(crate) fn hear_if_awaited(&mut self, from: u8, message: Message) {
+    pub(crate) fn receive_if_awaited(&mut self, from: u8, message: Message) {
         if Bpcon::awaits(&self.config, &message) {
-            self.hear(from, message);
+            self.receive(from, message);
         }
     }
 
     /// Delivers the primary's proposal with its payload.
     pub(crate) fn propose(&mut self, choice: Choice, payload: &Payload) {
         let vote = self.pre_prepare(choice);
-        self.hear(vote.member.0, Message::PrePrepare { vote, body: Some(payload.clone()) });
+        self.receive(vote.member.0, Message::PrePrepare { vote, body: Some(payload.clone()) });
     }
 
     pub(crate) fn vote(&self, member: u8, phase: Phase, choice: Choice) -> Vote {
@@ -82,7 +82,7 @@ impl Stage {
 
     /// Returns the proposals for which the member under test has sent a vote in `phase`.
     pub(crate) fn votes(&self, phase: Phase) -> Vec<Choice> {
-        let votes = self.said.iter().filter_map(|(_, said)| match said {
+        let votes = self.sent.iter().filter_map(|(_, message)| match message {
             Message::Echo(vote) | Message::Accepted(vote) => Some(vote),
             _ => None,
         });

@@ -76,8 +76,8 @@ impl Bpcon {
             ("failed_ballots", self.timers.failed().to_string()),
             ("timeout_ms", self.timers.timeout_ms(self.common.limits()).to_string()),
         ];
-        let waits_for = self.common.waits_for(self.describe_leader_change());
-        self.common.status::<Self>(waits_for.unwrap_or_else(|| self.waits_for()), own, back_off)
+        let waits_for = self.common.describe_wait(self.describe_leader_change());
+        self.common.status::<Self>(waits_for.unwrap_or_else(|| self.describe_wait()), own, back_off)
     }
 
     /// Describes what the ballot change is waiting for, or returns `None` if no ballot change is in progress.
@@ -96,18 +96,19 @@ impl Bpcon {
     }
 
     /// Describes what the next slot is waiting for. Only the primary knows the vote counts.
-    fn waits_for(&self) -> String {
+    fn describe_wait(&self) -> String {
         let quorum = self.common.quorum();
         let ballot = self.ballot;
         let primary = self.primary();
         let slot = Slot(self.common.executed.0 + 1);
-        let Some(state) = self.slots.get(&slot).filter(|state| state.in_ballot(ballot).is_some()) else {
+        let Some(state) = self.slots.get(&slot).filter(|state| state.proposal_in_ballot(ballot).is_some())
+        else {
             return match self.common.proposing.demand.oldest_since {
                 Some(_) => format!("member {primary} to propose"),
                 None => "transactions".to_owned(),
             };
         };
-        let proposed = state.in_ballot(ballot).map(|vote| vote.choice);
+        let proposed = state.proposal_in_ballot(ballot).map(|vote| vote.choice);
         let count = |votes: &VotesByMember<Phase>| {
             votes.values().filter(|vote| Some(vote.choice) == proposed).count().min(quorum)
         };

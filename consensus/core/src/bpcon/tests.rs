@@ -20,25 +20,25 @@ fn bpx_3_a_member_echoes_accepts_delivers_and_attests_to_the_primary_alone() {
     let mut stage = Stage::new(1);
     let payload = body("one");
     let one = choice(0, 1, &payload);
-    stage.take_said();
+    stage.take_sent();
     stage.propose(one, &payload);
     assert_eq!(stage.votes(Phase::Echo), [one]);
     assert_eq!(stage.records.len(), 2, "the body and the echo are written before that");
-    stage.hear(0, Message::Prepare(stage.proof(one)));
+    stage.receive(0, Message::Prepare(stage.proof(one)));
     assert_eq!(stage.votes(Phase::Accept), [one]);
     assert!(matches!(stage.records.last(), Some(Record::Accepted(_))));
-    stage.hear(0, stage.decision(one));
+    stage.receive(0, stage.decision(one));
     let position = Position { epoch: Epoch(0), slot: Slot(1) };
     assert_eq!(stage.appended, [(position, payload.bytes().clone())]);
     stage.execute(1);
-    assert!(stage.has_said(|said| matches!(said, Message::Attestation(_))));
+    assert!(stage.has_sent(|message| matches!(message, Message::Attestation(_))));
     assert!(
-        stage.said.iter().all(|(to, _)| *to == Some(Peer(0))),
+        stage.sent.iter().all(|(to, _)| *to == Some(Peer(0))),
         "all of it to the primary: {:?}",
-        stage.said
+        stage.sent
     );
-    stage.hear(0, Message::Certified(stage.certificate(1)));
-    assert_eq!(stage.fact("certified"), "1");
+    stage.receive(0, Message::Certified(stage.certificate(1)));
+    assert_eq!(stage.status_fact("certified"), "1");
 }
 
 /// A6: a slot may be decided without its primary if another process has the same key. The primary proposes
@@ -48,11 +48,11 @@ fn a6_a_primary_proposes_nothing_for_an_executed_slot() {
     let mut stage = Stage::new(0);
     let others = body("of its twin");
     let own = body("its own");
-    stage.hear(1, stage.decision(choice(0, 1, &others)));
-    stage.hear(1, Message::Body(others));
+    stage.receive(1, stage.decision(choice(0, 1, &others)));
+    stage.receive(1, Message::Body(others));
     stage.execute(1);
-    stage.offer(&own);
-    let proposed = stage.said.iter().filter_map(|(_, said)| match said {
+    stage.offer_payload(&own);
+    let proposed = stage.sent.iter().filter_map(|(_, message)| match message {
         Message::PrePrepare { vote, .. } => Some(vote.choice),
         _ => None,
     });
@@ -65,33 +65,34 @@ fn bpx_2_the_primary_gathers_echoes_acceptances_and_attestations() {
     let mut stage = Stage::new(0);
     let payload = body("one");
     let one = choice(0, 1, &payload);
-    stage.offer(&payload);
-    assert!(stage.has_said(|said| matches!(said, Message::PrePrepare { body: Some(_), .. })));
+    stage.offer_payload(&payload);
+    assert!(stage.has_sent(|message| matches!(message, Message::PrePrepare { body: Some(_), .. })));
     for _ in 0..2 {
-        stage.hear(1, Message::Echo(stage.vote(1, Phase::Echo, one)));
+        stage.receive(1, Message::Echo(stage.vote(1, Phase::Echo, one)));
         assert!(
-            !stage.has_said(|said| matches!(said, Message::Prepare(_))),
+            !stage.has_sent(|message| matches!(message, Message::Prepare(_))),
             "one member has one echo (GEN-7)"
         );
     }
-    stage.hear(2, Message::Echo(stage.vote(2, Phase::Echo, one)));
-    assert!(stage.has_said(|said| matches!(said, Message::Prepare(proof) if proof.choice() == one)));
+    stage.receive(2, Message::Echo(stage.vote(2, Phase::Echo, one)));
+    assert!(stage.has_sent(|message| matches!(message, Message::Prepare(proof) if proof.choice() == one)));
     for member in [1, 3] {
         assert!(stage.appended.is_empty());
-        stage.hear(member, Message::Accepted(stage.vote(member, Phase::Accept, one)));
+        stage.receive(member, Message::Accepted(stage.vote(member, Phase::Accept, one)));
     }
     assert_eq!(stage.appended.len(), 1);
-    stage.hear(2, Message::Accepted(stage.vote(2, Phase::Accept, one)));
+    stage.receive(2, Message::Accepted(stage.vote(2, Phase::Accept, one)));
     stage.execute(1);
     for member in [1, 3, 2] {
         let statement = stage.certificate(1).statement;
         let attestation = Attestation::new(&stage.committee, &stage.signers[member], statement);
-        stage.hear(member as u8, Message::Attestation(attestation));
+        stage.receive(member as u8, Message::Attestation(attestation));
     }
-    let count = |wanted: fn(&Message) -> bool| stage.said.iter().filter(|(_, said)| wanted(said)).count();
-    assert_eq!(count(|said| matches!(said, Message::Committed(_))), 1, "each certificate is sent once");
-    assert_eq!(count(|said| matches!(said, Message::Certified(_))), 1);
-    assert_eq!(count(|said| matches!(said, Message::Attestation(_))), 0);
+    let count =
+        |wanted: fn(&Message) -> bool| stage.sent.iter().filter(|(_, message)| wanted(message)).count();
+    assert_eq!(count(|message| matches!(message, Message::Committed(_))), 1, "each certificate is sent once");
+    assert_eq!(count(|message| matches!(message, Message::Certified(_))), 1);
+    assert_eq!(count(|message| matches!(message, Message::Attestation(_))), 0);
 }
 
 #[test]
@@ -101,27 +102,27 @@ fn bpx_1_invalid_proposals_are_not_echoed() {
     let other = body("two");
     let one = choice(0, 1, &payload);
     let vote = stage.pre_prepare(one);
-    assert_eq!(stage.refuse(0, Message::PrePrepare { vote, body: Some(other) }), Fault::WrongBody);
+    assert_eq!(stage.expect_rejection(0, Message::PrePrepare { vote, body: Some(other) }), Fault::WrongBody);
     let bad = body("bad");
     let vote = stage.pre_prepare(choice(0, 1, &bad));
-    let refused = stage.refuse(0, Message::PrePrepare { vote, body: Some(bad) });
+    let refused = stage.expect_rejection(0, Message::PrePrepare { vote, body: Some(bad) });
     assert!(matches!(refused, Fault::InvalidPayload(_)));
     let not_its_own =
         Fault::AgainstTheRules("sent a vote that does not match its role or the message's phase".to_owned());
     let foreign = stage.vote(2, Phase::PrePrepare, one);
-    assert_eq!(stage.refuse(2, Message::PrePrepare { vote: foreign, body: None }), not_its_own);
-    assert_eq!(stage.refuse(2, Message::Accepted(stage.vote(2, Phase::Echo, one))), not_its_own);
+    assert_eq!(stage.expect_rejection(2, Message::PrePrepare { vote: foreign, body: None }), not_its_own);
+    assert_eq!(stage.expect_rejection(2, Message::Accepted(stage.vote(2, Phase::Echo, one))), not_its_own);
     let stolen = Vote { member: MemberIndex(3), ..stage.vote(2, Phase::Accept, one) };
-    assert_eq!(stage.refuse(2, Message::Accepted(stolen)), Fault::Impersonation(MemberIndex(3)));
-    assert_eq!(stage.refuse(3, Message::Accepted(stolen)), Fault::BadSignature(MemberIndex(3)));
+    assert_eq!(stage.expect_rejection(2, Message::Accepted(stolen)), Fault::Impersonation(MemberIndex(3)));
+    assert_eq!(stage.expect_rejection(3, Message::Accepted(stolen)), Fault::BadSignature(MemberIndex(3)));
     // New proposals that are empty or from the future are not echoed. Neither is a fault.
-    stage.hear(0, Message::PrePrepare { vote: stage.pre_prepare(null(0, 1)), body: None });
+    stage.receive(0, Message::PrePrepare { vote: stage.pre_prepare(null(0, 1)), body: None });
     let late = [&(WALL.0 + 10_001).to_be_bytes()[..], b"late"].concat();
     let late = Payload::new(late.into()).unwrap();
     stage.propose(choice(0, 2, &late), &late);
     assert!(stage.votes(Phase::Echo).is_empty() && stage.accused.is_empty());
     // A proven proposal is accepted even if its time is ahead of this member's clock.
-    stage.hear(0, Message::Prepare(stage.proof(choice(0, 2, &late))));
+    stage.receive(0, Message::Prepare(stage.proof(choice(0, 2, &late))));
     assert_eq!(stage.votes(Phase::Accept), [choice(0, 2, &late)]);
 }
 
@@ -155,20 +156,20 @@ fn bpx_1_a_member_requests_a_missing_payload_and_votes_only_when_it_arrives() {
     let mut stage = Stage::new(1);
     let payload = body("one");
     let one = choice(0, 1, &payload);
-    stage.hear(0, Message::PrePrepare { vote: stage.pre_prepare(one), body: None });
-    stage.hear(0, Message::Prepare(stage.proof(one)));
-    assert!(stage.has_said(|said| matches!(said, Message::AskBody { .. })));
+    stage.receive(0, Message::PrePrepare { vote: stage.pre_prepare(one), body: None });
+    stage.receive(0, Message::Prepare(stage.proof(one)));
+    assert!(stage.has_sent(|message| matches!(message, Message::AskBody { .. })));
     assert!(stage.votes(Phase::Echo).is_empty() && stage.votes(Phase::Accept).is_empty());
-    stage.hear(3, Message::Body(body("unasked")));
-    stage.hear(3, Message::Body(payload));
+    stage.receive(3, Message::Body(body("unasked")));
+    stage.receive(3, Message::Body(payload));
     assert!(stage.votes(Phase::Echo).is_empty(), "what is proven needs no echo");
     assert_eq!(stage.votes(Phase::Accept), [one]);
     assert_eq!(stage.replica.protocol().common().sizes()[0], 1, "a body that nobody asked for is dropped");
 }
 
 /// The evidence that this member reported last.
-fn caught(stage: &Stage) -> committee::Evidence {
-    let found = stage.told.iter().rev().find_map(|event| match event {
+fn last_evidence(stage: &Stage) -> committee::Evidence {
+    let found = stage.events.iter().rev().find_map(|event| match event {
         Event::Caught(evidence) => Some(evidence.clone()),
         _ => None,
     });
@@ -183,14 +184,14 @@ fn a9_a_primary_that_equivocates_is_caught_by_its_own_proof() {
     let mine = body("mine");
     let proven = body("proven");
     stage.propose(choice(0, 1, &mine), &mine);
-    stage.hear(0, Message::Prepare(stage.proof(choice(0, 1, &proven))));
-    let evidence = caught(&stage);
+    stage.receive(0, Message::Prepare(stage.proof(choice(0, 1, &proven))));
+    let evidence = last_evidence(&stage);
     let proves = evidence::proves(&evidence, &stage.committee).unwrap();
     assert_eq!(proves, "sent two PRE-PREPARE votes for slot 1 of view 0");
     assert_eq!(stage.accused, [(Peer(0), Fault::Contradiction)]);
     let blamed = committee::Evidence { member: MemberIndex(2), ..evidence };
     assert_eq!(evidence::proves(&blamed, &stage.committee), None);
-    stage.hear(3, Message::Body(proven.clone()));
+    stage.receive(3, Message::Body(proven.clone()));
     assert_eq!(stage.votes(Phase::Accept), [choice(0, 1, &proven)]);
 }
 
@@ -202,11 +203,11 @@ fn a9_promises_in_a_ballot_change_expose_an_equivocating_primary() {
     one.propose(choice(0, 1, &body("one")), &body("one"));
     other.propose(choice(0, 1, &body("other")), &body("other"));
     one.step(Input::Demand { oldest_since: Some(one.now), turn_since: Some(one.now), bytes: 10 });
-    one.pass_ms(500);
-    [2, 3].into_iter().for_each(|member| one.hear(member, Message::Complaint(Ballot(0))));
-    let promise = one.take_said().into_iter().find(|said| matches!(said, Message::Promise(_))).unwrap();
-    other.hear(1, promise);
-    assert!(evidence::proves(&caught(&other), &other.committee).is_some());
+    one.advance_ms(500);
+    [2, 3].into_iter().for_each(|member| one.receive(member, Message::Complaint(Ballot(0))));
+    let promise = one.take_sent().into_iter().find(|message| matches!(message, Message::Promise(_))).unwrap();
+    other.receive(1, promise);
+    assert!(evidence::proves(&last_evidence(&other), &other.committee).is_some());
     assert_eq!(other.accused, [(Peer(0), Fault::Contradiction)], "the liar, and not who showed it");
 }
 
@@ -224,12 +225,12 @@ fn pbft_17_the_verification_cache_distinguishes_equal_bytes_of_different_kinds()
 fn a9_a_promise_that_omits_an_accepted_proposal_is_byzantine_evidence() {
     let mut stage = Stage::new(0);
     let one = choice(0, 1, &body("one"));
-    stage.hear(2, Message::Accepted(stage.vote(2, Phase::Accept, one)));
-    stage.hear(2, Message::Promise(stage.promise(2, 1, vec![stage.proof(one)])));
+    stage.receive(2, Message::Accepted(stage.vote(2, Phase::Accept, one)));
+    stage.receive(2, Message::Promise(stage.promise(2, 1, vec![stage.proof(one)])));
     assert!(stage.accused.is_empty());
-    stage.hear(3, Message::Accepted(stage.vote(3, Phase::Accept, one)));
-    stage.hear(3, Message::Promise(stage.promise(3, 1, Vec::new())));
-    let proves = evidence::proves(&caught(&stage), &stage.committee).unwrap();
+    stage.receive(3, Message::Accepted(stage.vote(3, Phase::Accept, one)));
+    stage.receive(3, Message::Promise(stage.promise(3, 1, Vec::new())));
+    let proves = evidence::proves(&last_evidence(&stage), &stage.committee).unwrap();
     assert_eq!(proves, "left its ACCEPTED for slot 1 of view 0 out of a later view change");
 }
 
@@ -237,25 +238,27 @@ fn a9_a_promise_that_omits_an_accepted_proposal_is_byzantine_evidence() {
 #[test]
 fn bpx_7_a_silent_primary_causes_a_ballot_change_only_while_transactions_are_pending() {
     let mut stage = Stage::new(1);
-    stage.pass_ms(5_000);
-    assert!(!stage.has_said(|said| matches!(said, Message::Complaint(_))), "a lull is no crime");
+    stage.advance_ms(5_000);
+    assert!(!stage.has_sent(|message| matches!(message, Message::Complaint(_))), "a lull is no crime");
     stage.step(Input::Demand { oldest_since: Some(stage.now), turn_since: Some(stage.now), bytes: 10 });
-    stage.pass_ms(399);
-    assert!(!stage.has_said(|said| matches!(said, Message::Complaint(_))));
-    stage.pass_ms(2);
-    assert!(stage.has_said(|said| *said == Message::Complaint(Ballot(0))));
-    stage.hear(2, Message::Complaint(Ballot(0)));
-    assert_eq!(stage.fact("ballot"), "0", "two are no quorum");
-    stage.hear(3, Message::Complaint(Ballot(0)));
-    assert!(stage.has_said(|said| matches!(said, Message::Promise(known) if known.view() == Ballot(1))));
+    stage.advance_ms(399);
+    assert!(!stage.has_sent(|message| matches!(message, Message::Complaint(_))));
+    stage.advance_ms(2);
+    assert!(stage.has_sent(|message| *message == Message::Complaint(Ballot(0))));
+    stage.receive(2, Message::Complaint(Ballot(0)));
+    assert_eq!(stage.status_fact("ballot"), "0", "two are no quorum");
+    stage.receive(3, Message::Complaint(Ballot(0)));
+    assert!(
+        stage.has_sent(|message| matches!(message, Message::Promise(known) if known.view() == Ballot(1)))
+    );
     // BPX-6: between ballots, it does not vote.
     stage.propose(choice(0, 1, &body("one")), &body("one"));
-    stage.hear(0, Message::Prepare(stage.proof(choice(0, 1, &body("one")))));
+    stage.receive(0, Message::Prepare(stage.proof(choice(0, 1, &body("one")))));
     assert!(stage.votes(Phase::Echo).is_empty() && stage.votes(Phase::Accept).is_empty());
     // GEN-8: it repeats its promise.
-    stage.take_said();
-    stage.pass_ms(1_000);
-    let repeated = stage.said.iter().filter(|(_, said)| matches!(said, Message::Promise(_))).count();
+    stage.take_sent();
+    stage.advance_ms(1_000);
+    let repeated = stage.sent.iter().filter(|(_, message)| matches!(message, Message::Promise(_))).count();
     assert!((4..=20).contains(&repeated), "{repeated} times");
 }
 
@@ -268,9 +271,9 @@ fn bpx_4_a_new_primary_must_repropose_the_highest_accepted_values_and_fill_gaps(
     let first = stage.proof(choice(0, 2, &old));
     let later = stage.proof(choice(1, 2, &new));
     let fourth = stage.proof(choice(0, 4, &old));
-    stage.hear(1, Message::Promise(stage.promise(1, 2, vec![first, fourth])));
-    stage.hear(3, Message::Promise(stage.promise(3, 2, vec![later])));
-    let begun = stage.said.iter().find_map(|(_, said)| match said {
+    stage.receive(1, Message::Promise(stage.promise(1, 2, vec![first, fourth])));
+    stage.receive(3, Message::Promise(stage.promise(3, 2, vec![later])));
+    let begun = stage.sent.iter().find_map(|(_, message)| match message {
         Message::NewBallot(new_ballot) => Some(new_ballot.clone()),
         _ => None,
     });
@@ -282,13 +285,13 @@ fn bpx_4_a_new_primary_must_repropose_the_highest_accepted_values_and_fill_gaps(
     wrong[1] = stage.pre_prepare(null(2, 2));
     let promises = begun.view_changes.clone();
     let wrong = NewBallot::new(&stage.committee, &stage.signers[2], Ballot(2), promises, wrong);
-    let refused = stage.refuse(2, Message::NewBallot(wrong)).to_string();
+    let refused = stage.expect_rejection(2, Message::NewBallot(wrong)).to_string();
     assert!(refused.ends_with("its proposals do not follow from its promises"), "{refused}");
     let mut backup = Stage::new(3);
-    backup.hear(0, Message::NewBallot(begun));
-    assert_eq!(backup.fact("ballot"), "2", "anybody may pass the beginning of a ballot on");
+    backup.receive(0, Message::NewBallot(begun));
+    assert_eq!(backup.status_fact("ballot"), "2", "anybody may pass the beginning of a ballot on");
     assert_eq!(backup.votes(Phase::Echo), [null(2, 1), null(2, 3)], "the others wait for their bodies");
-    assert!(backup.has_said(|said| matches!(said, Message::AskBody { .. })));
+    assert!(backup.has_sent(|message| matches!(message, Message::AskBody { .. })));
 }
 
 /// BPX-5: a promise with an invalid proof is refused. It does not count as a promise without accepted
@@ -320,7 +323,7 @@ fn bpx_4_a_new_ballot_with_a_distant_slot_is_rejected_before_it_is_planned() {
     let mut promises: Vec<Promise> = (0..2).map(|member| stage.promise(member, 1, Vec::new())).collect();
     promises.push(stage.promise(2, 1, vec![stage.proof(null(0, 1_000_000))]));
     let new_ballot = NewBallot::new(&stage.committee, &stage.signers[1], Ballot(1), promises, Vec::new());
-    let fault = stage.refuse(1, Message::NewBallot(new_ballot)).to_string();
+    let fault = stage.expect_rejection(1, Message::NewBallot(new_ballot)).to_string();
     assert!(fault.ends_with("is out of place"), "{fault}");
 }
 
@@ -343,37 +346,43 @@ fn bpx_7_members_broadcast_their_votes_if_the_primary_withholds_certificates() {
     let mut stage = Stage::new(1);
     let one = choice(0, 1, &body("one"));
     stage.propose(one, &body("one"));
-    stage.hear(0, Message::Prepare(stage.proof(one)));
+    stage.receive(0, Message::Prepare(stage.proof(one)));
     let to_all = |stage: &Stage, wanted: fn(&Message) -> bool| {
-        stage.said.iter().any(|(to, said)| to.is_none() && wanted(said))
+        stage.sent.iter().any(|(to, message)| to.is_none() && wanted(message))
     };
-    stage.pass_ms(199);
-    assert!(!to_all(&stage, |_| true), "{:?}", stage.said);
-    stage.pass_ms(1);
-    assert!(to_all(&stage, |said| matches!(said, Message::Accepted(_))));
+    stage.advance_ms(199);
+    assert!(!to_all(&stage, |_| true), "{:?}", stage.sent);
+    stage.advance_ms(1);
+    assert!(to_all(&stage, |message| matches!(message, Message::Accepted(_))));
     for member in [2, 3] {
-        stage.hear(member, Message::Accepted(stage.vote(member, Phase::Accept, one)));
+        stage.receive(member, Message::Accepted(stage.vote(member, Phase::Accept, one)));
     }
     assert_eq!(stage.appended.len(), 1);
-    assert!(!stage.has_said(|said| matches!(said, Message::Committed(_))), "that is the primary's to tell");
+    assert!(
+        !stage.has_sent(|message| matches!(message, Message::Committed(_))),
+        "that is the primary's to tell"
+    );
     stage.execute(1);
-    stage.take_said();
-    stage.pass_ms(200);
-    assert!(to_all(&stage, |said| matches!(said, Message::Attestation(_))));
+    stage.take_sent();
+    stage.advance_ms(200);
+    assert!(to_all(&stage, |message| matches!(message, Message::Attestation(_))));
 }
 
 /// BPX-7: a member joins f + 1 others that want a higher ballot. The timer starts once a quorum wants it.
 #[test]
 fn bpx_7_a_member_joins_a_ballot_change_that_f_plus_one_members_request() {
     let mut stage = Stage::new(0);
-    stage.hear(2, Message::Promise(stage.promise(2, 9, Vec::new())));
-    assert_eq!(stage.fact("ballot"), "0", "one may be a liar");
-    stage.hear(3, Message::Promise(stage.promise(3, 5, Vec::new())));
-    assert_eq!(stage.fact("ballot"), "5", "the smallest of them");
-    stage.pass_ms(5_000);
-    assert!(stage.has_said(|said| *said == Message::Complaint(Ballot(5))), "a quorum wants five or more");
-    stage.hear(3, Message::Complaint(Ballot(5)));
-    assert_eq!(stage.fact("ballot"), "6", "a member that has left counts as complaining");
+    stage.receive(2, Message::Promise(stage.promise(2, 9, Vec::new())));
+    assert_eq!(stage.status_fact("ballot"), "0", "one may be a liar");
+    stage.receive(3, Message::Promise(stage.promise(3, 5, Vec::new())));
+    assert_eq!(stage.status_fact("ballot"), "5", "the smallest of them");
+    stage.advance_ms(5_000);
+    assert!(
+        stage.has_sent(|message| *message == Message::Complaint(Ballot(5))),
+        "a quorum wants five or more"
+    );
+    stage.receive(3, Message::Complaint(Ballot(5)));
+    assert_eq!(stage.status_fact("ballot"), "6", "a member that has left counts as complaining");
 }
 
 /// A10, GEN-2: a member keeps all its promises after a power cut, even if the journal was rewritten.
@@ -385,13 +394,13 @@ fn a10_votes_survive_a_restart_and_are_not_contradicted() {
             stage.propose(choice(0, slot, &body(text)), &body(text));
         }
         let first = choice(0, 1, &body("one"));
-        stage.hear(0, Message::Prepare(stage.proof(first)));
+        stage.receive(0, Message::Prepare(stage.proof(first)));
         let before = stage.replica.protocol().promises();
         stage.restart(History::default());
         assert_eq!(stage.replica.protocol().promises(), before);
         assert!(stage.replica.protocol().has_body(choice(0, 2, &body("two"))));
-        stage.take_said();
-        stage.pass_ms(300);
+        stage.take_sent();
+        stage.advance_ms(300);
         assert!(stage.votes(Phase::Accept).contains(&first), "it says so again");
         let other = choice(0, 2, &body("other"));
         stage.propose(other, &body("other"));
@@ -405,8 +414,8 @@ fn a10_votes_survive_a_restart_and_are_not_contradicted() {
 fn gen_9_a_member_that_lags_asks_for_few_bodies() {
     let mut stage = Stage::new(1);
     for slot in 1..=60 {
-        stage.hear(0, stage.decision(choice(0, slot, &body(&slot.to_string()))));
-        stage.hear(0, Message::Certified(stage.certificate(slot)));
+        stage.receive(0, stage.decision(choice(0, slot, &body(&slot.to_string()))));
+        stage.receive(0, Message::Certified(stage.certificate(slot)));
     }
     let machine = stage.replica.protocol();
     let [_, wanted, _] = machine.common().sizes();
@@ -424,16 +433,16 @@ fn gen_3_a_learner_follows_and_does_not_vote() {
     stage.config.signer = None;
     stage.restart(History::default());
     let one = choice(0, 1, &body("one"));
-    stage.take_said();
+    stage.take_sent();
     stage.propose(one, &body("one"));
-    stage.hear(0, Message::Prepare(stage.proof(one)));
-    stage.hear(0, stage.decision(one));
+    stage.receive(0, Message::Prepare(stage.proof(one)));
+    stage.receive(0, stage.decision(one));
     assert_eq!(stage.appended.len(), 1);
     stage.execute(1);
     stage.step(Input::Demand { oldest_since: Some(Time(0)), turn_since: Some(Time(0)), bytes: 5 });
-    stage.pass_ms(3_000);
-    let is_unsigned = |said: &Message| matches!(said, Message::Standing(_) | Message::AskBody { .. });
-    assert!(stage.said.iter().all(|(_, said)| is_unsigned(said)));
+    stage.advance_ms(3_000);
+    let is_unsigned = |message: &Message| matches!(message, Message::Standing(_) | Message::AskBody { .. });
+    assert!(stage.sent.iter().all(|(_, message)| is_unsigned(message)));
 }
 
 /// The last block of an epoch is attested, and nothing after it is decided.
@@ -443,14 +452,14 @@ fn the_last_block_of_an_epoch_is_attested_and_no_further_block_follows() {
     let one = choice(0, 1, &body("one"));
     let two = choice(0, 2, &body("two"));
     stage.propose(one, &body("one"));
-    stage.hear(0, stage.decision(one));
+    stage.receive(0, stage.decision(one));
     let position = stage.appended[0].0;
     stage.step(Input::Done(Outcome::Ended { position }));
     stage.step(Input::Executed { position, block_hash: hash(1) });
-    assert!(stage.has_said(|said| matches!(said, Message::Attestation(_))));
+    assert!(stage.has_sent(|message| matches!(message, Message::Attestation(_))));
     assert_eq!(stage.replica.status().waits_for, "the next epoch");
     stage.propose(two, &body("two"));
-    stage.hear(0, stage.decision(two));
+    stage.receive(0, stage.decision(two));
     assert!(!stage.votes(Phase::Echo).contains(&two) && stage.appended.len() == 1);
 }
 
@@ -460,12 +469,12 @@ fn pbft_17_irrelevant_and_repeated_messages_cost_no_signature_check() {
     let mut stage = Stage::new(1);
     let one = choice(0, 1, &body("one"));
     let far = choice(0, 1_000_000, &body("far"));
-    stage.hear_if_awaited(2, Message::Echo(stage.vote(2, Phase::Echo, one)));
-    stage.hear_if_awaited(0, Message::Prepare(stage.proof(far)));
+    stage.receive_if_awaited(2, Message::Echo(stage.vote(2, Phase::Echo, one)));
+    stage.receive_if_awaited(0, Message::Prepare(stage.proof(far)));
     assert_eq!(stage.config.horizon.checked(), 0);
     let promise = Message::Promise(stage.promise(2, 1, vec![stage.proof(one)]));
-    stage.hear(2, promise.clone());
+    stage.receive(2, promise.clone());
     let checked = stage.config.horizon.checked();
-    stage.hear(2, promise);
+    stage.receive(2, promise);
     assert_eq!(stage.config.horizon.checked(), checked, "a promise is checked once");
 }

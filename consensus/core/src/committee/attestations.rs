@@ -148,7 +148,11 @@ impl Common {
     /// If this member has already stored the slot's block but knows no certificate for it, the member signs
     /// the block now. The block may have been fetched with a certificate, of which a power failure has since
     /// destroyed every copy.
-    pub(crate) fn end_group<P: CommitteeProtocol>(&mut self, slot: Slot, cx: &mut Context<'_, P>) -> bool {
+    pub(crate) fn mark_last_of_certificate_group<P: CommitteeProtocol>(
+        &mut self,
+        slot: Slot,
+        cx: &mut Context<'_, P>,
+    ) -> bool {
         if let Some(ends) = &mut self.group_ends {
             ends.insert(slot);
         }

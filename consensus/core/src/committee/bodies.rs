@@ -113,8 +113,8 @@ impl Bodies {
 
     /// Stores a requested payload, and returns the slots that were waiting for it. Drops an unsolicited
     /// payload.
-    pub(crate) fn hold_wanted(&mut self, payload: Payload) -> BTreeSet<Slot> {
-        let last = self.wanted_for(payload.digest()).last();
+    pub(crate) fn hold_if_requested(&mut self, payload: Payload) -> BTreeSet<Slot> {
+        let last = self.slots_waiting_for(payload.digest()).last();
         last.map(|slot| self.hold(payload, slot)).unwrap_or_default()
     }
 
@@ -205,7 +205,7 @@ impl Bodies {
     }
 
     /// Records that a slot is missing a payload. Returns true if no other slot was waiting for that payload.
-    pub(crate) fn want(&mut self, digest: B256, slot: Slot) -> bool {
+    pub(crate) fn mark_missing(&mut self, digest: B256, slot: Slot) -> bool {
         let wanted = self.wanted.entry(digest).or_default();
         let is_first = wanted.slots.is_empty();
         wanted.slots.insert(slot);
@@ -213,7 +213,7 @@ impl Bodies {
     }
 
     /// Returns the slots that are waiting for a missing payload.
-    pub(crate) fn wanted_for(&self, digest: B256) -> impl Iterator<Item = Slot> {
+    pub(crate) fn slots_waiting_for(&self, digest: B256) -> impl Iterator<Item = Slot> {
         self.wanted.get(&digest).into_iter().flat_map(|wanted| wanted.slots.iter().copied())
     }
 
@@ -240,7 +240,7 @@ impl Common {
         let all = self.config.committee.indexes();
         let me = self.config.me();
         let now = cx.now();
-        let transit_ms = self.transit_ms(cx.now());
+        let transit_ms = self.payload_transit_ms(cx.now());
         if self.awaits_block_fetch(digest) {
             return;
         }
@@ -284,7 +284,11 @@ impl Common {
     ) {
         let now = cx.now();
         let limits = &self.config.limits;
-        if self.in_flight.proposed_at(digest).is_some_and(|at| now < at.plus_ms(2 * self.transit_ms(now))) {
+        if self
+            .in_flight
+            .proposed_at(digest)
+            .is_some_and(|at| now < at.plus_ms(2 * self.payload_transit_ms(now)))
+        {
             // The proposal is probably still in transit to the requester.
             return;
         }

@@ -68,7 +68,7 @@ impl Common {
     pub(super) fn note_execution(&mut self, now: Time) {
         let took_ms = now.ms_since(self.censorship.busy_since);
         if took_ms >= self.slow_block_ms() && !mutant!("gen-14-timers-run-on") {
-            let from = self.turn_since().unwrap_or(now);
+            let from = self.next_sender_waiting_since().unwrap_or(now);
             self.censorship.excused_until = from.plus_ms(took_ms).min(now);
             self.censorship.busy_ms = took_ms.min(self.limits().timeout_cap_ms);
         }
@@ -83,7 +83,7 @@ impl Common {
         (self.limits().base_timeout_ms / 4).max(1)
     }
 
-    fn turn_since(&self) -> Option<Time> {
+    fn next_sender_waiting_since(&self) -> Option<Time> {
         self.proposing.demand.turn_since.map(|since| since.max(self.censorship.excused_until))
     }
 
@@ -92,8 +92,8 @@ impl Common {
     ///
     /// Returns `None` if no sender is waiting, or if the timer is paused because this member is executing a
     /// slow block.
-    pub(crate) fn turn_deadline(&self, ms: u64, began: Time) -> Option<Time> {
-        let due = self.turn_since()?.max(began).plus_ms(ms);
+    pub(crate) fn next_sender_deadline(&self, ms: u64, began: Time) -> Option<Time> {
+        let due = self.next_sender_waiting_since()?.max(began).plus_ms(ms);
         let is_paused =
             self.is_executing() && self.censorship.busy_since.plus_ms(self.slow_block_ms()) <= due;
         (!is_paused).then_some(due)
@@ -116,7 +116,7 @@ impl Common {
         };
         self.censorship.leader.take_if(|(known, _)| *known != leader);
         let (_, began) = *self.censorship.leader.get_or_insert((leader, now));
-        let Some(first) = self.turn_deadline(timeout_ms / 2, began) else { return };
+        let Some(first) = self.next_sender_deadline(timeout_ms / 2, began) else { return };
         let again = self.censorship.urged_at.filter(|at| *at >= first).map(|at| at.plus_ms(timeout_ms));
         let mut due = again.unwrap_or(first);
         if due <= now {

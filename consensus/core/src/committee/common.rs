@@ -113,8 +113,8 @@ impl Common {
 
     /// Returns how long to wait before requesting a missing transaction batch, because the proposer's copy
     /// may still be in transit. An earlier request could transfer the batch twice (GEN-15).
-    pub(crate) fn transit_ms(&self, now: Time) -> u64 {
-        if mutant!("gen-15-asks-at-once") { 0 } else { self.timeout.slack_ms(now) / 2 }
+    pub(crate) fn payload_transit_ms(&self, now: Time) -> u64 {
+        if mutant!("gen-15-asks-at-once") { 0 } else { self.timeout.excess_over_minimum_ms(now) / 2 }
     }
 
     /// Returns the slot of the newest block certificate. All slots up to that slot are final.
@@ -220,7 +220,7 @@ impl Common {
     ///
     /// If the local ledger lags by more than `Limits::window` slots, even unexecuted slots are discarded, and
     /// their blocks are downloaded from peers instead. Memory use therefore stays bounded (A7).
-    pub(crate) fn floor(&self) -> Slot {
+    pub(crate) fn prune_floor(&self) -> Slot {
         let certified = self.certified();
         let limits = &self.config.limits;
         let done = self.executed_and_certified().0.saturating_sub(limits.retained_slots);
@@ -274,7 +274,7 @@ impl Common {
 
     /// Describes what this member is waiting for, for the status report. Returns `None` if only the specific
     /// protocol knows the reason. `attempt` describes the leader change in progress, if any.
-    pub(crate) fn waits_for(&self, attempt: Option<String>) -> Option<String> {
+    pub(crate) fn describe_wait(&self, attempt: Option<String>) -> Option<String> {
         if let Some(reason) = &self.halted {
             return Some(format!("a person: {reason}"));
         }

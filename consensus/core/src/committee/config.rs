@@ -96,7 +96,7 @@ impl Limits {
 
     /// Returns the base interval for heartbeats and retransmissions. It is short enough for the member with
     /// the shortest timeout.
-    pub(crate) fn pulse_ms(&self) -> u64 {
+    pub(crate) fn base_interval_ms(&self) -> u64 {
         self.shortest_timeout_ms.min(Self::USUAL_TIMEOUT_MS)
     }
     /// Returns the timeout after `failed` consecutive failed attempts (PBFT-20).

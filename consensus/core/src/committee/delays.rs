@@ -29,11 +29,11 @@ struct Delays {
 
 /// Lets one member propose a payload, and counts the message delays. Each message takes one delay, while disk
 /// writes and execution take no time.
-fn delays<P: CommitteeProtocol>(stages: &mut [Stage<P>], proposer: usize) -> Delays {
+fn count_message_delays<P: CommitteeProtocol>(stages: &mut [Stage<P>], proposer: usize) -> Delays {
     for stage in &mut *stages {
-        stage.take_said();
+        stage.take_sent();
     }
-    stages[proposer].offer(&body("one"));
+    stages[proposer].offer_payload(&body("one"));
     let none = || vec![None; stages.len()];
     let mut decided = none();
     let mut certified = none();
@@ -42,7 +42,7 @@ fn delays<P: CommitteeProtocol>(stages: &mut [Stage<P>], proposer: usize) -> Del
         for (from, to, message) in std::mem::take(&mut under_way) {
             for (at, stage) in stages.iter_mut().enumerate() {
                 if at != from && to.is_none_or(|to| to == Peer(at as u64)) {
-                    stage.hear(from as u8, message.clone());
+                    stage.receive(from as u8, message.clone());
                 }
             }
         }
@@ -51,11 +51,11 @@ fn delays<P: CommitteeProtocol>(stages: &mut [Stage<P>], proposer: usize) -> Del
                 decided[at] = Some(delay);
                 stage.execute(1);
             }
-            if stage.told.iter().any(|event| matches!(event, Event::Certified(_))) {
+            if stage.events.iter().any(|event| matches!(event, Event::Certified(_))) {
                 certified[at].get_or_insert(delay);
             }
-            let said = std::mem::take(&mut stage.said);
-            under_way.extend(said.into_iter().map(|(to, message)| (at, to, message)));
+            let sent = std::mem::take(&mut stage.sent);
+            under_way.extend(sent.into_iter().map(|(to, message)| (at, to, message)));
         }
     }
     Delays { decided, certified }
@@ -64,7 +64,7 @@ fn delays<P: CommitteeProtocol>(stages: &mut [Stage<P>], proposer: usize) -> Del
 /// Prints and returns three counts of message delays: until the leader decides, until the other members
 /// decide, and until those members have the finality certificate. Asserts that the counts are the same for
 /// all members except the leader.
-fn table_line(name: &str, leader: usize, found: &Delays) -> [u64; 3] {
+fn print_delay_counts(name: &str, leader: usize, found: &Delays) -> [u64; 3] {
     let others = |of: &[Option<u64>]| {
         let mut of: Vec<u64> =
             (0..of.len()).filter(|at| *at != leader).map(|at| of[at].expect("it gets there")).collect();
@@ -86,16 +86,19 @@ fn table_line(name: &str, leader: usize, found: &Delays) -> [u64; 3] {
 #[test]
 fn decisions_take_as_many_message_delays_as_theory_says() {
     let mut stages: Vec<_> = (0..4).map(pbft::stage::Stage::new).collect();
-    assert_eq!(table_line("PBFT", 0, &delays(&mut stages, 0)), [3, 3, 4]);
+    assert_eq!(print_delay_counts("PBFT", 0, &count_message_delays(&mut stages, 0)), [3, 3, 4]);
     let mut stages: Vec<_> = (0..4).map(bpcon::stage::Stage::new).collect();
-    assert_eq!(table_line("BPCon", 0, &delays(&mut stages, 0)), [4, 5, 7]);
+    assert_eq!(print_delay_counts("BPCon", 0, &count_message_delays(&mut stages, 0)), [4, 5, 7]);
     for members in [3u8, 4, 5, 7] {
         let certificate = if members == 3 { 3 } else { 4 };
         let mut stages: Vec<_> =
             (0..members).map(|me| paxos::stage::Stage::with(members, me.into(), Limits::default())).collect();
         let reports = (1..members).map(|member| (member, Vec::new()));
         stages[0].lead(&reports.collect::<Vec<_>>());
-        assert_eq!(table_line("Multi-Paxos", 0, &delays(&mut stages, 0)), [2, 3, certificate]);
+        assert_eq!(
+            print_delay_counts("Multi-Paxos", 0, &count_message_delays(&mut stages, 0)),
+            [2, 3, certificate]
+        );
 
         let others: Vec<_> = (1..members).map(|member| (member, Vec::new())).collect();
         for proposer in 0..members.into() {
@@ -103,26 +106,36 @@ fn decisions_take_as_many_message_delays_as_theory_says() {
             let mut stages: Vec<_> = (0..members).map(stage).collect();
             let ballot = stages[0].lead(&others);
             stages[1..].iter_mut().for_each(|stage| stage.follow(ballot));
-            assert_eq!(table_line("Fast Paxos", proposer, &delays(&mut stages, proposer)), [2, 2, 3]);
+            assert_eq!(
+                print_delay_counts("Fast Paxos", proposer, &count_message_delays(&mut stages, proposer)),
+                [2, 2, 3]
+            );
         }
 
         for proposer in 0..members.into() {
             let mut stages = epaxos::stage::Members::new(members).0;
             let certificate = if members == 3 { 5 } else { 6 };
-            assert_eq!(table_line("EPaxos", proposer, &delays(&mut stages, proposer)), [4, 5, certificate]);
+            assert_eq!(
+                print_delay_counts("EPaxos", proposer, &count_message_delays(&mut stages, proposer)),
+                [4, 5, certificate]
+            );
         }
 
-        let mut stages: Vec<_> =
-            (0..members).map(|me| zab::stage::Stage::of(members, me.into(), Limits::default())).collect();
+        let mut stages: Vec<_> = (0..members)
+            .map(|me| zab::stage::Stage::with_members(members, me.into(), Limits::default()))
+            .collect();
         let leader = members - 1;
         let others: Vec<u8> = (0..leader).collect();
         let epoch = stages[usize::from(leader)].lead(&others);
         for other in others {
             let stage = &mut stages[usize::from(other)];
-            stage.take(leader, epoch.0, Basis::Diff(Point::default()), Vec::new());
-            stage.hear(leader, Message::CommitLeader { epoch: ZabEpoch(epoch.0), through: Slot(0) });
+            stage.receive_history(leader, epoch.0, Basis::Diff(Point::default()), Vec::new());
+            stage.receive(leader, Message::CommitLeader { epoch: ZabEpoch(epoch.0), through: Slot(0) });
         }
         let leader = usize::from(leader);
-        assert_eq!(table_line("Zab", leader, &delays(&mut stages, leader)), [2, 3, certificate]);
+        assert_eq!(
+            print_delay_counts("Zab", leader, &count_message_delays(&mut stages, leader)),
+            [2, 3, certificate]
+        );
     }
 }

@@ -76,7 +76,7 @@ impl Common {
             cx.effect(Effect::Append { position, block_hash: None, body, digest, settled: position });
             self.note_delivery(cx.now());
             if let Some(digest) = digest {
-                self.payload_arrived(digest, cx.now());
+                self.note_payload_reached_quorum(digest, cx.now());
             }
             self.delivered = slot;
             self.retransmission.reset_back_off();
@@ -106,7 +106,7 @@ impl Common {
         assert!(is_next, "the block log appends slots in order: {position} after slot {}", self.executed);
         self.proposing.note_execution(self.censorship.busy_since, cx.now());
         self.note_execution(cx.now());
-        self.progress.note_block();
+        self.progress.note_block_executed();
         self.retransmission.note_fetch(true);
         self.proposing.block_at = cx.now();
         self.executed = slot;
@@ -159,7 +159,7 @@ impl Common {
     }
 
     fn fetch_later(&mut self, now: Time) {
-        let wait_ms = (self.limits().base_timeout_ms / 4).saturating_add(self.transit_ms(now));
+        let wait_ms = (self.limits().base_timeout_ms / 4).saturating_add(self.payload_transit_ms(now));
         let wait_ms = wait_ms.max(self.retransmission.fetch_back_off_ms(self.limits()));
         self.retransmission.fetch_by(now.plus_ms(wait_ms));
     }

@@ -47,8 +47,9 @@ impl Common {
         self.attestations.by_slot.range(Slot(certified.0.saturating_add(1))..).find_map(
             |(slot, attestations)| {
                 let ours = self.attestations.own_hashes.get(slot)?;
-                let differing = attestations.values().filter(|one| one.statement.block_hash != *ours);
-                let members: Vec<MemberIndex> = differing.map(|one| one.member).collect();
+                let differing =
+                    attestations.values().filter(|attestation| attestation.statement.block_hash != *ours);
+                let members: Vec<MemberIndex> = differing.map(|attestation| attestation.member).collect();
                 (members.len() > tolerated).then_some((*slot, members))
             },
         )
@@ -66,7 +67,7 @@ mod tests {
 
     /// Returns member 0 of four, after it has executed the first block.
     fn after_first_block<P: CommitteeProtocol>() -> Stage<P> {
-        let mut stage = Stage::of(4, 0, Limits::default());
+        let mut stage = Stage::with_members(4, 0, Limits::default());
         stage.execute(1);
         stage
     }
@@ -74,7 +75,7 @@ mod tests {
     fn attest_other_hash<P: CommitteeProtocol>(stage: &mut Stage<P>, member: u8, slot: u64) {
         let statement = Attested { block_hash: hash(99), ..stage.certificate(slot).statement };
         let attestation = Attestation::new(&stage.committee, &stage.signers[usize::from(member)], statement);
-        stage.hear(member, P::Message::attestation(attestation));
+        stage.receive(member, P::Message::attestation(attestation));
     }
 
     fn is_split<P: CommitteeProtocol>(stage: &Stage<P>) -> bool {
@@ -87,16 +88,16 @@ mod tests {
         attest_other_hash(&mut stage, 3, 1);
         attest_other_hash(&mut stage, 3, 2);
         (2..=20).for_each(|slot| stage.execute(slot));
-        stage.hear(1, CommitteeMessage::certified(stage.certificate(20)));
+        stage.receive(1, CommitteeMessage::certified(stage.certificate(20)));
         attest_other_hash(&mut stage, 3, 3);
-        stage.told.retain(|event| matches!(event, Event::Dissent { .. }));
+        stage.events.retain(|event| matches!(event, Event::Dissent { .. }));
         let dissent = |slot| Event::Dissent {
             member: MemberIndex(3),
             height: Height(slot),
             ours: hash(slot),
             theirs: hash(99),
         };
-        assert_eq!(stage.told, [1, 2, 3].map(dissent));
+        assert_eq!(stage.events, [1, 2, 3].map(dissent));
     }
 
     #[test]
@@ -113,7 +114,10 @@ mod tests {
         let mut stage = after_first_block::<P>();
         attest_other_hash(&mut stage, 2, 1);
         attest_other_hash(&mut stage, 3, 1);
-        assert_eq!([stage.fact("hash_split_height"), stage.fact("hash_split_members")], ["1", "2,3"]);
+        assert_eq!(
+            [stage.status_fact("hash_split_height"), stage.status_fact("hash_split_members")],
+            ["1", "2,3"]
+        );
         stage
     }
 
@@ -130,10 +134,10 @@ mod tests {
     #[test]
     fn gen_21_a_member_keeps_signing_during_a_split_and_a_certificate_ends_it() {
         let mut stage = split::<Pbft>();
-        stage.take_said();
+        stage.take_sent();
         stage.execute(2);
-        assert!(stage.has_said(|message| message.as_attestation().is_some()));
-        stage.hear(1, CommitteeMessage::certified(stage.certificate(2)));
+        assert!(stage.has_sent(|message| message.as_attestation().is_some()));
+        stage.receive(1, CommitteeMessage::certified(stage.certificate(2)));
         assert!(!is_split(&stage));
         assert!(mutant::with("gen-21-never-cleared", || is_split(&stage)));
     }

@@ -49,7 +49,7 @@ pub enum Fault {
 impl Fault {
     /// Creates the fault for a malformed consensus message, such as one that exceeds a size limit or makes a
     /// claim that its attached proofs do not support.
-    pub(crate) fn wrong(message: &'static str, reason: &'static str) -> Self {
+    pub(crate) fn malformed(message: &'static str, reason: &'static str) -> Self {
         Self::AgainstTheRules(format!("sent a wrong {message}: {reason}"))
     }
 }

@@ -86,9 +86,10 @@ impl InFlightWindow {
         let took_ms = now.ms_since(sent.proposed_at).max(target_ms / 8).max(1);
         let carried = (sent.queued_bytes as u64).saturating_mul(target_ms) / took_ms;
         let carried = usize::try_from(carried).unwrap_or(usize::MAX);
-        let (least, most) = match took_ms <= target_ms {
-            true => (self.budget_bytes, limits.batch_bytes.saturating_mul(limits.in_flight as usize)),
-            false => (self.budget_bytes / 2, self.budget_bytes),
+        let (least, most) = if took_ms <= target_ms {
+            (self.budget_bytes, limits.batch_bytes.saturating_mul(limits.in_flight as usize))
+        } else {
+            (self.budget_bytes / 2, self.budget_bytes)
         };
         self.budget_bytes = carried.min(most).max(least).max(limits.least_batch_bytes);
     }

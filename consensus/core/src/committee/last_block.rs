@@ -32,9 +32,10 @@ struct Members<P: CommitteeProtocol> {
 impl<P: CommitteeProtocol> Members<P> {
     /// Creates the members, and runs them long enough to elect a leader.
     fn new(ends: bool) -> Self {
-        let stages = (0..MEMBERS).map(|me| Stage::of(MEMBERS as u8, me, Limits::default())).collect();
+        let stages =
+            (0..MEMBERS).map(|me| Stage::with_members(MEMBERS as u8, me, Limits::default())).collect();
         let mut members = Self { stages, executed: [0; MEMBERS], ends };
-        (0..1_000 / DELAY_MS).for_each(|_| members.exchange(None));
+        (0..1_000 / DELAY_MS).for_each(|_| members.exchange_messages(None));
         members
     }
 
@@ -57,13 +58,13 @@ impl<P: CommitteeProtocol> Members<P> {
     }
 
     /// Advances time by one message delay. The member `away` neither sends nor receives messages.
-    fn exchange(&mut self, away: Option<usize>) {
-        let said: Vec<_> = self.stages.iter_mut().map(|stage| std::mem::take(&mut stage.said)).collect();
+    fn exchange_messages(&mut self, away: Option<usize>) {
+        let outboxes: Vec<_> = self.stages.iter_mut().map(|stage| std::mem::take(&mut stage.sent)).collect();
         for at in (0..MEMBERS).filter(|at| Some(*at) != away) {
-            self.stages[at].pass_ms(DELAY_MS);
+            self.stages[at].advance_ms(DELAY_MS);
             for from in (0..MEMBERS).filter(|from| *from != at && Some(*from) != away) {
-                let heard = said[from].iter().filter(|(to, _)| to.is_none_or(|to| to == Peer(at as u64)));
-                heard.for_each(|(_, message)| self.stages[at].hear(from as u8, message.clone()));
+                let inbox = outboxes[from].iter().filter(|(to, _)| to.is_none_or(|to| to == Peer(at as u64)));
+                inbox.for_each(|(_, message)| self.stages[at].receive(from as u8, message.clone()));
             }
             self.execute(at);
         }
@@ -85,7 +86,7 @@ impl<P: CommitteeProtocol> Members<P> {
     /// Restarts all members with their journals and blocks, and without certificates.
     fn cut_power(&mut self) {
         for (stage, executed) in self.stages.iter_mut().zip(self.executed) {
-            (stage.said, stage.appended, stage.told) = Default::default();
+            (stage.sent, stage.appended, stage.events) = Default::default();
             stage.restart(History {
                 executed: Slot(executed),
                 block_hash: hash(executed),
@@ -97,7 +98,7 @@ impl<P: CommitteeProtocol> Members<P> {
     }
 
     fn has_certificate(&self, at: usize) -> bool {
-        self.stages[at].told.iter().any(|event| matches!(event, Event::Certified(_)))
+        self.stages[at].events.iter().any(|event| matches!(event, Event::Certified(_)))
     }
 }
 
@@ -112,16 +113,16 @@ fn becomes_final<P: CommitteeProtocol>(ends: bool, moment: u64, distance: usize)
     let absent = (proposer + 1) % MEMBERS;
     let dead = (proposer + distance) % MEMBERS;
     let is_executed = (0..2_000 / DELAY_MS).any(|_| {
-        members.exchange(Some(absent));
+        members.exchange_messages(Some(absent));
         members.executed != [0; MEMBERS]
     });
     assert!(is_executed, "{}: three of four members decide", P::NAME);
-    (0..moment).for_each(|_| members.exchange(Some(absent)));
+    (0..moment).for_each(|_| members.exchange_messages(Some(absent)));
     let living = || (0..MEMBERS).filter(|at| *at != dead);
     living().find(|at| members.executed[*at] > 0)?;
     members.cut_power();
     Some((0..10_000 / DELAY_MS).any(|_| {
-        members.exchange(Some(dead));
+        members.exchange_messages(Some(dead));
         living().all(|at| members.has_certificate(at))
     }))
 }

@@ -64,12 +64,12 @@ impl ProgressTimers {
     }
 
     /// Records whether any proposal is undecided, for protocols that do not time each proposal.
-    pub(crate) fn note_open(&mut self, is_open: bool, now: Time) {
+    pub(crate) fn note_undecided_proposals(&mut self, is_open: bool, now: Time) {
         self.open_since = is_open.then(|| self.open_since.unwrap_or(now));
     }
 
     /// Notes that the ledger has finished a block.
-    pub(super) fn note_block(&mut self) {
+    pub(super) fn note_block_executed(&mut self) {
         self.stuck_at = None;
         self.is_stuck = false;
     }

@@ -194,7 +194,7 @@ impl Common {
         }
         let cap_ms = if mutant!("gen-17-any-interval") { u64::MAX } else { limits.shortest_timeout_ms / 2 };
         let interval_ms = limits.block_interval_ms.min(cap_ms);
-        if !is_busy || self.has_batch() {
+        if !is_busy || self.has_enough_pending_bytes() {
             return Some(interval_ms);
         }
         let distance_ms = self.timeout.slow_round_trip_ms()?;
@@ -205,7 +205,7 @@ impl Common {
     }
 
     /// True if enough bytes are pending to justify a proposal without waiting for more.
-    fn has_batch(&self) -> bool {
+    fn has_enough_pending_bytes(&self) -> bool {
         let limits = &self.config.limits;
         self.proposing.demand.bytes >= limits.eager_bytes.min(self.in_flight.payload_bytes(limits) as u64)
     }
@@ -224,7 +224,7 @@ impl Common {
             self.proposing.lingers_until.get_or_insert(since.plus_ms(pause_ms));
         }
         let until = self.proposing.lingers_until.map_or(latest, |until| until.min(latest));
-        !self.has_batch() && !self.proposing.is_due(until, now) && !mutant!("gen-15-no-linger")
+        !self.has_enough_pending_bytes() && !self.proposing.is_due(until, now) && !mutant!("gen-15-no-linger")
     }
 
     /// Requests an empty payload if no block has been produced for the heartbeat interval (GEN-17).
@@ -282,8 +282,8 @@ impl Common {
 
     /// Records that a quorum has received a payload. If this member proposed the payload, the elapsed time
     /// adjusts the size of later payloads.
-    pub(crate) fn payload_arrived(&mut self, digest: B256, now: Time) {
-        let target_ms = self.timeout.measured_ms(now) * 3 / 4;
+    pub(crate) fn note_payload_reached_quorum(&mut self, digest: B256, now: Time) {
+        let target_ms = self.timeout.latency_based_timeout_ms(now) * 3 / 4;
         self.in_flight.on_decided(digest, target_ms, &self.config.limits, now);
     }
 

@@ -107,13 +107,14 @@ mod tests {
     }
 
     fn subsets(members: u8) -> impl Iterator<Item = BTreeSet<u8>> {
-        (0_u32..1 << members).map(move |bits| (0..members).filter(|one| bits & (1 << one) != 0).collect())
+        (0_u32..1 << members)
+            .map(move |bits| (0..members).filter(|member| bits & (1 << member) != 0).collect())
     }
 
     /// Checks that a linearisable read never misses a final block. Tries every combination of members that
     /// signed the block, members that respond, and Byzantine members, which report each height in `lies` in
     /// turn. Returns the number of combinations.
-    fn every_case(members: u8, model: FaultModel, lies: &[u64]) -> u64 {
+    fn check_all_read_quorums(members: u8, model: FaultModel, lies: &[u64]) -> u64 {
         let committee = committee(members, model);
         let quorum = committee.quorum();
         let faults = committee.faults();
@@ -149,9 +150,10 @@ mod tests {
 
     #[test]
     fn a3_a_read_includes_every_certified_block_for_any_quorum_and_any_byzantine_responses() {
-        let byzantine = every_case(4, FaultModel::Byzantine, &[0, 4, 5, u64::MAX]);
-        let larger = every_case(7, FaultModel::Byzantine, &[0, u64::MAX]);
-        let crash = every_case(3, FaultModel::Crash, &[0]) + every_case(5, FaultModel::Crash, &[0]);
+        let byzantine = check_all_read_quorums(4, FaultModel::Byzantine, &[0, 4, 5, u64::MAX]);
+        let larger = check_all_read_quorums(7, FaultModel::Byzantine, &[0, u64::MAX]);
+        let crash = check_all_read_quorums(3, FaultModel::Crash, &[0])
+            + check_all_read_quorums(5, FaultModel::Crash, &[0]);
         println!("cases: n = 4 {byzantine}, n = 7 {larger}, crashes {crash}");
         assert!(byzantine > 100 && larger > 10_000 && crash > 100);
     }

@@ -82,7 +82,7 @@ impl RetransmissionTimers {
         limits: &Limits,
         cx: &mut Context<'_, P>,
     ) {
-        let cap_ms = (limits.pulse_ms() / 2).max(1);
+        let cap_ms = (limits.base_interval_ms() / 2).max(1);
         self.pause_ms = if is_pending { self.pause_ms.saturating_mul(2).clamp(1, cap_ms) } else { 0 };
         let wait_ms = if is_pending { self.pause_ms } else { limits.heartbeat_ms };
         let wait_ms = wait_ms.max(self.pause_for_fetch_ms(limits, cx.now()));
@@ -101,7 +101,7 @@ impl RetransmissionTimers {
 
     /// Notes that the block fetch has ended, and returns to the usual intervals.
     pub(crate) fn end_fetch(&mut self, limits: &Limits, now: Time) {
-        let usual_ms = limits.pulse_ms() / 2;
+        let usual_ms = limits.base_interval_ms() / 2;
         if self.pause_for_fetch_ms(limits, now) > usual_ms {
             self.schedule_by(now.plus_ms(usual_ms));
         }
@@ -121,7 +121,7 @@ impl RetransmissionTimers {
 
     /// Returns the minimum delay before the next block fetch, which doubles with each failed fetch.
     pub(crate) fn fetch_back_off_ms(&self, limits: &Limits) -> u64 {
-        ((limits.pulse_ms() / 8) << self.failed_fetches.min(7)).min(limits.timeout_cap_ms / 4)
+        ((limits.base_interval_ms() / 8) << self.failed_fetches.min(7)).min(limits.timeout_cap_ms / 4)
     }
 
     /// Ends the fetch back-off early, because a member that has just connected may have the missing blocks.
@@ -141,7 +141,7 @@ impl RetransmissionTimers {
 /// Returns the initial retransmission interval. It is longer in a large committee, where decisions take
 /// longer and retransmissions by all members would delay them further.
 fn first_pause_ms(limits: &Limits, members: usize) -> u64 {
-    (limits.pulse_ms() / 8 * (members as u64 / 4).clamp(1, 4)).max(1)
+    (limits.base_interval_ms() / 8 * (members as u64 / 4).clamp(1, 4)).max(1)
 }
 
 /// Returns a random 75% to 125% of `pause_ms`, so that members do not all retransmit at the same time.

@@ -103,7 +103,7 @@ pub trait Rules: Sized + Debug {
         self.retransmit(None, cx);
     }
     /// Returns the members that should have a missing payload. They are queried first.
-    fn holders(&self, _digest: B256) -> Vec<MemberIndex> {
+    fn payload_holders(&self, _digest: B256) -> Vec<MemberIndex> {
         Vec::new()
     }
 
@@ -132,13 +132,13 @@ pub trait Rules: Sized + Debug {
 
     /// Requests a payload, unless it has already been requested. Later retransmissions repeat the request.
     fn want_body(&mut self, digest: B256, slot: Slot, cx: &mut Context<'_, Self>) {
-        if self.common_mut().bodies.want(digest, slot) {
+        if self.common_mut().bodies.mark_missing(digest, slot) {
             self.ask_for_body(digest, cx);
         }
     }
 
     fn ask_for_body(&mut self, digest: B256, cx: &mut Context<'_, Self>) {
-        let holders = self.holders(digest);
+        let holders = self.payload_holders(digest);
         self.common_mut().ask_for_body(digest, holders, cx);
     }
 

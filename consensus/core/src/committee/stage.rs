@@ -67,16 +67,16 @@ pub(crate) struct Stage<P: CommitteeProtocol> {
     pub(crate) records: Vec<P::Record>,
     pub(crate) now: Time,
     /// The messages that the member has sent, with their recipients. `None` means a broadcast.
-    pub(crate) said: Vec<(Option<Peer>, P::Message)>,
+    pub(crate) sent: Vec<(Option<Peer>, P::Message)>,
     pub(crate) appended: Vec<(Position, Bytes)>,
     pub(crate) jobs: Vec<Job>,
-    pub(crate) told: Vec<Event>,
+    pub(crate) events: Vec<Event>,
     pub(crate) accused: Vec<(Peer, Fault)>,
 }
 
 impl<P: CommitteeProtocol> Stage<P> {
     /// Creates a harness for member `me` in a committee of size `members`.
-    pub(crate) fn of(members: u8, me: usize, limits: Limits) -> Self {
+    pub(crate) fn with_members(members: u8, me: usize, limits: Limits) -> Self {
         let (committee, signers) = committee::<P>(members);
         let config = P::configure(Config {
             committee: committee.clone(),
@@ -95,13 +95,13 @@ impl<P: CommitteeProtocol> Stage<P> {
             journal,
             records: Vec::new(),
             now: Time(0),
-            said: Vec::new(),
+            sent: Vec::new(),
             appended: Vec::new(),
             jobs: Vec::new(),
-            told: Vec::new(),
+            events: Vec::new(),
             accused: Vec::new(),
         };
-        stage.carry_out();
+        stage.perform_effects();
         stage
     }
 
@@ -116,7 +116,7 @@ impl<P: CommitteeProtocol> Stage<P> {
     }
 
     /// Restarts the member as a non-voting node.
-    pub(crate) fn lose_vote(&mut self) {
+    pub(crate) fn restart_as_learner(&mut self) {
         self.config = P::configure(Config {
             committee: self.committee.clone(),
             signer: None,
@@ -131,10 +131,10 @@ impl<P: CommitteeProtocol> Stage<P> {
     /// Restarts the member from its journal, as after a power cut.
     pub(crate) fn restart(&mut self, history: History) {
         self.replica = Self::replica(&self.config, self.records.clone(), history, &self.journal, self.now);
-        self.carry_out();
+        self.perform_effects();
     }
 
-    fn carry_out(&mut self) {
+    fn perform_effects(&mut self) {
         if let Some(frame) = self.replica.take_frame() {
             self.journal.0 = frame.number;
             if frame.restates {
@@ -145,11 +145,11 @@ impl<P: CommitteeProtocol> Stage<P> {
         }
         while let Some(effect) = self.replica.next_effect() {
             match effect {
-                Effect::Send { to, message } => self.said.push((Some(to), message)),
-                Effect::Broadcast(message) => self.said.push((None, message)),
+                Effect::Send { to, message } => self.sent.push((Some(to), message)),
+                Effect::Broadcast(message) => self.sent.push((None, message)),
                 Effect::Append { position, body, .. } => self.appended.push((position, body)),
                 Effect::Start(job) => self.jobs.push(job),
-                Effect::Tell(event) => self.told.push(event),
+                Effect::Tell(event) => self.events.push(event),
                 Effect::Accuse { peer, fault } => self.accused.push((peer, fault)),
                 Effect::Rewind { .. } | Effect::Load { .. } | Effect::Cancel => panic!("never"),
             }
@@ -158,17 +158,17 @@ impl<P: CommitteeProtocol> Stage<P> {
 
     pub(crate) fn step(&mut self, input: Input<P>) {
         self.replica.step(input, self.now, WALL);
-        self.carry_out();
+        self.perform_effects();
     }
 
     /// Checks and delivers a message from a member.
-    pub(crate) fn hear(&mut self, from: u8, message: P::Message) {
+    pub(crate) fn receive(&mut self, from: u8, message: P::Message) {
         let peer = MemberIndex(from).peer();
         let message = P::check(&self.config, peer, message).unwrap();
         self.step(Input::Message { from: peer, message });
     }
 
-    pub(crate) fn refuse(&self, from: u8, message: P::Message) -> Fault {
+    pub(crate) fn expect_rejection(&self, from: u8, message: P::Message) -> Fault {
         P::check(&self.config, MemberIndex(from).peer(), message).unwrap_err()
     }
 
@@ -176,7 +176,7 @@ impl<P: CommitteeProtocol> Stage<P> {
         P::check(&self.config, MemberIndex(from).peer(), message).is_err()
     }
 
-    pub(crate) fn pass_ms(&mut self, ms: u64) {
+    pub(crate) fn advance_ms(&mut self, ms: u64) {
         let end = self.now.plus_ms(ms);
         while let Some(at) = self.replica.wake_at().filter(|at| *at <= end) {
             self.now = at.max(self.now);
@@ -185,21 +185,21 @@ impl<P: CommitteeProtocol> Stage<P> {
         self.now = end;
     }
 
-    pub(crate) fn take_said(&mut self) -> Vec<P::Message> {
-        std::mem::take(&mut self.said).into_iter().map(|(_, message)| message).collect()
+    pub(crate) fn take_sent(&mut self) -> Vec<P::Message> {
+        std::mem::take(&mut self.sent).into_iter().map(|(_, message)| message).collect()
     }
 
-    pub(crate) fn has_said(&self, wanted: impl Fn(&P::Message) -> bool) -> bool {
-        self.said.iter().any(|(_, message)| wanted(message))
+    pub(crate) fn has_sent(&self, wanted: impl Fn(&P::Message) -> bool) -> bool {
+        self.sent.iter().any(|(_, message)| wanted(message))
     }
 
-    pub(crate) fn fact(&self, name: &str) -> String {
+    pub(crate) fn status_fact(&self, name: &str) -> String {
         let facts = self.replica.status().facts;
         facts.into_iter().find(|(known, _)| *known == name).unwrap().1
     }
 
     /// Gives the member a payload to propose, as the mempool would.
-    pub(crate) fn offer(&mut self, payload: &Payload) {
+    pub(crate) fn offer_payload(&mut self, payload: &Payload) {
         self.step(Input::Demand { oldest_since: Some(self.now), turn_since: Some(self.now), bytes: 10 });
         self.step(Input::Done(Outcome::Assembled(Some(payload.clone()))));
     }
@@ -215,11 +215,11 @@ impl<P: CommitteeProtocol> Stage<P> {
         if has_ended {
             self.step(Input::Done(Outcome::Ended { position: Position { epoch: Epoch(0), slot: Slot(1) } }));
         }
-        self.pass_ms(1_000);
+        self.advance_ms(1_000);
         if is_certified {
-            self.hear(2, P::Message::certified(self.certificate(1)));
+            self.receive(2, P::Message::certified(self.certificate(1)));
         }
-        self.pass_ms(9_000);
+        self.advance_ms(9_000);
     }
 
     /// Builds a certificate for the block that [`Stage::execute`] produces for `slot`.

@@ -171,12 +171,12 @@ fn a9_only_two_different_attestations_for_one_slot_are_equivocation_evidence() {
 
 /// If a certificate names another block than this member made, the member halts and signs nothing.
 fn signs_nothing_once_it_diverged<P: CommitteeProtocol>(mut stage: Stage<P>) {
-    stage.hear(1, P::Message::certified(stage.certificate(1)));
-    stage.take_said();
+    stage.receive(1, P::Message::certified(stage.certificate(1)));
+    stage.take_sent();
     let position = Position { epoch: Epoch(0), slot: Slot(1) };
     stage.step(Input::Executed { position, block_hash: hash(9) });
-    assert!(stage.told.iter().any(|event| matches!(event, Event::Diverged { .. })));
-    assert!(!stage.has_said(|said| said.as_attestation().is_some()), "{} signs it", P::NAME);
+    assert!(stage.events.iter().any(|event| matches!(event, Event::Diverged { .. })));
+    assert!(!stage.has_sent(|message| message.as_attestation().is_some()), "{} signs it", P::NAME);
 }
 
 #[test]

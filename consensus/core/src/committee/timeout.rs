@@ -121,9 +121,9 @@ impl AdaptiveTimeout {
             let last = if mutant!("gen-14-slowest-member") { all.len() } else { quorum };
             all.get(last.saturating_sub(1)).copied().unwrap_or(0)
         };
-        let others = of_quorum(|reach| needed_ms(reach.round_trip_ms, reach.sync_ms));
+        let others = of_quorum(|reach| timeout_for_latency_ms(reach.round_trip_ms, reach.sync_ms));
         self.round_trip_ms = of_quorum(|reach| reach.round_trip_ms).min(self.ceiling_ms);
-        let needed = others.max(needed_ms(self.round_trip_ms, measurements.sync_ms));
+        let needed = others.max(timeout_for_latency_ms(self.round_trip_ms, measurements.sync_ms));
         self.estimated_decision.note(needed.min(self.ceiling_ms), now);
         self.measurements = measurements;
     }
@@ -135,7 +135,7 @@ impl AdaptiveTimeout {
     }
 
     /// Returns the timeout that follows from the measured network and disk latencies alone.
-    pub(crate) fn measured_ms(&self, now: Time) -> u64 {
+    pub(crate) fn latency_based_timeout_ms(&self, now: Time) -> u64 {
         (self.floor_ms / 2)
             .saturating_add(self.estimated_decision.value(now))
             .clamp(self.floor_ms, self.ceiling_ms)
@@ -143,7 +143,11 @@ impl AdaptiveTimeout {
 
     /// Returns the maximum to which slow decisions can raise the timeout.
     fn stretch_limit_ms(&self, now: Time) -> u64 {
-        if mutant!("gen-14-leader-stretches") { u64::MAX } else { self.measured_ms(now).saturating_mul(2) }
+        if mutant!("gen-14-leader-stretches") {
+            u64::MAX
+        } else {
+            self.latency_based_timeout_ms(now).saturating_mul(2)
+        }
     }
 
     /// Returns the current timeout before any back-off.
@@ -151,12 +155,12 @@ impl AdaptiveTimeout {
         if mutant!("gen-14-fixed-timeout") {
             return self.floor_ms;
         }
-        self.measured_ms(now).max(2 * self.observed_decision.value(now)).min(self.ceiling_ms)
+        self.latency_based_timeout_ms(now).max(2 * self.observed_decision.value(now)).min(self.ceiling_ms)
     }
 
     /// Returns the amount by which the timeout exceeds its configured minimum. The result is 0 on a fast
     /// network.
-    pub(crate) fn slack_ms(&self, now: Time) -> u64 {
+    pub(crate) fn excess_over_minimum_ms(&self, now: Time) -> u64 {
         self.timeout_ms(now) - self.floor_ms
     }
 
@@ -189,6 +193,6 @@ impl AdaptiveTimeout {
     }
 }
 
-fn needed_ms(round_trip_ms: u64, sync_ms: u64) -> u64 {
+fn timeout_for_latency_ms(round_trip_ms: u64, sync_ms: u64) -> u64 {
     round_trip_ms.saturating_mul(ROUND_TRIPS).saturating_add(sync_ms.saturating_mul(SYNCS))
 }

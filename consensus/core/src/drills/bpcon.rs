@@ -20,7 +20,7 @@ pub fn one_echo_for_each_slot() -> bool {
 pub fn echoes_stand_on_bodies() -> bool {
     let mut stage = Stage::new(1);
     let vote = stage.pre_prepare(choice(0, 1, &body("one")));
-    stage.hear(0, Message::PrePrepare { vote, body: None });
+    stage.receive(0, Message::PrePrepare { vote, body: None });
     stage.votes(Phase::Echo).is_empty()
 }
 
@@ -44,7 +44,7 @@ pub fn one_signer_proves_nothing() -> bool {
 
 /// Checks that three echoes are not a quorum in a committee of six.
 pub fn proofs_of_six_need_four() -> bool {
-    let stage = Stage::of(6, 1, Limits::default());
+    let stage = Stage::with_members(6, 1, Limits::default());
     refuses_echoes(&stage, stage.signed(Phase::Echo, choice(0, 1, &body("one")), 3))
 }
 
@@ -54,12 +54,12 @@ fn accepted_by(others: &[u8]) -> Stage {
     let mut stage = Stage::new(0);
     let payload = body("one");
     let one = choice(0, 1, &payload);
-    stage.offer(&payload);
+    stage.offer_payload(&payload);
     for member in [1, 2] {
-        stage.hear(member, Message::Echo(stage.vote(member, Phase::Echo, one)));
+        stage.receive(member, Message::Echo(stage.vote(member, Phase::Echo, one)));
     }
     for member in others {
-        stage.hear(*member, Message::Accepted(stage.vote(*member, Phase::Accept, one)));
+        stage.receive(*member, Message::Accepted(stage.vote(*member, Phase::Accept, one)));
     }
     stage
 }
@@ -71,7 +71,7 @@ pub fn f_plus_one_decide_nothing() -> bool {
 
 /// Checks that the primary sends the commit certificate of a decided slot.
 pub fn the_primary_tells_what_is_decided() -> bool {
-    accepted_by(&[1, 2]).has_said(|said| matches!(said, Message::Committed(_)))
+    accepted_by(&[1, 2]).has_sent(|message| matches!(message, Message::Committed(_)))
 }
 
 /// Checks that a NEW-BALLOT is rejected if it proposes a no-op for a slot in which a value was accepted.
@@ -90,10 +90,10 @@ pub fn the_highest_ballot_wins() -> bool {
     let mut stage = Stage::new(2);
     let old = choice(0, 1, &body("old"));
     let new = choice(1, 1, &body("new"));
-    stage.hear(1, Message::Promise(stage.promise(1, 2, vec![stage.proof(old)])));
-    stage.hear(3, Message::Promise(stage.promise(3, 2, vec![stage.proof(new)])));
+    stage.receive(1, Message::Promise(stage.promise(1, 2, vec![stage.proof(old)])));
+    stage.receive(3, Message::Promise(stage.promise(3, 2, vec![stage.proof(new)])));
     let forced = Choice { view: Ballot(2), ..new };
-    stage.has_said(|said| match said {
+    stage.has_sent(|message| match message {
         Message::NewBallot(begun) => begun.pre_prepares.iter().all(|vote| vote.choice == forced),
         _ => false,
     })
@@ -118,16 +118,16 @@ pub fn forged_proofs_are_not_carried_over() -> bool {
 /// lost the newest finality certificate.
 pub fn a_lost_certificate_loses_no_vote() -> bool {
     let mut stage = Stage::new(1);
-    stage.hear(2, Message::Certified(stage.certificate(10)));
+    stage.receive(2, Message::Certified(stage.certificate(10)));
     let far = choice(0, 20, &body("far"));
     stage.propose(far, &body("far"));
-    stage.hear(0, Message::Prepare(stage.proof(far)));
+    stage.receive(0, Message::Prepare(stage.proof(far)));
     // The block log had not stored that certificate.
     stage.restart(History::default());
     for member in [2, 3] {
-        stage.hear(member, Message::Promise(stage.promise(member, 2, Vec::new())));
+        stage.receive(member, Message::Promise(stage.promise(member, 2, Vec::new())));
     }
-    stage.has_said(|said| match said {
+    stage.has_sent(|message| match message {
         Message::Promise(promise) => promise.content.accepted.iter().any(|proof| proof.choice() == far),
         _ => false,
     })
@@ -138,18 +138,18 @@ pub fn a_lost_certificate_loses_no_vote() -> bool {
 pub fn nobody_votes_between_ballots() -> bool {
     let mut stage = Stage::new(3);
     for member in [0, 2] {
-        stage.hear(member, Message::Promise(stage.promise(member, 1, Vec::new())));
+        stage.receive(member, Message::Promise(stage.promise(member, 1, Vec::new())));
     }
     stage.propose(choice(1, 1, &body("early")), &body("early"));
-    stage.fact("ballot_active") == "false" && stage.votes(Phase::Echo).is_empty()
+    stage.status_fact("ballot_active") == "false" && stage.votes(Phase::Echo).is_empty()
 }
 
 /// After a restart, a member is still in the ballot that had begun.
 pub fn a_restart_knows_the_ballot() -> bool {
     let mut stage = Stage::new(3);
-    stage.hear(1, Message::NewBallot(stage.new_ballot(1, &[])));
+    stage.receive(1, Message::NewBallot(stage.new_ballot(1, &[])));
     stage.restart(History::default());
-    stage.fact("ballot") == "1" && stage.fact("ballot_active") == "true"
+    stage.status_fact("ballot") == "1" && stage.status_fact("ballot_active") == "true"
 }
 
 /// If a primary collects votes but withholds the commit certificate, members send their votes to everyone.
@@ -157,19 +157,19 @@ pub fn a_silent_collector_is_passed_over() -> bool {
     let mut stage = Stage::new(1);
     let one = choice(0, 1, &body("one"));
     stage.propose(one, &body("one"));
-    stage.hear(0, Message::Prepare(stage.proof(one)));
-    stage.pass_ms(300);
-    stage.said.iter().any(|(to, said)| to.is_none() && matches!(said, Message::Accepted(_)))
+    stage.receive(0, Message::Prepare(stage.proof(one)));
+    stage.advance_ms(300);
+    stage.sent.iter().any(|(to, message)| to.is_none() && matches!(message, Message::Accepted(_)))
 }
 
 /// Checks that a member joins a ballot change once f + 1 members (two of four) have requested it.
 pub fn f_plus_one_take_one_along() -> bool {
     let mut stage = Stage::new(0);
     for member in [2, 3] {
-        stage.hear(member, Message::Promise(stage.promise(member, 3, Vec::new())));
+        stage.receive(member, Message::Promise(stage.promise(member, 3, Vec::new())));
     }
-    stage.fact("ballot") == "3"
-        && stage.said.iter().filter(|(_, said)| matches!(said, Message::Promise(_))).count() == 1
+    stage.status_fact("ballot") == "3"
+        && stage.sent.iter().filter(|(_, message)| matches!(message, Message::Promise(_))).count() == 1
 }
 
 /// Checks that a member that is the only one to move to the next ballot waits there for a quorum, instead of
@@ -177,19 +177,19 @@ pub fn f_plus_one_take_one_along() -> bool {
 pub fn a_lone_wish_goes_no_further() -> bool {
     let mut stage = Stage::new(2);
     for member in [0, 3] {
-        stage.hear(member, Message::Complaint(crate::bpcon::Ballot(0)));
+        stage.receive(member, Message::Complaint(crate::bpcon::Ballot(0)));
     }
-    stage.pass_ms(60_000);
-    stage.fact("ballot") == "1" && !stage.has_said(|said| matches!(said, Message::Complaint(_)))
+    stage.advance_ms(60_000);
+    stage.status_fact("ballot") == "1" && !stage.has_sent(|message| matches!(message, Message::Complaint(_)))
 }
 
 /// A member that still votes in an old ballot is sent the NEW-BALLOT of the current one.
 pub fn whoever_is_behind_is_shown_the_ballot() -> bool {
     let mut stage = Stage::new(3);
-    stage.hear(1, Message::NewBallot(stage.new_ballot(1, &[])));
-    stage.take_said();
+    stage.receive(1, Message::NewBallot(stage.new_ballot(1, &[])));
+    stage.take_sent();
     stage.propose(choice(0, 1, &body("late")), &body("late"));
-    stage.has_said(|said| matches!(said, Message::NewBallot(_)))
+    stage.has_sent(|message| matches!(message, Message::NewBallot(_)))
 }
 
 /// Checks that an idle member requests a new primary if, and only if, its last executed block gets no
@@ -199,10 +199,10 @@ pub fn a_ballot_without_certificates_is_left() -> bool {
         let mut stage = Stage::new(1);
         let one = choice(0, 1, &body("one"));
         stage.propose(one, &body("one"));
-        stage.hear(0, stage.decision(one));
+        stage.receive(0, stage.decision(one));
         stage.execute(1);
         stage.wait_after_block_one(has_ended, is_certified);
-        stage.has_said(|said| matches!(said, Message::Complaint(_)))
+        stage.has_sent(|message| matches!(message, Message::Complaint(_)))
     };
     [false, true].into_iter().all(|has_ended| leaves(has_ended, false) && !leaves(has_ended, true))
 }
@@ -211,8 +211,8 @@ pub fn a_ballot_without_certificates_is_left() -> bool {
 pub fn what_is_pending_is_said_again() -> bool {
     let mut stage = Stage::new(1);
     stage.propose(choice(0, 1, &body("one")), &body("one"));
-    stage.take_said();
-    stage.pass_ms(390);
+    stage.take_sent();
+    stage.advance_ms(390);
     !stage.votes(Phase::Echo).is_empty()
 }
 
@@ -222,9 +222,9 @@ pub fn a_restart_leaves_no_gap() -> bool {
     let mut stage = Stage::with(1, Limits { journal_bytes: 1, ..Limits::default() });
     stage.propose(choice(0, 3, &body("three")), &body("three"));
     for member in [2, 3] {
-        stage.hear(member, Message::Promise(stage.promise(member, 1, Vec::new())));
+        stage.receive(member, Message::Promise(stage.promise(member, 1, Vec::new())));
     }
     stage.restart(History::default());
-    stage.offer(&body("one"));
-    stage.has_said(|said| matches!(said, Message::PrePrepare { vote, .. } if vote.choice.slot.0 == 1))
+    stage.offer_payload(&body("one"));
+    stage.has_sent(|message| matches!(message, Message::PrePrepare { vote, .. } if vote.choice.slot.0 == 1))
 }

@@ -16,12 +16,14 @@ pub fn what_was_accepted_keeps_its_ballot() -> bool {
     let mut stage = Stage::with(3, 1);
     let id = payload(1, 0);
     let one = body("one");
-    stage.hear_proposal(0, 1, vec![0, 0, 0], &one);
-    stage.hear(2, Message::Accept { id, ballot: ballot(1, 2), value: value(&one, vec![0, 0, 0]) });
-    stage.hear(0, Message::Recover { id, ballot: ballot(3, 0) });
-    stage.take_said();
-    stage.hear(2, Message::Recover { id, ballot: ballot(4, 2) });
-    stage.has_said(|said| matches!(said, Message::Report { state, .. } if state.accepted == ballot(1, 2)))
+    stage.receive_proposal(0, 1, vec![0, 0, 0], &one);
+    stage.receive(2, Message::Accept { id, ballot: ballot(1, 2), value: value(&one, vec![0, 0, 0]) });
+    stage.receive(0, Message::Recover { id, ballot: ballot(3, 0) });
+    stage.take_sent();
+    stage.receive(2, Message::Recover { id, ballot: ballot(4, 2) });
+    stage.has_sent(
+        |message| matches!(message, Message::Report { state, .. } if state.accepted == ballot(1, 2)),
+    )
 }
 
 /// Checks that an ACCEPT does not overwrite the stored initial proposal of an instance (EPX-5).
@@ -29,17 +31,17 @@ pub fn what_was_proposed_stays() -> bool {
     let mut stage = Stage::with(3, 1);
     let id = payload(1, 0);
     let one = body("one");
-    stage.hear_proposal(0, 1, vec![0, 0, 0], &one);
-    stage.hear(2, Message::Accept { id, ballot: ballot(1, 2), value: value(&one, vec![0, 0, 3]) });
+    stage.receive_proposal(0, 1, vec![0, 0, 0], &one);
+    stage.receive(2, Message::Accept { id, ballot: ballot(1, 2), value: value(&one, vec![0, 0, 3]) });
     stage.remembered(id).initial == Some(value(&one, vec![0, 0, 0]))
 }
 
 /// Checks that three of five members, although a classic quorum, cannot commit on the fast path (EPX-6).
 pub fn a_quorum_does_not_commit_at_once() -> bool {
     let mut stage = Stage::with(5, 0);
-    stage.offer(&body("one"));
+    stage.offer_payload(&body("one"));
     for member in [1, 2] {
-        stage.hear(member, Message::PreAccepted { id: payload(1, 0), deps: reach(vec![0; 5]) });
+        stage.receive(member, Message::PreAccepted { id: payload(1, 0), deps: reach(vec![0; 5]) });
     }
     stage.commits().is_empty()
 }
@@ -48,8 +50,8 @@ pub fn a_quorum_does_not_commit_at_once() -> bool {
 /// (EPX-6).
 pub fn answers_are_compared_with_the_proposal() -> bool {
     let mut stage = Stage::with(3, 0);
-    stage.offer(&body("one"));
-    stage.hear(1, Message::PreAccepted { id: payload(1, 0), deps: reach(vec![0, 1, 0]) });
+    stage.offer_payload(&body("one"));
+    stage.receive(1, Message::PreAccepted { id: payload(1, 0), deps: reach(vec![0, 1, 0]) });
     stage.commits().is_empty()
 }
 
@@ -57,13 +59,13 @@ pub fn answers_are_compared_with_the_proposal() -> bool {
 /// (EPX-11).
 pub fn a_covered_instance_is_not_unknown() -> bool {
     let mut all = Members::new(3);
-    all.0[0].offer(&body("one"));
-    all.talk(|_, to, _| to != 2);
-    all.0[1].hear(2, Message::Recover { id: payload(1, 0), ballot: ballot(1, 2) });
-    !all.0[1].has_said(|said| matches!(said, Message::Report { .. }))
+    all.0[0].offer_payload(&body("one"));
+    all.exchange_messages(|_, to, _| to != 2);
+    all.0[1].receive(2, Message::Recover { id: payload(1, 0), ballot: ballot(1, 2) });
+    !all.0[1].has_sent(|message| matches!(message, Message::Report { .. }))
 }
 
-fn reported(deps: Vec<u64>) -> State {
+fn pre_accepted_state(deps: Vec<u64>) -> State {
     let one = body("one");
     let none = vec![0; deps.len()];
     let initial = Some(value(&one, none));
@@ -74,15 +76,17 @@ fn reported(deps: Vec<u64>) -> State {
 /// Checks that recovery does not adopt a pre-accepted value whose dependencies differ from the initial
 /// proposal (EPX-20).
 pub fn what_one_member_added_is_not_adopted() -> bool {
-    let reports =
-        BTreeMap::from([(MemberIndex(1), reported(vec![0, 0, 4])), (MemberIndex(2), State::default())]);
+    let reports = BTreeMap::from([
+        (MemberIndex(1), pre_accepted_state(vec![0, 0, 4])),
+        (MemberIndex(2), State::default()),
+    ]);
     decide_recovery(payload(1, 0), &reports, Quorums::new(3, 1)) == RecoveryDecision::Accept(Value::nop(3))
 }
 
 /// Checks that recovery rules out a fast-path commit if the coordinator itself reports the instance as only
 /// pre-accepted (EPX-20).
 pub fn a_coordinator_that_reports_did_not_commit() -> bool {
-    let reports = [0, 1].map(|member| (MemberIndex(member), reported(vec![0; 3])));
+    let reports = [0, 1].map(|member| (MemberIndex(member), pre_accepted_state(vec![0; 3])));
     decide_recovery(payload(1, 0), &reports.into(), Quorums::new(3, 1))
         == RecoveryDecision::Accept(Value::nop(3))
 }

@@ -14,19 +14,19 @@ pub fn two_of_three_decide_nothing() -> bool {
     let first = ballot(1, 0);
     let one = body("one");
     stage.follow(first);
-    stage.hear(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
-    stage.hear(2, Message::Voted(fast(first, 1, &one)));
+    stage.receive(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
+    stage.receive(2, Message::Voted(fast(first, 1, &one)));
     let is_early = !stage.appended.is_empty();
-    stage.hear(0, Message::Voted(fast(first, 1, &one)));
+    stage.receive(0, Message::Voted(fast(first, 1, &one)));
     !is_early && stage.appended.len() == 1
 }
 
 /// Checks that a new leader opens fast rounds only above the slots that the promises report (FPX-3).
 pub fn only_what_nobody_reports_is_open() -> bool {
     let mut stage = Stage::new(0);
-    stage.hear(1, Message::Heartbeat { ballot: ballot(1, 1) });
+    stage.receive(1, Message::Heartbeat { ballot: ballot(1, 1) });
     let ours = stage.lead(&[(1, vec![fast(ballot(1, 1), 2, &body("one"))]), (2, Vec::new())]);
-    stage.has_said(|said| *said == Message::AnyUncoordinated { ballot: ours, from: Slot(3) })
+    stage.has_sent(|message| *message == Message::AnyUncoordinated { ballot: ours, from: Slot(3) })
 }
 
 /// Checks that a member votes at most once in each round of a slot (FPX-4).
@@ -34,9 +34,9 @@ pub fn one_vote_for_each_round() -> bool {
     let mut stage = Stage::new(1);
     let first = ballot(1, 0);
     stage.follow(first);
-    stage.hear(2, Message::Propose { slot: Slot(1), body: Some(body("one")) });
-    stage.hear(0, Message::Accept { vote: classic(first, 1, &body("one")), body: None });
-    stage.hear(0, Message::Accept { vote: classic(first, 1, &body("two")), body: Some(body("two")) });
+    stage.receive(2, Message::Propose { slot: Slot(1), body: Some(body("one")) });
+    stage.receive(0, Message::Accept { vote: classic(first, 1, &body("one")), body: None });
+    stage.receive(0, Message::Accept { vote: classic(first, 1, &body("two")), body: Some(body("two")) });
     stage.votes().len() == 2
 }
 
@@ -56,9 +56,9 @@ pub fn rounds_do_not_add_up() -> bool {
     let first = ballot(1, 0);
     let one = body("one");
     stage.follow(first);
-    stage.hear(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
-    stage.hear(0, Message::Voted(classic(first, 1, &one)));
-    stage.hear(2, Message::Voted(fast(first, 1, &one)));
+    stage.receive(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
+    stage.receive(0, Message::Voted(classic(first, 1, &one)));
+    stage.receive(2, Message::Voted(fast(first, 1, &one)));
     stage.appended.is_empty()
 }
 
@@ -68,15 +68,15 @@ pub fn rounds_do_not_add_up() -> bool {
 pub fn members_pick_from_all_votes() -> bool {
     let mut stage = Stage::new(1);
     let first = ballot(1, 0);
-    stage.hear(0, Message::AnyUncoordinated { ballot: first, from: Slot(1) });
+    stage.receive(0, Message::AnyUncoordinated { ballot: first, from: Slot(1) });
     for (member, text) in [(0, "one"), (2, "two"), (3, "three")] {
-        stage.hear(member, Message::Propose { slot: Slot(1), body: Some(body(text)) });
+        stage.receive(member, Message::Propose { slot: Slot(1), body: Some(body(text)) });
     }
     for (member, text) in [(2, "two"), (3, "three")] {
-        stage.hear(member, Message::Voted(fast(first, 1, &body(text))));
+        stage.receive(member, Message::Voted(fast(first, 1, &body(text))));
     }
     let is_early = stage.votes().len() > 1;
-    stage.hear(0, Message::Voted(fast(first, 1, &body("two"))));
+    stage.receive(0, Message::Voted(fast(first, 1, &body("two"))));
     !is_early && stage.votes().last() == Some(&classic(first, 1, &body("two")))
 }
 
@@ -88,10 +88,10 @@ pub fn the_no_op_replaces_a_missing_payload() -> bool {
     let first = ballot(1, 0);
     let lost = body("lost");
     let here = body("here");
-    stage.hear(3, Message::Voted(fast(first, 1, &lost)));
-    stage.hear(2, Message::Propose { slot: Slot(2), body: Some(here.clone()) });
+    stage.receive(3, Message::Voted(fast(first, 1, &lost)));
+    stage.receive(2, Message::Propose { slot: Slot(2), body: Some(here.clone()) });
     for slot in [1, 2] {
-        stage.hear(0, Message::Propose { slot: Slot(slot), body: None });
+        stage.receive(0, Message::Propose { slot: Slot(slot), body: None });
     }
     stage.follow(first);
     stage.votes().iter().map(|vote| vote.digest).eq([None, Some(here.digest())])

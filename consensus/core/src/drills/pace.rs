@@ -11,7 +11,7 @@ use crate::pbft::{Message, View};
 use crate::protocol::Input;
 
 /// Creates member 1 with the given latency measurements for members 0, 2 and 3.
-fn among(others: [fn(MemberIndex) -> Reach; 3]) -> Stage {
+fn stage_with_latencies(others: [fn(MemberIndex) -> Reach; 3]) -> Stage {
     let mut stage = Stage::new(1);
     let members =
         [0, 2, 3].into_iter().zip(others).map(|(member, reach)| reach(MemberIndex(member))).collect();
@@ -19,19 +19,19 @@ fn among(others: [fn(MemberIndex) -> Reach; 3]) -> Stage {
     stage
 }
 
-fn near(member: MemberIndex) -> Reach {
+fn low_latency(member: MemberIndex) -> Reach {
     Reach::new(member, 1)
 }
 
-fn far(member: MemberIndex) -> Reach {
+fn high_latency(member: MemberIndex) -> Reach {
     Reach::new(member, 300)
 }
 
-fn old(member: MemberIndex) -> Reach {
-    Reach { is_old: true, ..near(member) }
+fn old_release(member: MemberIndex) -> Reach {
+    Reach { is_old: true, ..low_latency(member) }
 }
 
-fn wait_for_a_block(stage: &mut Stage) {
+fn report_pending_transaction(stage: &mut Stage) {
     stage.step(Input::Demand { oldest_since: Some(stage.now), turn_since: Some(stage.now), bytes: 10 });
 }
 
@@ -39,37 +39,37 @@ fn wait_for_a_block(stage: &mut Stage) {
 /// late or claiming a slow disk.
 pub fn one_slow_member_stretches_nothing() -> bool {
     let slow = |member| Reach { sync_ms: u64::MAX, ..Reach::new(member, u64::MAX) };
-    among([slow, near, near]).fact("timeout_ms") == "400"
-        && among([slow, far, near]).fact("timeout_ms") == "1400"
+    stage_with_latencies([slow, low_latency, low_latency]).status_fact("timeout_ms") == "400"
+        && stage_with_latencies([slow, high_latency, low_latency]).status_fact("timeout_ms") == "1400"
 }
 
 /// Checks that a primary that always decides just in time can at most double the timeout, and that the
 /// timeout shrinks again afterwards.
 pub fn a_slow_leader_doubles_the_timeout_at_most() -> bool {
-    let mut stage = among([near; 3]);
+    let mut stage = stage_with_latencies([low_latency; 3]);
     for slot in 1..=8 {
-        wait_for_a_block(&mut stage);
-        stage.pass_ms(stage.fact("timeout_ms").parse().unwrap_or(0) * 9 / 10);
+        report_pending_transaction(&mut stage);
+        stage.advance_ms(stage.status_fact("timeout_ms").parse().unwrap_or(0) * 9 / 10);
         stage.decide_next(slot);
     }
-    let stretched = stage.fact("timeout_ms");
+    let stretched = stage.status_fact("timeout_ms");
     stage.step(Input::Demand { oldest_since: None, turn_since: None, bytes: 0 });
-    stage.pass_ms(5_000);
-    let soon: u64 = stage.fact("timeout_ms").parse().unwrap_or(0);
-    stage.pass_ms(30_000);
-    stretched == "800" && (700..800).contains(&soon) && stage.fact("timeout_ms") == "400"
+    stage.advance_ms(5_000);
+    let soon: u64 = stage.status_fact("timeout_ms").parse().unwrap_or(0);
+    stage.advance_ms(30_000);
+    stretched == "800" && (700..800).contains(&soon) && stage.status_fact("timeout_ms") == "400"
 }
 
 /// Checks that on a slow network, a member waits before it requests a decided payload, which may still be in
 /// transit.
 pub fn a_payload_in_transit_is_not_asked_for() -> bool {
-    let mut stage = among([far; 3]);
+    let mut stage = stage_with_latencies([high_latency; 3]);
     for member in [0, 2, 3] {
-        stage.hear(member, Message::Commit(stage.vote(member, Phase::Commit, choice(0, 1, &body("one")))));
+        stage.receive(member, Message::Commit(stage.vote(member, Phase::Commit, choice(0, 1, &body("one")))));
     }
     let mut asked_within = |ms| {
-        stage.pass_ms(ms);
-        stage.take_said().iter().filter(|said| matches!(said, Message::AskBody { .. })).count()
+        stage.advance_ms(ms);
+        stage.take_sent().iter().filter(|message| matches!(message, Message::AskBody { .. })).count()
     };
     (asked_within(400), asked_within(400)) == (0, 1)
 }
@@ -83,15 +83,15 @@ pub fn a_large_final_payload_is_left_to_the_block_fetch() -> bool {
         let mut stage = Stage::with(1, Limits { final_payload_bytes: 16, ..Limits::default() });
         stage.propose(first, payload.clone());
         for member in [0, 2, 3] {
-            stage.hear(member, Message::Commit(stage.vote(member, Phase::Commit, first)));
+            stage.receive(member, Message::Commit(stage.vote(member, Phase::Commit, first)));
         }
         stage.execute(1);
         if let Some(slot) = certified_slot {
-            stage.hear(2, Message::Certified(stage.certificate(slot)));
+            stage.receive(2, Message::Certified(stage.certificate(slot)));
         }
-        stage.take_said();
-        stage.hear(3, Message::AskBody { digest: payload.digest() });
-        stage.take_said()
+        stage.take_sent();
+        stage.receive(3, Message::AskBody { digest: payload.digest() });
+        stage.take_sent()
     };
     let large = "more than sixteen bytes";
     matches!(respond(large, Some(1))[..], [Message::Certified(_)])
@@ -109,11 +109,11 @@ pub fn carried_slots_come_first() -> bool {
     stage.step(Input::Demand { oldest_since: Some(stage.now), turn_since: Some(stage.now), bytes: 1 << 20 });
     for member in [2, 3] {
         let carried = vec![stage.prepared(choice(0, 1, &payload))];
-        stage.hear(member, Message::ViewChange(stage.change(member, 1, carried)));
+        stage.receive(member, Message::ViewChange(stage.change(member, 1, carried)));
     }
     let early = stage.jobs.len();
     for member in [0, 2, 3] {
-        stage.hear(member, Message::Commit(stage.vote(member, Phase::Commit, choice(1, 1, &payload))));
+        stage.receive(member, Message::Commit(stage.vote(member, Phase::Commit, choice(1, 1, &payload))));
     }
     stage.execute(1);
     (early, stage.jobs.len()) == (0, 1)
@@ -146,21 +146,21 @@ fn linger_ms(
 ) -> Option<u64> {
     let decide = |stage: &mut Stage, decided| {
         for member in [1, 2, 3] {
-            stage.hear(member, Message::Commit(stage.vote(member, Phase::Commit, decided)));
+            stage.receive(member, Message::Commit(stage.vote(member, Phase::Commit, decided)));
         }
     };
     let mut stage = Stage::new(0);
-    let members = (1..4).map(MemberIndex).map(far).collect();
+    let members = (1..4).map(MemberIndex).map(high_latency).collect();
     stage.step(Input::Done(Outcome::Measured(Measurements { sync_ms: 0, members })));
-    stage.offer(&body("first"));
+    stage.offer_payload(&body("first"));
     decide(&mut stage, choice(0, 1, &body("first")));
-    stage.pass_ms(execution_ms);
+    stage.advance_ms(execution_ms);
     stage.execute(1);
 
     let payload = body(&"x".repeat(payload_bytes));
-    stage.offer(&payload);
+    stage.offer_payload(&payload);
     if let Some(decision_ms) = decision_ms {
-        stage.pass_ms(decision_ms);
+        stage.advance_ms(decision_ms);
         decide(&mut stage, choice(0, 2, &payload));
     }
     stage.jobs.clear();
@@ -168,7 +168,7 @@ fn linger_ms(
     stage.step(Input::Demand { oldest_since: since, turn_since: since, bytes: waiting_bytes });
     (0..200).find(|_| {
         let has_asked = !stage.jobs.is_empty();
-        stage.pass_ms(1);
+        stage.advance_ms(1);
         has_asked
     })
 }
@@ -179,41 +179,42 @@ pub fn a_restart_leaves_no_gap() -> bool {
     let mut stage = Stage::with(1, crate::pbft::Limits { journal_bytes: 1, ..Default::default() });
     stage.propose(choice(0, 3, &body("three")), body("three"));
     for member in [2, 3] {
-        stage.hear(member, Message::ViewChange(stage.change(member, 1, Vec::new())));
+        stage.receive(member, Message::ViewChange(stage.change(member, 1, Vec::new())));
     }
     stage.restart(crate::committee::History::default());
-    stage.offer(&body("one"));
-    stage.has_said(|said| matches!(said, Message::PrePrepare { vote, .. } if vote.choice.slot.0 == 1))
+    stage.offer_payload(&body("one"));
+    stage.has_sent(|message| matches!(message, Message::PrePrepare { vote, .. } if vote.choice.slot.0 == 1))
 }
 
 /// Checks that a member ignores a single complaint about the primary but joins f + 1 complaints, which
 /// completes a quorum and starts a view change.
 pub fn f_plus_one_complaints_are_joined() -> bool {
-    let mut stage = among([near; 3]);
-    stage.hear(2, Message::Complaint(View(0)));
-    let is_calm = !stage.has_said(|said| matches!(said, Message::Complaint(_) | Message::ViewChange(_)));
-    stage.hear(3, Message::Complaint(View(0)));
-    is_calm && stage.fact("view") == "1"
+    let mut stage = stage_with_latencies([low_latency; 3]);
+    stage.receive(2, Message::Complaint(View(0)));
+    let is_calm =
+        !stage.has_sent(|message| matches!(message, Message::Complaint(_) | Message::ViewChange(_)));
+    stage.receive(3, Message::Complaint(View(0)));
+    is_calm && stage.status_fact("view") == "1"
 }
 
 /// Checks the handling of members whose old release cannot send complaints (requests for a new primary). They
 /// count as supporting another member's complaint, but never cause a view change by themselves.
 pub fn old_members_count_as_complaining() -> bool {
-    let mut stage = among([near, old, old]);
-    stage.pass_ms(5_000);
-    let idle = stage.fact("view");
-    wait_for_a_block(&mut stage);
-    stage.pass_ms(401);
-    idle == "0" && stage.fact("view") == "1"
+    let mut stage = stage_with_latencies([low_latency, old_release, old_release]);
+    stage.advance_ms(5_000);
+    let idle = stage.status_fact("view");
+    report_pending_transaction(&mut stage);
+    stage.advance_ms(401);
+    idle == "0" && stage.status_fact("view") == "1"
 }
 
 /// Checks that failed block fetches back off, and that a new connection triggers an immediate retry.
 pub fn failed_fetches_back_off() -> bool {
     let mut stage = Stage::new(1);
-    stage.hear(2, Message::Certified(stage.certificate(1)));
+    stage.receive(2, Message::Certified(stage.certificate(1)));
     let mut fetches = 0;
     for _ in 0..300 {
-        stage.pass_ms(100);
+        stage.advance_ms(100);
         if stage.jobs.pop().is_some() {
             fetches += 1;
             let (position, block_hash) = Default::default();
@@ -221,25 +222,25 @@ pub fn failed_fetches_back_off() -> bool {
         }
     }
     stage.step(Input::Connected(MemberIndex(2).peer()));
-    stage.pass_ms(1);
+    stage.advance_ms(1);
     (8..=12).contains(&fetches) && stage.jobs.len() == 1
 }
 
 /// Checks that a non-voting node fetches a certified block at once, unless its last fetch has failed.
 pub fn a_learner_fetches_at_once() -> bool {
     fn holds_for<P: CommitteeProtocol>() -> bool {
-        let mut stage = crate::committee::stage::Stage::<P>::of(4, 1, Limits::default());
-        stage.lose_vote();
-        stage.hear(2, P::Message::certified(stage.certificate(1)));
-        stage.pass_ms(1);
+        let mut stage = crate::committee::stage::Stage::<P>::with_members(4, 1, Limits::default());
+        stage.restart_as_learner();
+        stage.receive(2, P::Message::certified(stage.certificate(1)));
+        stage.advance_ms(1);
         let is_prompt = stage.jobs.pop().is_some();
 
         let (position, block_hash) = Default::default();
         stage.step(Input::Done(Outcome::Installed { position, block_hash }));
-        stage.hear(2, P::Message::certified(stage.certificate(2)));
-        stage.pass_ms(50);
+        stage.receive(2, P::Message::certified(stage.certificate(2)));
+        stage.advance_ms(50);
         let backs_off = stage.jobs.is_empty();
-        stage.pass_ms(100);
+        stage.advance_ms(100);
         is_prompt && backs_off && stage.jobs.len() == 1
     }
     // Zab decides by itself when to fetch. The other protocols share PBFT's rule.

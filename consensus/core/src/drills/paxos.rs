@@ -11,9 +11,9 @@ use crate::paxos::stage::{Stage, ballot, vote};
 use crate::protocol::Input;
 
 /// Returns the leader of a committee of three, elected after one acceptor reported the `accepted` votes.
-fn leading_over(accepted: Vec<Vote>) -> Stage {
+fn leader_with_reported_votes(accepted: Vec<Vote>) -> Stage {
     let mut stage = Stage::new(0);
-    stage.hear(1, Message::Heartbeat { ballot: ballot(5, 1) });
+    stage.receive(1, Message::Heartbeat { ballot: ballot(5, 1) });
     stage.lead(&[(1, accepted)]);
     stage
 }
@@ -22,11 +22,11 @@ fn leading_over(accepted: Vec<Vote>) -> Stage {
 pub fn no_ballot_is_used_twice() -> bool {
     let mut stage = Stage::new(0);
     stage.prepare([1].into_iter());
-    let first = stage.preparing();
+    let first = stage.last_prepare_ballot();
     stage.restart(History::default());
-    stage.take_said();
+    stage.take_sent();
     stage.prepare([1].into_iter());
-    first.is_some() && stage.preparing() > first
+    first.is_some() && stage.last_prepare_ballot() > first
 }
 
 /// Checks that if a member learns of a chosen slot before it receives the proposal, it delivers the slot when
@@ -34,9 +34,9 @@ pub fn no_ballot_is_used_twice() -> bool {
 pub fn a_body_that_comes_with_its_proposal_is_delivered() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
-    stage.hear(2, Message::Chosen { slot: Slot(1), digest: Some(payload.digest()) });
+    stage.receive(2, Message::Chosen { slot: Slot(1), digest: Some(payload.digest()) });
     let is_early = !stage.appended.is_empty();
-    stage.hear(0, Message::Accept { vote: vote(1, 0, 1, &payload), body: Some(payload) });
+    stage.receive(0, Message::Accept { vote: vote(1, 0, 1, &payload), body: Some(payload) });
     !is_early && stage.appended.len() == 1
 }
 
@@ -44,11 +44,11 @@ pub fn a_body_that_comes_with_its_proposal_is_delivered() -> bool {
 pub fn the_promise_rises_on_accept() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
-    stage.hear(2, Message::Accept { vote: vote(2, 2, 1, &payload), body: Some(payload.clone()) });
-    stage.take_said();
+    stage.receive(2, Message::Accept { vote: vote(2, 2, 1, &payload), body: Some(payload.clone()) });
+    stage.take_sent();
     let lower = vote(1, 0, 1, &body("two"));
-    stage.hear(0, Message::Accept { vote: lower, body: Some(body("two")) });
-    !stage.has_said(|said| *said == Message::Accepted(lower))
+    stage.receive(0, Message::Accept { vote: lower, body: Some(body("two")) });
+    !stage.has_sent(|message| *message == Message::Accepted(lower))
 }
 
 /// Checks that a promise reports all accepted values, even if it needs several parts (MPX-3).
@@ -56,10 +56,10 @@ pub fn a_promise_reports_everything() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
     for slot in 1..=5 {
-        stage.hear(0, Message::Accept { vote: vote(1, 0, slot, &payload), body: Some(payload.clone()) });
+        stage.receive(0, Message::Accept { vote: vote(1, 0, slot, &payload), body: Some(payload.clone()) });
     }
-    stage.hear(2, Message::Prepare { ballot: ballot(2, 2), from: Slot(1) });
-    let promised = stage.take_said().into_iter().map(|said| match said {
+    stage.receive(2, Message::Prepare { ballot: ballot(2, 2), from: Slot(1) });
+    let promised = stage.take_sent().into_iter().map(|message| match message {
         Message::Promise(promise) => promise.accepted.len(),
         _ => 0,
     });
@@ -72,42 +72,42 @@ pub fn trimming_is_told() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
     for slot in 1..=3 {
-        stage.hear(0, Message::Accept { vote: vote(1, 0, slot, &payload), body: Some(payload.clone()) });
+        stage.receive(0, Message::Accept { vote: vote(1, 0, slot, &payload), body: Some(payload.clone()) });
     }
-    stage.hear(0, Message::Certified(stage.certificate(2)));
-    stage.hear(2, Message::Prepare { ballot: ballot(2, 2), from: Slot(1) });
-    let tells = |said: &Message| matches!(said, Message::Promise(Promise { trimmed: Some(known), .. }) if known.slot() == Slot(2));
-    stage.has_said(tells)
+    stage.receive(0, Message::Certified(stage.certificate(2)));
+    stage.receive(2, Message::Prepare { ballot: ballot(2, 2), from: Slot(1) });
+    let has_certificate = |message: &Message| matches!(message, Message::Promise(Promise { trimmed: Some(known), .. }) if known.slot() == Slot(2));
+    stage.has_sent(has_certificate)
 }
 
 /// Checks that a new leader proposes the reported value with the highest ballot (MPX-5).
 pub fn the_highest_ballot_wins() -> bool {
     let mut stage = Stage::with(5, 0, Limits::default());
-    stage.hear(1, Message::Heartbeat { ballot: ballot(5, 1) });
+    stage.receive(1, Message::Heartbeat { ballot: ballot(5, 1) });
     let old = vote(1, 1, 1, &body("old"));
     let new = vote(2, 2, 1, &body("new"));
     let ours = stage.lead(&[(1, vec![old]), (2, vec![new])]);
     let expected = Vote { ballot: ours, ..new };
-    stage.has_said(|said| matches!(said, Message::Accept { vote, .. } if *vote == expected))
+    stage.has_sent(|message| matches!(message, Message::Accept { vote, .. } if *vote == expected))
 }
 
 /// Checks that a new leader fills gaps between the reported slots with no-ops (MPX-5).
 pub fn gaps_are_filled() -> bool {
-    let stage = leading_over(vec![vote(1, 1, 2, &body("two"))]);
-    let is_noop = |said: &Message| matches!(said, Message::Accept { vote, .. } if vote.slot == Slot(1) && vote.digest.is_none());
-    stage.has_said(is_noop)
+    let stage = leader_with_reported_votes(vec![vote(1, 1, 2, &body("two"))]);
+    let is_noop = |message: &Message| matches!(message, Message::Accept { vote, .. } if vote.slot == Slot(1) && vote.digest.is_none());
+    stage.has_sent(is_noop)
 }
 
 /// Checks that a new leader starts again with a higher ballot if it cannot obtain a transaction batch that an
 /// acceptor reported in phase 1 (MPX-5).
 pub fn a_lost_body_stops_no_leader() -> bool {
-    let mut stage = leading_over(vec![vote(1, 1, 1, &body("lost"))]);
-    let Some(first) = stage.preparing() else { return false };
+    let mut stage = leader_with_reported_votes(vec![vote(1, 1, 1, &body("lost"))]);
+    let Some(first) = stage.last_prepare_ballot() else { return false };
     for _ in 0..4 {
-        stage.pass_ms(300);
-        stage.hear(2, Message::Following { ballot: first });
+        stage.advance_ms(300);
+        stage.receive(2, Message::Following { ballot: first });
     }
-    stage.preparing() > Some(first)
+    stage.last_prepare_ballot() > Some(first)
 }
 
 /// MPX-6: two of five members vote in the new ballot, and two others in an older one. Votes of different
@@ -116,12 +116,12 @@ pub fn votes_of_two_ballots_do_not_add_up() -> bool {
     let mut stage = Stage::with(5, 0, Limits::default());
     let payload = body("one");
     let old = vote(1, 1, 1, &payload);
-    stage.hear(1, Message::Heartbeat { ballot: ballot(5, 1) });
+    stage.receive(1, Message::Heartbeat { ballot: ballot(5, 1) });
     let ours = stage.lead(&[(1, vec![old]), (2, Vec::new())]);
-    stage.hear(1, Message::Body(payload));
-    stage.hear(1, Message::Accepted(Vote { ballot: ours, ..old }));
-    stage.hear(2, Message::Accepted(old));
-    stage.hear(3, Message::Accepted(old));
+    stage.receive(1, Message::Body(payload));
+    stage.receive(1, Message::Accepted(Vote { ballot: ours, ..old }));
+    stage.receive(2, Message::Accepted(old));
+    stage.receive(3, Message::Accepted(old));
     stage.appended.is_empty()
 }
 
@@ -129,8 +129,8 @@ pub fn votes_of_two_ballots_do_not_add_up() -> bool {
 /// (MPX-6).
 pub fn a_recovered_value_is_not_chosen_yet() -> bool {
     let payload = body("one");
-    let mut stage = leading_over(vec![vote(1, 1, 1, &payload)]);
-    stage.hear(1, Message::Body(payload));
+    let mut stage = leader_with_reported_votes(vec![vote(1, 1, 1, &payload)]);
+    stage.receive(1, Message::Body(payload));
     stage.appended.is_empty()
 }
 
@@ -138,8 +138,8 @@ pub fn a_recovered_value_is_not_chosen_yet() -> bool {
 pub fn an_index_counts_within_its_ballot() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("old");
-    stage.hear(0, Message::Accept { vote: vote(1, 0, 1, &payload), body: Some(payload) });
-    stage.hear(2, Message::Commit { ballot: ballot(2, 2), through: Slot(1) });
+    stage.receive(0, Message::Accept { vote: vote(1, 0, 1, &payload), body: Some(payload) });
+    stage.receive(2, Message::Commit { ballot: ballot(2, 2), through: Slot(1) });
     stage.appended.is_empty()
 }
 
@@ -147,10 +147,10 @@ pub fn an_index_counts_within_its_ballot() -> bool {
 /// (MPX-10).
 pub fn slots_after_the_last_are_void() -> bool {
     let mut stage = Stage::new(1);
-    stage.hear(0, Message::Chosen { slot: Slot(1), digest: None });
+    stage.receive(0, Message::Chosen { slot: Slot(1), digest: None });
     let position = Position { epoch: Epoch(0), slot: Slot(1) };
     stage.step(Input::Done(Outcome::Ended { position }));
-    stage.hear(0, Message::Chosen { slot: Slot(2), digest: None });
+    stage.receive(0, Message::Chosen { slot: Slot(2), digest: None });
     stage.appended.len() == 1
 }
 
@@ -158,13 +158,13 @@ pub fn slots_after_the_last_are_void() -> bool {
 /// (MPX-12).
 pub fn a_deaf_member_deposes_nobody() -> bool {
     let mut stage = Stage::new(2);
-    stage.pass_ms(30_000);
-    stage.preparing().is_none()
+    stage.advance_ms(30_000);
+    stage.last_prepare_ballot().is_none()
 }
 
 /// Checks that a leader steps down when it loses its followers (MPX-12).
 pub fn a_leader_without_followers_steps_down() -> bool {
-    let mut stage = leading_over(Vec::new());
-    stage.pass_ms(3_000);
+    let mut stage = leader_with_reported_votes(Vec::new());
+    stage.advance_ms(3_000);
     !stage.replica.protocol().is_leading()
 }

@@ -39,7 +39,7 @@ fn sign(committee: &Committee, signer: &Signer, content: &[u8]) -> (MemberIndex,
 /// Returns the height that a linearisable read selects in a committee of three, where members 0 and 1 have
 /// signed block 5. Member 2 reports height 2, and member 1 responds with `third`. A result below 5 would be a
 /// stale read.
-fn reads_at(third: Stand) -> Option<Height> {
+fn read_height_with(third: Stand) -> Option<Height> {
     let (committee, _) = committee::<Paxos>(3);
     let mut round = ReadRound::new(committee);
     round.count(MemberIndex(2), Stand { height: Height(2), ..STAND });
@@ -51,17 +51,17 @@ const STAND: Stand = Stand { epoch: Epoch(0), votes: true, height: Height(5) };
 
 /// Checks that a linearisable read waits for a quorum of responses, and uses the highest height among them.
 pub fn reads_hear_a_quorum() -> bool {
-    reads_at(STAND) == Some(Height(5))
+    read_height_with(STAND) == Some(Height(5))
 }
 
 /// Checks that a linearisable read ignores a non-voting member, which may have forgotten what it signed.
 pub fn reads_hear_only_those_who_vote() -> bool {
-    reads_at(Stand { votes: false, height: Height(0), ..STAND }).is_none()
+    read_height_with(Stand { votes: false, height: Height(0), ..STAND }).is_none()
 }
 
 /// Checks that a linearisable read ignores responses from another epoch.
 pub fn reads_hear_only_their_own_epoch() -> bool {
-    reads_at(Stand { epoch: Epoch(1), height: Height(0), ..STAND }).is_none()
+    read_height_with(Stand { epoch: Epoch(1), height: Height(0), ..STAND }).is_none()
 }
 
 /// A signature from one epoch is invalid in the next.
@@ -80,7 +80,7 @@ pub fn one_proposal_for_each_slot() -> bool {
     for text in ["one", "two"] {
         stage.propose(choice(0, 1, &body(text)), body(text));
     }
-    stage.said.iter().filter(|(_, said)| matches!(said, Message::Prepare(_))).count() == 1
+    stage.sent.iter().filter(|(_, message)| matches!(message, Message::Prepare(_))).count() == 1
 }
 
 /// Checks that a proposal too far ahead of the last stable checkpoint is buffered, and gets a vote once a
@@ -90,8 +90,8 @@ pub fn proposals_above_the_window_wait() -> bool {
     let payload = body("far");
     let far = choice(0, 20, &payload);
     stage.propose(far, payload);
-    stage.hear(2, Message::Certified(stage.certificate(10)));
-    stage.has_said(|said| matches!(said, Message::Prepare(vote) if vote.choice == far))
+    stage.receive(2, Message::Certified(stage.certificate(10)));
+    stage.has_sent(|message| matches!(message, Message::Prepare(vote) if vote.choice == far))
 }
 
 /// Checks that a member's memory stays bounded while its ledger lags, because it discards log slots far below
@@ -102,7 +102,7 @@ pub fn a_laggard_keeps_little() -> bool {
         let payload = body(&slot.to_string());
         let ahead = stage.certificate(slot);
         stage.propose(choice(0, slot, &payload), payload);
-        stage.hear(2, Message::Certified(ahead));
+        stage.receive(2, Message::Certified(ahead));
     }
     let machine = stage.replica.protocol();
     let slots = machine.slots();
@@ -117,9 +117,9 @@ pub fn highest_view_wins() -> bool {
     let new = body("new");
     let first = stage.prepared(choice(0, 1, &old));
     let later = stage.prepared(choice(1, 1, &new));
-    stage.hear(1, Message::ViewChange(stage.change(1, 2, vec![first])));
-    stage.hear(3, Message::ViewChange(stage.change(3, 2, vec![later])));
-    stage.has_said(|said| match said {
+    stage.receive(1, Message::ViewChange(stage.change(1, 2, vec![first])));
+    stage.receive(3, Message::ViewChange(stage.change(3, 2, vec![later])));
+    stage.has_sent(|message| match message {
         Message::NewView(begun) => begun.pre_prepares.iter().all(|vote| vote.choice == choice(2, 1, &new)),
         _ => false,
     })
@@ -129,10 +129,10 @@ pub fn highest_view_wins() -> bool {
 pub fn f_plus_one_take_one_along() -> bool {
     let mut stage = Stage::new(0);
     for member in [2, 3] {
-        stage.hear(member, Message::ViewChange(stage.change(member, 3, Vec::new())));
+        stage.receive(member, Message::ViewChange(stage.change(member, 3, Vec::new())));
     }
-    stage.fact("view") == "3"
-        && stage.said.iter().filter(|(_, said)| matches!(said, Message::ViewChange(_))).count() == 1
+    stage.status_fact("view") == "3"
+        && stage.sent.iter().filter(|(_, message)| matches!(message, Message::ViewChange(_))).count() == 1
 }
 
 /// Members complain about a primary that keeps deciding slots but leaves one transaction out.
@@ -140,10 +140,10 @@ pub fn censors_are_left() -> bool {
     let mut stage = Stage::new(1);
     stage.step(Input::Demand { oldest_since: Some(stage.now), turn_since: Some(stage.now), bytes: 10 });
     for slot in 1..=12 {
-        stage.pass_ms(200);
+        stage.advance_ms(200);
         stage.decide_next(slot);
     }
-    stage.has_said(|said| matches!(said, Message::Complaint(_)))
+    stage.has_sent(|message| matches!(message, Message::Complaint(_)))
 }
 
 /// However many views fail, the timeout stays below its cap.
@@ -151,10 +151,10 @@ pub fn back_off_is_capped() -> bool {
     let mut stage = Stage::with(0, Limits { timeout_cap_ms: 3_200, ..Limits::default() });
     for view in 1..=20 {
         for member in [2, 3] {
-            stage.hear(member, Message::ViewChange(stage.change(member, view, Vec::new())));
+            stage.receive(member, Message::ViewChange(stage.change(member, view, Vec::new())));
         }
     }
-    stage.fact("timeout_ms").parse().is_ok_and(|timeout: u64| timeout <= 3_200)
+    stage.status_fact("timeout_ms").parse().is_ok_and(|timeout: u64| timeout <= 3_200)
 }
 
 /// A member that has left a view does not vote before the next one begins, even if the next primary already
@@ -162,10 +162,11 @@ pub fn back_off_is_capped() -> bool {
 pub fn nobody_votes_between_views() -> bool {
     let mut stage = Stage::new(3);
     for member in [0, 2] {
-        stage.hear(member, Message::ViewChange(stage.change(member, 1, Vec::new())));
+        stage.receive(member, Message::ViewChange(stage.change(member, 1, Vec::new())));
     }
     stage.propose(choice(1, 1, &body("early")), body("early"));
-    stage.fact("view_active") == "false" && !stage.has_said(|said| matches!(said, Message::Prepare(_)))
+    stage.status_fact("view_active") == "false"
+        && !stage.has_sent(|message| matches!(message, Message::Prepare(_)))
 }
 
 /// A view change that contains a certificate with too few prepares is rejected.
@@ -181,28 +182,28 @@ pub fn forged_certificates_are_refused() -> bool {
 /// prepared far above that checkpoint.
 pub fn a_lost_certificate_loses_no_vote() -> bool {
     let mut stage = Stage::new(1);
-    stage.hear(2, Message::Certified(stage.certificate(10)));
+    stage.receive(2, Message::Certified(stage.certificate(10)));
     let far = choice(0, 20, &body("far"));
     stage.propose(far, body("far"));
-    stage.hear(2, Message::Prepare(stage.vote(2, Phase::Prepare, far)));
+    stage.receive(2, Message::Prepare(stage.vote(2, Phase::Prepare, far)));
     // The block log had not stored that certificate.
     stage.restart(History::default());
     for member in [2, 3] {
-        stage.hear(member, Message::ViewChange(stage.change(member, 2, Vec::new())));
+        stage.receive(member, Message::ViewChange(stage.change(member, 2, Vec::new())));
     }
-    stage.has_said(|said| match said {
+    stage.has_sent(|message| match message {
         Message::ViewChange(change) => change.content.prepared.iter().any(|known| known.choice() == far),
         _ => false,
     })
 }
 
 /// Builds the NEW-VIEW for view 1, in which member 2's VIEW-CHANGE reports `prepared`.
-fn beginning_with(prepared: Option<Choice>) -> Message {
+fn new_view_with_prepared(prepared: Option<Choice>) -> Message {
     let mut primary = Stage::new(1);
     let prepared = prepared.map(|choice| primary.prepared(choice)).into_iter().collect();
-    primary.hear(2, Message::ViewChange(primary.change(2, 1, prepared)));
-    primary.hear(0, Message::ViewChange(primary.change(0, 1, Vec::new())));
-    let begun = primary.take_said().into_iter().find(|said| matches!(said, Message::NewView(_)));
+    primary.receive(2, Message::ViewChange(primary.change(2, 1, prepared)));
+    primary.receive(0, Message::ViewChange(primary.change(0, 1, Vec::new())));
+    let begun = primary.take_sent().into_iter().find(|message| matches!(message, Message::NewView(_)));
     begun.expect("f + 1 take the primary along, and three are a quorum")
 }
 
@@ -211,17 +212,17 @@ fn beginning_with(prepared: Option<Choice>) -> Message {
 pub fn a_restart_keeps_what_a_view_proposes() -> bool {
     let mut stage = Stage::with(3, Limits { journal_bytes: 1, ..Limits::default() });
     stage.propose(choice(0, 1, &body("first")), body("first"));
-    stage.hear(1, beginning_with(Some(choice(0, 1, &body("carried over")))));
+    stage.receive(1, new_view_with_prepared(Some(choice(0, 1, &body("carried over")))));
     stage.restart(History::default());
     let other = choice(1, 1, &body("other"));
     stage.propose(other, body("other"));
-    !stage.has_said(|said| matches!(said, Message::Prepare(vote) if vote.choice == other))
+    !stage.has_sent(|message| matches!(message, Message::Prepare(vote) if vote.choice == other))
 }
 
 /// Checks that a NEW-VIEW is rejected if it proposes a null request for a slot in which a value was prepared.
 pub fn new_views_follow_from_their_view_changes() -> bool {
     let stage = Stage::new(3);
-    let Message::NewView(honest) = beginning_with(Some(choice(0, 1, &body("prepared")))) else {
+    let Message::NewView(honest) = new_view_with_prepared(Some(choice(0, 1, &body("prepared")))) else {
         return false;
     };
     let mut lying = honest.clone();
@@ -233,18 +234,18 @@ pub fn new_views_follow_from_their_view_changes() -> bool {
 /// After a restart, a member is still in the view that had begun.
 pub fn a_restart_knows_the_view() -> bool {
     let mut stage = Stage::new(3);
-    stage.hear(1, beginning_with(None));
+    stage.receive(1, new_view_with_prepared(None));
     stage.restart(History::default());
-    stage.fact("view") == "1" && stage.fact("view_active") == "true"
+    stage.status_fact("view") == "1" && stage.status_fact("view_active") == "true"
 }
 
 /// Checks that an unacknowledged vote is retransmitted at a bounded rate.
 pub fn what_is_pending_is_said_again() -> bool {
     let mut stage = Stage::new(1);
     stage.propose(choice(0, 1, &body("one")), body("one"));
-    stage.take_said();
-    stage.pass_ms(1_000);
-    let again = stage.said.iter().filter(|(_, said)| matches!(said, Message::Prepare(_)));
+    stage.take_sent();
+    stage.advance_ms(1_000);
+    let again = stage.sent.iter().filter(|(_, message)| matches!(message, Message::Prepare(_)));
     (2..=20).contains(&again.count())
 }
 
@@ -252,9 +253,9 @@ pub fn what_is_pending_is_said_again() -> bool {
 /// and that it requests the batch.
 pub fn a_missing_body_holds_no_view_up() -> bool {
     let mut stage = Stage::new(3);
-    stage.hear(1, beginning_with(Some(choice(0, 1, &body("missing")))));
-    let is_asked_for = stage.has_said(|said| matches!(said, Message::AskBody { .. }));
-    stage.fact("view") == "1" && is_asked_for
+    stage.receive(1, new_view_with_prepared(Some(choice(0, 1, &body("missing")))));
+    let is_asked_for = stage.has_sent(|message| matches!(message, Message::AskBody { .. }));
+    stage.status_fact("view") == "1" && is_asked_for
 }
 
 /// A slot that is executed but not certified is voted for again in the next view, and is not executed again.
@@ -262,11 +263,12 @@ pub fn what_is_executed_is_voted_for_again() -> bool {
     let mut stage = Stage::new(3);
     execute(&mut stage, choice(0, 1, &body("one")), body("one"), [0, 1, 2]);
     let again = choice(1, 1, &body("one"));
-    stage.hear(1, beginning_with(Some(choice(0, 1, &body("one")))));
+    stage.receive(1, new_view_with_prepared(Some(choice(0, 1, &body("one")))));
     for member in [0, 1, 2] {
-        stage.hear(member, Message::Commit(stage.vote(member, Phase::Commit, again)));
+        stage.receive(member, Message::Commit(stage.vote(member, Phase::Commit, again)));
     }
-    let is_voted_for = stage.has_said(|said| matches!(said, Message::Prepare(vote) if vote.choice == again));
+    let is_voted_for =
+        stage.has_sent(|message| matches!(message, Message::Prepare(vote) if vote.choice == again));
     is_voted_for && stage.appended.len() == 1
 }
 
@@ -274,7 +276,7 @@ pub fn what_is_executed_is_voted_for_again() -> bool {
 fn execute(stage: &mut Stage, choice: Choice, payload: Payload, voters: [u8; 3]) {
     stage.propose(choice, payload);
     for member in voters {
-        stage.hear(member, Message::Commit(stage.vote(member, Phase::Commit, choice)));
+        stage.receive(member, Message::Commit(stage.vote(member, Phase::Commit, choice)));
     }
     let position = Position { epoch: Epoch(0), slot: choice.slot };
     stage.step(Input::Executed { position, block_hash: hash(choice.slot.0) });
@@ -290,8 +292,8 @@ pub fn the_last_copy_of_a_body_is_kept() -> bool {
     let history =
         History { executed: Slot(1), block_hash: hash(1), uncertified: vec![hash(1)], ..History::default() };
     stage.restart(history);
-    stage.hear(2, Message::AskBody { digest: payload.digest() });
-    stage.has_said(|said| matches!(said, Message::Body(known) if *known == payload))
+    stage.receive(2, Message::AskBody { digest: payload.digest() });
+    stage.has_sent(|message| matches!(message, Message::Body(known) if *known == payload))
 }
 
 /// Checks that a payload dropped by journal compaction is journalled again on the next vote for it. This
@@ -320,7 +322,7 @@ pub fn a_body_that_comes_after_the_commits_is_delivered() -> bool {
     let payload = body("one");
     let one = choice(0, 1, &payload);
     for member in [0, 2, 3] {
-        stage.hear(member, Message::Commit(stage.vote(member, Phase::Commit, one)));
+        stage.receive(member, Message::Commit(stage.vote(member, Phase::Commit, one)));
     }
     let is_early = !stage.appended.is_empty();
     stage.propose(one, payload);
@@ -340,7 +342,7 @@ pub fn a_word_of_the_pool_stands() -> bool {
     let first = choice(0, 1, &payload);
     stage.step(Input::Done(Outcome::Assembled(Some(payload))));
     for member in [1, 2, 3] {
-        stage.hear(member, Message::Commit(stage.vote(member, Phase::Commit, first)));
+        stage.receive(member, Message::Commit(stage.vote(member, Phase::Commit, first)));
     }
     stage.appended.len() == 1 && stage.jobs.len() == 2
 }
@@ -350,19 +352,19 @@ pub fn a_word_of_the_pool_stands() -> bool {
 pub fn a_lone_wish_goes_no_further() -> bool {
     let mut stage = Stage::new(2);
     for member in [0, 3] {
-        stage.hear(member, Message::Complaint(View(0)));
+        stage.receive(member, Message::Complaint(View(0)));
     }
-    stage.pass_ms(60_000);
-    stage.fact("view") == "1" && !stage.has_said(|said| matches!(said, Message::Complaint(_)))
+    stage.advance_ms(60_000);
+    stage.status_fact("view") == "1" && !stage.has_sent(|message| matches!(message, Message::Complaint(_)))
 }
 
 /// A member that still votes in an old view is sent the NEW-VIEW of the current one.
 pub fn whoever_is_behind_is_shown_the_view() -> bool {
     let mut stage = Stage::new(3);
-    stage.hear(1, beginning_with(None));
-    stage.take_said();
+    stage.receive(1, new_view_with_prepared(None));
+    stage.take_sent();
     stage.propose(choice(0, 1, &body("late")), body("late"));
-    stage.has_said(|said| matches!(said, Message::NewView(_)))
+    stage.has_sent(|message| matches!(message, Message::NewView(_)))
 }
 
 /// A vote with another member's signature is rejected.
@@ -375,8 +377,8 @@ pub fn votes_are_signed() -> bool {
 /// A primary with nothing to propose is not replaced.
 pub fn lulls_are_excused() -> bool {
     let mut stage = Stage::new(1);
-    stage.pass_ms(10_000);
-    !stage.has_said(|said| matches!(said, Message::Complaint(_)))
+    stage.advance_ms(10_000);
+    !stage.has_sent(|message| matches!(message, Message::Complaint(_)))
 }
 
 /// Checks that an idle member requests a view change if, and only if, its last executed block gets no
@@ -386,7 +388,7 @@ pub fn a_view_without_certificates_is_left() -> bool {
         let mut stage = Stage::new(1);
         execute(&mut stage, choice(0, 1, &body("one")), body("one"), [0, 2, 3]);
         stage.wait_after_block_one(has_ended, is_certified);
-        stage.has_said(|said| matches!(said, Message::Complaint(_)))
+        stage.has_sent(|message| matches!(message, Message::Complaint(_)))
     };
     [false, true].into_iter().all(|has_ended| leaves(has_ended, false) && !leaves(has_ended, true))
 }
@@ -395,12 +397,12 @@ pub fn a_view_without_certificates_is_left() -> bool {
 pub fn progress_ends_the_back_off() -> bool {
     let mut stage = Stage::new(3);
     for member in [0, 2] {
-        stage.hear(member, Message::ViewChange(stage.change(member, 1, Vec::new())));
+        stage.receive(member, Message::ViewChange(stage.change(member, 1, Vec::new())));
     }
-    stage.hear(1, beginning_with(None));
-    let doubled = stage.fact("timeout_ms");
+    stage.receive(1, new_view_with_prepared(None));
+    let doubled = stage.status_fact("timeout_ms");
     execute(&mut stage, choice(1, 1, &body("one")), body("one"), [0, 1, 2]);
-    doubled == "800" && stage.fact("timeout_ms") == "400"
+    doubled == "800" && stage.status_fact("timeout_ms") == "400"
 }
 
 /// Checks that votes for log slots far ahead of the last stable checkpoint are dropped before their
@@ -408,7 +410,7 @@ pub fn progress_ends_the_back_off() -> bool {
 pub fn what_comes_to_nothing_costs_nothing() -> bool {
     let mut stage = Stage::new(1);
     let far = Message::Commit(stage.vote(2, Phase::Commit, choice(0, 1_000_000, &body("far"))));
-    stage.hear_if_awaited(2, far);
+    stage.receive_if_awaited(2, far);
     stage.config.horizon.checked() == 0
 }
 
@@ -418,7 +420,7 @@ pub fn a_repeated_vote_costs_nothing() -> bool {
     let mut stage = Stage::new(1);
     let vote = stage.vote(2, Phase::Commit, choice(0, 1, &body("one")));
     for _ in 0..100 {
-        stage.hear_if_awaited(2, Message::Commit(vote));
+        stage.receive_if_awaited(2, Message::Commit(vote));
     }
     let signature = stage.vote(3, Phase::Commit, vote.choice).signature;
     let is_forged = stage.is_refused(2, Message::Commit(Vote { signature, ..vote }));
@@ -433,11 +435,11 @@ pub fn bodies_are_sent_within_a_share() -> bool {
     stage.propose(choice(0, 1, &payload), payload.clone());
     let sent = |stage: &mut Stage| {
         for _ in 0..100 {
-            stage.hear(2, Message::AskBody { digest: payload.digest() });
+            stage.receive(2, Message::AskBody { digest: payload.digest() });
         }
-        stage.take_said().iter().filter(|said| matches!(said, Message::Body(_))).count()
+        stage.take_sent().iter().filter(|message| matches!(message, Message::Body(_))).count()
     };
     let first = sent(&mut stage);
-    stage.pass_ms(401);
+    stage.advance_ms(401);
     (first, sent(&mut stage)) == (1, 1)
 }

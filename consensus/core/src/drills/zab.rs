@@ -16,23 +16,23 @@ fn with_one_committed() -> Stage {
     let mut stage = following();
     let payload = body("one");
     stage.propose(0, entry(1, 1, 1, &payload), &payload);
-    stage.hear(0, Message::Commit { epoch: ZabEpoch(1), through: Slot(1) });
+    stage.receive(0, Message::Commit { epoch: ZabEpoch(1), through: Slot(1) });
     stage
 }
 
 /// Returns a member with an empty log that follows member 0 in the broadcast phase of Zab epoch 1.
 fn following() -> Stage {
     let mut stage = Stage::new(1);
-    stage.take(0, 1, Basis::Diff(Point::default()), Vec::new());
-    stage.hear(0, Message::CommitLeader { epoch: ZabEpoch(1), through: Slot(0) });
+    stage.receive_history(0, 1, Basis::Diff(Point::default()), Vec::new());
+    stage.receive(0, Message::CommitLeader { epoch: ZabEpoch(1), through: Slot(0) });
     stage
 }
 
 /// Lets the member lose its leader, and returns the log state that it reports in its election vote.
-fn voted_by(stage: &mut Stage) -> Option<State> {
-    stage.take_said();
-    stage.pass_ms(5_000);
-    stage.said.iter().rev().find_map(|(_, said)| match said {
+fn state_in_next_election_vote(stage: &mut Stage) -> Option<State> {
+    stage.take_sent();
+    stage.advance_ms(5_000);
+    stage.sent.iter().rev().find_map(|(_, message)| match message {
         Message::Vote(vote) => vote.state,
         _ => None,
     })
@@ -41,39 +41,39 @@ fn voted_by(stage: &mut Stage) -> Option<State> {
 /// Checks that a prospective leader does not send NEWLEADER if a follower has a newer history (ZAB-2).
 pub fn a_leader_that_is_behind_gives_way() -> bool {
     let mut stage = Stage::new(2);
-    let epoch = stage.gather(&[0, 1]);
+    let epoch = stage.start_discovery(&[0, 1]);
     let state = State { current: ZabEpoch(0), last: point(0, 1, 1) };
-    stage.hear(0, Message::AckEpoch { epoch, counts: true, state });
-    !stage.has_said(|said| matches!(said, Message::NewLeader { .. }))
+    stage.receive(0, Message::AckEpoch { epoch, counts: true, state });
+    !stage.has_sent(|message| matches!(message, Message::NewLeader { .. }))
 }
 
 /// ZAB-2, ZOOKEEPER-2845: a proposal that a member has received but not logged is not part of its history.
 pub fn a_vote_speaks_of_the_log() -> bool {
     let mut stage = with_one_committed();
     let late = entry(1, 2, 2, &body("two"));
-    stage.hear(0, Message::Propose { entry: late, body: None });
-    voted_by(&mut stage).is_some_and(|state| state.last == point(1, 1, 1))
+    stage.receive(0, Message::Propose { entry: late, body: None });
+    state_in_next_election_vote(&mut stage).is_some_and(|state| state.last == point(1, 1, 1))
 }
 
 /// Checks that a member's ACKEPOCH counts for only one prospective leader per Zab epoch (ZAB-3).
 pub fn an_epoch_is_promised_once() -> bool {
     let mut stage = Stage::new(1);
     stage.follow(0, 4);
-    stage.pass_ms(5_000);
-    stage.take_said();
+    stage.advance_ms(5_000);
+    stage.take_sent();
     stage.follow(2, 4);
-    let counts = |said: &Message| matches!(said, Message::AckEpoch { counts: true, .. });
-    stage.has_said(|said| matches!(said, Message::AckEpoch { .. })) && !stage.has_said(counts)
+    let counts = |message: &Message| matches!(message, Message::AckEpoch { counts: true, .. });
+    stage.has_sent(|message| matches!(message, Message::AckEpoch { .. })) && !stage.has_sent(counts)
 }
 
 /// ZAB-4, ZOOKEEPER-4643: a member writes the new epoch only after it has the complete history.
 pub fn the_log_comes_before_the_epoch() -> bool {
     let mut stage = Stage::new(1);
-    stage.take(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &body("one"))]);
+    stage.receive_history(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &body("one"))]);
     stage.restart(History::default());
     let before = stage.replica.protocol().promises().current;
-    stage.take(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &body("one"))]);
-    stage.hear(0, Message::Body(body("one")));
+    stage.receive_history(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &body("one"))]);
+    stage.receive(0, Message::Body(body("one")));
     let kinds = stage.records.iter().map(|record| match record {
         Record::Accepted { .. } => 'a',
         Record::Body { .. } => 'b',
@@ -98,12 +98,12 @@ pub fn no_proposal_is_acknowledged_before_the_history() -> bool {
     let mut stage = Stage::new(1);
     let one = body("one");
     let two = body("two");
-    stage.take(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &one)]);
+    stage.receive_history(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &one)]);
     stage.propose(0, entry(1, 2, 2, &two), &two);
-    let is_early = stage.has_said(|said| matches!(said, Message::Ack { .. }));
-    stage.hear(0, Message::Body(one));
-    let acknowledged: Vec<Message> = stage.take_said();
-    let of = |wanted: &Message| acknowledged.iter().position(|said| said == wanted);
+    let is_early = stage.has_sent(|message| matches!(message, Message::Ack { .. }));
+    stage.receive(0, Message::Body(one));
+    let acknowledged: Vec<Message> = stage.take_sent();
+    let of = |wanted: &Message| acknowledged.iter().position(|message| message == wanted);
     let leader = Message::AckLeader { epoch: ZabEpoch(1), through: Slot(1) };
     let epoch = ZabEpoch(1);
     let proposal = Message::Ack { epoch, through: Slot(2) };
@@ -122,16 +122,19 @@ pub fn a_leader_remembers_its_epoch() -> bool {
 /// (ZAB-6).
 pub fn who_was_sent_the_history_is_sent_what_follows() -> bool {
     let mut stage = Stage::new(2);
-    let epoch = stage.gather(&[0, 1]);
+    let epoch = stage.start_discovery(&[0, 1]);
     for member in [0, 1] {
-        stage.hear(member, Message::AckEpoch { epoch, counts: true, state: State::default() });
+        stage.receive(member, Message::AckEpoch { epoch, counts: true, state: State::default() });
     }
-    stage.hear(0, Message::AckLeader { epoch, through: Slot(0) });
-    stage.take_said();
-    stage.offer(&body("one"));
+    stage.receive(0, Message::AckLeader { epoch, through: Slot(0) });
+    stage.take_sent();
+    stage.offer_payload(&body("one"));
     let late = MemberIndex(1).peer();
-    stage.said.is_empty()
-        || stage.said.iter().any(|(to, said)| *to == Some(late) && matches!(said, Message::Propose { .. }))
+    stage.sent.is_empty()
+        || stage
+            .sent
+            .iter()
+            .any(|(to, message)| *to == Some(late) && matches!(message, Message::Propose { .. }))
 }
 
 /// Checks that a follower that joins late learns of all commits: COMMIT-LD must name the leader's newest
@@ -139,13 +142,13 @@ pub fn who_was_sent_the_history_is_sent_what_follows() -> bool {
 pub fn who_joins_late_is_told_how_far_the_leader_is() -> bool {
     let mut stage = Stage::new(2);
     let epoch = stage.lead(&[0]);
-    stage.offer(&body("one"));
-    stage.hear(0, Message::Ack { epoch, through: Slot(1) });
-    stage.hear(1, Message::FollowerInfo { accepted: ZabEpoch(0), votes: true });
-    stage.hear(1, Message::AckEpoch { epoch, counts: true, state: State::default() });
-    stage.take_said();
-    stage.hear(1, Message::AckLeader { epoch, through: Slot(1) });
-    stage.has_said(|said| *said == Message::CommitLeader { epoch, through: Slot(1) })
+    stage.offer_payload(&body("one"));
+    stage.receive(0, Message::Ack { epoch, through: Slot(1) });
+    stage.receive(1, Message::FollowerInfo { accepted: ZabEpoch(0), votes: true });
+    stage.receive(1, Message::AckEpoch { epoch, counts: true, state: State::default() });
+    stage.take_sent();
+    stage.receive(1, Message::AckLeader { epoch, through: Slot(1) });
+    stage.has_sent(|message| *message == Message::CommitLeader { epoch, through: Slot(1) })
 }
 
 /// ZAB-7, ZOOKEEPER-4925: a proposal after a gap is neither logged nor acknowledged, and a history with a gap
@@ -154,10 +157,10 @@ pub fn a_hole_is_not_skipped() -> bool {
     let mut stage = with_one_committed();
     let two = body("two");
     let three = body("three");
-    stage.take_said();
+    stage.take_sent();
     stage.propose(0, entry(1, 3, 3, &three), &three);
     let is_skipped =
-        stage.last() != point(1, 1, 1) || stage.has_said(|said| matches!(said, Message::Ack { .. }));
+        stage.last() != point(1, 1, 1) || stage.has_sent(|message| matches!(message, Message::Ack { .. }));
     let history = Message::NewLeader {
         epoch: ZabEpoch(1),
         basis: Basis::Diff(point(1, 1, 1)),
@@ -171,9 +174,9 @@ pub fn a_hole_is_not_skipped() -> bool {
 /// ZAB-8: TRUNC never removes a committed transaction.
 pub fn what_is_committed_stays() -> bool {
     let mut stage = with_one_committed();
-    stage.pass_ms(5_000);
-    stage.take(2, 2, Basis::Trunc(Point::default()), Vec::new());
-    stage.told.iter().any(|event| matches!(event, Event::Diverged { .. })) && stage.last() == point(1, 1, 1)
+    stage.advance_ms(5_000);
+    stage.receive_history(2, 2, Basis::Trunc(Point::default()), Vec::new());
+    stage.events.iter().any(|event| matches!(event, Event::Diverged { .. })) && stage.last() == point(1, 1, 1)
 }
 
 /// Checks that a stale TRUNC from the same leader does not remove transactions that the follower has
@@ -183,14 +186,14 @@ pub fn a_late_truncation_cuts_nothing() -> bool {
     let one = body("one");
     let two = body("two");
     let three = body("three");
-    stage.take(0, 1, Basis::Diff(Point::default()), Vec::new());
+    stage.receive_history(0, 1, Basis::Diff(Point::default()), Vec::new());
     stage.propose(0, entry(1, 1, 1, &one), &one);
     stage.propose(0, entry(1, 2, 2, &two), &two);
-    stage.pass_ms(5_000);
-    stage.take(2, 2, Basis::Trunc(point(1, 1, 1)), Vec::new());
+    stage.advance_ms(5_000);
+    stage.receive_history(2, 2, Basis::Trunc(point(1, 1, 1)), Vec::new());
     stage.propose(2, entry(2, 1, 2, &three), &three);
-    stage.pass_ms(5_000);
-    stage.take(2, 2, Basis::Trunc(point(1, 1, 1)), Vec::new());
+    stage.advance_ms(5_000);
+    stage.receive_history(2, 2, Basis::Trunc(point(1, 1, 1)), Vec::new());
     stage.last() == point(2, 1, 2)
 }
 
@@ -198,14 +201,15 @@ pub fn a_late_truncation_cuts_nothing() -> bool {
 /// ZOOKEEPER-5094).
 pub fn half_a_history_is_dropped() -> bool {
     let mut stage = with_one_committed();
-    stage.pass_ms(5_000);
+    stage.advance_ms(5_000);
     let two = body("two");
     let three = body("three");
     let entries = vec![entry(2, 1, 2, &two), entry(2, 2, 3, &three)];
-    stage.take(2, 2, Basis::Diff(point(1, 1, 1)), entries);
-    stage.hear(2, Message::Body(two));
+    stage.receive_history(2, 2, Basis::Diff(point(1, 1, 1)), entries);
+    stage.receive(2, Message::Body(two));
     let kept = stage.records.clone();
-    voted_by(&mut stage).is_some_and(|state| state.last == point(1, 1, 1)) && stage.records == kept
+    state_in_next_election_vote(&mut stage).is_some_and(|state| state.last == point(1, 1, 1))
+        && stage.records == kept
 }
 
 /// Checks that a follower discards a proposal whose transaction batch is still missing when the leader is
@@ -214,10 +218,10 @@ pub fn a_role_that_was_left_logs_nothing() -> bool {
     let mut stage = with_one_committed();
     let two = body("two");
     let three = body("three");
-    stage.hear(0, Message::Propose { entry: entry(1, 2, 2, &two), body: None });
+    stage.receive(0, Message::Propose { entry: entry(1, 2, 2, &two), body: None });
     stage.propose(0, entry(1, 3, 3, &three), &three);
-    stage.pass_ms(5_000);
-    stage.hear(0, Message::Body(two));
+    stage.advance_ms(5_000);
+    stage.receive(0, Message::Body(two));
     stage.last() == point(1, 1, 1)
 }
 
@@ -232,7 +236,7 @@ pub fn a_leader_without_followers_steps_down() -> bool {
     let mut stage = Stage::new(2);
     stage.lead(&[0, 1]);
     let did_lead = stage.replica.protocol().is_leading();
-    stage.pass_ms(3_000);
+    stage.advance_ms(3_000);
     did_lead && !stage.replica.protocol().is_leading()
 }
 
@@ -240,13 +244,13 @@ pub fn a_leader_without_followers_steps_down() -> bool {
 /// discovery phase. The member could not count a quorum itself, because the candidate's supporters have
 /// stopped sending votes.
 pub fn whoever_looks_late_follows_who_gathers() -> bool {
-    let mut stage = Stage::of(5, 3, Limits::default());
+    let mut stage = Stage::with_members(5, 3, Limits::default());
     let supports = Some(MemberIndex(4));
     let looks = Vote { supports, state: Some(State::default()), hears: 5, ..Vote::default() };
-    stage.hear(4, Message::Vote(looks));
-    let informs = |stage: &Stage| stage.has_said(|said| matches!(said, Message::FollowerInfo { .. }));
+    stage.receive(4, Message::Vote(looks));
+    let informs = |stage: &Stage| stage.has_sent(|message| matches!(message, Message::FollowerInfo { .. }));
     let counts = !informs(&stage);
-    stage.hear(4, Message::Vote(Vote { hears: Vote::GATHERS, ..looks }));
+    stage.receive(4, Message::Vote(Vote { hears: Vote::GATHERS, ..looks }));
     counts && informs(&stage)
 }
 
@@ -256,16 +260,16 @@ pub fn a_silent_leader_is_given_up_soon() -> bool {
     let limits = Limits { timeout_cap_ms: 6_400, ..Limits::default() };
     let base = limits.base_timeout_ms;
     let cap = limits.timeout_cap_ms;
-    let mut stage = Stage::of(3, 1, limits);
+    let mut stage = Stage::with_members(3, 1, limits);
     for epoch in 1..=12 {
         stage.follow(0, epoch);
-        stage.pass_ms(2 * cap);
+        stage.advance_ms(2 * cap);
     }
     stage.follow(0, 13);
-    stage.pass_ms(2 * base);
-    let is_patient = stage.fact("phase") != "election";
-    stage.pass_ms(cap / 2);
-    is_patient && stage.fact("phase") == "election"
+    stage.advance_ms(2 * base);
+    let is_patient = stage.status_fact("phase") != "election";
+    stage.advance_ms(cap / 2);
+    is_patient && stage.status_fact("phase") == "election"
 }
 
 /// Checks that a follower's timeout does not keep doubling when its attempts to join a leader fail
@@ -273,16 +277,16 @@ pub fn a_silent_leader_is_given_up_soon() -> bool {
 pub fn what_ends_early_doubles_nothing() -> bool {
     let mut stage = Stage::new(1);
     stage.follow(0, 9);
-    stage.pass_ms(5_000);
+    stage.advance_ms(5_000);
     let base = Limits::default().base_timeout_ms;
     for _ in 0..20 {
-        stage.hear(0, Message::Ping { epoch: ZabEpoch(9), through: None });
-        stage.hear(0, Message::NewEpoch { epoch: ZabEpoch(3) });
+        stage.receive(0, Message::Ping { epoch: ZabEpoch(9), through: None });
+        stage.receive(0, Message::NewEpoch { epoch: ZabEpoch(3) });
     }
-    stage.hear(0, Message::Ping { epoch: ZabEpoch(9), through: None });
-    let follows = stage.fact("phase") == "discovery";
-    stage.pass_ms(8 * base);
-    follows && stage.fact("phase") == "election"
+    stage.receive(0, Message::Ping { epoch: ZabEpoch(9), through: None });
+    let follows = stage.status_fact("phase") == "discovery";
+    stage.advance_ms(8 * base);
+    follows && stage.status_fact("phase") == "election"
 }
 
 /// Checks that when a former leader's proposal is truncated from its log, the transactions return to the
@@ -291,23 +295,23 @@ pub fn what_is_cut_off_is_free_again() -> bool {
     let mut stage = Stage::new(1);
     let epoch = stage.lead(&[0]);
     let payload = body("one");
-    stage.offer(&payload);
+    stage.offer_payload(&payload);
     let is_logged = stage.last() == point(epoch.0, 1, 1);
-    stage.pass_ms(60_000);
-    stage.take(2, epoch.0 + 1, Basis::Trunc(Point::default()), Vec::new());
+    stage.advance_ms(60_000);
+    stage.receive_history(2, epoch.0 + 1, Basis::Trunc(Point::default()), Vec::new());
     let free = Event::Abandoned { digest: payload.digest() };
-    is_logged && stage.last() == Point::default() && stage.told.contains(&free)
+    is_logged && stage.last() == Point::default() && stage.events.contains(&free)
 }
 
 /// Checks that a prospective leader returns to election when a member that it needs has already promised a
 /// later Zab epoch.
 pub fn an_outdated_epoch_is_given_up() -> bool {
-    let mut stage = Stage::of(5, 3, Limits::default());
-    let epoch = stage.gather(&[0, 1]);
-    let gathers = stage.fact("phase") == "discovery";
+    let mut stage = Stage::with_members(5, 3, Limits::default());
+    let epoch = stage.start_discovery(&[0, 1]);
+    let gathers = stage.status_fact("phase") == "discovery";
     let late = Vote { accepted: ZabEpoch(epoch.0 + 10), state: Some(State::default()), ..Vote::default() };
-    stage.hear(2, Message::Vote(late));
-    gathers && stage.fact("phase") == "election"
+    stage.receive(2, Message::Vote(late));
+    gathers && stage.status_fact("phase") == "election"
 }
 
 /// Checks that a member without a leader fetches the certified blocks, as it must when all other members have
@@ -315,10 +319,10 @@ pub fn an_outdated_epoch_is_given_up() -> bool {
 pub fn whoever_is_left_behind_fetches() -> bool {
     let mut stage = Stage::new(1);
     let certificate = stage.certificate(3);
-    stage.hear(0, Message::Certified(certificate));
-    stage.pass_ms(500);
+    stage.receive(0, Message::Certified(certificate));
+    stage.advance_ms(500);
     let is_patient = stage.jobs.is_empty();
-    stage.pass_ms(5_000);
+    stage.advance_ms(5_000);
     is_patient && stage.jobs.iter().any(|job| matches!(job, Job::Fetch { .. }))
 }
 
@@ -328,7 +332,7 @@ pub fn slots_after_the_last_are_void() -> bool {
     let two = body("two");
     stage.step(Input::Done(Outcome::Ended { position: Position { epoch: Epoch(0), slot: Slot(1) } }));
     stage.propose(0, entry(1, 2, 2, &two), &two);
-    stage.hear(0, Message::Commit { epoch: ZabEpoch(1), through: Slot(2) });
+    stage.receive(0, Message::Commit { epoch: ZabEpoch(1), through: Slot(2) });
     stage.appended.len() == 1
 }
 
@@ -337,11 +341,11 @@ pub fn a_follower_gets_final_payloads() -> bool {
     let payload = body(&"x".repeat(2 * Limits::default().final_payload_bytes));
     let mut stage = following();
     stage.propose(0, entry(1, 1, 1, &payload), &payload);
-    stage.hear(0, Message::Commit { epoch: ZabEpoch(1), through: Slot(1) });
+    stage.receive(0, Message::Commit { epoch: ZabEpoch(1), through: Slot(1) });
     stage.execute(1);
-    stage.hear(0, Message::Certified(stage.certificate(1)));
-    stage.hear(2, Message::AskBody { digest: payload.digest() });
-    stage.has_said(|said| matches!(said, Message::Body(_)))
+    stage.receive(0, Message::Certified(stage.certificate(1)));
+    stage.receive(2, Message::AskBody { digest: payload.digest() });
+    stage.has_sent(|message| matches!(message, Message::Body(_)))
 }
 
 /// Returns two entries whose payloads the member under test has not received.
@@ -350,10 +354,10 @@ fn two_entries() -> Vec<Entry> {
 }
 
 /// Delivers `count` heartbeats of member 0, each after a silence of `gap_ms`.
-fn hear_heartbeats(stage: &mut Stage, count: usize, gap_ms: u64) {
+fn receive_heartbeats(stage: &mut Stage, count: usize, gap_ms: u64) {
     for _ in 0..count {
-        stage.pass_ms(gap_ms);
-        stage.hear(0, Message::Ping { epoch: ZabEpoch(1), through: Some(Slot(2)) });
+        stage.advance_ms(gap_ms);
+        stage.receive(0, Message::Ping { epoch: ZabEpoch(1), through: Some(Slot(2)) });
     }
 }
 
@@ -361,25 +365,25 @@ fn hear_heartbeats(stage: &mut Stage, count: usize, gap_ms: u64) {
 fn has_requested(stage: &mut Stage, texts: &[&str]) -> bool {
     let leader = Some(MemberIndex(0).peer());
     let expected = texts.iter().map(|text| (leader, Message::AskBody { digest: body(text).digest() }));
-    stage.said.drain(..).filter(|(_, message)| matches!(message, Message::AskBody { .. })).eq(expected)
+    stage.sent.drain(..).filter(|(_, message)| matches!(message, Message::AskBody { .. })).eq(expected)
 }
 
 /// Checks that a follower repeats a lost request to its leader after one timeout, and the next one as soon as that
 /// payload arrives. The rule holds for certified blocks, in both the synchronisation and the broadcast phase.
 pub fn a_follower_repeats_a_lost_request() -> bool {
     let mut synchronising = Stage::new(1);
-    synchronising.take(0, 1, Basis::Diff(Point::default()), two_entries());
+    synchronising.receive_history(0, 1, Basis::Diff(Point::default()), two_entries());
     let mut synchronised = following();
     for entry in two_entries() {
-        synchronised.hear(0, Message::Propose { entry, body: None });
+        synchronised.receive(0, Message::Propose { entry, body: None });
     }
     [synchronising, synchronised].into_iter().all(|mut stage| {
-        stage.hear(0, Message::Certified(stage.certificate(2)));
-        hear_heartbeats(&mut stage, 3, 100);
+        stage.receive(0, Message::Certified(stage.certificate(2)));
+        receive_heartbeats(&mut stage, 3, 100);
         let requests_once = has_requested(&mut stage, &["one", "two"]);
-        hear_heartbeats(&mut stage, 2, 100);
+        receive_heartbeats(&mut stage, 2, 100);
         let repeats_first = has_requested(&mut stage, &["one"]);
-        stage.hear(0, Message::Body(body("one")));
+        stage.receive(0, Message::Body(body("one")));
         requests_once && repeats_first && has_requested(&mut stage, &["two"])
     })
 }
@@ -387,19 +391,19 @@ pub fn a_follower_repeats_a_lost_request() -> bool {
 /// Checks that a follower does not repeat its requests merely because a busy link has delivered nothing for long.
 pub fn a_silent_link_causes_no_repeated_request() -> bool {
     let mut stage = Stage::new(1);
-    stage.take(0, 1, Basis::Diff(Point::default()), two_entries());
-    hear_heartbeats(&mut stage, 1, 8_000);
-    stage.take(0, 1, Basis::Diff(Point::default()), two_entries());
+    stage.receive_history(0, 1, Basis::Diff(Point::default()), two_entries());
+    receive_heartbeats(&mut stage, 1, 8_000);
+    stage.receive_history(0, 1, Basis::Diff(Point::default()), two_entries());
     has_requested(&mut stage, &["one", "two"])
 }
 
 /// Checks that a leader steps down once it has used up its epoch's counter.
 pub fn a_used_up_counter_ends_the_epoch() -> bool {
-    let mut stage = Stage::of(3, 2, Limits { counter_limit: 1, ..Limits::default() });
+    let mut stage = Stage::with_members(3, 2, Limits { counter_limit: 1, ..Limits::default() });
     let epoch = stage.lead(&[0, 1]);
     let was_leading = stage.replica.protocol().is_leading();
-    stage.offer(&body("one"));
-    stage.hear(0, Message::Ack { epoch, through: Slot(1) });
+    stage.offer_payload(&body("one"));
+    stage.receive(0, Message::Ack { epoch, through: Slot(1) });
     stage.execute(1);
     was_leading && !stage.replica.protocol().is_leading()
 }

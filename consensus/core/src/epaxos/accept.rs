@@ -77,7 +77,9 @@ impl EPaxos {
             }
         }
         match command {
-            Some(Command::Nop) if state.phase == Phase::Committed => self.touch(id, TouchedAccounts::Nothing),
+            Some(Command::Nop) if state.phase == Phase::Committed => {
+                self.record_touched_accounts(id, TouchedAccounts::Nothing)
+            }
             // Until the no-op is committed, the instance may still get the proposed command.
             None | Some(Command::Nop) => {}
             Some(command) => self.note_footprint(id, command),
@@ -104,10 +106,10 @@ impl EPaxos {
                 None => TouchedAccounts::Anything,
             },
         };
-        self.touch(id, touched);
+        self.record_touched_accounts(id, touched);
     }
 
-    fn touch(&mut self, id: Id, touched: TouchedAccounts) {
+    fn record_touched_accounts(&mut self, id: Id, touched: TouchedAccounts) {
         self.open.entry(id).and_modify(|instance| instance.touched = touched);
     }
 
@@ -219,7 +221,7 @@ impl EPaxos {
         let initial = state.initial.as_ref().map(|initial| initial.command.clone());
         let is_given_up = value.command == Command::Nop;
         if let Command::Payload(digest) = value.command {
-            self.common.payload_arrived(digest, cx.now());
+            self.common.note_payload_reached_quorum(digest, cx.now());
         }
         self.update_instance(id, cx, |state| (state.phase, state.value) = (Phase::Committed, Some(value)));
         self.open.entry(id).and_modify(|instance| instance.lead = None);

@@ -33,7 +33,7 @@ impl EPaxos {
 impl InstanceState {
     /// Returns the outstanding request for an instance that this member leads, and the members that have
     /// already responded.
-    pub(super) fn query(&self, id: Id) -> Option<(Message, BTreeSet<MemberIndex>)> {
+    pub(super) fn outstanding_request(&self, id: Id) -> Option<(Message, BTreeSet<MemberIndex>)> {
         Some(match self.lead.as_ref()? {
             CoordinatorPhase::PreAccepting { replies } => {
                 let initial = self.state.initial.clone()?;

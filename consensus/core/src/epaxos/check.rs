@@ -20,7 +20,7 @@ pub(super) fn check(committee: &Committee, from: MemberIndex, message: &Message)
             check_sender_is_author(from, id.at.member)?;
             check_value(*id, initial, committee)?;
             if initial.command == Command::Nop || initial.deps.of(id.at.member) != id.at.number - 1 {
-                return Err(Fault::wrong(
+                return Err(Fault::malformed(
                     "proposal",
                     "it is a no-op, or does not follow the sender's previous instance",
                 ));
@@ -63,7 +63,7 @@ pub(super) fn check(committee: &Committee, from: MemberIndex, message: &Message)
 
 fn check_id(id: Id, committee: &Committee) -> Result<(), Fault> {
     let is_valid = committee.has(id.at.member) && (1..=NUMBER_LIMIT).contains(&id.at.number);
-    if is_valid { Ok(()) } else { Err(Fault::wrong("message", "its instance ID is invalid")) }
+    if is_valid { Ok(()) } else { Err(Fault::malformed("message", "its instance ID is invalid")) }
 }
 
 fn check_vector(vector: &Vector, committee: &Committee) -> Result<(), Fault> {
@@ -71,7 +71,7 @@ fn check_vector(vector: &Vector, committee: &Committee) -> Result<(), Fault> {
     if is_valid {
         Ok(())
     } else {
-        Err(Fault::wrong("message", "its vector does not have one valid entry per member"))
+        Err(Fault::malformed("message", "its vector does not have one valid entry per member"))
     }
 }
 
@@ -81,7 +81,7 @@ fn check_value(id: Id, value: &Value, committee: &Committee) -> Result<(), Fault
     match (&value.command, id.kind) {
         (Command::Nop, _) | (Command::Payload(_), Kind::Payload) => Ok(()),
         (Command::Seal(cut), Kind::Seal) => check_vector(cut, committee),
-        _ => Err(Fault::wrong("value", "its command does not match the kind of its instance")),
+        _ => Err(Fault::malformed("value", "its command does not match the kind of its instance")),
     }
 }
 
@@ -108,5 +108,5 @@ fn check_cut(cut: &Cut, committee: &Committee) -> Result<(), Fault> {
     check_vector(&cut.covered, committee)?;
     check_vector(&cut.seals, committee)?;
     let is_valid = (1..=NUMBER_LIMIT).contains(&cut.first.0) && cut.payloads.len() <= CUT_PAYLOADS_LIMIT;
-    if is_valid { Ok(()) } else { Err(Fault::wrong("cut", "its slots are out of bounds")) }
+    if is_valid { Ok(()) } else { Err(Fault::malformed("cut", "its slots are out of bounds")) }
 }

@@ -41,7 +41,7 @@ impl EPaxos {
         let own = self.store_cut(cut.clone());
         self.assign_slots(&cut, cx);
         self.track_own_payloads(own, &cut, cx);
-        if !cut.payloads.is_empty() && self.common.end_group(cut.last(), cx) {
+        if !cut.payloads.is_empty() && self.common.mark_last_of_certificate_group(cut.last(), cx) {
             self.on_new_certificate(cx);
         }
         self.failed = self.failed.saturating_sub(1);

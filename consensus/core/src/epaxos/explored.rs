@@ -51,11 +51,11 @@ impl Bounds {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-struct Whole {
+struct SystemState {
     /// Each member's state, as an index into the table of interned states.
     members: Vec<u32>,
     /// The messages in the network, as sorted indexes into the table of interned messages.
-    said: Vec<u32>,
+    network: Vec<u32>,
     recoveries: u8,
     restarts: u8,
 }
@@ -72,12 +72,12 @@ enum Action {
 }
 
 #[derive(Clone)]
-struct Explored {
+struct MemberState {
     machine: EPaxos,
     journal: Vec<Record>,
 }
 
-struct Letter {
+struct Envelope {
     from: u8,
     to: u8,
     message: Message,
@@ -85,23 +85,23 @@ struct Letter {
 
 #[derive(Default)]
 struct Tables {
-    members: Vec<Explored>,
+    members: Vec<MemberState>,
     numbers: BTreeMap<String, u32>,
-    letters: Vec<Letter>,
-    letter_numbers: BTreeMap<(u8, u8, String), u32>,
+    envelopes: Vec<Envelope>,
+    envelope_numbers: BTreeMap<(u8, u8, String), u32>,
     after: BTreeMap<(u32, Action), (u32, Vec<u32>)>,
 }
 
 struct System {
     bounds: Bounds,
-    wrong_line: Option<&'static str>,
+    mutant_id: Option<&'static str>,
     configs: Vec<Config>,
     tables: Mutex<Tables>,
 }
 
-impl Explored {
+impl MemberState {
     /// Returns a deduplication key with all of the member's state that affects how it handles payloads.
-    fn identity(&self, me: u8) -> String {
+    fn deduplication_key(&self, me: u8) -> String {
         let open = self.machine.open.iter().filter(|(id, _)| id.kind == Kind::Payload);
         let open = open.map(|(id, InstanceState { state, lead, highest_rejection, .. })| {
             (id, state, lead, highest_rejection)
@@ -130,10 +130,10 @@ fn is_explored(message: &Message) -> bool {
 }
 
 impl System {
-    fn new(bounds: Bounds, wrong_line: Option<&'static str>) -> Self {
+    fn new(bounds: Bounds, mutant_id: Option<&'static str>) -> Self {
         let config = |me: u8| Stage::with(bounds.members, me.into()).config;
         let configs = (0..bounds.members).map(config).collect();
-        Self { bounds, wrong_line, configs, tables: Mutex::default() }
+        Self { bounds, mutant_id, configs, tables: Mutex::default() }
     }
 
     fn tables(&self) -> MutexGuard<'_, Tables> {
@@ -141,7 +141,7 @@ impl System {
     }
 
     /// Runs one step of a member. Stores its new state and the messages that it sent.
-    fn act(
+    fn run_step(
         &self,
         tables: &mut Tables,
         me: u8,
@@ -154,12 +154,12 @@ impl System {
         let mut effects = Vec::new();
         let mut cx = Context::new(Time(0), WALL, &mut random, &mut records, &mut restates, &mut effects);
         let run = || act(&journal, &mut cx);
-        let machine = match self.wrong_line {
+        let machine = match self.mutant_id {
             Some(id) => mutant::with(id, run),
             None => run(),
         };
         journal.extend(records);
-        let mut said = Vec::new();
+        let mut sent = Vec::new();
         for effect in effects {
             let (to, message) = match effect {
                 Effect::Send { to, message } => (Some(to), message),
@@ -169,44 +169,44 @@ impl System {
             let others = (0..self.bounds.members).filter(|other| *other != me);
             for to in others.filter(|other| to.is_none_or(|to| to == Peer(u64::from(*other)))) {
                 if is_explored(&message) {
-                    said.push(tables.intern_letter(me, to, &message));
+                    sent.push(tables.intern_envelope(me, to, &message));
                 }
             }
         }
-        (tables.intern_member(me, Explored { machine, journal }), said)
+        (tables.intern_member(me, MemberState { machine, journal }), sent)
     }
 
     fn outcome(&self, tables: &mut Tables, members: &[u32], action: Action) -> (u8, u32, Vec<u32>) {
         let me = match action {
             Action::Propose(me) | Action::Hurry(me) | Action::Recover(me, _) | Action::Restart(me) => me,
-            Action::Deliver(letter) => tables.letters[letter as usize].to,
+            Action::Deliver(envelope) => tables.envelopes[envelope as usize].to,
         };
         let number = members[usize::from(me)];
-        if let Some((next, said)) = tables.after.get(&(number, action)) {
-            return (me, *next, said.clone());
+        if let Some((next, sent)) = tables.after.get(&(number, action)) {
+            return (me, *next, sent.clone());
         }
-        let Explored { mut machine, journal } = tables.members[number as usize].clone();
-        let (next, said) = match action {
-            Action::Propose(_) => self.act(tables, me, journal, |_, cx| {
+        let MemberState { mut machine, journal } = tables.members[number as usize].clone();
+        let (next, sent) = match action {
+            Action::Propose(_) => self.run_step(tables, me, journal, |_, cx| {
                 machine.propose(body(&format!("of {me}")), cx);
                 machine
             }),
-            Action::Hurry(_) => self.act(tables, me, journal, |_, cx| {
+            Action::Hurry(_) => self.run_step(tables, me, journal, |_, cx| {
                 machine.count_pre_accepted(payload(1, me), true, cx);
                 machine
             }),
-            Action::Recover(_, of) => self.act(tables, me, journal, |_, cx| {
+            Action::Recover(_, of) => self.run_step(tables, me, journal, |_, cx| {
                 machine.track_instance(payload(1, of), cx);
                 if machine.phase(payload(1, of)) != Phase::Committed {
                     machine.recover_instance(payload(1, of), cx);
                 }
                 machine
             }),
-            Action::Deliver(letter) => {
-                let Letter { from, message, .. } = &tables.letters[letter as usize];
+            Action::Deliver(envelope) => {
+                let Envelope { from, message, .. } = &tables.envelopes[envelope as usize];
                 let from = Peer(u64::from(*from));
                 let message = Verified::new(message.clone());
-                self.act(tables, me, journal, |_, cx| {
+                self.run_step(tables, me, journal, |_, cx| {
                     machine.step(Input::Message { from, message }, cx);
                     machine
                 })
@@ -216,39 +216,39 @@ impl System {
                 let restart = |journal: &[Record], cx: &mut Cx<'_>| {
                     EPaxos::start(config, journal.to_vec(), &History::default(), cx)
                 };
-                self.act(tables, me, journal, restart)
+                self.run_step(tables, me, journal, restart)
             }
         };
-        tables.after.insert((number, action), (next, said.clone()));
-        (me, next, said)
+        tables.after.insert((number, action), (next, sent.clone()));
+        (me, next, sent)
     }
 
     /// Returns the values that members have committed for the instance that member `of` proposed.
-    fn values(&self, whole: &Whole, of: u8) -> Vec<Value> {
+    fn values(&self, system_state: &SystemState, of: u8) -> Vec<Value> {
         let tables = self.tables();
         let committed = |number: &u32| tables.members[*number as usize].committed(payload(1, of)).cloned();
-        whole.members.iter().filter_map(committed).collect()
+        system_state.members.iter().filter_map(committed).collect()
     }
 
-    fn decided(&self, whole: &Whole) -> Option<(Value, Value)> {
-        Some((self.values(whole, 0).pop()?, self.values(whole, 1).pop()?))
+    fn decided(&self, system_state: &SystemState) -> Option<(Value, Value)> {
+        Some((self.values(system_state, 0).pop()?, self.values(system_state, 1).pop()?))
     }
 }
 
 impl Tables {
-    fn intern_member(&mut self, me: u8, member: Explored) -> u32 {
+    fn intern_member(&mut self, me: u8, member: MemberState) -> u32 {
         let Self { members, numbers, .. } = self;
-        *numbers.entry(member.identity(me)).or_insert_with(|| {
+        *numbers.entry(member.deduplication_key(me)).or_insert_with(|| {
             members.push(member);
             members.len() as u32 - 1
         })
     }
 
-    fn intern_letter(&mut self, from: u8, to: u8, message: &Message) -> u32 {
-        let Self { letters, letter_numbers, .. } = self;
-        *letter_numbers.entry((from, to, format!("{message:?}"))).or_insert_with(|| {
-            letters.push(Letter { from, to, message: message.clone() });
-            letters.len() as u32 - 1
+    fn intern_envelope(&mut self, from: u8, to: u8, message: &Message) -> u32 {
+        let Self { envelopes, envelope_numbers, .. } = self;
+        *envelope_numbers.entry((from, to, format!("{message:?}"))).or_insert_with(|| {
+            envelopes.push(Envelope { from, to, message: message.clone() });
+            envelopes.len() as u32 - 1
         })
     }
 }
@@ -256,8 +256,8 @@ impl Tables {
 impl Tables {
     /// True if delivering the message can no longer change its receiver's state, so the model checker may
     /// discard it. Valid only in models without restarts.
-    fn is_void(&self, members: &[u32], letter: u32) -> bool {
-        let Letter { to, message, .. } = &self.letters[letter as usize];
+    fn has_no_effect(&self, members: &[u32], envelope: u32) -> bool {
+        let Envelope { to, message, .. } = &self.envelopes[envelope as usize];
         let machine = &self.members[members[usize::from(*to)] as usize].machine;
         let known = |id: &Id| machine.open.get(id).map(|instance| (&instance.state, &instance.lead));
         match message {
@@ -288,10 +288,10 @@ impl Tables {
 }
 
 impl Model for System {
-    type State = Whole;
+    type State = SystemState;
     type Action = Action;
 
-    fn init_states(&self) -> Vec<Whole> {
+    fn init_states(&self) -> Vec<SystemState> {
         let mut tables = self.tables();
         let start = |me: u8| {
             let config = self.configs[usize::from(me)].clone();
@@ -302,17 +302,17 @@ impl Model for System {
                 }
                 machine
             };
-            self.act(&mut tables, me, Vec::new(), start).0
+            self.run_step(&mut tables, me, Vec::new(), start).0
         };
         let members = (0..self.bounds.members).map(start).collect();
         let Bounds { recoveries, restarts, .. } = self.bounds;
-        vec![Whole { members, said: Vec::new(), recoveries, restarts }]
+        vec![SystemState { members, network: Vec::new(), recoveries, restarts }]
     }
 
-    fn actions(&self, whole: &Whole, actions: &mut Vec<Action>) {
+    fn actions(&self, system_state: &SystemState, actions: &mut Vec<Action>) {
         let tables = self.tables();
         for proposer in [0, 1] {
-            let machine = &tables.members[whole.members[usize::from(proposer)] as usize].machine;
+            let machine = &tables.members[system_state.members[usize::from(proposer)] as usize].machine;
             if machine.own_unexecuted_count(Kind::Payload) == 0 {
                 actions.push(Action::Propose(proposer));
             }
@@ -322,43 +322,43 @@ impl Model for System {
             }
         }
         for me in 0..self.bounds.members {
-            if whole.recoveries > 0 {
+            if system_state.recoveries > 0 {
                 let is_tried =
                     |of: &u8| !self.bounds.are_narrow() || (me + 1, *of) == (self.bounds.members, 0);
                 actions.extend([0, 1].into_iter().filter(is_tried).map(|of| Action::Recover(me, of)));
             }
-            if whole.restarts > 0 {
+            if system_state.restarts > 0 {
                 actions.push(Action::Restart(me));
             }
         }
-        actions.extend(whole.said.iter().map(|letter| Action::Deliver(*letter)));
+        actions.extend(system_state.network.iter().map(|envelope| Action::Deliver(*envelope)));
     }
 
-    fn next_state(&self, whole: &Whole, action: Action) -> Option<Whole> {
-        let mut next = whole.clone();
+    fn next_state(&self, system_state: &SystemState, action: Action) -> Option<SystemState> {
+        let mut next = system_state.clone();
         let mut at_once = vec![action];
         while let Some(action) = at_once.pop() {
             let mut tables = self.tables();
-            let (me, number, said) = self.outcome(&mut tables, &next.members, action);
+            let (me, number, sent) = self.outcome(&mut tables, &next.members, action);
             next.members[usize::from(me)] = number;
-            for letter in said {
-                match tables.letters[letter as usize].message {
-                    _ if !self.bounds.are_narrow() => next.said.push(letter),
+            for envelope in sent {
+                match tables.envelopes[envelope as usize].message {
+                    _ if !self.bounds.are_narrow() => next.network.push(envelope),
                     Message::PreAccepted { .. } | Message::Accepted { .. } | Message::Report { .. } => {
-                        at_once.push(Action::Deliver(letter));
+                        at_once.push(Action::Deliver(envelope));
                     }
                     Message::Commit { .. } | Message::Body(_) => {}
-                    _ => next.said.push(letter),
+                    _ => next.network.push(envelope),
                 }
             }
         }
-        next.said.sort_unstable();
-        next.said.dedup();
+        next.network.sort_unstable();
+        next.network.dedup();
         if self.bounds.restarts == 0 {
             let tables = self.tables();
-            next.said.retain(|letter| !tables.is_void(&next.members, *letter));
+            next.network.retain(|envelope| !tables.has_no_effect(&next.members, *envelope));
         }
-        if next == *whole {
+        if next == *system_state {
             return None;
         }
         match action {
@@ -371,25 +371,27 @@ impl Model for System {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always(AGREEMENT, |system: &Self, whole: &Whole| {
-                [0, 1].iter().all(|of| system.values(whole, *of).windows(2).all(|two| two[0] == two[1]))
+            Property::always(AGREEMENT, |system: &Self, system_state: &SystemState| {
+                [0, 1]
+                    .iter()
+                    .all(|of| system.values(system_state, *of).windows(2).all(|two| two[0] == two[1]))
             }),
-            Property::always(VISIBILITY, |system: &Self, whole: &Whole| {
-                system.decided(whole).is_none_or(|(one, other)| {
+            Property::always(VISIBILITY, |system: &Self, system_state: &SystemState| {
+                system.decided(system_state).is_none_or(|(one, other)| {
                     let is_known = one.deps.covers(payload(1, 1).at) || other.deps.covers(payload(1, 0).at);
                     is_known || one.command == Command::Nop || other.command == Command::Nop
                 })
             }),
-            Property::sometimes(AT_ONCE, |system: &Self, whole: &Whole| {
-                let is_untouched = whole.recoveries == system.bounds.recoveries;
-                is_untouched && system.decided(whole).is_some()
+            Property::sometimes(AT_ONCE, |system: &Self, system_state: &SystemState| {
+                let is_untouched = system_state.recoveries == system.bounds.recoveries;
+                is_untouched && system.decided(system_state).is_some()
             }),
-            Property::sometimes(GIVEN_UP, |system: &Self, whole: &Whole| {
-                system.decided(whole).is_some_and(|(one, other)| {
+            Property::sometimes(GIVEN_UP, |system: &Self, system_state: &SystemState| {
+                system.decided(system_state).is_some_and(|(one, other)| {
                     (one.command == Command::Nop) != (other.command == Command::Nop)
                 })
             }),
-            Property::sometimes(TAKEN_OVER, |system: &Self, whole: &Whole| {
+            Property::sometimes(TAKEN_OVER, |system: &Self, system_state: &SystemState| {
                 let tables = system.tables();
                 let is_taken_over = |number: &u32| {
                     let member = &tables.members[*number as usize];
@@ -398,13 +400,13 @@ impl Model for System {
                     let state = member.machine.state(payload(1, 0));
                     is_payload && state.is_some_and(|state| state.accepted > Ballot::default())
                 };
-                whole.members.iter().any(is_taken_over)
+                system_state.members.iter().any(is_taken_over)
             }),
         ]
     }
 }
 
-fn asked_for(name: &str, usual: u8) -> u8 {
+fn env_or(name: &str, usual: u8) -> u8 {
     std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(usual)
 }
 
@@ -413,8 +415,8 @@ fn asked_for(name: &str, usual: u8) -> u8 {
 fn epx_3_three_members_agree_in_every_interleaving_of_two_conflicting_payloads() {
     let bounds = Bounds {
         members: 3,
-        recoveries: asked_for("SYNOD_EXPLORE_RECOVERIES", 1),
-        restarts: asked_for("SYNOD_EXPLORE_RESTARTS", 0),
+        recoveries: env_or("SYNOD_EXPLORE_RECOVERIES", 1),
+        restarts: env_or("SYNOD_EXPLORE_RESTARTS", 0),
     };
     let checker = System::new(bounds, None).checker().threads(1).spawn_bfs().join();
     println!("{bounds:?}: {} states, depth {}", checker.unique_state_count(), checker.max_depth());
@@ -425,7 +427,7 @@ fn epx_3_three_members_agree_in_every_interleaving_of_two_conflicting_payloads()
 #[test]
 fn epx_3_five_members_agree_within_narrower_bounds() {
     let bounds = Bounds { members: 5, recoveries: 1, restarts: 0 };
-    let steps = usize::from(asked_for("SYNOD_EXPLORE_MILLIONS", 1)) * 1_000_000;
+    let steps = usize::from(env_or("SYNOD_EXPLORE_MILLIONS", 1)) * 1_000_000;
     let checker = System::new(bounds, None).checker().threads(1).target_state_count(steps).spawn_bfs().join();
     println!(
         "{bounds:?}: {} steps, {} states, depth {}",

@@ -45,11 +45,13 @@ impl EPaxos {
     pub(super) fn report_pickup_delay(&mut self, cx: &mut Cx<'_>) {
         let moment_ms = self.common.limits().base_timeout_ms / 8;
         let has_just_broken = self.broken_at.is_some_and(|at| cx.now().ms_since(at) < moment_ms);
-        let pickup = match self.first_connected_member(cx.now()) == self.common.me() {
-            _ if self.quorums.members == 1 => Pickup::AtOnce,
-            true if has_just_broken => Pickup::AtOnce,
-            true => Pickup::Soon,
-            false => Pickup::Late,
+        let is_first = self.first_connected_member(cx.now()) == self.common.me();
+        let pickup = if self.quorums.members == 1 || (is_first && has_just_broken) {
+            Pickup::AtOnce
+        } else if is_first {
+            Pickup::Soon
+        } else {
+            Pickup::Late
         };
         if self.common.votes() && pickup != self.pickup {
             self.pickup = pickup;

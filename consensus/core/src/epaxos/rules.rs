@@ -156,7 +156,7 @@ impl Rules for EPaxos {
     /// Prunes old transaction batches and the records of their order, once their blocks are final and no
     /// longer retained for lagging members.
     fn on_new_certificate(&mut self, _: &mut Cx<'_>) {
-        let floor = self.common.floor();
+        let floor = self.common.prune_floor();
         let newest = self.newest().last();
         self.cuts = self.cuts.split_off(&floor.min(newest));
         self.common.prune(self.common.executed_and_certified(), floor);
@@ -197,7 +197,7 @@ impl Rules for EPaxos {
 
     /// Returns the connected members. Requesting a payload from a disconnected member would waste a
     /// retransmission interval.
-    fn holders(&self, _: B256) -> Vec<MemberIndex> {
+    fn payload_holders(&self, _: B256) -> Vec<MemberIndex> {
         self.common
             .config
             .committee
@@ -218,7 +218,7 @@ impl Rules for EPaxos {
     fn pending_messages(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         let me = self.common.me();
         for (id, instance) in &self.open {
-            let Some((message, responded)) = instance.query(*id) else { continue };
+            let Some((message, responded)) = instance.outstanding_request(*id) else { continue };
             let others = self.common.config.committee.indexes().filter(|member| Some(*member) != me);
             let others = others.filter(|member| to.is_none_or(|to| to == member.peer()));
             for member in others.filter(|member| !responded.contains(member)) {

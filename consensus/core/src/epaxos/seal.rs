@@ -60,7 +60,7 @@ impl EPaxos {
                 }
             }
             if reach != covered {
-                let payloads = self.released(&covered, &reach)?;
+                let payloads = self.payloads_between_cuts(&covered, &reach)?;
                 self.last_sealer = sealer;
                 return Some(Cut { first, payloads, covered: reach, seals });
             }
@@ -80,7 +80,7 @@ impl EPaxos {
 
     /// Returns the transaction batches of the instances that `to` includes but `from` does not, in execution
     /// order. Returns `None` if one of those instances is not yet committed locally.
-    fn released(&self, from: &Vector, to: &Vector) -> Option<Vec<B256>> {
+    fn payloads_between_cuts(&self, from: &Vector, to: &Vector) -> Option<Vec<B256>> {
         let deps_of = |at| self.deps_of(Kind::Payload, at);
         let is_here = |(member, low)| {
             (low + 1..=to.of(member)).all(|number| deps_of(Vertex { number, member }).is_some())
@@ -115,9 +115,10 @@ impl EPaxos {
         {
             return;
         }
-        let turn = self.turns().position(|member| Some(member) == self.common.me()).unwrap_or(0) as u64;
+        let turn =
+            self.sealer_rotation().position(|member| Some(member) == self.common.me()).unwrap_or(0) as u64;
         let wait_ms = (turn + 1).saturating_mul(self.common.limits().base_timeout_ms / 8);
-        if self.is_next(cx.now()) || cx.now().ms_since(since) >= wait_ms {
+        if self.is_turn_to_seal(cx.now()) || cx.now().ms_since(since) >= wait_ms {
             self.submit(Kind::Seal, Command::Seal(cut), cx);
         }
     }
@@ -138,7 +139,7 @@ impl EPaxos {
 
     /// Returns the members in the order in which they may propose the next group of blocks: round-robin,
     /// starting after the last group's proposer.
-    fn turns(&self) -> impl Iterator<Item = MemberIndex> + use<> {
+    fn sealer_rotation(&self) -> impl Iterator<Item = MemberIndex> + use<> {
         let members = self.quorums.members as u8;
         let first = self.last_sealer.map_or(0, |last| last.0 + 1);
         (0..members).map(move |turn| MemberIndex((first + turn) % members))
@@ -147,7 +148,7 @@ impl EPaxos {
     /// True if it is this member's turn to propose the next group of blocks, and no connected member has such
     /// a proposal pending. The turn goes to the next connected member that has unexecuted transaction
     /// batches, or otherwise to the lowest-numbered connected member.
-    fn is_next(&self, now: Time) -> bool {
+    fn is_turn_to_seal(&self, now: Time) -> bool {
         let has_open = |member: &MemberIndex| {
             let mut payloads = self.open.keys().filter(|id| id.kind == Kind::Payload);
             payloads.any(|id| id.at.member == *member) && !self.is_disconnected(*member, now)
@@ -157,6 +158,7 @@ impl EPaxos {
         let is_sealed =
             self.open.keys().any(|id| id.kind == Kind::Seal && !self.is_disconnected(id.at.member, now));
         !is_sealed
-            && self.turns().find(has_open).or_else(|| self.first_connected_member(now)) == self.common.me()
+            && self.sealer_rotation().find(has_open).or_else(|| self.first_connected_member(now))
+                == self.common.me()
     }
 }

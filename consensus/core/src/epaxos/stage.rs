@@ -14,7 +14,7 @@ pub(crate) type Stage = crate::committee::stage::Stage<EPaxos>;
 
 impl Stage {
     pub(crate) fn with(members: u8, me: usize) -> Self {
-        Self::of(members, me, Limits { window: 12, in_flight: 6, ..Limits::default() })
+        Self::with_members(members, me, Limits { window: 12, in_flight: 6, ..Limits::default() })
     }
 
     /// Returns the member's durable state of an instance.
@@ -24,7 +24,7 @@ impl Stage {
 
     /// Returns the instances and values for which the member under test has sent a COMMIT.
     pub(crate) fn commits(&self) -> Vec<(Id, Value)> {
-        let commits = self.said.iter().filter_map(|(_, said)| match said {
+        let commits = self.sent.iter().filter_map(|(_, message)| match message {
             Message::Commit { id, value } => Some((*id, value.clone())),
             _ => None,
         });
@@ -32,10 +32,10 @@ impl Stage {
     }
 
     /// Delivers a proposal of another member.
-    pub(crate) fn hear_proposal(&mut self, from: u8, number: u64, deps: Vec<u64>, body: &Payload) {
+    pub(crate) fn receive_proposal(&mut self, from: u8, number: u64, deps: Vec<u64>, body: &Payload) {
         let id = payload(number, from);
         let initial = value(body, deps);
-        self.hear(from, Message::PreAccept { id, initial, body: Some(body.clone()) });
+        self.receive(from, Message::PreAccept { id, initial, body: Some(body.clone()) });
     }
 }
 
@@ -67,7 +67,7 @@ impl Members {
             for other in (0..members).filter(|other| *other != me) {
                 stage.step(Input::Connected(MemberIndex(other).peer()));
             }
-            stage.take_said();
+            stage.take_sent();
             stage
         };
         Self((0..members).map(connected).collect())
@@ -75,12 +75,12 @@ impl Members {
 
     /// Delivers the messages that `passes` allows, until no member sends any more. Blocks are executed at
     /// once.
-    pub(crate) fn talk(&mut self, passes: impl Fn(u8, u8, &Message) -> bool) {
+    pub(crate) fn exchange_messages(&mut self, passes: impl Fn(u8, u8, &Message) -> bool) {
         loop {
             let mut under_way = Vec::new();
             for (from, stage) in (0..).zip(&mut self.0) {
-                stage.make_blocks();
-                under_way.extend(std::mem::take(&mut stage.said).into_iter().map(|said| (from, said)));
+                stage.execute_appended_blocks();
+                under_way.extend(std::mem::take(&mut stage.sent).into_iter().map(|sent| (from, sent)));
             }
             if under_way.is_empty() {
                 return;
@@ -89,7 +89,7 @@ impl Members {
                 for (at, stage) in (0_u8..).zip(&mut self.0) {
                     let is_meant = at != from && to.is_none_or(|to| to == MemberIndex(at).peer());
                     if is_meant && passes(from, at, &message) {
-                        stage.hear(from, message.clone());
+                        stage.receive(from, message.clone());
                     }
                 }
             }
@@ -97,10 +97,10 @@ impl Members {
     }
 
     /// Advances time by `ms`, delivering the messages that `passes` allows along the way.
-    pub(crate) fn talk_for_ms(&mut self, ms: u64, passes: impl Fn(u8, u8, &Message) -> bool) {
+    pub(crate) fn exchange_messages_for_ms(&mut self, ms: u64, passes: impl Fn(u8, u8, &Message) -> bool) {
         for _ in 0..ms.div_ceil(20) {
-            self.0.iter_mut().for_each(|stage| stage.pass_ms(20));
-            self.talk(&passes);
+            self.0.iter_mut().for_each(|stage| stage.advance_ms(20));
+            self.exchange_messages(&passes);
         }
     }
 
@@ -112,7 +112,7 @@ impl Members {
 }
 
 impl Stage {
-    fn make_blocks(&mut self) {
+    fn execute_appended_blocks(&mut self) {
         while let Some(last) = self.appended.last().map(|(position, _)| position.slot) {
             let executed = self.replica.protocol().common.executed;
             if executed >= last {

@@ -81,14 +81,14 @@ impl EPaxos {
         let own = own.map(|(name, number)| (name, number.to_string()));
         let attempt =
             self.lacks_current_cut().then(|| format!("the cut that ends at slot {}", self.common.delivered));
-        let waits_for = self.common.waits_for(attempt).unwrap_or_else(|| self.waits_for());
+        let waits_for = self.common.describe_wait(attempt).unwrap_or_else(|| self.describe_wait());
         let timeout_ms = self.common.limits().timeout_ms(self.failed);
         let back_off =
             [("failed_recoveries", self.failed.to_string()), ("timeout_ms", timeout_ms.to_string())];
         self.common.status::<Self>(waits_for, own, back_off)
     }
 
-    fn waits_for(&self) -> String {
+    fn describe_wait(&self) -> String {
         let is_open = |(_, state): &(&Id, Phase)| *state != Phase::Committed;
         let mut phases = self.open.iter().map(|(id, instance)| (id, instance.state.phase));
         match phases.find(is_open) {

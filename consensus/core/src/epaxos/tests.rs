@@ -14,7 +14,7 @@ use crate::committee::stage::body;
 use crate::committee::{Event, Fault, History, Job, Measurements, Outcome, Payload, Reach};
 use crate::protocol::{Input, Peer};
 
-fn anything(_: u8, _: u8, _: &Message) -> bool {
+fn deliver_all(_: u8, _: u8, _: &Message) -> bool {
     true
 }
 
@@ -22,8 +22,8 @@ fn anything(_: u8, _: u8, _: &Message) -> bool {
 fn an_uncontended_payload_commits_on_the_fast_path_and_every_member_executes_it() {
     for members in [1, 2, 3, 5, 7] {
         let mut all = Members::new(members);
-        all.0[0].offer(&body("one"));
-        all.talk(anything);
+        all.0[0].offer_payload(&body("one"));
+        all.exchange_messages(deliver_all);
         for stage in &all.0 {
             assert_eq!(stage.appended.len(), 1, "n = {members}");
             assert_eq!(stage.replica.protocol().slots(), 2, "two cuts, and nothing open");
@@ -39,12 +39,12 @@ fn epx_3_concurrent_conflicting_payloads_get_the_same_order_at_every_member() {
         let mut all = Members::new(members);
         for round in 0..6 {
             for at in 0..members {
-                all.0[usize::from(at)].offer(&body(&format!("{round} of {at}")));
+                all.0[usize::from(at)].offer_payload(&body(&format!("{round} of {at}")));
             }
-            all.talk(anything);
-            all.talk_for_ms(100, anything);
+            all.exchange_messages(deliver_all);
+            all.exchange_messages_for_ms(100, deliver_all);
         }
-        all.talk_for_ms(1_000, anything);
+        all.exchange_messages_for_ms(1_000, deliver_all);
         let chains = all.chains();
         assert_eq!(chains[0].len(), 6 * usize::from(members));
         assert!(chains.iter().all(|chain| *chain == chains[0]), "n = {members}");
@@ -62,16 +62,15 @@ fn epx_5_a_promise_does_not_raise_the_accepted_ballot() {
     let mut stage = Stage::with(3, 1);
     let id = payload(1, 0);
     let one = body("one");
-    stage.hear_proposal(0, 1, vec![0, 0, 0], &one);
+    stage.receive_proposal(0, 1, vec![0, 0, 0], &one);
     let accept = Message::Accept { id, ballot: ballot(1, 2), value: value(&one, vec![0, 0, 0]) };
-    stage.hear(2, accept);
-    stage.hear(0, Message::Recover { id, ballot: ballot(3, 0) });
-    stage.hear(2, Message::Recover { id, ballot: ballot(4, 2) });
+    stage.receive(2, accept);
+    stage.receive(0, Message::Recover { id, ballot: ballot(3, 0) });
+    stage.receive(2, Message::Recover { id, ballot: ballot(4, 2) });
     let state = stage.remembered(id);
     assert_eq!((state.accepted, state.promised), (ballot(1, 2), ballot(4, 2)));
-    let reported =
-        |said: &Message| matches!(said, Message::Report { state, .. } if state.accepted == ballot(1, 2));
-    assert!(stage.has_said(reported));
+    let reported = |message: &Message| matches!(message, Message::Report { state, .. } if state.accepted == ballot(1, 2));
+    assert!(stage.has_sent(reported));
     let accepted = |round, body| State {
         accepted: ballot(round, 2),
         promised: ballot(9, 2),
@@ -148,15 +147,15 @@ fn epx_5_a_pre_accept_response_is_the_same_after_a_restart() {
     let mut stage = Stage::with(3, 1);
     let id = payload(1, 0);
     let one = body("one");
-    stage.hear_proposal(2, 1, vec![0, 0, 0], &body("other"));
-    stage.hear_proposal(0, 1, vec![0, 0, 0], &one);
-    let said = stage.take_said();
+    stage.receive_proposal(2, 1, vec![0, 0, 0], &body("other"));
+    stage.receive_proposal(0, 1, vec![0, 0, 0], &one);
+    let sent = stage.take_sent();
     let answer = Message::PreAccepted { id, deps: reach(vec![0, 0, 1]) };
-    assert!(said.contains(&answer), "{said:?}");
+    assert!(sent.contains(&answer), "{sent:?}");
     stage.restart(History::default());
-    stage.take_said();
-    stage.hear_proposal(0, 1, vec![0, 0, 0], &one);
-    assert!(stage.has_said(|said| *said == answer), "the same answer to the same question");
+    stage.take_sent();
+    stage.receive_proposal(0, 1, vec![0, 0, 0], &one);
+    assert!(stage.has_sent(|message| *message == answer), "the same answer to the same question");
 }
 
 /// A published bug: the coordinator acted on a commit that was not durable, and a recovery found another
@@ -165,17 +164,20 @@ fn epx_5_a_pre_accept_response_is_the_same_after_a_restart() {
 #[test]
 fn epx_5_a_restarted_coordinator_reports_its_commit_to_a_recovery() {
     let mut all = Members::new(3);
-    all.0[0].offer(&body("one"));
-    let is_seal = |said: &Message| matches!(said, Message::PreAccept { id, .. } if id.kind == Kind::Seal);
-    all.talk(|_, to, said| !is_seal(said) && (!matches!(said, Message::Commit { .. }) || to == 1));
+    all.0[0].offer_payload(&body("one"));
+    let is_seal =
+        |message: &Message| matches!(message, Message::PreAccept { id, .. } if id.kind == Kind::Seal);
+    all.exchange_messages(|_, to, message| {
+        !is_seal(message) && (!matches!(message, Message::Commit { .. }) || to == 1)
+    });
     let id = payload(1, 0);
     assert_eq!(all.0[0].remembered(id).phase, Phase::Committed);
     assert_eq!(all.0[2].remembered(id).phase, Phase::PreAccepted);
     all.0[0].restart(History::default());
-    all.0[0].take_said();
-    all.0[0].hear(2, Message::Recover { id, ballot: ballot(1, 2) });
+    all.0[0].take_sent();
+    all.0[0].receive(2, Message::Recover { id, ballot: ballot(1, 2) });
     assert_eq!(all.0[0].commits(), [(id, value(&body("one"), vec![0, 0, 0]))]);
-    all.talk_for_ms(3_000, anything);
+    all.exchange_messages_for_ms(3_000, deliver_all);
     let chains = all.chains();
     assert!(chains.iter().all(|chain| chain.len() == 1 && *chain == chains[0]), "{chains:?}");
 }
@@ -185,14 +187,14 @@ fn epx_5_a_restarted_coordinator_reports_its_commit_to_a_recovery() {
 #[test]
 fn epx_8_an_uncommitted_dependency_that_blocks_execution_is_recovered() {
     let mut all = Members::new(3);
-    all.0[0].offer(&body("lost"));
-    all.talk(|from, to, _| (from, to) == (0, 1));
+    all.0[0].offer_payload(&body("lost"));
+    all.exchange_messages(|from, to, _| (from, to) == (0, 1));
     // Member 0 never returns. Member 1 received its payload, so the payload of member 1 depends on it.
     let among_others = |from: u8, to: u8, _: &Message| from != 0 && to != 0;
-    all.0[1].offer(&body("one"));
-    all.talk(among_others);
+    all.0[1].offer_payload(&body("one"));
+    all.exchange_messages(among_others);
     assert!(all.0[1].appended.is_empty(), "the payload that it depends on is not committed");
-    all.talk_for_ms(4_000, among_others);
+    all.exchange_messages_for_ms(4_000, among_others);
     let chains = all.chains();
     assert!(chains[1].contains(body("one").bytes()) && chains[1] == chains[2], "{chains:?}");
 }
@@ -203,26 +205,26 @@ fn epx_8_an_uncommitted_dependency_that_blocks_execution_is_recovered() {
 fn epx_8_a_missing_dependency_is_recovered_after_a_restart() {
     let mut stage = Stage::with(3, 1);
     let one = body("one");
-    stage.hear_proposal(2, 1, vec![0, 0, 0], &one);
-    stage.hear(2, Message::Commit { id: payload(1, 2), value: value(&one, vec![1, 0, 0]) });
+    stage.receive_proposal(2, 1, vec![0, 0, 0], &one);
+    stage.receive(2, Message::Commit { id: payload(1, 2), value: value(&one, vec![1, 0, 0]) });
     stage.restart(History::default());
-    stage.take_said();
-    stage.pass_ms(4_000);
-    assert!(stage.has_said(|said| matches!(said, Message::Recover { id, .. } if *id == payload(1, 0))));
+    stage.take_sent();
+    stage.advance_ms(4_000);
+    assert!(stage.has_sent(|message| matches!(message, Message::Recover { id, .. } if *id == payload(1, 0))));
 }
 
 /// When a connection breaks, the lowest remaining member takes over at once.
 #[test]
 fn epx_8_the_lowest_member_at_once_recovers_the_instances_of_a_disconnected_member() {
     let mut all = Members::new(3);
-    all.0[2].offer(&body("left"));
-    all.talk(|from, _, said| from == 2 && matches!(said, Message::PreAccept { .. }));
+    all.0[2].offer_payload(&body("left"));
+    all.exchange_messages(|from, _, message| from == 2 && matches!(message, Message::PreAccept { .. }));
     for at in [0, 1] {
         all.0[at].step(Input::Disconnected(Peer(2)));
     }
-    let takes_over = |stage: &Stage| stage.has_said(|said| matches!(said, Message::Recover { .. }));
+    let takes_over = |stage: &Stage| stage.has_sent(|message| matches!(message, Message::Recover { .. }));
     assert!(takes_over(&all.0[0]) && !takes_over(&all.0[1]));
-    all.talk(|from, to, _| from != 2 && to != 2);
+    all.exchange_messages(|from, to, _| from != 2 && to != 2);
     assert_eq!(all.0[0].appended.len(), 1, "without a timeout");
     assert_eq!(all.0[1].appended.len(), 1);
 }
@@ -235,19 +237,19 @@ fn epx_8_the_next_payload_is_decided_without_a_timeout_after_a_member_crashes() 
         places.into_iter().flat_map(|it| (0..25).map(move |heard| (it, heard)))
     {
         let mut all = Members::new(3);
-        all.0[usize::from(dead)].offer(&body("left"));
+        all.0[usize::from(dead)].offer_payload(&body("left"));
         let left = [Cell::new(heard % 5), Cell::new(heard / 5)];
-        all.talk(|from, to, _| {
+        all.exchange_messages(|from, to, _| {
             let left = &left[usize::from(usize::from(to) == next)];
             from != dead || left.replace(left.get() - 1) > 0
         });
         for at in [next, other] {
             all.0[at].step(Input::Disconnected(Peer(dead.into())));
         }
-        all.0[next].offer(&body("next"));
+        all.0[next].offer_payload(&body("next"));
         for _ in 0..4 {
-            all.talk(|from, to, _| from != dead && to != dead);
-            all.0.iter_mut().for_each(|stage| stage.pass_ms(0));
+            all.exchange_messages(|from, to, _| from != dead && to != dead);
+            all.0.iter_mut().for_each(|stage| stage.advance_ms(0));
         }
         let chains = all.chains();
         let is_decided = chains[next].contains(body("next").bytes()) && chains[next] == chains[other];
@@ -259,14 +261,13 @@ fn epx_8_the_next_payload_is_decided_without_a_timeout_after_a_member_crashes() 
 #[test]
 fn epx_5_an_instance_id_is_not_reused_after_a_restart() {
     let mut stage = Stage::with(3, 0);
-    stage.offer(&body("one"));
+    stage.offer_payload(&body("one"));
     stage.restart(History::default());
-    stage.take_said();
-    stage.offer(&body("two"));
-    let second = |said: &Message| matches!(said, Message::PreAccept { id, .. } if *id == payload(2, 0));
-    let first =
-        |said: &Message| matches!(said, Message::PreAccept { id, body: Some(_), .. } if *id == payload(1, 0));
-    assert!(stage.has_said(second) && !stage.has_said(first));
+    stage.take_sent();
+    stage.offer_payload(&body("two"));
+    let second = |message: &Message| matches!(message, Message::PreAccept { id, .. } if *id == payload(2, 0));
+    let first = |message: &Message| matches!(message, Message::PreAccept { id, body: Some(_), .. } if *id == payload(1, 0));
+    assert!(stage.has_sent(second) && !stage.has_sent(first));
 }
 
 /// EPX-6: a dependency that the coordinator did not know costs a second exchange, and is part of the
@@ -275,16 +276,16 @@ fn epx_5_an_instance_id_is_not_reused_after_a_restart() {
 fn epx_6_a_dependency_unknown_to_the_coordinator_forces_the_slow_path() {
     let mut stage = Stage::with(3, 0);
     let one = body("one");
-    stage.offer(&one);
+    stage.offer_payload(&one);
     let id = payload(1, 0);
-    stage.hear(1, Message::PreAccepted { id, deps: reach(vec![0, 1, 0]) });
-    let is_second = |said: &Message| matches!(said, Message::Accept { .. });
-    assert!(!stage.has_said(is_second) && stage.commits().is_empty(), "the third member may still agree");
-    stage.hear(2, Message::PreAccepted { id, deps: reach(vec![0, 1, 0]) });
+    stage.receive(1, Message::PreAccepted { id, deps: reach(vec![0, 1, 0]) });
+    let is_second = |message: &Message| matches!(message, Message::Accept { .. });
+    assert!(!stage.has_sent(is_second) && stage.commits().is_empty(), "the third member may still agree");
+    stage.receive(2, Message::PreAccepted { id, deps: reach(vec![0, 1, 0]) });
     let both = value(&one, vec![0, 1, 0]);
     let accept = Message::Accept { id, ballot: ballot(0, 0), value: both.clone() };
-    assert!(stage.has_said(|said| *said == accept));
-    stage.hear(1, Message::Accepted { id, ballot: ballot(0, 0) });
+    assert!(stage.has_sent(|message| *message == accept));
+    stage.receive(1, Message::Accepted { id, ballot: ballot(0, 0) });
     assert_eq!(stage.commits(), [(id, both)]);
 }
 
@@ -292,27 +293,27 @@ fn epx_6_a_dependency_unknown_to_the_coordinator_forces_the_slow_path() {
 #[test]
 fn epx_6_the_slow_path_starts_at_once_when_the_awaited_member_disconnects() {
     let mut stage = Stage::with(3, 0);
-    stage.offer(&body("one"));
-    stage.hear(1, Message::PreAccepted { id: payload(1, 0), deps: reach(vec![0, 1, 0]) });
+    stage.offer_payload(&body("one"));
+    stage.receive(1, Message::PreAccepted { id: payload(1, 0), deps: reach(vec![0, 1, 0]) });
     stage.step(Input::Disconnected(Peer(2)));
-    assert!(stage.has_said(|said| matches!(said, Message::Accept { .. })));
+    assert!(stage.has_sent(|message| matches!(message, Message::Accept { .. })));
 }
 
 /// Each member reports when it picks up other nodes' transactions. The lowest connected one does so first.
 #[test]
 fn the_lowest_connected_member_is_first_to_propose_other_nodes_transactions() {
-    let told = |stage: &Stage| {
-        let pickups = stage.told.iter().filter_map(|event| match event {
+    let reported_pickups = |stage: &Stage| {
+        let pickups = stage.events.iter().filter_map(|event| match event {
             Event::Pickup(pickup) => Some(*pickup),
             _ => None,
         });
         pickups.collect::<Vec<_>>()
     };
     let mut all = Members::new(3);
-    assert_eq!([told(&all.0[0]), told(&all.0[1])], [[Pickup::Soon], [Pickup::Late]]);
+    assert_eq!([reported_pickups(&all.0[0]), reported_pickups(&all.0[1])], [[Pickup::Soon], [Pickup::Late]]);
     all.0[1].step(Input::Disconnected(Peer(0)));
-    all.0[1].pass_ms(2_000);
-    assert_eq!(told(&all.0[1]), [Pickup::Late, Pickup::AtOnce, Pickup::Soon]);
+    all.0[1].advance_ms(2_000);
+    assert_eq!(reported_pickups(&all.0[1]), [Pickup::Late, Pickup::AtOnce, Pickup::Soon]);
 }
 
 /// EPX-7: when an instance is given up, its payload goes back to the pool.
@@ -320,22 +321,23 @@ fn the_lowest_connected_member_is_first_to_propose_other_nodes_transactions() {
 fn epx_7_a_payload_replaced_by_a_no_op_returns_to_the_mempool() {
     let mut stage = Stage::with(3, 0);
     let one = body("one");
-    stage.offer(&one);
-    stage.hear(1, Message::Commit { id: payload(1, 0), value: Value::nop(3) });
-    assert!(stage.told.contains(&Event::Abandoned { digest: one.digest() }));
+    stage.offer_payload(&one);
+    stage.receive(1, Message::Commit { id: payload(1, 0), value: Value::nop(3) });
+    assert!(stage.events.contains(&Event::Abandoned { digest: one.digest() }));
 }
 
 /// EPX-11: a member that asks about a covered instance gets the cut.
 #[test]
 fn epx_11_a_request_about_an_executed_instance_gets_its_cut_in_response() {
     let mut all = Members::new(3);
-    all.0[0].offer(&body("one"));
-    all.talk(|_, to, _| to != 2);
+    all.0[0].offer_payload(&body("one"));
+    all.exchange_messages(|_, to, _| to != 2);
     assert!(all.0[2].appended.is_empty());
-    all.0[1].hear(2, Message::Recover { id: payload(1, 0), ballot: ballot(1, 2) });
-    let shown = |said: &Message| matches!(said, Message::Cut(cut) if cut.payloads == [body("one").digest()]);
-    assert!(all.0[1].has_said(shown) && all.0[1].commits().is_empty());
-    all.talk(anything);
+    all.0[1].receive(2, Message::Recover { id: payload(1, 0), ballot: ballot(1, 2) });
+    let is_cut =
+        |message: &Message| matches!(message, Message::Cut(cut) if cut.payloads == [body("one").digest()]);
+    assert!(all.0[1].has_sent(is_cut) && all.0[1].commits().is_empty());
+    all.exchange_messages(deliver_all);
     assert_eq!(all.0[2].appended.len(), 1, "the cut is enough");
 }
 
@@ -344,10 +346,10 @@ fn epx_11_a_request_about_an_executed_instance_gets_its_cut_in_response() {
 fn epx_32_a_lagging_member_fetches_blocks_and_resumes_from_their_cut() {
     let mut all = Members::new(3);
     for round in 0..50 {
-        all.0[0].offer(&body(&format!("{round}")));
-        all.talk(|_, to, _| to != 2);
+        all.0[0].offer_payload(&body(&format!("{round}")));
+        all.exchange_messages(|_, to, _| to != 2);
     }
-    all.talk_for_ms(200, anything);
+    all.exchange_messages_for_ms(200, deliver_all);
     let goal = all.0[2]
         .jobs
         .iter()
@@ -355,9 +357,9 @@ fn epx_32_a_lagging_member_fetches_blocks_and_resumes_from_their_cut() {
     let goal = goal.expect("it fetches blocks").statement;
     let installed = Outcome::Installed { position: goal.position, block_hash: goal.block_hash };
     all.0[2].step(Input::Done(installed));
-    all.talk_for_ms(400, anything);
-    all.0[2].offer(&body("after"));
-    all.talk_for_ms(400, anything);
+    all.exchange_messages_for_ms(400, deliver_all);
+    all.0[2].offer_payload(&body("after"));
+    all.exchange_messages_for_ms(400, deliver_all);
     for stage in &all.0 {
         assert_eq!(stage.appended.last().unwrap().1, *body("after").bytes());
     }
@@ -369,15 +371,15 @@ fn epx_32_only_the_last_block_of_a_cut_is_attested() {
     let mut stage = Stage::with(3, 2);
     let one = body("one");
     let two = body("two");
-    stage.hear_proposal(0, 1, vec![0, 0, 0], &one);
-    stage.hear_proposal(1, 1, vec![1, 0, 0], &two);
-    stage.hear(0, Message::Commit { id: payload(1, 0), value: value(&one, vec![0, 0, 0]) });
-    stage.hear(1, Message::Commit { id: payload(1, 1), value: value(&two, vec![1, 0, 0]) });
+    stage.receive_proposal(0, 1, vec![0, 0, 0], &one);
+    stage.receive_proposal(1, 1, vec![1, 0, 0], &two);
+    stage.receive(0, Message::Commit { id: payload(1, 0), value: value(&one, vec![0, 0, 0]) });
+    stage.receive(1, Message::Commit { id: payload(1, 1), value: value(&two, vec![1, 0, 0]) });
     let seal = messages::Id { kind: Kind::Seal, ..payload(1, 0) };
     let command = Command::Seal(reach(vec![1, 1, 0]));
-    stage.hear(0, Message::Commit { id: seal, value: Value { command, deps: reach(vec![0, 0, 0]) } });
+    stage.receive(0, Message::Commit { id: seal, value: Value { command, deps: reach(vec![0, 0, 0]) } });
     assert_eq!(stage.appended.len(), 2);
-    let attests = |stage: &Stage| stage.has_said(|said| matches!(said, Message::Attestation(_)));
+    let attests = |stage: &Stage| stage.has_sent(|message| matches!(message, Message::Attestation(_)));
     stage.execute(1);
     assert!(!attests(&stage));
     stage.restart(History {
@@ -385,7 +387,7 @@ fn epx_32_only_the_last_block_of_a_cut_is_attested() {
         uncertified: vec![crate::committee::stage::hash(1)],
         ..History::default()
     });
-    stage.pass_ms(100);
+    stage.advance_ms(100);
     assert!(!attests(&stage) && stage.appended.len() == 3, "the second block is made again");
     stage.execute(2);
     assert!(attests(&stage));
@@ -403,12 +405,12 @@ fn epx_32_a_cut_that_is_learned_late_is_attested() {
         uncertified: vec![block_hash],
         ..History::default()
     });
-    let attests = |stage: &Stage| stage.has_said(|said| matches!(said, Message::Attestation(_)));
+    let attests = |stage: &Stage| stage.has_sent(|message| matches!(message, Message::Attestation(_)));
     assert!(!attests(&stage));
     let covered = reach(vec![1, 0, 0]);
     let seals = reach(vec![1, 0, 0]);
     let cut = messages::Cut { first: Slot(1), payloads: vec![body("one").digest()], covered, seals };
-    stage.hear(0, Message::Cut(cut));
+    stage.receive(0, Message::Cut(cut));
     assert!(attests(&stage));
 }
 
@@ -418,7 +420,10 @@ fn malformed_and_impersonated_messages_are_rejected() {
     let one = body("one");
     let propose = |id, initial| Message::PreAccept { id, initial, body: None };
     let of = |deps| value(&one, deps);
-    assert_eq!(stage.refuse(0, propose(payload(1, 2), of(vec![0; 3]))), Fault::Impersonation(MemberIndex(2)));
+    assert_eq!(
+        stage.expect_rejection(0, propose(payload(1, 2), of(vec![0; 3]))),
+        Fault::Impersonation(MemberIndex(2))
+    );
     assert!(stage.is_refused(0, propose(payload(0, 0), of(vec![0; 3]))), "numbers begin at 1");
     assert!(stage.is_refused(0, propose(payload(2, 0), of(vec![0; 3]))), "it depends on the one before it");
     assert!(stage.is_refused(0, propose(payload(1, 0), of(vec![0; 2]))), "a row is missing");
@@ -427,7 +432,7 @@ fn malformed_and_impersonated_messages_are_rejected() {
     assert!(stage.is_refused(0, propose(payload(1, 0), seal)), "a seal among payloads");
     let bad = body("bad");
     let invalid = Message::PreAccept { id: payload(1, 0), initial: value(&bad, vec![0; 3]), body: Some(bad) };
-    assert!(matches!(stage.refuse(0, invalid), Fault::InvalidPayload(_)));
+    assert!(matches!(stage.expect_rejection(0, invalid), Fault::InvalidPayload(_)));
     let accept = Message::Accept { id: payload(1, 0), ballot: ballot(0, 0), value: of(vec![0; 3]) };
     assert!(
         stage.is_refused(2, accept.clone()) && !stage.is_refused(0, accept),
@@ -437,25 +442,25 @@ fn malformed_and_impersonated_messages_are_rejected() {
 
 /// Members are 300 ms apart, there and back. Returns the first seal after two payloads, `gap_ms` apart, and how long it
 /// has waited.
-fn first_seal(gap_ms: u64, is_answered: bool) -> (Command, u64) {
+fn first_seal_and_delay_ms(gap_ms: u64, is_answered: bool) -> (Command, u64) {
     let mut stage = Members::new(3).0.remove(0);
     let members = [1, 2].map(|member| Reach::new(MemberIndex(member), 300)).to_vec();
     stage.step(Input::Done(Outcome::Measured(Measurements { sync_ms: 0, members })));
-    stage.offer(&body("one"));
-    stage.pass_ms(gap_ms);
-    stage.offer(&body("two"));
-    stage.pass_ms(300 - gap_ms);
+    stage.offer_payload(&body("one"));
+    stage.advance_ms(gap_ms);
+    stage.offer_payload(&body("two"));
+    stage.advance_ms(300 - gap_ms);
     let answer =
         |number| Message::PreAccepted { id: payload(number, 0), deps: reach(vec![number - 1, 0, 0]) };
-    stage.hear(1, answer(1));
+    stage.receive(1, answer(1));
     for waited_ms in (0..300).step_by(10) {
         if waited_ms == gap_ms && is_answered {
-            stage.hear(1, answer(2));
+            stage.receive(1, answer(2));
         }
         if let Some(seal) = stage.remembered(messages::Id { kind: Kind::Seal, ..payload(1, 0) }).value {
             return (seal.command, waited_ms);
         }
-        stage.pass_ms(10);
+        stage.advance_ms(10);
     }
     panic!("no seal within a round trip");
 }
@@ -463,11 +468,11 @@ fn first_seal(gap_ms: u64, is_answered: bool) -> (Command, u64) {
 #[test]
 fn gen_15_a_seal_waits_at_most_half_a_round_trip_for_the_next_payload_to_commit() {
     let sealing = |payloads| Command::Seal(reach(vec![payloads, 0, 0]));
-    assert_eq!(first_seal(70, true), (sealing(2), 70));
-    assert_eq!(first_seal(70, false), (sealing(1), 150));
-    assert_eq!(first_seal(200, true), (sealing(1), 0));
+    assert_eq!(first_seal_and_delay_ms(70, true), (sealing(2), 70));
+    assert_eq!(first_seal_and_delay_ms(70, false), (sealing(1), 150));
+    assert_eq!(first_seal_and_delay_ms(200, true), (sealing(1), 0));
     assert_eq!(
-        synod_types::mutant::with("gen-15-seal-never-waits", || first_seal(70, true)),
+        synod_types::mutant::with("gen-15-seal-never-waits", || first_seal_and_delay_ms(70, true)),
         (sealing(1), 0)
     );
 }

@@ -60,7 +60,7 @@ impl EPaxos {
     pub(super) fn hold(&mut self, body: Payload, cx: &mut Cx<'_>) {
         let slot = Slot(self.common.delivered.0.saturating_add(self.common.limits().window));
         // The cuts of a member that lags may reach further than its window.
-        let slot = self.common.bodies.wanted_for(body.digest()).fold(slot, Slot::max);
+        let slot = self.common.bodies.slots_waiting_for(body.digest()).fold(slot, Slot::max);
         let command = Command::Payload(body.digest());
         if !self.common.bodies.hold(body, slot).is_empty() {
             self.common.deliver(cx);

@@ -35,7 +35,7 @@ impl Rules for FastPaxos {
             Message::Accept { vote, body } => {
                 vote.round.ballot.check_own(from, committee)?;
                 if !vote.round.is_classic {
-                    return Err(Fault::wrong("proposal", "its round is fast"));
+                    return Err(Fault::malformed("proposal", "its round is fast"));
                 }
                 check_digest(vote.digest, body.as_ref())
             }
@@ -161,10 +161,10 @@ impl Rules for FastPaxos {
             Message::Voted(vote) => self.on_voted(from, vote, cx),
             Message::Heartbeat { ballot } => self.on_election(from, ElectionMessage::Heartbeat(ballot), cx),
             Message::Following { ballot } => self.on_election(from, ElectionMessage::Following(ballot), cx),
-            Message::Chosen { slot, digest } => self.choose(slot, digest, cx),
+            Message::Chosen { slot, digest } => self.record_chosen(slot, digest, cx),
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => {
-                let unblocked = self.common.bodies.hold_wanted(body);
+                let unblocked = self.common.bodies.hold_if_requested(body);
                 self.resume_slots(unblocked, cx);
             }
             Message::Attestation(attestation) => self.count_attestation(attestation, cx),
@@ -178,14 +178,14 @@ impl Rules for FastPaxos {
     }
 
     fn on_blocks_stored(&mut self, _: bool, cx: &mut Cx<'_>) {
-        self.leadership.made_progress();
+        self.leadership.reset_election_back_off();
         self.on_new_certificate(cx);
         self.deliver(cx);
     }
 
     /// Drops slots and payloads that no member needs any more.
     fn on_new_certificate(&mut self, _: &mut Cx<'_>) {
-        let floor = self.common.floor();
+        let floor = self.common.prune_floor();
         self.slots = self.slots.split_off(&Slot(floor.0 + 1));
         self.common.prune(self.common.executed_and_certified(), floor);
     }
@@ -201,7 +201,7 @@ impl Rules for FastPaxos {
         let open = self.slots.range(Slot(self.common.delivered.0 + 1)..);
         let mut votes = open.filter_map(|(_, state)| state.voted);
         let is_open = votes.any(|vote| Some(vote.round.ballot) == self.leadership.leader());
-        self.common.progress.note_open(is_open, cx.now());
+        self.common.progress.note_undecided_proposals(is_open, cx.now());
         self.report_pickup_delay(cx);
         let Some(slot) = self.slot_to_propose(cx.now()) else { return };
         self.common.in_flight.is_one_at_a_time = self.is_open(slot);
@@ -256,8 +256,8 @@ impl Rules for FastPaxos {
     }
 
     /// Returns the members that voted for the payload, and therefore should have it.
-    fn holders(&self, digest: B256) -> Vec<MemberIndex> {
-        let states = self.common.bodies.wanted_for(digest).filter_map(|slot| self.slots.get(&slot));
+    fn payload_holders(&self, digest: B256) -> Vec<MemberIndex> {
+        let states = self.common.bodies.slots_waiting_for(digest).filter_map(|slot| self.slots.get(&slot));
         let votes = states.flat_map(|state| &state.votes).filter(|(_, vote)| vote.digest == Some(digest));
         votes.map(|(member, _)| *member).collect()
     }

@@ -17,20 +17,24 @@ impl Stage {
     }
 
     pub(crate) fn with(members: u8, me: usize) -> Self {
-        Self::of(members, me, Limits { window: 12, in_flight: 6, promise_part: 2, ..Limits::default() })
+        Self::with_members(
+            members,
+            me,
+            Limits { window: 12, in_flight: 6, promise_part: 2, ..Limits::default() },
+        )
     }
 
     /// Elects the member under test as leader. The members in `reports` grant the pre-vote, and report the
     /// given votes in their promises.
     pub(crate) fn lead(&mut self, reports: &[(u8, Vec<Vote>)]) -> Ballot {
-        self.pass_ms(20_000);
-        let probe = self.said.iter().rev().find_map(|(_, message)| match message {
+        self.advance_ms(20_000);
+        let probe = self.sent.iter().rev().find_map(|(_, message)| match message {
             Message::Probe { ballot } => Some(*ballot),
             _ => None,
         });
         let ballot = probe.expect("nobody leads");
         for (member, _) in reports {
-            self.hear(*member, Message::Willing { ballot });
+            self.receive(*member, Message::Willing { ballot });
         }
         for (member, accepted) in reports {
             self.report(*member, ballot, accepted.clone());
@@ -41,17 +45,17 @@ impl Stage {
     /// Delivers a complete phase 1 promise from `member` to the member under test.
     pub(crate) fn report(&mut self, member: u8, ballot: Ballot, accepted: Vec<Vote>) {
         let promise = Promise { ballot, from: Slot(1), part: 0, parts: 1, trimmed: None, accepted };
-        self.hear(member, Message::Promise(promise));
+        self.receive(member, Message::Promise(promise));
     }
 
     /// Makes the member under test follow the leader of `ballot`, with a fast round open for every log slot.
     pub(crate) fn follow(&mut self, ballot: Ballot) {
-        self.hear(ballot.member.0, Message::Any { ballot, from: Slot(1) });
+        self.receive(ballot.member.0, Message::Any { ballot, from: Slot(1) });
     }
 
     /// Returns the proposals that the member under test has sent in classic rounds.
-    pub(crate) fn coordinated(&self) -> Vec<Vote> {
-        let accepts = self.said.iter().filter_map(|(_, said)| match said {
+    pub(crate) fn sent_classic_proposals(&self) -> Vec<Vote> {
+        let accepts = self.sent.iter().filter_map(|(_, message)| match message {
             Message::Accept { vote, .. } => Some(*vote),
             _ => None,
         });
@@ -59,7 +63,7 @@ impl Stage {
     }
 
     pub(crate) fn votes(&self) -> Vec<Vote> {
-        let votes = self.said.iter().filter_map(|(_, said)| match said {
+        let votes = self.sent.iter().filter_map(|(_, message)| match message {
             Message::Voted(vote) => Some(*vote),
             _ => None,
         });

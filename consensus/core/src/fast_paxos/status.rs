@@ -59,13 +59,13 @@ impl FastPaxos {
             ("collisions", collisions.to_string()),
             ("recoveries", recoveries.to_string()),
         ];
-        let waits_for = self.common.waits_for(self.leadership.describe_leader_change(&self.common));
-        let waits_for = waits_for.unwrap_or_else(|| self.waits_for());
+        let waits_for = self.common.describe_wait(self.leadership.describe_leader_change(&self.common));
+        let waits_for = waits_for.unwrap_or_else(|| self.describe_wait());
         let own = self.leadership.facts().into_iter().chain(own);
-        self.common.status::<Self>(waits_for, own, self.leadership.back_off(&self.common))
+        self.common.status::<Self>(waits_for, own, self.leadership.back_off_facts(&self.common))
     }
 
-    fn waits_for(&self) -> String {
+    fn describe_wait(&self) -> String {
         let slot = Slot(self.common.executed.0 + 1);
         if let Some(state) = self.slots.get(&slot) {
             // Only votes for one value in one round add up to a quorum. Report the newest round's best value.

@@ -41,16 +41,16 @@ fn fpx_4_a_member_votes_for_the_first_proposal_and_decides_on_a_fast_quorum() {
     let first = ballot(1, 0);
     let one = body("one");
     let other = body("other");
-    stage.hear(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
+    stage.receive(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
     assert!(stage.votes().is_empty(), "no round is open");
     stage.follow(first);
     assert_eq!(stage.votes(), [fast(first, 1, &one)]);
     assert_eq!(stage.records.len(), 3, "the promise, the body and the vote are written before that");
-    stage.hear(3, Message::Propose { slot: Slot(1), body: Some(other) });
+    stage.receive(3, Message::Propose { slot: Slot(1), body: Some(other) });
     assert_eq!(stage.votes().len(), 1, "one vote for each round");
-    stage.hear(2, Message::Voted(fast(first, 1, &one)));
+    stage.receive(2, Message::Voted(fast(first, 1, &one)));
     assert!(stage.appended.is_empty(), "two of four decide nothing");
-    stage.hear(3, Message::Voted(fast(first, 1, &one)));
+    stage.receive(3, Message::Voted(fast(first, 1, &one)));
     let position = Position { epoch: Epoch(0), slot: Slot(1) };
     assert_eq!(stage.appended, [(position, one.bytes().clone())]);
 }
@@ -63,13 +63,13 @@ fn fpx_4_a_vote_survives_a_power_cut() {
     let one = body("one");
     let other = body("other");
     stage.follow(first);
-    stage.hear(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
+    stage.receive(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
     let before = stage.replica.protocol().promises();
     stage.restart(History::default());
     assert_eq!(stage.replica.protocol().promises(), before);
-    stage.take_said();
+    stage.take_sent();
     stage.follow(first);
-    stage.hear(3, Message::Propose { slot: Slot(1), body: Some(other) });
+    stage.receive(3, Message::Propose { slot: Slot(1), body: Some(other) });
     assert!(stage.votes().is_empty(), "it has voted in this round");
 }
 
@@ -80,9 +80,9 @@ fn a_member_that_missed_the_proposal_votes_for_the_value_in_a_peers_vote() {
     let first = ballot(1, 0);
     let one = body("one");
     stage.follow(first);
-    stage.hear(3, Message::Voted(fast(first, 1, &one)));
-    assert!(stage.has_said(|said| matches!(said, Message::AskBody { .. })) && stage.votes().is_empty());
-    stage.hear(3, Message::Body(one.clone()));
+    stage.receive(3, Message::Voted(fast(first, 1, &one)));
+    assert!(stage.has_sent(|message| matches!(message, Message::AskBody { .. })) && stage.votes().is_empty());
+    stage.receive(3, Message::Body(one.clone()));
     assert_eq!(stage.votes(), [fast(first, 1, &one)]);
 }
 
@@ -110,11 +110,11 @@ fn fpx_5_recovery_picks_the_value_that_may_already_be_chosen() {
 fn fpx_3_a_new_leader_opens_the_fast_round_only_above_all_reported_slots() {
     let mut stage = Stage::new(0);
     let one = body("one");
-    stage.hear(1, Message::Heartbeat { ballot: ballot(1, 1) });
+    stage.receive(1, Message::Heartbeat { ballot: ballot(1, 1) });
     let ours = stage.lead(&[(1, vec![fast(ballot(1, 1), 2, &one)]), (2, Vec::new())]);
     let gap = Vote { digest: None, ..classic(ours, 1, &one) };
-    assert_eq!(stage.coordinated(), [gap, classic(ours, 2, &one)]);
-    assert!(stage.has_said(|said| *said == Message::AnyUncoordinated { ballot: ours, from: Slot(3) }));
+    assert_eq!(stage.sent_classic_proposals(), [gap, classic(ours, 2, &one)]);
+    assert!(stage.has_sent(|message| *message == Message::AnyUncoordinated { ballot: ours, from: Slot(3) }));
 }
 
 /// FPX-7: two payloads collide in one slot. The leader picks one by the votes, in the classic round.
@@ -125,27 +125,32 @@ fn fpx_7_the_leader_resolves_a_collision_in_a_classic_round() {
     let ours = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
     let one = body("one");
     let other = body("other");
-    stage.hear(1, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
-    stage.hear(1, Message::Voted(fast(ours, 1, &one)));
-    stage.hear(2, Message::Propose { slot: Slot(1), body: Some(other.clone()) });
-    stage.hear(2, Message::Voted(fast(ours, 1, &other)));
-    assert!(stage.coordinated().is_empty(), "the fourth vote may still decide");
-    stage.hear(3, Message::Voted(fast(ours, 1, &other)));
-    let [recovery] = stage.coordinated()[..] else { panic!("one proposal: {:?}", stage.coordinated()) };
+    stage.receive(1, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
+    stage.receive(1, Message::Voted(fast(ours, 1, &one)));
+    stage.receive(2, Message::Propose { slot: Slot(1), body: Some(other.clone()) });
+    stage.receive(2, Message::Voted(fast(ours, 1, &other)));
+    assert!(stage.sent_classic_proposals().is_empty(), "the fourth vote may still decide");
+    stage.receive(3, Message::Voted(fast(ours, 1, &other)));
+    let [recovery] = stage.sent_classic_proposals()[..] else {
+        panic!("one proposal: {:?}", stage.sent_classic_proposals())
+    };
     assert!(recovery.round.is_classic);
-    stage.hear(1, Message::Voted(recovery));
+    stage.receive(1, Message::Voted(recovery));
     assert!(stage.appended.is_empty());
-    stage.hear(2, Message::Voted(recovery));
+    stage.receive(2, Message::Voted(recovery));
     assert_eq!(stage.appended.len(), 1);
-    assert_eq!((stage.fact("collisions"), stage.fact("recoveries")), ("1".to_owned(), "1".to_owned()));
+    assert_eq!(
+        (stage.status_fact("collisions"), stage.status_fact("recoveries")),
+        ("1".to_owned(), "1".to_owned())
+    );
 }
 
 /// A member that has voted for `one` in a round with uncoordinated recovery, and holds `other`, too.
-fn collided(one: &Payload, other: &Payload) -> Stage {
+fn stage_with_collision(one: &Payload, other: &Payload) -> Stage {
     let mut stage = Stage::new(1);
-    stage.hear(0, Message::AnyUncoordinated { ballot: ballot(1, 0), from: Slot(1) });
-    stage.hear(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
-    stage.hear(3, Message::Propose { slot: Slot(1), body: Some(other.clone()) });
+    stage.receive(0, Message::AnyUncoordinated { ballot: ballot(1, 0), from: Slot(1) });
+    stage.receive(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
+    stage.receive(3, Message::Propose { slot: Slot(1), body: Some(other.clone()) });
     stage
 }
 
@@ -157,14 +162,14 @@ fn fpx_8_members_resolve_a_collision_without_the_leader() {
     let b = body("other");
     let picked = classic(first, 1, if a.digest() < b.digest() { &a } else { &b });
     for (one, other) in [(&a, &b), (&b, &a)] {
-        let mut stage = collided(one, other);
+        let mut stage = stage_with_collision(one, other);
         for (member, payload) in [(0, other), (2, one), (3, other)] {
             assert_eq!(stage.votes().len(), 1);
-            stage.hear(member, Message::Voted(fast(first, 1, payload)));
+            stage.receive(member, Message::Voted(fast(first, 1, payload)));
         }
         assert_eq!(stage.votes(), [fast(first, 1, one), picked]);
-        stage.hear(2, Message::Voted(picked));
-        stage.hear(3, Message::Voted(picked));
+        stage.receive(2, Message::Voted(picked));
+        stage.receive(3, Message::Voted(picked));
         assert_eq!(stage.appended.len(), 1);
     }
 }
@@ -175,8 +180,8 @@ fn fpx_8_a_member_that_missed_fast_votes_adopts_the_value_of_a_classic_vote() {
     let first = ballot(1, 0);
     let one = body("one");
     let other = body("other");
-    let mut stage = collided(&one, &other);
-    stage.hear(3, Message::Voted(classic(first, 1, &other)));
+    let mut stage = stage_with_collision(&one, &other);
+    stage.receive(3, Message::Voted(classic(first, 1, &other)));
     assert_eq!(stage.votes(), [fast(first, 1, &one), classic(first, 1, &other)]);
 }
 
@@ -187,17 +192,17 @@ fn fpx_8_the_leader_resolves_a_collision_in_a_new_ballot_if_a_vote_is_missing() 
     let first = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
     let one = body("one");
     let other = body("other");
-    stage.hear(1, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
+    stage.receive(1, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
     let votes = [(1, fast(first, 1, &one)), (2, fast(first, 1, &other))];
     for _ in 0..4 {
-        votes.iter().for_each(|(member, vote)| stage.hear(*member, Message::Voted(*vote)));
-        stage.pass_ms(100);
+        votes.iter().for_each(|(member, vote)| stage.receive(*member, Message::Voted(*vote)));
+        stage.advance_ms(100);
     }
-    assert!(stage.coordinated().is_empty());
+    assert!(stage.sent_classic_proposals().is_empty());
     let next = ballot(first.round + 1, 0);
     votes.iter().for_each(|(member, vote)| stage.report(*member, next, vec![*vote]));
-    assert_eq!(stage.coordinated(), [classic(next, 1, &one)]);
-    assert!(stage.has_said(|said| *said == Message::Any { ballot: next, from: Slot(2) }));
+    assert_eq!(stage.sent_classic_proposals(), [classic(next, 1, &one)]);
+    assert!(stage.has_sent(|message| *message == Message::Any { ballot: next, from: Slot(2) }));
 }
 
 /// FPX-6: votes of a fast round and of the classic one after it do not add up.
@@ -207,9 +212,9 @@ fn fpx_6_fast_and_classic_votes_do_not_add_up_to_a_quorum() {
     let first = ballot(1, 0);
     let one = body("one");
     stage.follow(first);
-    stage.hear(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
-    stage.hear(0, Message::Voted(classic(first, 1, &one)));
-    stage.hear(2, Message::Voted(fast(first, 1, &one)));
+    stage.receive(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
+    stage.receive(0, Message::Voted(classic(first, 1, &one)));
+    stage.receive(2, Message::Voted(fast(first, 1, &one)));
     assert!(stage.appended.is_empty());
 }
 
@@ -221,13 +226,13 @@ fn fpx_9_after_many_collisions_the_leader_proposes_alone() {
     for slot in 1..=3 {
         let one = body(&format!("one {slot}"));
         let other = body(&format!("other {slot}"));
-        stage.hear(1, Message::Propose { slot: Slot(slot), body: Some(one.clone()) });
+        stage.receive(1, Message::Propose { slot: Slot(slot), body: Some(one.clone()) });
         for (member, payload) in [(1, &one), (2, &other), (3, &other)] {
-            stage.hear(member, Message::Voted(fast(first, slot, payload)));
+            stage.receive(member, Message::Voted(fast(first, slot, payload)));
         }
     }
-    let asks = |said: &Message| matches!(said, Message::Prepare { ballot, .. } if *ballot > first);
-    assert!(stage.has_said(asks), "a ballot whose fast round stays closed");
+    let asks = |message: &Message| matches!(message, Message::Prepare { ballot, .. } if *ballot > first);
+    assert!(stage.has_sent(asks), "a ballot whose fast round stays closed");
 }
 
 /// FPX-12: member 3 has voted for its own payload, which nobody received, and has crashed.
@@ -236,19 +241,19 @@ fn fpx_12_the_leader_proposes_a_no_op_if_the_only_holder_of_a_payload_crashed() 
     let mut stage = Stage::new(0);
     let ours = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
     let lost = fast(ours, 1, &body("lost"));
-    stage.hear(3, Message::Voted(lost));
+    stage.receive(3, Message::Voted(lost));
     let wait = |stage: &mut Stage, tenths| {
         for _ in 0..tenths {
-            stage.pass_ms(100);
-            [1, 2].into_iter().for_each(|member| stage.hear(member, Message::Following { ballot: ours }));
+            stage.advance_ms(100);
+            [1, 2].into_iter().for_each(|member| stage.receive(member, Message::Following { ballot: ours }));
         }
-        stage.has_said(|said| *said == Message::Propose { slot: Slot(1), body: None })
+        stage.has_sent(|message| *message == Message::Propose { slot: Slot(1), body: None })
     };
     assert!(!wait(&mut stage, 5), "the payload may still be on its way");
     assert!(wait(&mut stage, 30));
     let no_op = Vote { digest: None, ..lost };
     assert_eq!(stage.votes().first(), Some(&no_op));
-    [1, 2].into_iter().for_each(|member| stage.hear(member, Message::Voted(no_op)));
+    [1, 2].into_iter().for_each(|member| stage.receive(member, Message::Voted(no_op)));
     assert_eq!(stage.appended.len(), 1);
 }
 
@@ -259,18 +264,18 @@ fn the_leader_falls_back_to_a_classic_round_if_no_fast_quorum_votes() {
     stage.step(Input::Disconnected(Peer(4)));
     let ours = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
     let one = body("one");
-    stage.hear(1, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
+    stage.receive(1, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
     for member in [1, 2] {
-        stage.hear(member, Message::Voted(fast(ours, 1, &one)));
+        stage.receive(member, Message::Voted(fast(ours, 1, &one)));
     }
-    assert!(stage.appended.is_empty() && stage.coordinated().is_empty());
+    assert!(stage.appended.is_empty() && stage.sent_classic_proposals().is_empty());
     for _ in 0..3 {
         for member in [1, 2, 3] {
-            stage.hear(member, Message::Following { ballot: ours });
+            stage.receive(member, Message::Following { ballot: ours });
         }
-        stage.pass_ms(100);
+        stage.advance_ms(100);
     }
-    assert_eq!(stage.coordinated()[0], classic(ours, 1, &one));
+    assert_eq!(stage.sent_classic_proposals()[0], classic(ours, 1, &one));
 }
 
 #[test]
@@ -278,12 +283,12 @@ fn malformed_and_impersonated_messages_are_rejected() {
     let stage = Stage::new(1);
     let bad = body("bad");
     assert_eq!(
-        stage.refuse(0, Message::Any { ballot: ballot(1, 2), from: Slot(1) }),
+        stage.expect_rejection(0, Message::Any { ballot: ballot(1, 2), from: Slot(1) }),
         Fault::Impersonation(MemberIndex(2))
     );
     let vote = fast(ballot(1, 0), 1, &bad);
-    let told = stage.refuse(0, Message::Accept { vote, body: None }).to_string();
-    assert_eq!(told, "sent a wrong proposal: its round is fast");
+    let fault_text = stage.expect_rejection(0, Message::Accept { vote, body: None }).to_string();
+    assert_eq!(fault_text, "sent a wrong proposal: its round is fast");
     let invalid = Message::Propose { slot: Slot(1), body: Some(bad) };
-    assert!(matches!(stage.refuse(0, invalid), Fault::InvalidPayload(_)));
+    assert!(matches!(stage.expect_rejection(0, invalid), Fault::InvalidPayload(_)));
 }

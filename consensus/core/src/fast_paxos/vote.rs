@@ -16,7 +16,7 @@ use crate::committee::{MemberIndex, Payload};
 impl FastPaxos {
     /// Handles an ANY message, with which the leader opens the fast round of its ballot.
     pub(super) fn on_any(&mut self, from: MemberIndex, open: FastRound, cx: &mut Cx<'_>) {
-        if self.leadership.follow(from, open.ballot, &mut self.common, cx) {
+        if self.leadership.try_follow(from, open.ballot, &mut self.common, cx) {
             self.open_fast_round(open, cx);
         }
     }
@@ -57,8 +57,8 @@ impl FastPaxos {
         body: Option<Payload>,
         cx: &mut Cx<'_>,
     ) {
-        // `follow` rejects a ballot below this member's promise, and otherwise raises the promise to it.
-        if !self.leadership.follow(from, vote.round.ballot, &mut self.common, cx) {
+        // `try_follow` rejects a ballot below this member's promise, and otherwise raises the promise to it.
+        if !self.leadership.try_follow(from, vote.round.ballot, &mut self.common, cx) {
             return;
         }
         if vote.slot <= self.common.certified() {
@@ -177,7 +177,7 @@ impl FastPaxos {
                 if self.common.decided(slot).is_none() {
                     self.note_decision(vote.round);
                 }
-                self.choose(slot, vote.digest, cx);
+                self.record_chosen(slot, vote.digest, cx);
             }
             None => self.recover_slot(slot, false, cx),
         }

@@ -42,8 +42,8 @@ impl Paxos {
         if mutant!("mpx-2-greater") && vote.ballot == self.leadership.promised() {
             return self.leadership.reject_ballot(from, vote.ballot, &self.common, cx);
         }
-        // `follow` rejects a ballot below this member's promise, and otherwise raises the promise to it.
-        if !self.leadership.follow(from, vote.ballot, &mut self.common, cx) {
+        // `try_follow` rejects a ballot below this member's promise, and otherwise raises the promise to it.
+        if !self.leadership.try_follow(from, vote.ballot, &mut self.common, cx) {
             return;
         }
         if vote.slot <= self.common.certified() {
@@ -62,7 +62,7 @@ impl Paxos {
         // another ballot may have proposed a different value for the slot (MPX-7).
         let (commit_ballot, committed_through) = self.commit;
         if commit_ballot == vote.ballot && vote.slot <= committed_through {
-            self.choose(vote.slot, vote.digest, cx);
+            self.record_chosen(vote.slot, vote.digest, cx);
         }
     }
 

@@ -27,7 +27,7 @@ impl Paxos {
         // The votes form a set, so a retransmitted vote does not count twice.
         state.votes.insert(member);
         if state.votes.len() >= self.common.quorum() {
-            self.choose(proposed.slot, proposed.digest, cx);
+            self.record_chosen(proposed.slot, proposed.digest, cx);
         }
     }
 
@@ -37,7 +37,7 @@ impl Paxos {
     /// ballot's proposal. Peers send the remaining decisions when they see from its progress report that it
     /// lags.
     pub(super) fn on_commit(&mut self, from: MemberIndex, ballot: Ballot, through: Slot, cx: &mut Cx<'_>) {
-        if !self.leadership.follow(from, ballot, &mut self.common, cx) {
+        if !self.leadership.try_follow(from, ballot, &mut self.common, cx) {
             return;
         }
         self.commit = self.commit.max((ballot, through));
@@ -52,7 +52,7 @@ impl Paxos {
         let covered =
             covered.filter(|received| received.ballot == ballot || mutant!("mpx-7-commit-across-ballots"));
         for received in covered.collect::<Vec<Vote>>() {
-            self.choose(received.slot, received.digest, cx);
+            self.record_chosen(received.slot, received.digest, cx);
         }
     }
 

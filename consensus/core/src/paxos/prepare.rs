@@ -34,7 +34,7 @@ impl BallotProtocol for Paxos {
         // A reported value may have only a single vote, so it needs a quorum in this ballot like any other.
         for (slot, digest) in values_to_repropose {
             if mutant!("mpx-6-recovered-is-chosen") {
-                self.choose(slot, digest, cx);
+                self.record_chosen(slot, digest, cx);
             }
             self.propose_vote(Vote { ballot, slot, digest }, None, cx);
         }

@@ -140,10 +140,10 @@ impl Rules for Paxos {
             Message::Heartbeat { ballot } => self.on_election(from, ElectionMessage::Heartbeat(ballot), cx),
             Message::Following { ballot } => self.on_election(from, ElectionMessage::Following(ballot), cx),
             Message::Commit { ballot, through } => self.on_commit(from, ballot, through, cx),
-            Message::Chosen { slot, digest } => self.choose(slot, digest, cx),
+            Message::Chosen { slot, digest } => self.record_chosen(slot, digest, cx),
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => {
-                let unblocked = self.common.bodies.hold_wanted(body);
+                let unblocked = self.common.bodies.hold_if_requested(body);
                 self.resume_slots(unblocked, cx);
             }
             Message::Attestation(attestation) => self.count_attestation(attestation, cx),
@@ -169,7 +169,7 @@ impl Rules for Paxos {
     }
 
     fn on_blocks_stored(&mut self, has_new_certificate: bool, cx: &mut Cx<'_>) {
-        self.leadership.made_progress();
+        self.leadership.reset_election_back_off();
         if has_new_certificate {
             self.on_new_certificate(cx);
         }
@@ -188,7 +188,7 @@ impl Rules for Paxos {
         let open = self.slots.range(Slot(self.common.delivered.0 + 1)..);
         let mut votes = open.filter_map(|(_, state)| state.received);
         let is_open = votes.any(|vote| Some(vote.ballot) == self.leadership.leader());
-        self.common.progress.note_open(is_open, cx.now());
+        self.common.progress.note_undecided_proposals(is_open, cx.now());
         if self.proposing_ballot().is_some() {
             self.common.request_payload_as_leader(self.common.proposing.next, cx);
         }
@@ -237,8 +237,8 @@ impl Rules for Paxos {
     }
 
     /// Returns the leaders that proposed the payload, and therefore should have it.
-    fn holders(&self, digest: B256) -> Vec<MemberIndex> {
-        let states = self.common.bodies.wanted_for(digest).filter_map(|slot| self.slots.get(&slot));
+    fn payload_holders(&self, digest: B256) -> Vec<MemberIndex> {
+        let states = self.common.bodies.slots_waiting_for(digest).filter_map(|slot| self.slots.get(&slot));
         let proposers = states.filter_map(|state| state.received.map(|received| received.ballot.member));
         let mut holders: Vec<MemberIndex> = proposers.collect();
         holders.dedup();
@@ -270,7 +270,7 @@ impl Paxos {
     }
 
     fn prune_old_slots(&mut self) {
-        let floor = self.common.floor();
+        let floor = self.common.prune_floor();
         self.slots = self.slots.split_off(&Slot(floor.0 + 1));
         self.common.prune(self.common.executed_and_certified(), floor);
     }

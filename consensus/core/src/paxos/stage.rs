@@ -17,14 +17,14 @@ impl Stage {
     }
 
     pub(crate) fn with(members: u8, me: usize, limits: Limits) -> Self {
-        Self::of(members, me, limits)
+        Self::with_members(members, me, limits)
     }
 
     /// Elects the member under test as leader. The members in `reports` grant the pre-vote, and report the
     /// given votes in their promises.
     pub(crate) fn lead(&mut self, reports: &[(u8, Vec<Vote>)]) -> Ballot {
         self.prepare(reports.iter().map(|(member, _)| *member));
-        let ballot = self.preparing().expect("a quorum was willing");
+        let ballot = self.last_prepare_ballot().expect("a quorum was willing");
         for (member, accepted) in reports {
             self.report(*member, ballot, accepted.clone());
         }
@@ -33,19 +33,19 @@ impl Stage {
 
     /// Lets the member start a pre-vote, and delivers positive responses from the `willing` members.
     pub(crate) fn prepare(&mut self, willing: impl Iterator<Item = u8>) {
-        self.pass_ms(20_000);
-        let probe = self.said.iter().rev().find_map(|(_, message)| match message {
+        self.advance_ms(20_000);
+        let probe = self.sent.iter().rev().find_map(|(_, message)| match message {
             Message::Probe { ballot } => Some(*ballot),
             _ => None,
         });
         for member in willing {
-            self.hear(member, Message::Willing { ballot: probe.expect("nobody leads") });
+            self.receive(member, Message::Willing { ballot: probe.expect("nobody leads") });
         }
     }
 
     /// Returns the ballot of the last PREPARE that the member sent.
-    pub(crate) fn preparing(&self) -> Option<Ballot> {
-        self.said.iter().rev().find_map(|(_, message)| match message {
+    pub(crate) fn last_prepare_ballot(&self) -> Option<Ballot> {
+        self.sent.iter().rev().find_map(|(_, message)| match message {
             Message::Prepare { ballot, .. } => Some(*ballot),
             _ => None,
         })
@@ -54,7 +54,7 @@ impl Stage {
     /// Delivers a complete phase 1 promise from `member` to the member under test.
     pub(crate) fn report(&mut self, member: u8, ballot: Ballot, accepted: Vec<Vote>) {
         let promise = Promise { ballot, from: Slot(1), part: 0, parts: 1, trimmed: None, accepted };
-        self.hear(member, Message::Promise(promise));
+        self.receive(member, Message::Promise(promise));
     }
 }
 

@@ -45,12 +45,16 @@ impl Paxos {
     }
 
     pub(super) fn describe(&self) -> Status {
-        let waits_for = self.common.waits_for(self.leadership.describe_leader_change(&self.common));
-        let waits_for = waits_for.unwrap_or_else(|| self.waits_for());
-        self.common.status::<Self>(waits_for, self.leadership.facts(), self.leadership.back_off(&self.common))
+        let waits_for = self.common.describe_wait(self.leadership.describe_leader_change(&self.common));
+        let waits_for = waits_for.unwrap_or_else(|| self.describe_wait());
+        self.common.status::<Self>(
+            waits_for,
+            self.leadership.facts(),
+            self.leadership.back_off_facts(&self.common),
+        )
     }
 
-    fn waits_for(&self) -> String {
+    fn describe_wait(&self) -> String {
         let slot = Slot(self.common.executed.0 + 1);
         let next = self.slots.get(&slot);
         if let Some(state) = next.filter(|state| state.proposed.is_some() && self.is_leading()) {

@@ -44,7 +44,7 @@ impl Pbft {
             }
             return;
         }
-        match state.in_view(view) {
+        match state.proposal_in_view(view) {
             // If members voted for both proposals, a Byzantine primary could collect a quorum for each.
             Some(known) if evidence::is_double(&known, &vote) && !mutant!("pbft-2-two-digests") => {
                 return self.common.report_equivocation(evidence::of_votes(&known, &vote), cx);
@@ -83,7 +83,7 @@ impl Pbft {
     pub(super) fn try_accept(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let view = self.view;
         let Some(state) = self.slots.get(&slot) else { return };
-        let Some(vote) = state.in_view(view) else { return };
+        let Some(vote) = state.proposal_in_view(view) else { return };
         let is_ready = self.is_active || mutant!("pbft-6-vote-between-views");
         let has_accepted_in_view = state.accepted_in(view).is_some() && !mutant!("pbft-2-two-digests");
         let is_duplicate = state.accepted.is_some_and(|accepted| accepted.choice == vote.choice);
@@ -145,12 +145,12 @@ impl Pbft {
             state.prepares.insert(me, prepare);
             cx.broadcast(Message::Prepare(prepare));
         }
-        self.check_prepared(slot, cx);
+        self.commit_if_prepared(slot, cx);
     }
 
     pub(super) fn on_prepare(&mut self, vote: Vote, cx: &mut Cx<'_>) {
         if self.record_vote(vote, |state| &mut state.prepares, cx) {
-            self.check_prepared(vote.choice.slot, cx);
+            self.commit_if_prepared(vote.choice.slot, cx);
         }
     }
 
@@ -160,7 +160,7 @@ impl Pbft {
             if let Some(change) = change.filter(|change| evidence::is_forgotten(&change.content, &vote)) {
                 self.common.report_equivocation(evidence::of_forgotten(change, &vote), cx);
             }
-            self.check_decided(vote.choice.slot, cx);
+            self.decide_if_quorum(vote.choice.slot, cx);
         }
     }
 
@@ -191,7 +191,7 @@ impl Pbft {
 
     /// Sends COMMIT once the primary's proposal has q − 1 matching PREPAREs, where q is the quorum size. No
     /// other proposal can then be prepared for this slot and view.
-    pub(super) fn check_prepared(&mut self, slot: Slot, cx: &mut Cx<'_>) {
+    pub(super) fn commit_if_prepared(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let view = self.view;
         let Some(state) = self.slots.get(&slot) else { return };
         // The VIEW-CHANGE has already reported what this member prepared. A COMMIT sent during the view
@@ -214,10 +214,10 @@ impl Pbft {
             self.persist(Record::Prepared(prepared), cx);
         }
         cx.broadcast(Message::Commit(commit));
-        self.check_decided(slot, cx);
+        self.decide_if_quorum(slot, cx);
     }
 
-    fn check_decided(&mut self, slot: Slot, cx: &mut Cx<'_>) {
+    fn decide_if_quorum(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let Some(state) = self.slots.get(&slot) else { return };
         let quorum = self.common.quorum();
         // With fewer commits, a later quorum of VIEW-CHANGEs might include no honest member that has prepared

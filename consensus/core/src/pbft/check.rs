@@ -110,12 +110,12 @@ fn check_prepared(config: &Config, prepared: &Prepared) -> Result<(), Fault> {
     let Prepared { pre_prepare, prepares } = prepared;
     let primary = pre_prepare.choice.view.primary(committee);
     if pre_prepare.phase != Phase::PrePrepare || pre_prepare.member != primary {
-        return Err(Fault::wrong("view change", "a pre-prepare is not from the primary of its view"));
+        return Err(Fault::malformed("view change", "a pre-prepare is not from the primary of its view"));
     }
     // Counting the primary twice would leave the certificate one member short of a quorum, so two values
     // could be prepared in one view.
     if prepares.has(primary) && !mutant!("pbft-3-primary-prepares") {
-        return Err(Fault::wrong(
+        return Err(Fault::malformed(
             "view change",
             "a prepared certificate contains a prepare from the primary",
         ));
@@ -136,7 +136,7 @@ fn check_view_change(config: &Config, change: &ViewChange) -> Result<(), Fault> 
     let stable = content.stable_slot();
     let window = config.limits.window;
     if content.view.0 == 0 || content.prepared.len() as u64 > window {
-        return Err(Fault::wrong("view change", "its view or its length is out of bounds"));
+        return Err(Fault::malformed("view change", "its view or its length is out of bounds"));
     }
     let mut last = stable;
     for prepared in &content.prepared {
@@ -144,7 +144,7 @@ fn check_view_change(config: &Config, change: &ViewChange) -> Result<(), Fault> 
         // The plan takes each slot's certificate of the highest earlier view, and fills the gaps below the
         // last slot. A certificate outside these bounds could distort or inflate that plan.
         if slot <= last || slot.0 > stable.0.saturating_add(window) || view >= content.view {
-            return Err(Fault::wrong("view change", "a certificate's slot or view is out of place"));
+            return Err(Fault::malformed("view change", "a certificate's slot or view is out of place"));
         }
         last = slot;
     }
@@ -176,14 +176,14 @@ fn check_new_view(config: &Config, new_view: &NewView) -> Result<(), Fault> {
     // With less than a quorum, a Byzantine primary could leave out every member that has prepared a decided
     // value.
     if changes.len() < committee.quorum() || changes.len() > committee.len() {
-        return Err(Fault::wrong("new view", "it has no quorum of view changes"));
+        return Err(Fault::malformed("new view", "it has no quorum of view changes"));
     }
     // A repeated member would fake the quorum, and a VIEW-CHANGE for an earlier view omits what its sender
     // has prepared since.
     if changes.windows(2).any(|pair| pair[0].member >= pair[1].member)
         || changes.iter().any(|change| change.view() != view)
     {
-        return Err(Fault::wrong(
+        return Err(Fault::malformed(
             "new view",
             "its view changes are not from distinct members, or are for another view",
         ));
@@ -200,11 +200,14 @@ fn check_new_view(config: &Config, new_view: &NewView) -> Result<(), Fault> {
     // Without this check, a Byzantine primary could attach valid VIEW-CHANGEs and still propose another value
     // for a decided slot.
     if !is_planned && !mutant!("pbft-8-verify-o-off") {
-        return Err(Fault::wrong("new view", "its proposals do not follow from its view changes"));
+        return Err(Fault::malformed("new view", "its proposals do not follow from its view changes"));
     }
     for vote in &new_view.pre_prepares {
         if vote.phase != Phase::PrePrepare || vote.member != primary || vote.choice.slot == Slot(0) {
-            return Err(Fault::wrong("new view", "a proposal is not a valid pre-prepare from the primary"));
+            return Err(Fault::malformed(
+                "new view",
+                "a proposal is not a valid pre-prepare from the primary",
+            ));
         }
         check_signature(config, vote)?;
     }

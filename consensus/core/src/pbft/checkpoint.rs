@@ -30,7 +30,9 @@ impl Pbft {
         let open: Vec<Slot> = self
             .slots
             .range(Slot(low.0 + 1)..)
-            .filter(|(_, state)| state.in_view(self.view).is_some() && state.accepted_in(self.view).is_none())
+            .filter(|(_, state)| {
+                state.proposal_in_view(self.view).is_some() && state.accepted_in(self.view).is_none()
+            })
             .map(|(slot, _)| *slot)
             .collect();
         for slot in open {
@@ -39,7 +41,7 @@ impl Pbft {
     }
 
     pub(super) fn prune_old_slots(&mut self) {
-        let floor = self.common.floor();
+        let floor = self.common.prune_floor();
         self.slots = self.slots.split_off(&Slot(floor.0 + 1));
         self.common.prune(self.common.executed_and_certified(), floor);
     }

@@ -89,14 +89,14 @@ impl Pbft {
         self.last_carried_slot = plan.last();
         self.common.proposing.next = Slot(plan.last().0 + 1);
         for vote in &new_view.pre_prepares {
-            if vote.choice.slot > self.common.floor() {
+            if vote.choice.slot > self.common.prune_floor() {
                 self.slots.entry(vote.choice.slot).or_default().pre_prepare = Some(*vote);
             }
         }
         self.new_view = Some(new_view);
         let view = self.view;
         for slot in self.slots.values_mut() {
-            slot.promote_early(view);
+            slot.promote_buffered_proposal(view);
         }
     }
 
@@ -109,7 +109,7 @@ impl Pbft {
         let is_kept = |slot: Slot, digest: B256| {
             let state = slots.get(&slot);
             let decided = state.and_then(|state| state.decision.as_ref()).map(|known| known.choice.digest);
-            let carried = state.and_then(|state| state.in_view(view)).map(|vote| vote.choice.digest);
+            let carried = state.and_then(|state| state.proposal_in_view(view)).map(|vote| vote.choice.digest);
             slot <= low || decided.or(carried) == Some(Some(digest))
         };
         let lost = self.common.proposing.retain(is_kept);

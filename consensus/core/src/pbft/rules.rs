@@ -70,7 +70,7 @@ impl Rules for Pbft {
         machine.prune_old_slots();
         machine.restore_votes();
         machine.retry_delayed_proposals(cx);
-        machine.common.show_horizon();
+        machine.common.publish_horizon();
         machine
     }
 
@@ -126,7 +126,7 @@ impl Rules for Pbft {
             Message::NewView(new_view) => self.on_new_view(new_view, cx),
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => {
-                let unblocked = self.common.bodies.hold_wanted(body);
+                let unblocked = self.common.bodies.hold_if_requested(body);
                 self.resume_slots(unblocked, cx);
             }
             Message::Decided(decision) => self.decide(decision, cx),
@@ -136,7 +136,7 @@ impl Rules for Pbft {
                 self.on_status(from.peer(), sync_status, cx);
             }
             Message::Complaint(view) if view < self.view => self.send_view_proof(from.peer(), cx),
-            Message::Complaint(view) => self.complaints.hear(from, view, cx.now()),
+            Message::Complaint(view) => self.complaints.record_complaint(from, view, cx.now()),
         }
     }
 
@@ -176,14 +176,14 @@ impl Rules for Pbft {
 
     /// Advances the low watermark after a new stable checkpoint.
     fn on_new_certificate(&mut self, cx: &mut Cx<'_>) {
-        self.timers.certificate_came(cx.now());
+        self.timers.note_certificate(cx.now());
         self.prune_old_slots();
         self.retry_delayed_proposals(cx);
     }
 
     fn after_input(&mut self, cx: &mut Cx<'_>) {
         self.act_on_complaints(cx);
-        self.common.show_horizon();
+        self.common.publish_horizon();
         if self.may_propose() {
             self.common.request_payload_as_leader(self.common.proposing.next, cx);
         }
@@ -202,7 +202,7 @@ impl Rules for Pbft {
         let mut open = open.filter(|(slot, _)| !self.common.is_past_end(**slot));
         !self.is_active
             || self.common.is_lagging()
-            || open.any(|(_, state)| state.in_view(self.view).is_some() && state.decision.is_none())
+            || open.any(|(_, state)| state.proposal_in_view(self.view).is_some() && state.decision.is_none())
     }
 
     /// Returns the messages to retransmit. They include this member's votes in the current view's undecided
@@ -236,9 +236,9 @@ impl Rules for Pbft {
     }
 
     /// Returns the members that voted for the payload, and therefore should have it (PBFT-10).
-    fn holders(&self, digest: B256) -> Vec<MemberIndex> {
-        let states = self.common.bodies.wanted_for(digest).filter_map(|slot| self.slots.get(&slot));
-        states.flat_map(|state| state.holders(digest)).collect()
+    fn payload_holders(&self, digest: B256) -> Vec<MemberIndex> {
+        let states = self.common.bodies.slots_waiting_for(digest).filter_map(|slot| self.slots.get(&slot));
+        states.flat_map(|state| state.payload_holders(digest)).collect()
     }
 }
 

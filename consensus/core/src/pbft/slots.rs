@@ -33,11 +33,11 @@ pub(super) struct SlotState {
 
 impl SlotState {
     /// Makes a buffered proposal the slot's current proposal when its view begins.
-    pub(super) fn promote_early(&mut self, view: View) {
+    pub(super) fn promote_buffered_proposal(&mut self, view: View) {
         let Some(early) = self.early else { return };
         // A value that the NEW-VIEW carries over may have been decided. If an early PRE-PREPARE could displace
         // it, a Byzantine primary could have a second value decided for this slot.
-        let is_vacant = self.in_view(view).is_none() || mutant!("pbft-8-early-proposal-wins");
+        let is_vacant = self.proposal_in_view(view).is_none() || mutant!("pbft-8-early-proposal-wins");
         if early.choice.view == view && is_vacant {
             self.pre_prepare = self.early.take();
         } else if early.choice.view < view {
@@ -46,7 +46,7 @@ impl SlotState {
     }
 
     /// Returns the slot's proposal if it belongs to `view`.
-    pub(super) fn in_view(&self, view: View) -> Option<Vote> {
+    pub(super) fn proposal_in_view(&self, view: View) -> Option<Vote> {
         self.pre_prepare.filter(|vote| vote.choice.view == view)
     }
 
@@ -82,7 +82,7 @@ impl SlotState {
     }
 
     /// Returns the members whose votes imply that they have the payload with this digest.
-    pub(super) fn holders(&self, digest: B256) -> Vec<MemberIndex> {
+    pub(super) fn payload_holders(&self, digest: B256) -> Vec<MemberIndex> {
         let proposals = self.pre_prepare.iter().chain(&self.early);
         let votes = proposals.chain(self.prepares.values()).chain(self.commits.values());
         let mut holders: Vec<MemberIndex> =

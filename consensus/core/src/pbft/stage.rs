@@ -19,14 +19,14 @@ impl Stage {
     }
 
     pub(crate) fn with(me: usize, limits: Limits) -> Self {
-        Self::of(4, me, limits)
+        Self::with_members(4, me, limits)
     }
 
     /// Delivers a message to the member under test, unless the member would discard it as irrelevant before
     /// verification.
-    pub(crate) fn hear_if_awaited(&mut self, from: u8, message: Message) {
+    pub(crate) fn receive_if_awaited(&mut self, from: u8, message: Message) {
         if Pbft::awaits(&self.config, &message) {
-            self.hear(from, message);
+            self.receive(from, message);
         }
     }
 
@@ -34,7 +34,7 @@ impl Stage {
     pub(crate) fn propose(&mut self, choice: Choice, payload: Payload) {
         let primary = choice.view.primary(&self.committee).0;
         let vote = self.vote(primary, Phase::PrePrepare, choice);
-        self.hear(primary, Message::PrePrepare { vote, body: Some(payload) });
+        self.receive(primary, Message::PrePrepare { vote, body: Some(payload) });
     }
 
     /// Makes the member under test decide, execute and finalise a small transaction batch in `slot`, in view
@@ -44,10 +44,10 @@ impl Stage {
         let next = choice(0, slot, &payload);
         self.propose(next, payload);
         for member in [0, 2, 3] {
-            self.hear(member, Message::Commit(self.vote(member, Phase::Commit, next)));
+            self.receive(member, Message::Commit(self.vote(member, Phase::Commit, next)));
         }
         self.execute(slot);
-        self.hear(2, Message::Certified(self.certificate(slot)));
+        self.receive(2, Message::Certified(self.certificate(slot)));
     }
 
     pub(crate) fn vote(&self, member: u8, phase: Phase, choice: Choice) -> Vote {

@@ -75,8 +75,8 @@ impl Pbft {
             ("failed_views", self.timers.failed().to_string()),
             ("timeout_ms", self.timers.timeout_ms(self.common.limits()).to_string()),
         ];
-        let waits_for = self.common.waits_for(self.describe_leader_change());
-        self.common.status::<Self>(waits_for.unwrap_or_else(|| self.waits_for()), own, back_off)
+        let waits_for = self.common.describe_wait(self.describe_leader_change());
+        self.common.status::<Self>(waits_for.unwrap_or_else(|| self.describe_wait()), own, back_off)
     }
 
     /// Describes what the view change is waiting for, or returns `None` if no view change is in progress.
@@ -94,17 +94,17 @@ impl Pbft {
         })
     }
 
-    fn waits_for(&self) -> String {
+    fn describe_wait(&self) -> String {
         let quorum = self.common.quorum();
         let view = self.view;
         let slot = Slot(self.common.executed.0 + 1);
-        let Some(state) = self.slots.get(&slot).filter(|state| state.in_view(view).is_some()) else {
+        let Some(state) = self.slots.get(&slot).filter(|state| state.proposal_in_view(view).is_some()) else {
             return match self.common.proposing.demand.oldest_since {
                 Some(_) => format!("member {} to propose", self.primary()),
                 None => "transactions".to_owned(),
             };
         };
-        let proposed = state.in_view(view).map(|vote| vote.choice);
+        let proposed = state.proposal_in_view(view).map(|vote| vote.choice);
         let count = |votes: &VotesByMember<Phase>| {
             votes.values().filter(|vote| Some(vote.choice) == proposed).count()
         };

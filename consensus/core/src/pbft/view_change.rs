@@ -21,7 +21,7 @@ impl Pbft {
     /// complained.
     pub(super) fn act_on_complaints(&mut self, cx: &mut Cx<'_>) {
         loop {
-            self.common.progress.open_since = self.open_since();
+            self.common.progress.open_since = self.oldest_undecided_since();
             let view = self.view;
             let changes = &self.view_changes;
             let deadline = self.common.view_deadline(&self.timers, self.is_active);
@@ -36,10 +36,11 @@ impl Pbft {
 
     /// Returns when this member first saw the view's first undecided proposal. A proposal carried over from
     /// an earlier view counts from the start of the current view.
-    fn open_since(&self) -> Option<Time> {
+    fn oldest_undecided_since(&self) -> Option<Time> {
         let open = self.slots.range(Slot(self.common.delivered.0 + 1)..);
         let mut undecided = open.filter(|(_, state)| state.decision.is_none());
-        undecided.find_map(|(_, state)| state.in_view(self.view).map(|_| state.since.unwrap_or_default()))
+        undecided
+            .find_map(|(_, state)| state.proposal_in_view(self.view).map(|_| state.since.unwrap_or_default()))
     }
 
     /// Leaves the current view for `view`.
@@ -77,7 +78,7 @@ impl Pbft {
         }
         cx.broadcast(Message::ViewChange(change.clone()));
         self.view_changes.insert(signer.index(), change);
-        self.consider_view_changes(cx);
+        self.act_on_view_change_quorum(cx);
     }
 
     pub(super) fn on_view_change(&mut self, change: ViewChange, cx: &mut Cx<'_>) {
@@ -102,7 +103,7 @@ impl Pbft {
             return self.send_view_proof(member.peer(), cx);
         }
         self.join_higher_view(cx);
-        self.consider_view_changes(cx);
+        self.act_on_view_change_quorum(cx);
     }
 
     /// If f + 1 other members have requested higher views, moves to the lowest of those views (PBFT-12).
@@ -120,14 +121,14 @@ impl Pbft {
 
     /// Starts the view's timer once a quorum has requested the view. If this member is the primary, it also
     /// sends NEW-VIEW.
-    fn consider_view_changes(&mut self, cx: &mut Cx<'_>) {
+    fn act_on_view_change_quorum(&mut self, cx: &mut Cx<'_>) {
         if self.is_active {
             return;
         }
         let view = self.view;
         let wanting = self.view_changes.values().filter(|change| change.view() >= view).count();
         if wanting >= self.common.quorum() || mutant!("pbft-13-eager-timer") {
-            self.timers.view_is_wanted(self.common.limits(), cx.now());
+            self.timers.note_view_change_quorum(self.common.limits(), cx.now());
         }
         self.begin_view(cx);
     }

@@ -61,7 +61,7 @@ mod tests {
     #[test]
     fn the_largest_new_view_fits_the_message_limit_for_every_committee_size() {
         for members in [4, 7, 10, 16, 21, 22, 31, 40, 64] {
-            let config = Stage::of(members, 0, Limits::default()).config;
+            let config = Stage::with_members(members, 0, Limits::default()).config;
             let bytes = codec::encode(&largest_new_view(&config)).len();
             println!("n = {members}: window {}, NEW-VIEW of at most {bytes} bytes", config.limits.window);
             assert!(bytes <= MESSAGE_LIMIT, "n = {members}: {bytes} bytes");

@@ -56,8 +56,8 @@ impl Asert {
         let exponent = (late << RADIX) / i128::from(self.half_life);
         let octaves = i64::try_from(exponent >> RADIX).unwrap_or(if late < 0 { i64::MIN } else { i64::MAX });
         let fraction = (exponent & 0xffff) as u64;
-        let scaled = self.anchor_target.to_number().widening_mul(U256::from(two_to_the(fraction)));
-        self.clamp(shifted(scaled, octaves.clamp(-SHIFT_BOUND, SHIFT_BOUND)))
+        let scaled = self.anchor_target.to_number().widening_mul(U256::from(fixed_point_exp2(fraction)));
+        self.clamp(scale_by_power_of_two(scaled, octaves.clamp(-SHIFT_BOUND, SHIFT_BOUND)))
     }
 
     fn clamp(&self, number: U512) -> Target {
@@ -71,14 +71,14 @@ impl Asert {
 }
 
 /// Approximates 2^(fraction / 2^16) as a fixed-point number with 16 fractional bits.
-fn two_to_the(fraction: u64) -> u64 {
+fn fixed_point_exp2(fraction: u64) -> u64 {
     let x = u128::from(fraction);
     let cubic = 195_766_423_245_049 * x + 971_821_376 * x * x + 5_127 * x * x * x + (1 << 47);
     65_536 + (cubic >> 48) as u64
 }
 
 /// Returns `scaled` · 2^octaves with the 16 fractional bits removed. Saturates at 512 bits.
-fn shifted(scaled: U512, octaves: i64) -> U512 {
+fn scale_by_power_of_two(scaled: U512, octaves: i64) -> U512 {
     let shift = octaves - i64::from(RADIX);
     if shift <= 0 {
         return scaled >> (shift.unsigned_abs() as usize);

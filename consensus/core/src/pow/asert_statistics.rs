@@ -11,13 +11,13 @@ const GENESIS_TIME: f64 = 1_700_000_000.0;
 
 /// A simulated chain for testing the difficulty adjustment. It tracks only the height and the time, in
 /// fractional seconds.
-struct ExecutionQueue {
+struct SimulatedChain {
     rule: Asert,
     height: u64,
     time: f64,
 }
 
-impl ExecutionQueue {
+impl SimulatedChain {
     fn new() -> Self {
         let anchor_target = Target::from_compact(0x1f00_ffff).unwrap();
         let limit = Target::from_compact(0x207f_ffff).unwrap();
@@ -28,7 +28,7 @@ impl ExecutionQueue {
     }
 
     /// Returns how many times easier the next block is to mine than the genesis block.
-    fn ease(&self) -> f64 {
+    fn target_relative_to_genesis(&self) -> f64 {
         let target = self.rule.next_target(self.height, self.time as u32).to_number();
         f64::from(target) / f64::from(self.rule.anchor_target.to_number())
     }
@@ -37,7 +37,7 @@ impl ExecutionQueue {
     /// difficulty assumes.
     fn mine(&mut self, power: f64, random: &mut Random) {
         let uniform = (random.next_u64() >> 11) as f64 / (1_u64 << 53) as f64;
-        self.time += -(1.0 - uniform).ln() * SPACING / (power * self.ease());
+        self.time += -(1.0 - uniform).ln() * SPACING / (power * self.target_relative_to_genesis());
         self.height += 1;
     }
 }
@@ -48,15 +48,15 @@ fn runs() -> u64 {
 
 /// Returns the fraction of runs in which the target came within 2x of the ideal target, at most 20 blocks
 /// after the hash rate changed by `factor`.
-fn share_recovered(factor: f64) -> f64 {
+fn fraction_of_runs_adapted(factor: f64) -> f64 {
     let mut random = Random::new(7);
     let mut recovered = 0;
     for _ in 0..runs() {
-        let mut chain = ExecutionQueue::new();
+        let mut chain = SimulatedChain::new();
         (0..200).for_each(|_| chain.mine(1.0, &mut random));
         recovered += u64::from((0..20).any(|_| {
             chain.mine(factor, &mut random);
-            (0.5..=2.0).contains(&(chain.ease() * factor))
+            (0.5..=2.0).contains(&(chain.target_relative_to_genesis() * factor))
         }));
     }
     recovered as f64 / runs() as f64
@@ -65,7 +65,7 @@ fn share_recovered(factor: f64) -> f64 {
 #[test]
 fn pow_4_the_target_adapts_to_a_tenfold_hash_rate_change_within_twenty_blocks() {
     for factor in [10.0, 0.1] {
-        let share = share_recovered(factor);
+        let share = fraction_of_runs_adapted(factor);
         println!(
             "power x{factor}: within 2x of the right target in 20 blocks in {:.1} % of runs",
             share * 100.0
@@ -76,12 +76,12 @@ fn pow_4_the_target_adapts_to_a_tenfold_hash_rate_change_within_twenty_blocks() 
 
 #[test]
 fn pow_4_a_steady_hash_rate_keeps_the_target_within_a_factor_of_six() {
-    let mut chain = ExecutionQueue::new();
+    let mut chain = SimulatedChain::new();
     let mut random = Random::new(8);
     let mut eases: Vec<f64> = (0..20 * runs())
         .map(|_| {
             chain.mine(1.0, &mut random);
-            chain.ease()
+            chain.target_relative_to_genesis()
         })
         .collect();
     eases.sort_by(f64::total_cmp);

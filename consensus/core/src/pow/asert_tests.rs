@@ -104,7 +104,7 @@ mod model {
         number
     }
 
-    pub(super) fn more(left: &Big, right: &Big) -> bool {
+    pub(super) fn is_greater(left: &Big, right: &Big) -> bool {
         let left = trimmed(left.clone());
         let right = trimmed(right.clone());
         (left.len(), left.iter().rev().collect::<Vec<_>>()) > (right.len(), right.iter().rev().collect())
@@ -112,7 +112,7 @@ mod model {
 }
 
 /// The same formula with integers of any size: no clamp before the end, one doubling at a time.
-fn modelled(rule: &Asert, parent_height: u64, parent_time: u32) -> model::Big {
+fn big_integer_target(rule: &Asert, parent_height: u64, parent_time: u32) -> model::Big {
     let late = i128::from(parent_time)
         - i128::from(rule.anchor_parent_time)
         - i128::from(rule.spacing) * (i128::from(parent_height - rule.anchor_height) + 1);
@@ -131,7 +131,7 @@ fn modelled(rule: &Asert, parent_height: u64, parent_time: u32) -> model::Big {
     for _ in 0..(octaves - 16).unsigned_abs().min(2_000) {
         number = if octaves > 16 { model::times(&number, 2) } else { model::halved(&number) };
     }
-    let number = if model::more(&number, &limit) { limit } else { number };
+    let number = if model::is_greater(&number, &limit) { limit } else { number };
     let number = model::trimmed(number);
     if number.is_empty() { vec![1] } else { number }
 }
@@ -152,7 +152,7 @@ fn pow_4_the_rule_equals_its_big_integer_model() {
         let found = rule.next_target(height, time as u32).to_number();
         assert_eq!(
             model::trimmed(model::big(&found.to_be_bytes::<32>())),
-            modelled(&rule, height, time as u32),
+            big_integer_target(&rule, height, time as u32),
             "bits {bits:#x} height {height} time {time} half-life {}",
             rule.half_life
         );
@@ -164,10 +164,10 @@ fn pow_4_the_rule_equals_its_big_integer_model() {
 fn pow_4_the_cubic_stays_within_0_013_percent_of_two_to_the_x() {
     for fraction in 0..65_536_u64 {
         let truth = (fraction as f64 / 65_536.0).exp2() * 65_536.0;
-        let error = (two_to_the(fraction) as f64 - truth).abs() / truth;
+        let error = (fixed_point_exp2(fraction) as f64 - truth).abs() / truth;
         assert!(error < 0.000_13, "{fraction}: {error}");
     }
-    assert_eq!((two_to_the(0), two_to_the(65_535)), (65_536, 131_071));
+    assert_eq!((fixed_point_exp2(0), fixed_point_exp2(65_535)), (65_536, 131_071));
 }
 
 #[test]

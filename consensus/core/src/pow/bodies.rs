@@ -32,7 +32,7 @@ impl BodyCache {
     }
 
     /// True if the block bodies in memory take more than `budget` bytes.
-    pub(super) fn is_over(&self, budget: usize) -> bool {
+    pub(super) fn exceeds_budget(&self, budget: usize) -> bool {
         self.bytes > budget
     }
 
@@ -70,7 +70,7 @@ impl ProofOfWork {
         }
         self.downloads.finish(hash);
         self.bodies.insert(body);
-        self.tree.hold_body(hash);
+        self.tree.mark_body_in_memory(hash);
         self.evict_bodies();
     }
 
@@ -81,7 +81,7 @@ impl ProofOfWork {
             None => self.tree.contains(hash),
         };
         if is_served && let Some(body) = self.bodies.body(hash) {
-            return self.upload(from, Message::Body(body.clone()), body.bytes().len(), cx);
+            return self.send_large_response(from, Message::Body(body.clone()), body.bytes().len(), cx);
         }
         if !is_served || (self.bodies.loads.len() >= LOADS && !self.bodies.loads.contains_key(&hash)) {
             return cx.send(from, Message::NoBody { block_hash: hash });
@@ -102,16 +102,18 @@ impl ProofOfWork {
         let body = bytes.and_then(|bytes| Body::from_bytes(bytes).ok()).filter(|body| body.hash() == hash);
         for reader in readers {
             match &body {
-                Some(body) => self.upload(reader, Message::Body(body.clone()), body.bytes().len(), cx),
+                Some(body) => {
+                    self.send_large_response(reader, Message::Body(body.clone()), body.bytes().len(), cx)
+                }
                 None => cx.send(reader, Message::NoBody { block_hash: hash }),
             }
         }
         match body {
             Some(body) if !self.tree.is_on_chain(hash) && self.bodies.body(hash).is_none() => {
                 self.bodies.insert(body);
-                self.tree.hold_body(hash);
+                self.tree.mark_body_in_memory(hash);
             }
-            None if !self.tree.is_on_chain(hash) => self.tree.lose_body(hash),
+            None if !self.tree.is_on_chain(hash) => self.tree.mark_body_not_logged(hash),
             _ => {}
         }
     }
@@ -120,7 +122,7 @@ impl ProofOfWork {
     /// them, followed by bodies of branches that are not being fetched.
     fn evict_bodies(&mut self) {
         let budget = self.config.limits.body_bytes;
-        if !self.bodies.is_over(budget) {
+        if !self.bodies.exceeds_budget(budget) {
             return;
         }
         // Drop a little more than needed, so that the next body does not start this search again.
@@ -129,13 +131,13 @@ impl ProofOfWork {
         for executed_only in [true, false] {
             let candidates: Vec<BlockHash> = self.bodies.order.iter().copied().collect();
             for hash in candidates {
-                if !self.bodies.is_over(budget) {
+                if !self.bodies.exceeds_budget(budget) {
                     break;
                 }
                 let is_logged = self.tree.node(hash).is_none_or(|node| node.logged);
                 if is_logged || !(executed_only || plan.contains(&hash) || self.is_scheduled(hash)) {
                     self.bodies.remove(hash);
-                    self.tree.drop_body(hash);
+                    self.tree.mark_body_evicted(hash);
                 }
             }
         }

@@ -76,7 +76,7 @@ impl ProofOfWork {
     /// Returns the block that should become the tip. That is normally the heaviest block with all bodies
     /// available, or the last downloaded block of a branch that is too large for memory.
     fn choose_tip(&mut self) -> ForkChoiceRank {
-        self.chain.is_streaming_branch |= self.bodies.is_over(self.config.limits.body_bytes);
+        self.chain.is_streaming_branch |= self.bodies.exceeds_budget(self.config.limits.body_bytes);
         if self.chain.is_streaming_branch {
             let wanted = self.tree.heaviest_wanted();
             if let (Some(missing), Some(wanted)) = (self.downloads.first_missing(), wanted)
@@ -180,7 +180,7 @@ impl ProofOfWork {
     pub(super) fn on_executed(&mut self, hash: BlockHash, cx: &mut Cx<'_>) {
         let due = self.chain.in_flight.pop_front();
         assert_eq!(due, Some(hash), "the ledger answers appends in order");
-        self.tree.log_body(hash);
+        self.tree.mark_body_logged(hash);
         self.tree.extend_spine(hash, self.config.limits.recent_blocks);
         let tip = self.tree.tip();
         let height = tip.height;

@@ -24,7 +24,13 @@ impl ProofOfWork {
     }
 
     /// Sends a response that may be long enough to delay this node's own requests to `peer`.
-    pub(super) fn upload(&mut self, peer: Peer, response: Message, bytes: usize, cx: &mut Cx<'_>) {
+    pub(super) fn send_large_response(
+        &mut self,
+        peer: Peer,
+        response: Message,
+        bytes: usize,
+        cx: &mut Cx<'_>,
+    ) {
         if let Some(state) = self.peers.get_mut(&peer) {
             state.transfer.note_upload(bytes, cx.now());
         }

@@ -135,7 +135,7 @@ impl ProofOfWork {
             return;
         }
         self.plan_branch(rank.hash);
-        if self.bodies.is_over(self.config.limits.body_bytes) {
+        if self.bodies.exceeds_budget(self.config.limits.body_bytes) {
             return;
         }
         let limit = self.config.limits.requests;
@@ -212,7 +212,7 @@ impl ProofOfWork {
         let usable = candidates.into_iter().take(SOURCES).filter(|(_, state)| {
             state.expected_rate(now, timeout_ms) >= best_rate / SLOW_PEER_FACTOR
                 && state.transfer.has_capacity(self.config.limits.requests_per_peer)
-                && self.may_send(&state.transfer, hash, now)
+                && self.is_worth_requesting_from(&state.transfer, hash, now)
         });
         let least_busy = usable.min_by_key(|(_, state)| state.transfer.bodies.len());
         least_busy.map_or(BodySource::Later, |(peer, _)| BodySource::Found(peer))
@@ -251,19 +251,19 @@ impl ProofOfWork {
     }
 
     /// True if a request to this peer is worth the share of this node's bandwidth that it takes from the others.
-    fn may_send(&self, candidate: &PeerTransfer, hash: BlockHash, now: Time) -> bool {
+    fn is_worth_requesting_from(&self, candidate: &PeerTransfer, hash: BlockHash, now: Time) -> bool {
         let timeout_ms = self.config.limits.request_timeout_ms;
         let mut sending: Vec<&PeerTransfer> = self.peers.values().map(|state| &state.transfer).collect();
         sending.retain(|other| !other.bodies.is_empty() && !other.is_silent(now, timeout_ms));
         if candidate.bodies.is_empty() && sending.len() >= SOURCES {
             let waited_ms = sending.iter().map(|other| other.waited_ms(now)).min().unwrap_or(0);
-            if !candidate.may_join(&sending, waited_ms, now, timeout_ms) {
+            if !candidate.is_worth_adding(&sending, waited_ms, now, timeout_ms) {
                 return false;
             }
         }
         let Some(age_ms) = self.request_age_ms(hash, now) else { return true };
         sending.retain(|other| other.bodies.contains(&hash));
-        candidate.may_join(&sending, age_ms, now, timeout_ms)
+        candidate.is_worth_adding(&sending, age_ms, now, timeout_ms)
     }
 
     fn request(&mut self, hash: BlockHash, peer: Peer, cx: &mut Cx<'_>) {
@@ -277,7 +277,7 @@ impl ProofOfWork {
     fn suspend_download(&mut self, hash: BlockHash, cx: &mut Cx<'_>) {
         let pause = self.config.limits.request_timeout_ms * RETRY_TIMEOUTS;
         self.downloads.tried.remove(&hash);
-        self.tree.stall(hash);
+        self.tree.suspend_downloads(hash);
         self.timers.set(cx.now().plus_ms(pause), TimerKind::Retry(hash));
     }
 }

@@ -25,7 +25,7 @@ fn header(bytes: &[u8]) -> HashedHeader {
 }
 
 /// Bitcoin's rule, on 2,015 intervals: `old · actual / 1209600` within bounds.
-fn retargeted(old: Target, first: u32, last: u32) -> u32 {
+fn bitcoin_retarget(old: Target, first: u32, last: u32) -> u32 {
     let actual = (i64::from(last) - i64::from(first)).clamp(302_400, 4_838_400) as u64;
     let number = old.to_number() * U256::from(actual) / U256::from(1_209_600);
     Target::at_least_one(number.min(bitcoin_limit().to_number())).to_compact()
@@ -51,7 +51,7 @@ fn pow_1_every_bitcoin_retarget_is_reproduced_in_official_vectors() {
         let next = header(next);
         assert_eq!(next.parent(), last.hash());
         let old = Target::from_compact(first.header().bits).unwrap();
-        let bits = retargeted(old, first.header().time, last.header().time);
+        let bits = bitcoin_retarget(old, first.header().time, last.header().time);
         assert_eq!(bits, next.header().bits, "height {height}");
         retargets += 1;
     }
@@ -73,7 +73,7 @@ fn pow_3_two_real_periods_chain_up_and_pass_the_median_rule_in_official_vectors(
         assert!(window[MEDIAN_SPAN].header().time > median_time(&times));
     }
     let old = Target::from_compact(headers[0].header().bits).unwrap();
-    let bits = retargeted(old, headers[0].header().time, headers[2015].header().time);
+    let bits = bitcoin_retarget(old, headers[0].header().time, headers[2015].header().time);
     assert_eq!(bits, headers[2016].header().bits);
 }
 

@@ -251,7 +251,7 @@ impl ProofOfWork {
                 TimerKind::Tips => self.ask_tips(cx),
                 TimerKind::Deadlines => self.check_deadlines(cx),
                 TimerKind::Sharing => self.poll_for_sharing(cx),
-                TimerKind::Retry(hash) => self.tree.unstall(hash),
+                TimerKind::Retry(hash) => self.tree.resume_downloads(hash),
                 TimerKind::Early => self.admit_due(cx),
                 TimerKind::Template => self.on_template_timer(cx),
             }
@@ -262,7 +262,7 @@ impl ProofOfWork {
     fn after_input(&mut self, cx: &mut Cx<'_>) {
         self.apply_fork_choice(cx);
         self.request_bodies(cx);
-        self.await_sharing(cx);
+        self.update_peer_confirmation_wait(cx);
         self.mine_on_tip(cx);
     }
 
@@ -274,7 +274,7 @@ impl ProofOfWork {
             let is_new = !self.tree.contains(header.hash()) && self.tree.contains(header.parent());
             if is_new && !self.condemned.contains(header.hash()) {
                 self.tree.insert(header, None);
-                self.tree.log_body(header.hash());
+                self.tree.mark_body_logged(header.hash());
             }
         }
     }

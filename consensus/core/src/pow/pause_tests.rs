@@ -85,7 +85,7 @@ fn pow_15_backdated_blocks_that_hide_a_pause_still_lower_the_difficulty_to_its_m
 }
 
 /// Returns a network that counts at most 40 s between blocks, and whose difficulty is far from its floor.
-fn forgiving(recent_blocks: u64) -> Config {
+fn config_with_forgiven_pauses(recent_blocks: u64) -> Config {
     let parameters =
         Parameters { half_life_seconds: 40, ..Parameters::of_new_network(Ordering::Pow, 0x2000_ffff) };
     let limits = Limits { recent_blocks, ..Limits::default() };
@@ -94,7 +94,7 @@ fn forgiving(recent_blocks: u64) -> Config {
 
 #[test]
 fn pow_15_forgiven_pauses_are_tracked_per_branch_in_old_headers_and_across_a_restart() {
-    let config = forgiving(4);
+    let config = config_with_forgiven_pauses(4);
     let mut common = branch(&config, &[], 1, 1_000, 1);
     common.extend(branch(&config, &common, 9, 2, 1));
     let mut paused = common.clone();
@@ -102,18 +102,18 @@ fn pow_15_forgiven_pauses_are_tracked_per_branch_in_old_headers_and_across_a_res
     paused.extend(branch(&config, &paused, 10, 2, 1));
     let history =
         History { chain: paused.iter().map(|body| *body.header().header()).collect(), undone: vec![] };
-    let mut story = Story::restart(config.clone(), Vec::new(), history, &paused);
+    let mut node = TestNode::restart(config.clone(), Vec::new(), history, &paused);
 
     paused.extend(branch(&config, &paused, 1, 2, 1));
-    story.hear(1, Message::NewBlock(paused[21].clone()));
-    assert_eq!(story.tip(), paused[21].hash());
+    node.receive(1, Message::NewBlock(paused[21].clone()));
+    assert_eq!(node.tip(), paused[21].hash());
 
     let steady = branch(&config, &common, 20, 2, 2);
-    steady.iter().for_each(|body| story.hear(2, Message::NewBlock(body.clone())));
-    assert_eq!(story.tip(), steady[19].hash());
-    assert_eq!(story.accused, []);
+    steady.iter().for_each(|body| node.receive(2, Message::NewBlock(body.clone())));
+    assert_eq!(node.tip(), steady[19].hash());
+    assert_eq!(node.accused, []);
 
     let repaying = Config { rules: Rules { counted_gap_seconds: None, ..config.rules }, ..config };
-    story.hear(3, Message::NewBlock(branch(&repaying, &common, 1, 2, 3).remove(0)));
-    assert!(matches!(story.accused[..], [(Peer(3), Fault::Header(HeaderError::WrongBits { .. }))]));
+    node.receive(3, Message::NewBlock(branch(&repaying, &common, 1, 2, 3).remove(0)));
+    assert!(matches!(node.accused[..], [(Peer(3), Fault::Header(HeaderError::WrongBits { .. }))]));
 }

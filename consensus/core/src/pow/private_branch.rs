@@ -76,7 +76,7 @@ impl ProofOfWork {
     }
 
     /// Starts or ends the wait for a peer's confirmation of the newest blocks.
-    pub(super) fn await_sharing(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn update_peer_confirmation_wait(&mut self, cx: &mut Cx<'_>) {
         let tip = self.tree.tip().height;
         let shared = self.sharing.height;
         let is_needed = shared < tip && !self.peers.is_empty();

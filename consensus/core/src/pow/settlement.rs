@@ -206,16 +206,16 @@ impl Settlement {
     /// Returns the heights that the node reports.
     pub fn heights(&self) -> SettledHeights {
         SettledHeights {
-            safe: self.reported(&self.safe),
-            settled: self.reported(&self.settled),
-            settled_by_work: self.by_work(&self.settled),
+            safe: self.reported_height(&self.safe),
+            settled: self.reported_height(&self.settled),
+            settled_by_work: self.height_settled_by_work(&self.settled),
         }
     }
 
     /// Returns the watched heights if a reported height depends on them. The node must store them before it
     /// reports that height, or the height would fall at the next restart.
     pub fn watched(&self) -> Option<WatchedHeights> {
-        let is_needed = |rule| self.reported(rule) > self.by_work(rule);
+        let is_needed = |rule| self.reported_height(rule) > self.height_settled_by_work(rule);
         if !is_needed(&self.safe) && !is_needed(&self.settled) {
             return None;
         }
@@ -224,7 +224,7 @@ impl Settlement {
 
     /// Returns the number of blocks that have the settled depth, but not enough work on top.
     pub fn blocks_lacking_work(&self) -> u64 {
-        self.settled.by_depth(self.tip()) - self.by_work(&self.settled).0
+        self.settled.highest_deep_enough(self.tip()) - self.height_settled_by_work(&self.settled).0
     }
 
     /// Returns the height of the last block.
@@ -248,13 +248,13 @@ impl Settlement {
         }
     }
 
-    fn by_work(&self, rule: &DepthRule) -> Height {
-        Height(if self.needs_work { rule.levels.len() as u64 } else { rule.by_depth(self.tip()) })
+    fn height_settled_by_work(&self, rule: &DepthRule) -> Height {
+        Height(if self.needs_work { rule.levels.len() as u64 } else { rule.highest_deep_enough(self.tip()) })
     }
 
-    fn reported(&self, rule: &DepthRule) -> Height {
-        let by_time = rule.watched_height.min(rule.by_depth(self.tip()));
-        self.by_work(rule).max(Height(by_time))
+    fn reported_height(&self, rule: &DepthRule) -> Height {
+        let by_time = rule.watched_height.min(rule.highest_deep_enough(self.tip()));
+        self.height_settled_by_work(rule).max(Height(by_time))
     }
 
     fn add_totals(&mut self, header: &Header) {
@@ -286,7 +286,7 @@ impl DepthRule {
     }
 
     /// Returns the height of the last block that is deep enough. The tip has depth 1.
-    fn by_depth(&self, tip: u64) -> u64 {
+    fn highest_deep_enough(&self, tip: u64) -> u64 {
         tip.saturating_sub(self.depth - 1)
     }
 
@@ -298,7 +298,7 @@ impl DepthRule {
             work_from(*height) < block_work(*height).0.saturating_mul(U256::from(RECENT_WORK_BLOCKS))
         };
         let window = (self.depth - 1).min(RACING_WINDOW) as usize;
-        for height in self.levels.len() + 1..=self.by_depth(tip as u64) as usize {
+        for height in self.levels.len() + 1..=self.highest_deep_enough(tip as u64) as usize {
             let short_gaps = totals[height + window].short_gaps - totals[height].short_gaps;
             let is_racing = 2 * short_gaps as usize > window && !mutant!("pow-16-level-forgotten");
             let inherited = self.levels.last().map_or(height, |level| *level as usize);
@@ -338,7 +338,7 @@ impl DepthRule {
     }
 
     fn rewind(&mut self, tip: u64) {
-        self.levels.truncate(self.by_depth(tip) as usize);
+        self.levels.truncate(self.highest_deep_enough(tip) as usize);
         // The blocks that replace the reverted ones have not been watched.
         self.watched_height = self.watched_height.min(tip);
         for arrival in &mut self.arrivals {

@@ -2,7 +2,7 @@
 
 use super::*;
 
-impl Story {
+impl TestNode {
     /// Removes and returns the bodies that were requested from `peer`.
     fn take_body_requests(&mut self, peer: u64) -> Vec<BlockHash> {
         let is_request = |(to, message): &mut (Peer, Message)| {
@@ -23,8 +23,8 @@ impl Story {
     fn trickle(&mut self, peer: u64, seconds: u64) {
         for second in 0..seconds {
             let bytes = 4 + second / 15 * 60 * 1_024;
-            self.give(Input::Done(Outcome::Receiving { peer: Peer(peer), bytes }));
-            self.pass_ms(1_000);
+            self.step(Input::Done(Outcome::Receiving { peer: Peer(peer), bytes }));
+            self.advance_ms(1_000);
         }
     }
 
@@ -34,74 +34,74 @@ impl Story {
         for _ in 0..count {
             requests.extend(self.take_body_requests(peer));
             let Some(hash) = requests.pop_front() else { return };
-            self.pass_ms(delay_ms);
-            self.hear(peer, Message::Body(chain.iter().find(|body| body.hash() == hash).unwrap().clone()));
+            self.advance_ms(delay_ms);
+            self.receive(peer, Message::Body(chain.iter().find(|body| body.hash() == hash).unwrap().clone()));
         }
     }
 }
 
 /// Returns a node that has asked peer 1 for the headers of the returned chain.
-fn joiner(limits: Limits) -> (Story, Vec<Body>) {
+fn node_syncing_from_peer(limits: Limits) -> (TestNode, Vec<Body>) {
     let config = config(limits);
-    let chain = easy(&config, &[], 40, 1);
-    let mut story = Story::new(config);
-    story.give(Input::Connected(Peer(1)));
-    story.hear(1, tip_message(&chain));
-    (story, chain)
+    let chain = easy_branch(&config, &[], 40, 1);
+    let mut node = TestNode::new(config);
+    node.step(Input::Connected(Peer(1)));
+    node.receive(1, tip_message(&chain));
+    (node, chain)
 }
 
 #[test]
 fn pow_19_a_response_may_take_minutes_while_it_makes_progress() {
-    let (mut story, chain) = joiner(Limits::default());
-    story.trickle(1, 300);
-    story.hear(1, Message::Headers { headers: headers(&chain) });
-    story.serve(1, &chain, 0, 40);
-    assert_eq!(story.tip(), chain[39].hash());
-    assert_eq!((story.header_requests(), &story.accused[..]), (1, &[][..]));
+    let (mut node, chain) = node_syncing_from_peer(Limits::default());
+    node.trickle(1, 300);
+    node.receive(1, Message::Headers { headers: headers(&chain) });
+    node.serve(1, &chain, 0, 40);
+    assert_eq!(node.tip(), chain[39].hash());
+    assert_eq!((node.header_requests(), &node.accused[..]), (1, &[][..]));
 }
 
 #[test]
 fn pow_19_a_stalled_peer_is_reported_and_its_late_response_is_used() {
-    let (mut story, chain) = joiner(Limits::default());
-    story.pass_ms(31_000);
-    assert_eq!(story.accused, [(Peer(1), Fault::TimedOut(30_000))]);
-    story.hear(1, Message::Headers { headers: headers(&chain) });
-    assert_eq!(story.replica.protocol().sizes()[1], 40);
+    let (mut node, chain) = node_syncing_from_peer(Limits::default());
+    node.advance_ms(31_000);
+    assert_eq!(node.accused, [(Peer(1), Fault::TimedOut(30_000))]);
+    node.receive(1, Message::Headers { headers: headers(&chain) });
+    assert_eq!(node.replica.protocol().sizes()[1], 40);
 }
 
 #[test]
 fn pow_19_other_messages_do_not_keep_a_request_open_for_ever() {
-    let (mut story, _) = joiner(Limits::default());
+    let (mut node, _) = node_syncing_from_peer(Limits::default());
     for second in 0..60 {
-        story.give(Input::Done(Outcome::Receiving { peer: Peer(1), bytes: (1 + second % 4) << 20 }));
-        story.pass_ms(1_000);
+        node.step(Input::Done(Outcome::Receiving { peer: Peer(1), bytes: (1 + second % 4) << 20 }));
+        node.advance_ms(1_000);
     }
-    assert_eq!(story.accused, [(Peer(1), Fault::TimedOut(30_000))]);
+    assert_eq!(node.accused, [(Peer(1), Fault::TimedOut(30_000))]);
 }
 
 #[test]
 fn pow_19_a_lost_request_is_repeated_without_penalty_and_a_duplicate_response_is_ignored() {
-    let (mut story, chain) = joiner(Limits { headers_per_message: 16, ..Limits::default() });
-    story.pass_ms(2_000);
-    story.hear(1, tip_message(&chain));
-    assert_eq!((story.header_requests(), &story.accused[..]), (2, &[][..]));
-    story.hear(1, Message::Headers { headers: headers(&chain[..16]) });
-    story.hear(1, Message::Headers { headers: headers(&chain[..16]) });
-    assert_eq!(story.header_requests(), 3);
+    let (mut node, chain) = node_syncing_from_peer(Limits { headers_per_message: 16, ..Limits::default() });
+    node.advance_ms(2_000);
+    node.receive(1, tip_message(&chain));
+    assert_eq!((node.header_requests(), &node.accused[..]), (2, &[][..]));
+    node.receive(1, Message::Headers { headers: headers(&chain[..16]) });
+    node.receive(1, Message::Headers { headers: headers(&chain[..16]) });
+    assert_eq!(node.header_requests(), 3);
 }
 
 #[test]
 fn pow_19_a_peer_that_trickles_does_not_hold_up_a_faster_one() {
     let height_after_three_seconds = || {
-        let (mut story, chain) = joiner(Limits::default());
-        story.hear(1, Message::Headers { headers: headers(&chain) });
-        story.give(Input::Connected(Peer(2)));
-        story.hear(2, tip_message(&chain));
-        story.serve(2, &chain, 0, 40);
-        story.trickle(1, 3);
-        story.serve(2, &chain, 0, 40);
-        assert_eq!(story.accused, []);
-        story.replica.protocol().tip().height
+        let (mut node, chain) = node_syncing_from_peer(Limits::default());
+        node.receive(1, Message::Headers { headers: headers(&chain) });
+        node.step(Input::Connected(Peer(2)));
+        node.receive(2, tip_message(&chain));
+        node.serve(2, &chain, 0, 40);
+        node.trickle(1, 3);
+        node.serve(2, &chain, 0, 40);
+        assert_eq!(node.accused, []);
+        node.replica.protocol().tip().height
     };
     assert_eq!(height_after_three_seconds(), Height(40));
     #[cfg(feature = "mutants")]
@@ -114,10 +114,10 @@ fn pow_19_a_peer_that_trickles_does_not_hold_up_a_faster_one() {
 #[test]
 fn pow_19_the_number_of_open_requests_follows_the_peers_rate() {
     let open_requests = |delay_ms| {
-        let (mut story, chain) = joiner(Limits::default());
-        story.hear(1, Message::Headers { headers: headers(&chain) });
-        story.serve(1, &chain, delay_ms, 20);
-        story.replica.protocol().sizes()[4]
+        let (mut node, chain) = node_syncing_from_peer(Limits::default());
+        node.receive(1, Message::Headers { headers: headers(&chain) });
+        node.serve(1, &chain, delay_ms, 20);
+        node.replica.protocol().sizes()[4]
     };
     assert_eq!([open_requests(10), open_requests(1_500)], [16, 1]);
 }
@@ -125,12 +125,12 @@ fn pow_19_the_number_of_open_requests_follows_the_peers_rate() {
 #[test]
 fn pow_19_the_future_headers_of_a_fast_clock_are_not_fetched_for_each_of_its_blocks() {
     let config = config(Limits::default());
-    let mut story = Story::new(config.clone());
-    let mut chain = vec![block_at(&config, &[], story.wall().seconds() as u32 + 90)];
-    chain.extend(easy(&config, &chain, 10, 1));
-    story.give(Input::Connected(Peer(1)));
-    story.hear(1, tip_message(&chain[..2]));
-    story.hear(1, Message::Headers { headers: headers(&chain[..2]) });
-    chain[2..].iter().for_each(|body| story.hear(1, Message::NewBlock(body.clone())));
-    assert_eq!(story.header_requests(), 1);
+    let mut node = TestNode::new(config.clone());
+    let mut chain = vec![block_at(&config, &[], node.wall().seconds() as u32 + 90)];
+    chain.extend(easy_branch(&config, &chain, 10, 1));
+    node.step(Input::Connected(Peer(1)));
+    node.receive(1, tip_message(&chain[..2]));
+    node.receive(1, Message::Headers { headers: headers(&chain[..2]) });
+    chain[2..].iter().for_each(|body| node.receive(1, Message::NewBlock(body.clone())));
+    assert_eq!(node.header_requests(), 1);
 }

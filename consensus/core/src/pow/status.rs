@@ -92,7 +92,7 @@ impl ProofOfWork {
             block_hash: tip.block_hash,
             settled: position(self.chain.settled()),
             best_height: Height(self.best_header_height()),
-            waits_for: self.waits_for(),
+            waits_for: self.describe_wait(),
             facts: vec![
                 ("work", tip.work.0.to_string()),
                 ("peers", self.peers.len().to_string()),
@@ -148,7 +148,7 @@ impl ProofOfWork {
         best.and_then(|rank| self.tree.node(rank.hash)).map_or(0, |node| node.height)
     }
 
-    fn waits_for(&self) -> String {
+    fn describe_wait(&self) -> String {
         let height = self.tree.tip().height;
         let best = self.best_header_height();
         if self.chain.is_busy() {

@@ -93,9 +93,10 @@ impl PeerState {
 
     /// Returns the highest rate at which the peer can be expected to respond, in bytes per second.
     pub(super) fn expected_rate(&self, now: Time, timeout_ms: u64) -> u64 {
-        match self.is_busy() {
-            true => self.transfer.current_rate(now, timeout_ms),
-            false => self.transfer.rate().unwrap_or(u64::MAX),
+        if self.is_busy() {
+            self.transfer.current_rate(now, timeout_ms)
+        } else {
+            self.transfer.rate().unwrap_or(u64::MAX)
         }
     }
 }
@@ -210,7 +211,7 @@ impl ProofOfWork {
             (fork + 1..=fork.saturating_add(limit)).map_while(|height| self.tree.chain_header(height));
         let headers: Vec<HashedHeader> = headers.collect();
         let bytes = headers.len() * HEADER_LENGTH;
-        self.upload(from, Message::Headers { headers }, bytes, cx);
+        self.send_large_response(from, Message::Headers { headers }, bytes, cx);
     }
 
     pub(super) fn on_headers(&mut self, from: Peer, headers: &[HashedHeader], cx: &mut Cx<'_>) {
@@ -413,7 +414,7 @@ impl ProofOfWork {
         let running = self.sessions_with_progress(now);
         let waits_ms = running.iter().map(|transfer| transfer.waited_ms(now));
         waits_ms.clone().all(|waited_ms| waited_ms < timeout_ms)
-            || candidate.transfer.may_join(&running, waits_ms.min().unwrap_or(0), now, timeout_ms)
+            || candidate.transfer.is_worth_adding(&running, waits_ms.min().unwrap_or(0), now, timeout_ms)
     }
 
     /// True if a peer's advertised tip has more work than every known block.

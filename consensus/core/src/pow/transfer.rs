@@ -180,7 +180,13 @@ impl PeerTransfer {
     /// If this node's own link is the bottleneck, every further peer only slows the others down, until all of
     /// them stall. A peer is therefore added only if it is known to be much faster, or after a wait that grows
     /// with the number of peers.
-    pub(super) fn may_join(&self, sending: &[&Self], waited_ms: u64, now: Time, timeout_ms: u64) -> bool {
+    pub(super) fn is_worth_adding(
+        &self,
+        sending: &[&Self],
+        waited_ms: u64,
+        now: Time,
+        timeout_ms: u64,
+    ) -> bool {
         let Some(others) = sending.len().checked_sub(1) else { return true };
         let rates = sending.iter().map(|other| other.current_rate(now, timeout_ms));
         let total = rates.fold(0, u64::saturating_add);

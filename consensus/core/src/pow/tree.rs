@@ -118,7 +118,7 @@ impl HeaderTree {
         for header in &chain[deep..] {
             let header = HashedHeader::new(*header);
             tree.insert(header, None);
-            tree.log_body(header.hash());
+            tree.mark_body_logged(header.hash());
             tree.extend_spine(header.hash(), u64::MAX);
         }
         tree
@@ -287,29 +287,29 @@ impl HeaderTree {
     }
 
     /// Notes that the body is in memory.
-    pub(super) fn hold_body(&mut self, hash: BlockHash) {
+    pub(super) fn mark_body_in_memory(&mut self, hash: BlockHash) {
         let Some(node) = self.nodes.get_mut(&hash) else { return };
         node.held = true;
-        self.unstall(hash);
+        self.resume_downloads(hash);
         self.mark_complete(hash);
     }
 
     /// Notes that the body is durable in the block log.
-    pub(super) fn log_body(&mut self, hash: BlockHash) {
+    pub(super) fn mark_body_logged(&mut self, hash: BlockHash) {
         let Some(node) = self.nodes.get_mut(&hash) else { return };
         node.logged = true;
         self.mark_complete(hash);
     }
 
     /// Notes that the body is no longer in memory.
-    pub(super) fn drop_body(&mut self, hash: BlockHash) {
+    pub(super) fn mark_body_evicted(&mut self, hash: BlockHash) {
         let Some(node) = self.nodes.get_mut(&hash) else { return };
         node.held = false;
         self.mark_incomplete_if_body_is_missing(hash);
     }
 
     /// Notes that the block log does not have the body.
-    pub(super) fn lose_body(&mut self, hash: BlockHash) {
+    pub(super) fn mark_body_not_logged(&mut self, hash: BlockHash) {
         let Some(node) = self.nodes.get_mut(&hash) else { return };
         node.logged = false;
         self.mark_incomplete_if_body_is_missing(hash);
@@ -352,7 +352,7 @@ impl HeaderTree {
     }
 
     /// Suspends the download of a block's body, and of its descendants' bodies.
-    pub(super) fn stall(&mut self, hash: BlockHash) {
+    pub(super) fn suspend_downloads(&mut self, hash: BlockHash) {
         for hash in self.subtree(hash) {
             let Some(node) = self.nodes.get_mut(&hash) else { continue };
             node.stalled = true;
@@ -361,7 +361,7 @@ impl HeaderTree {
     }
 
     /// Allows requests for the block's body again.
-    pub(super) fn unstall(&mut self, hash: BlockHash) {
+    pub(super) fn resume_downloads(&mut self, hash: BlockHash) {
         if self.nodes.get(&hash).is_none_or(|node| !node.stalled) {
             return;
         }

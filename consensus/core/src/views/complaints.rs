@@ -44,16 +44,17 @@ pub(crate) struct ComplaintTracker {
 }
 
 impl ComplaintTracker {
-    pub(crate) fn hear(&mut self, from: MemberIndex, view: View, now: Time) {
+    pub(crate) fn record_complaint(&mut self, from: MemberIndex, view: View, now: Time) {
         let known = self.received.entry(from).or_insert((view, now));
         *known = (view, now).max(*known);
     }
 
     pub(crate) fn record_status(&mut self, from: MemberIndex, sync_status: ViewStatus) {
-        match sync_status.is_active {
-            true => self.active_views.insert(from, sync_status.view),
-            false => self.active_views.remove(&from),
-        };
+        if sync_status.is_active {
+            self.active_views.insert(from, sync_status.view);
+        } else {
+            self.active_views.remove(&from);
+        }
     }
 
     /// True if a quorum is still active in a view below `view`, so that `view` will not begin soon.
@@ -107,7 +108,7 @@ impl ComplaintTracker {
             self.last_sent = None;
             return ComplaintAction::Leave;
         }
-        let pause_ms = (limits.pulse_ms() / 4).max(1);
+        let pause_ms = (limits.base_interval_ms() / 4).max(1);
         let next = self.last_sent.filter(|(of, _)| *of == view).map(|(_, at)| at.plus_ms(pause_ms));
         if next.is_some_and(|next| next > now) {
             self.due = next;

@@ -41,20 +41,20 @@ impl<P: Phase, C: Carried> From<&NewView<P, C>> for SignedStatement {
 /// Whether two votes contradict each other.
 pub fn is_double<P: Phase>(first: &Vote<P>, second: &Vote<P>) -> bool {
     let is_same_phase = (first.member, first.phase) == (second.member, second.phase);
-    is_same_phase && are_double(first.choice, second.choice)
+    is_same_phase && are_conflicting(first.choice, second.choice)
 }
 
-fn are_double(first: Choice, second: Choice) -> bool {
+fn are_conflicting(first: Choice, second: Choice) -> bool {
     (first.view, first.slot) == (second.view, second.slot) && first.digest != second.digest
 }
 
 /// True if a member's VIEW-CHANGE omits a proposal for which that member had cast its final vote (COMMIT or
 /// ACCEPTED). Such an omission proves that the member is faulty.
 pub fn is_forgotten<P: Phase, C: Carried>(carried: &C, vote: &Vote<P>) -> bool {
-    vote.phase == P::ALL[2] && leaves_out(carried, vote.choice)
+    vote.phase == P::ALL[2] && omits_vote(carried, vote.choice)
 }
 
-fn leaves_out<C: Carried>(carried: &C, voted: Choice) -> bool {
+fn omits_vote<C: Carried>(carried: &C, voted: Choice) -> bool {
     let keeps = |choice: Choice| choice.slot == voted.slot && (choice.view > voted.view || choice == voted);
     voted.view < carried.view() && voted.slot > carried.stable_slot() && !carried.proven().any(keeps)
 }
@@ -115,7 +115,8 @@ fn double_vote<P: Phase>(evidence: &Evidence, committee: &Committee) -> Option<S
         let first: Choice = read(evidence, &evidence.first, phase.tag(), committee)?;
         let second: Choice = read(evidence, &evidence.second, phase.tag(), committee)?;
         let Choice { view, slot, .. } = first;
-        are_double(first, second).then(|| format!("sent two {phase} votes for slot {slot} of view {view}"))
+        are_conflicting(first, second)
+            .then(|| format!("sent two {phase} votes for slot {slot} of view {view}"))
     })
 }
 
@@ -151,6 +152,6 @@ fn forgotten_vote<P: Phase, C: Carried + DeserializeOwned>(
     let carried: C = read(evidence, &evidence.first, C::VIEW_CHANGE_TAG, committee)?;
     let voted: Choice = read(evidence, &evidence.second, phase.tag(), committee)?;
     let Choice { view, slot, .. } = voted;
-    leaves_out(&carried, voted)
+    omits_vote(&carried, voted)
         .then(|| format!("left its {phase} for slot {slot} of view {view} out of a later view change"))
 }

@@ -118,10 +118,10 @@ impl Config {
 impl Common {
     /// Tells the threads that verify incoming messages which log slots this member still needs votes for.
     /// Called at startup and after each input.
-    pub(crate) fn show_horizon(&self) {
+    pub(crate) fn publish_horizon(&self) {
         let horizon = &self.config.horizon;
-        horizon.above.store(self.floor().0, Ordering::Relaxed);
-        horizon.up_to.store(self.ceiling().0, Ordering::Relaxed);
+        horizon.above.store(self.prune_floor().0, Ordering::Relaxed);
+        horizon.up_to.store(self.highest_buffered_slot().0, Ordering::Relaxed);
     }
 
     /// True if the slot is between the watermarks, so that this member may vote on it.
@@ -133,11 +133,11 @@ impl Common {
     /// True if messages for the slot are kept. The range extends above the high watermark, because members
     /// that have seen a newer checkpoint already vote there.
     pub(crate) fn is_buffered(&self, slot: Slot) -> bool {
-        slot > self.floor() && slot <= self.ceiling()
+        slot > self.prune_floor() && slot <= self.highest_buffered_slot()
     }
 
     /// Returns the highest slot for which messages are kept.
-    fn ceiling(&self) -> Slot {
+    fn highest_buffered_slot(&self) -> Slot {
         let window = self.config.limits.window;
         let above = if mutant!("pbft-5-drop-above-window") { window } else { window.saturating_mul(2) };
         Slot(self.certified().0.saturating_add(above))

@@ -47,7 +47,7 @@ impl ViewTimers {
         self.wanted_until = None;
     }
 
-    pub(crate) fn view_is_wanted(&mut self, limits: &Limits, now: Time) {
+    pub(crate) fn note_view_change_quorum(&mut self, limits: &Limits, now: Time) {
         let until = now.plus_ms(self.timeout_ms(limits));
         self.wanted_until.get_or_insert(until);
     }
@@ -63,7 +63,7 @@ impl ViewTimers {
         }
     }
 
-    pub(crate) fn certificate_came(&mut self, now: Time) {
+    pub(crate) fn note_certificate(&mut self, now: Time) {
         self.certified_at = now;
     }
 
@@ -95,7 +95,7 @@ impl Common {
         let timeout_ms = timers.timeout_ms(&self.config.limits);
         let progress = self.progress_deadline(timeout_ms);
         let time_limit = self.suspicion_deadline(timers);
-        let turn = self.end_of_turn(timers);
+        let turn = self.max_transaction_wait_deadline(timers);
         let certificate = self.certificate_deadline(timers);
         [timers.wanted_until, progress, time_limit, turn, certificate].into_iter().flatten().min()
     }
@@ -109,13 +109,13 @@ impl Common {
             return None;
         }
         let timeout_ms = timers.timeout_ms(&self.config.limits).saturating_mul(TIMEOUT_FACTOR);
-        self.turn_deadline(timeout_ms, self.progress.leader_began())
+        self.next_sender_deadline(timeout_ms, self.progress.leader_began())
     }
 
     /// Returns when the oldest pending transaction reaches the maximum wait under one primary (PBFT-26).
     /// Nothing pauses this timer, so a primary that serves just enough transactions to evade the other timers
     /// stays in charge only for a bounded time.
-    fn end_of_turn(&self, timers: &ViewTimers) -> Option<Time> {
+    fn max_transaction_wait_deadline(&self, timers: &ViewTimers) -> Option<Time> {
         if !self.may_blame_leader() || mutant!("pbft-26-endless-turn") {
             return None;
         }

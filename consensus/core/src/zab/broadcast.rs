@@ -235,7 +235,7 @@ impl Zab {
         }
         let me = self.common.me();
         let now = cx.now();
-        let silence_limit_ms = self.timers.silence_ms(self.common.limits()).saturating_mul(2);
+        let silence_limit_ms = self.timers.max_leader_silence_ms(self.common.limits()).saturating_mul(2);
         let ZabRole::Leading(leading) = &mut self.role else { return };
         let mut active_voters = 0;
         for (member, follower) in &mut leading.followers {

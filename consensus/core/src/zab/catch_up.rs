@@ -77,7 +77,7 @@ impl Zab {
 
     /// Detects final blocks that this member has not stored and cannot rebuild from its Zab log. Returns the
     /// finality certificate of the block up to which it must download from peers.
-    pub(super) fn lost_blocks(&self) -> Option<&Certificate> {
+    pub(super) fn unrecoverable_blocks_certificate(&self) -> Option<&Certificate> {
         let next = Slot(self.common.delivered.0 + 1);
         let settled = self.settled.as_ref().filter(|settled| settled.slot() >= next)?;
         let body = self.log.get(next).and_then(|entry| self.common.bodies.get(entry.digest));
@@ -104,6 +104,6 @@ impl Zab {
             has_looked_for_long && (!self.is_downloading(now) || mutant!("gen-15-fetch-beside-download"));
         let is_alone = !self.common.votes() || (is_left_behind && !mutant!("zab-left-behind"));
         let newest = if is_alone { self.common.attestations.newest() } else { None };
-        snap.filter(is_missing).or(self.lost_blocks()).or(newest.filter(is_missing))
+        snap.filter(is_missing).or(self.unrecoverable_blocks_certificate()).or(newest.filter(is_missing))
     }
 }

@@ -48,23 +48,23 @@ fn check_history(
     entries: &[Entry],
 ) -> Result<(), Fault> {
     if entries.len() > ENTRIES_LIMIT {
-        return Err(Fault::wrong("history", "it is longer than any log"));
+        return Err(Fault::malformed("history", "it is longer than any log"));
     }
     if let Basis::Snap { point, certificate } = basis {
         certificate.verify(committee)?;
         if certificate.slot() != point.slot {
-            return Err(Fault::wrong("history", "its certificate is of another slot"));
+            return Err(Fault::malformed("history", "its certificate is of another slot"));
         }
     }
     let mut last = basis.point();
     for entry in entries {
         if !last.is_followed_by(entry) {
-            return Err(Fault::wrong("history", "it has a hole"));
+            return Err(Fault::malformed("history", "it has a hole"));
         }
         last = entry.point();
     }
     if last.zxid.epoch > epoch {
-        return Err(Fault::wrong("history", "it is later than its leader"));
+        return Err(Fault::malformed("history", "it is later than its leader"));
     }
     Ok(())
 }

@@ -105,7 +105,12 @@ impl Zab {
 
     /// True if the sender and this member are leader and follower (in either order) in `epoch`. If so,
     /// records that the sender is alive.
-    pub(super) fn shares_epoch(&mut self, from: MemberIndex, epoch: ZabEpoch, cx: &mut Cx<'_>) -> bool {
+    pub(super) fn is_own_leader_or_follower(
+        &mut self,
+        from: MemberIndex,
+        epoch: ZabEpoch,
+        cx: &mut Cx<'_>,
+    ) -> bool {
         match &mut self.role {
             ZabRole::Following(following) if following.leader == from && following.epoch == Some(epoch) => {
                 self.note_leader_message(cx);
@@ -122,7 +127,7 @@ impl Zab {
 
     /// Restarts the leader timeout after a message from the leader.
     fn note_leader_message(&mut self, cx: &mut Cx<'_>) {
-        self.timers.wait_for_leader(self.timers.silence_ms(self.common.limits()), cx);
+        self.timers.wait_for_leader(self.timers.max_leader_silence_ms(self.common.limits()), cx);
     }
 
     pub(super) fn on_ack_epoch(&mut self, from: MemberIndex, counts: bool, state: State, cx: &mut Cx<'_>) {

@@ -57,10 +57,10 @@ impl Zab {
     pub(super) fn request_missing_payloads(&mut self, cx: &mut Cx<'_>) {
         let Some((leader, missing)) = self.missing_entries() else { return };
         for entry in &missing {
-            self.common.bodies.want(entry.digest, entry.slot);
+            self.common.bodies.mark_missing(entry.digest, entry.slot);
         }
         if let Some(download) = &mut self.download {
-            download.retain_requests(|digest| self.common.bodies.wanted_for(*digest).next().is_some());
+            download.retain_requests(|digest| self.common.bodies.slots_waiting_for(*digest).next().is_some());
         }
         if missing.is_empty() {
             self.download.take_if(|download| download.requested.is_empty());
@@ -196,7 +196,7 @@ impl PayloadDownload {
         }
         // A gap of more than two heartbeats means that the link was busy.
         let longest_gap_ms =
-            if mutant!("gen-15-silence-is-loss") { u64::MAX } else { limits.pulse_ms().div_ceil(2) };
+            if mutant!("gen-15-silence-is-loss") { u64::MAX } else { limits.base_interval_ms().div_ceil(2) };
         self.overtaken_ms += silence_ms.min(longest_gap_ms);
         if self.overtaken_ms >= self.timeout_ms(limits) {
             self.requested.clear();

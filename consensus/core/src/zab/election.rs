@@ -87,7 +87,7 @@ impl Zab {
         let ZabRole::Following(FollowerState { is_active: true, is_synced: true, .. }) = self.role else {
             return None;
         };
-        self.common.live_leader_deadline(self.timers.silence_ms(self.common.limits()))
+        self.common.live_leader_deadline(self.timers.max_leader_silence_ms(self.common.limits()))
     }
 
     pub(super) fn give_up_stalled_leader(&mut self, cx: &mut Cx<'_>) {
@@ -185,7 +185,7 @@ impl Zab {
         let now = cx.now();
         let quorum = self.common.quorum();
         // A member that lacks blocks which are no longer in its log must catch up before it can lead.
-        let is_whole = self.common.fetching.is_none() && self.lost_blocks().is_none();
+        let is_whole = self.common.fetching.is_none() && self.unrecoverable_blocks_certificate().is_none();
         let may_lead = is_whole && (!self.common.progress.is_stuck() || mutant!("gen-19-stuck-stands"));
         // The state is that of the durable log (ZAB-2).
         let state = may_lead.then(|| self.state());

@@ -81,7 +81,7 @@ impl Rules for Zab {
     fn compacted_records(&mut self) -> Vec<Record> {
         let base =
             self.settled.clone().map(|certificate| Record::Base { point: self.log.base(), certificate });
-        let settled = self.common.executed.min(self.settled());
+        let settled = self.common.executed.min(self.committed_and_certified());
         let bodies = self.common.bodies.compact_above(settled);
         let bodies = bodies.map(|(slot, payload)| Record::Body { slot, payload });
         let log = self.log.above(Slot(0)).map(Record::Logged);
@@ -111,7 +111,7 @@ impl Rules for Zab {
 
     fn handle_message(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
         self.time_download(from, &message, cx.now());
-        let is_shared = message.epoch().is_some_and(|epoch| self.shares_epoch(from, epoch, cx));
+        let is_shared = message.epoch().is_some_and(|epoch| self.is_own_leader_or_follower(from, epoch, cx));
         match message {
             Message::Vote(vote) => self.on_vote(from, vote, cx),
             Message::FollowerInfo { accepted, votes } => self.on_join(from, accepted, votes, cx),
@@ -120,7 +120,7 @@ impl Rules for Zab {
             Message::Ping { epoch, through } if self.is_still_stalled(from, epoch, through, cx.now()) => {}
             Message::Ping { epoch, through } => self.on_other_leader(from, epoch, through.is_some(), cx),
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
-            Message::Body(body) => drop(self.common.bodies.hold_wanted(body)),
+            Message::Body(body) => drop(self.common.bodies.hold_if_requested(body)),
             Message::Attestation(attestation) => self.count_attestation(attestation, cx),
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
             Message::Standing(sync_status) => {
@@ -148,7 +148,7 @@ impl Rules for Zab {
     }
 
     fn on_blocks_stored(&mut self, _: bool, cx: &mut Cx<'_>) {
-        self.timers.made_progress();
+        self.timers.reset_election_back_off();
         self.on_new_certificate(cx);
     }
 
@@ -157,13 +157,17 @@ impl Rules for Zab {
     fn on_new_certificate(&mut self, _: &mut Cx<'_>) {
         for _ in 0..2 {
             let newest = || self.common.attestations.newest().cloned();
-            let next = self.unsettled.take().or_else(newest).filter(|next| next.slot() > self.settled());
+            let next = self
+                .unsettled
+                .take()
+                .or_else(newest)
+                .filter(|next| next.slot() > self.committed_and_certified());
             match next {
                 Some(next) if next.slot() <= self.committed => self.settled = Some(next),
                 later => self.unsettled = later,
             }
         }
-        let done = self.common.executed.min(self.settled());
+        let done = self.common.executed.min(self.committed_and_certified());
         let floor = Slot(done.0.saturating_sub(self.common.limits().retained_slots));
         if !mutant!("gen-9-log-never-trimmed") {
             self.log.trim(floor);
@@ -182,11 +186,11 @@ impl Rules for Zab {
         self.log_buffered_proposals(cx);
         self.request_missing_payloads(cx);
         if self.common.deliver(cx) {
-            self.timers.made_progress();
+            self.timers.reset_election_back_off();
         }
         self.announce_commit(cx);
         let last = self.log.last().slot;
-        self.common.progress.note_open(last > self.committed, cx.now());
+        self.common.progress.note_undecided_proposals(last > self.committed, cx.now());
         self.give_up_stalled_leader(cx);
         if self.next_zxid().is_some() {
             self.common.request_payload_as_leader(Slot(last.0 + 1), cx);
@@ -296,13 +300,13 @@ impl Zab {
         let last = self.log.last().slot;
         let executed = self.common.executed;
         let is_of_log = !self.has_fetched_blocks && executed <= last;
-        let settled = self.log.base().slot.max(self.settled().min(last));
+        let settled = self.log.base().slot.max(self.committed_and_certified().min(last));
         self.committed = if is_of_log { executed } else { executed.min(settled) };
         self.commit(settled, cx);
     }
 
     /// Returns the last log slot that this member has committed and holds a finality certificate for.
-    pub(super) fn settled(&self) -> Slot {
+    pub(super) fn committed_and_certified(&self) -> Slot {
         self.settled.as_ref().map_or(Slot(0), Certificate::slot)
     }
 

@@ -14,26 +14,26 @@ pub(crate) type Stage = crate::committee::stage::Stage<Zab>;
 impl Stage {
     /// Creates a harness for member `me` of a committee of three.
     pub(crate) fn new(me: usize) -> Self {
-        Self::of(3, me, Limits { window: 12, in_flight: 6, ..Limits::default() })
+        Self::with_members(3, me, Limits { window: 12, in_flight: 6, ..Limits::default() })
     }
 
     /// Makes the member under test a prospective leader: the `followers` vote for it and send CEPOCH. Returns
     /// the new epoch.
-    pub(crate) fn gather(&mut self, followers: &[u8]) -> ZabEpoch {
+    pub(crate) fn start_discovery(&mut self, followers: &[u8]) -> ZabEpoch {
         let me = MemberIndex(self.replica.protocol().common().me().unwrap().0);
         for member in followers {
             let vote = Vote { supports: Some(me), ..Vote::default() };
-            self.hear(*member, Message::Vote(vote));
+            self.receive(*member, Message::Vote(vote));
         }
         for member in followers {
-            self.hear(*member, Message::FollowerInfo { accepted: ZabEpoch(0), votes: true });
+            self.receive(*member, Message::FollowerInfo { accepted: ZabEpoch(0), votes: true });
         }
-        self.begun().unwrap()
+        self.last_new_epoch().unwrap()
     }
 
     /// Returns the epoch in the last NEWEPOCH that the member sent.
-    pub(crate) fn begun(&self) -> Option<ZabEpoch> {
-        self.said.iter().rev().find_map(|(_, message)| match message {
+    pub(crate) fn last_new_epoch(&self) -> Option<ZabEpoch> {
+        self.sent.iter().rev().find_map(|(_, message)| match message {
             Message::NewEpoch { epoch } => Some(*epoch),
             _ => None,
         })
@@ -41,13 +41,13 @@ impl Stage {
 
     /// Makes the member under test an established leader, with `followers` that start from empty histories.
     pub(crate) fn lead(&mut self, followers: &[u8]) -> ZabEpoch {
-        let epoch = self.gather(followers);
+        let epoch = self.start_discovery(followers);
         for member in followers {
-            self.hear(*member, Message::AckEpoch { epoch, counts: true, state: State::default() });
+            self.receive(*member, Message::AckEpoch { epoch, counts: true, state: State::default() });
         }
         let through = self.last().slot;
         for member in followers {
-            self.hear(*member, Message::AckLeader { epoch, through });
+            self.receive(*member, Message::AckLeader { epoch, through });
         }
         epoch
     }
@@ -55,14 +55,14 @@ impl Stage {
     /// Makes the member follow a leader, and delivers the leader's epoch.
     pub(crate) fn follow(&mut self, leader: u8, epoch: u64) {
         let epoch = ZabEpoch(epoch);
-        self.hear(leader, Message::Ping { epoch, through: None });
-        self.hear(leader, Message::NewEpoch { epoch });
+        self.receive(leader, Message::Ping { epoch, through: None });
+        self.receive(leader, Message::NewEpoch { epoch });
     }
 
     /// Makes the member follow a leader, and delivers the leader's history.
-    pub(crate) fn take(&mut self, leader: u8, epoch: u64, basis: Basis, entries: Vec<Entry>) {
+    pub(crate) fn receive_history(&mut self, leader: u8, epoch: u64, basis: Basis, entries: Vec<Entry>) {
         self.follow(leader, epoch);
-        self.hear(leader, Message::NewLeader { epoch: ZabEpoch(epoch), basis, entries });
+        self.receive(leader, Message::NewLeader { epoch: ZabEpoch(epoch), basis, entries });
     }
 
     pub(crate) fn last(&self) -> Point {
@@ -71,7 +71,7 @@ impl Stage {
     }
 
     pub(crate) fn propose(&mut self, leader: u8, entry: Entry, payload: &Payload) {
-        self.hear(leader, Message::Propose { entry, body: Some(payload.clone()) });
+        self.receive(leader, Message::Propose { entry, body: Some(payload.clone()) });
     }
 }
 

@@ -36,7 +36,7 @@ impl Zab {
     /// Checks that this member has not lost the transaction batch of a log entry. True if it still holds the
     /// batch, or no longer needs it because the slot is executed or final.
     pub fn stands_on_body(&self, entry: &Entry) -> bool {
-        entry.slot <= self.common.executed.max(self.settled())
+        entry.slot <= self.common.executed.max(self.committed_and_certified())
             || self.common.bodies.get(entry.digest).is_some()
     }
 
@@ -105,8 +105,8 @@ impl Zab {
             ("failed_attempts", self.timers.failed.to_string()),
             ("timeout_ms", self.timers.timeout_ms(self.common.limits()).to_string()),
         ];
-        let waits_for = self.common.waits_for(self.describe_leader_change());
-        self.common.status::<Self>(waits_for.unwrap_or_else(|| self.waits_for()), own, back_off)
+        let waits_for = self.common.describe_wait(self.describe_leader_change());
+        self.common.status::<Self>(waits_for.unwrap_or_else(|| self.describe_wait()), own, back_off)
     }
 
     /// Describes what election, discovery or synchronisation is waiting for. Returns `None` in the broadcast
@@ -138,7 +138,7 @@ impl Zab {
         })
     }
 
-    fn waits_for(&self) -> String {
+    fn describe_wait(&self) -> String {
         if self.log.last().slot > self.committed {
             return format!("a quorum to acknowledge slot {}", self.committed.0 + 1);
         }

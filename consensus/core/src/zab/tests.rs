@@ -15,8 +15,8 @@ use crate::protocol::Input;
 /// ZooKeeper's published defects that led to these rules. Each has a drill here, which also catches the
 /// mutant with its number.
 macro_rules! zookeeper {
-    ($($(#[$told:meta])* $name:ident: $drill:ident;)*) => {
-        $($(#[$told])* #[test] fn $name() { assert!(drills::$drill()); })*
+    ($($(#[$attribute:meta])* $name:ident: $drill:ident;)*) => {
+        $($(#[$attribute])* #[test] fn $name() { assert!(drills::$drill()); })*
     };
 }
 
@@ -53,11 +53,11 @@ fn zab_6_a_proposal_that_comes_twice_is_logged_once() {
     let first = entry(1, 1, 1, &one);
     stage.follow(0, 1);
     stage.propose(0, first, &one);
-    stage.take(0, 1, Basis::Diff(Point::default()), vec![first]);
+    stage.receive_history(0, 1, Basis::Diff(Point::default()), vec![first]);
     stage.propose(0, first, &one);
     let logged = stage.records.iter().filter(|record| matches!(record, Record::Logged(_))).count();
     assert_eq!((logged, stage.last()), (1, point(1, 1, 1)));
-    stage.hear(0, Message::CommitLeader { epoch: ZabEpoch(1), through: Slot(1) });
+    stage.receive(0, Message::CommitLeader { epoch: ZabEpoch(1), through: Slot(1) });
     assert_eq!(stage.appended.len(), 1);
 }
 
@@ -68,20 +68,20 @@ fn zab_1_a_leader_starts_a_new_epoch_when_its_zxid_counter_runs_out() {
     assert!(zxid(1, 7).is_followed_by(zxid(1, 8)) && zxid(1, 7).is_followed_by(zxid(4, 1)));
     assert!(!zxid(1, 7).is_followed_by(zxid(1, 9)) && !zxid(1, 7).is_followed_by(zxid(2, 2)));
     assert!(!zxid(1, u32::MAX).is_followed_by(zxid(1, 0)) && !zxid(2, 1).is_followed_by(zxid(1, 2)));
-    let mut stage = Stage::of(3, 2, Limits { counter_limit: 2, ..Limits::default() });
+    let mut stage = Stage::with_members(3, 2, Limits { counter_limit: 2, ..Limits::default() });
     let epoch = stage.lead(&[0, 1]);
     for slot in 1..=2 {
-        stage.offer(&body(&slot.to_string()));
-        stage.hear(0, Message::Ack { epoch, through: Slot(slot) });
+        stage.offer_payload(&body(&slot.to_string()));
+        stage.receive(0, Message::Ack { epoch, through: Slot(slot) });
         stage.execute(slot);
     }
     assert!(!stage.replica.protocol().is_leading(), "nothing is left to name the third by");
     let state = State { current: epoch, last: stage.last() };
     let supports = Some(MemberIndex(2));
     let vote = Vote { accepted: epoch, state: Some(state), supports, hears: 2 };
-    stage.hear(0, Message::Vote(vote));
-    stage.hear(0, Message::FollowerInfo { accepted: epoch, votes: true });
-    assert_eq!(stage.begun(), Some(ZabEpoch(epoch.0 + 1)));
+    stage.receive(0, Message::Vote(vote));
+    stage.receive(0, Message::FollowerInfo { accepted: epoch, votes: true });
+    assert_eq!(stage.last_new_epoch(), Some(ZabEpoch(epoch.0 + 1)));
 }
 
 /// ZAB-3: NEWEPOCH is above all epochs that the quorum accepted. A member that accepted a later one refuses
@@ -90,16 +90,18 @@ fn zab_1_a_leader_starts_a_new_epoch_when_its_zxid_counter_runs_out() {
 fn zab_3_a_new_epoch_is_higher_than_every_epoch_that_the_quorum_accepted() {
     let mut stage = Stage::new(2);
     let vote = Vote { supports: Some(MemberIndex(2)), ..Vote::default() };
-    stage.hear(0, Message::Vote(vote));
-    stage.hear(0, Message::FollowerInfo { accepted: ZabEpoch(7), votes: true });
-    assert_eq!(stage.begun(), Some(ZabEpoch(8)));
+    stage.receive(0, Message::Vote(vote));
+    stage.receive(0, Message::FollowerInfo { accepted: ZabEpoch(7), votes: true });
+    assert_eq!(stage.last_new_epoch(), Some(ZabEpoch(8)));
     let mut other = Stage::new(1);
     other.follow(0, 9);
-    other.pass_ms(5_000);
-    other.take_said();
-    other.hear(2, Message::Ping { epoch: ZabEpoch(5), through: Some(Slot(0)) });
-    assert!(other.has_said(|said| *said == Message::FollowerInfo { accepted: ZabEpoch(9), votes: true }));
-    assert!(!other.has_said(|said| matches!(said, Message::AckEpoch { .. })));
+    other.advance_ms(5_000);
+    other.take_sent();
+    other.receive(2, Message::Ping { epoch: ZabEpoch(5), through: Some(Slot(0)) });
+    assert!(
+        other.has_sent(|message| *message == Message::FollowerInfo { accepted: ZabEpoch(9), votes: true })
+    );
+    assert!(!other.has_sent(|message| matches!(message, Message::AckEpoch { .. })));
 }
 
 /// ZAB-4, ZAB-8: in one step, a follower cuts off the transactions that the leader lacks, and appends the
@@ -110,14 +112,14 @@ fn zab_4_a_follower_truncates_its_log_and_appends_the_leaders_entries_atomically
     let one = body("one");
     let two = body("two");
     let other = body("other");
-    stage.take(0, 1, Basis::Diff(Point::default()), Vec::new());
+    stage.receive_history(0, 1, Basis::Diff(Point::default()), Vec::new());
     stage.propose(0, entry(1, 1, 1, &one), &one);
     stage.propose(0, entry(1, 2, 2, &two), &two);
-    stage.pass_ms(5_000);
-    stage.hear(2, Message::Body(other.clone()));
-    stage.take(2, 2, Basis::Trunc(point(1, 1, 1)), vec![entry(2, 1, 2, &other)]);
+    stage.advance_ms(5_000);
+    stage.receive(2, Message::Body(other.clone()));
+    stage.receive_history(2, 2, Basis::Trunc(point(1, 1, 1)), vec![entry(2, 1, 2, &other)]);
     assert_eq!(stage.last(), point(1, 2, 2), "its body is awaited, and nothing is cut off before");
-    stage.hear(2, Message::Body(other));
+    stage.receive(2, Message::Body(other));
     assert_eq!(stage.last(), point(2, 1, 2));
     let log = stage.replica.protocol().promises().log;
     let current = ZabEpoch(2);
@@ -130,14 +132,14 @@ fn zab_4_a_follower_truncates_its_log_and_appends_the_leaders_entries_atomically
 #[test]
 fn gen_13_a_compacted_journal_restores_the_same_epochs_and_log() {
     let limits = Limits { journal_bytes: 2_000, window: 12, in_flight: 6, ..Limits::default() };
-    let mut stage = Stage::of(3, 1, limits);
-    stage.take(0, 3, Basis::Diff(Point::default()), Vec::new());
+    let mut stage = Stage::with_members(3, 1, limits);
+    stage.receive_history(0, 3, Basis::Diff(Point::default()), Vec::new());
     for slot in 1..=30u32 {
         let payload = body(&slot.to_string());
         stage.propose(0, entry(3, slot, slot.into(), &payload), &payload);
-        stage.hear(0, Message::CommitLeader { epoch: ZabEpoch(3), through: Slot(slot.into()) });
+        stage.receive(0, Message::CommitLeader { epoch: ZabEpoch(3), through: Slot(slot.into()) });
         stage.execute(slot.into());
-        stage.hear(0, Message::Certified(stage.certificate(slot.into())));
+        stage.receive(0, Message::Certified(stage.certificate(slot.into())));
     }
     assert!(stage.records.len() < 90, "it began anew: {}", stage.records.len());
     let before = stage.replica.protocol().promises();
@@ -153,14 +155,17 @@ fn gen_13_a_compacted_journal_restores_the_same_epochs_and_log() {
 #[test]
 fn a_follower_ignores_election_votes() {
     let mut stage = Stage::new(1);
-    stage.take(0, 1, Basis::Diff(Point::default()), Vec::new());
-    stage.take_said();
+    stage.receive_history(0, 1, Basis::Diff(Point::default()), Vec::new());
+    stage.take_sent();
     let state = Some(State { current: ZabEpoch(9), last: point(9, 9, 9) });
-    stage.hear(2, Message::Vote(Vote { state, hears: 3, ..Vote::default() }));
-    assert_eq!(stage.take_said(), []);
-    assert_eq!(stage.fact("leader"), "none", "it is not established yet");
-    stage.hear(0, Message::CommitLeader { epoch: ZabEpoch(1), through: Slot(0) });
-    assert_eq!((stage.fact("leader"), stage.fact("phase")), ("0".to_owned(), "broadcast".to_owned()));
+    stage.receive(2, Message::Vote(Vote { state, hears: 3, ..Vote::default() }));
+    assert_eq!(stage.take_sent(), []);
+    assert_eq!(stage.status_fact("leader"), "none", "it is not established yet");
+    stage.receive(0, Message::CommitLeader { epoch: ZabEpoch(1), through: Slot(0) });
+    assert_eq!(
+        (stage.status_fact("leader"), stage.status_fact("phase")),
+        ("0".to_owned(), "broadcast".to_owned())
+    );
 }
 
 /// Messages with invalid content are refused before they reach the machine.
@@ -173,14 +178,15 @@ fn messages_out_of_bounds_are_refused() {
         entries,
     };
     let one = body("one");
-    let refused = |message| stage.refuse(0, message);
-    let says = |message, told: &str| assert_eq!(stage.refuse(0, message).to_string(), told);
-    says(Message::NewEpoch { epoch: ZabEpoch(0) }, "uses epoch 0, which no leader has");
+    let refused = |message| stage.expect_rejection(0, message);
+    let assert_fault =
+        |message, expected: &str| assert_eq!(stage.expect_rejection(0, message).to_string(), expected);
+    assert_fault(Message::NewEpoch { epoch: ZabEpoch(0) }, "uses epoch 0, which no leader has");
     let far = ZabEpoch(super::messages::EPOCH_LIMIT + 1);
     let info = Message::FollowerInfo { accepted: far, votes: true };
-    says(info, &format!("uses epoch {far}, which no leader has"));
-    says(history(vec![entry(1, 2, 2, &one)]), "sent a wrong history: it has a hole");
-    says(history(vec![entry(3, 1, 1, &one)]), "sent a wrong history: it is later than its leader");
+    assert_fault(info, &format!("uses epoch {far}, which no leader has"));
+    assert_fault(history(vec![entry(1, 2, 2, &one)]), "sent a wrong history: it has a hole");
+    assert_fault(history(vec![entry(3, 1, 1, &one)]), "sent a wrong history: it is later than its leader");
     let wrong = Message::Propose { entry: entry(1, 1, 1, &one), body: Some(body("other")) };
     assert_eq!(refused(wrong), Fault::WrongBody);
     let bad = body("bad");
@@ -192,17 +198,17 @@ fn messages_out_of_bounds_are_refused() {
 }
 
 fn payload_requests(stage: &mut Stage) -> usize {
-    stage.take_said().iter().filter(|message| matches!(message, Message::AskBody { .. })).count()
+    stage.take_sent().iter().filter(|message| matches!(message, Message::AskBody { .. })).count()
 }
 
 #[test]
 fn a_follower_repeats_its_request_as_soon_as_its_leader_has_reconnected() {
     let mut stage = Stage::new(1);
-    stage.take(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &body("one"))]);
+    stage.receive_history(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &body("one"))]);
     assert_eq!(payload_requests(&mut stage), 1);
     stage.step(Input::Disconnected(MemberIndex(0).peer()));
     assert_eq!(payload_requests(&mut stage), 0);
-    stage.hear(0, Message::Ping { epoch: ZabEpoch(1), through: None });
+    stage.receive(0, Message::Ping { epoch: ZabEpoch(1), through: None });
     assert_eq!(payload_requests(&mut stage), 1);
 }
 
@@ -210,37 +216,37 @@ fn a_follower_repeats_its_request_as_soon_as_its_leader_has_reconnected() {
 fn a_synchronised_follower_keeps_a_payload_that_arrives_after_its_history_has_expired() {
     let mut stage = Stage::new(1);
     let history = vec![entry(1, 1, 1, &body("one"))];
-    stage.take(0, 1, Basis::Diff(Point::default()), Vec::new());
-    stage.take(0, 1, Basis::Diff(Point::default()), history.clone());
+    stage.receive_history(0, 1, Basis::Diff(Point::default()), Vec::new());
+    stage.receive_history(0, 1, Basis::Diff(Point::default()), history.clone());
     for _ in 0..5 {
-        stage.pass_ms(300);
-        stage.hear(0, Message::Ping { epoch: ZabEpoch(1), through: None });
+        stage.advance_ms(300);
+        stage.receive(0, Message::Ping { epoch: ZabEpoch(1), through: None });
     }
-    stage.hear(0, Message::Body(body("one")));
-    stage.take(0, 1, Basis::Diff(Point::default()), history);
+    stage.receive(0, Message::Body(body("one")));
+    stage.receive_history(0, 1, Basis::Diff(Point::default()), history);
     assert_eq!(stage.last(), point(1, 1, 1));
 }
 
 #[test]
 fn a_slow_download_postpones_the_block_fetch_for_as_long_as_it_has_taken() {
     let mut stage = Stage::new(1);
-    stage.take(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &body("one"))]);
-    stage.hear(2, Message::Certified(stage.certificate(1)));
-    stage.pass_ms(10_000);
-    stage.hear(0, Message::Body(body("one")));
-    stage.pass_ms(9_000);
+    stage.receive_history(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &body("one"))]);
+    stage.receive(2, Message::Certified(stage.certificate(1)));
+    stage.advance_ms(10_000);
+    stage.receive(0, Message::Body(body("one")));
+    stage.advance_ms(9_000);
     assert!(stage.jobs.is_empty());
-    stage.pass_ms(2_000);
+    stage.advance_ms(2_000);
     assert!(matches!(stage.jobs[..], [Job::Fetch { .. }]));
 }
 
 #[test]
 fn the_block_fetch_waits_while_the_largest_payload_may_be_crossing_a_slow_link() {
     let mut stage = Stage::new(1);
-    stage.take(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &body("one"))]);
-    stage.hear(2, Message::Certified(stage.certificate(1)));
-    stage.pass_ms(120_000);
+    stage.receive_history(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &body("one"))]);
+    stage.receive(2, Message::Certified(stage.certificate(1)));
+    stage.advance_ms(120_000);
     assert!(stage.jobs.is_empty());
-    stage.pass_ms(40_000);
+    stage.advance_ms(40_000);
     assert!(matches!(stage.jobs[..], [Job::Fetch { .. }]));
 }

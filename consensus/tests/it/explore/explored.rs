@@ -33,7 +33,7 @@ pub(crate) trait Explored: Simulated<Sent: Clone> + Clone {
 
     /// Whether the message can have no effect on this machine any more, as long as the machine keeps its
     /// state.
-    fn is_void(&self, message: &Self::Message) -> bool;
+    fn has_no_effect(&self, message: &Self::Message) -> bool;
 }
 
 /// A durable vote: a quorum of equal ones is a decision.

@@ -25,11 +25,11 @@ use super::verdict::Record;
 pub(crate) const WALL: UnixMillis = UnixMillis(1_000_000);
 
 /// The messages that a member sends, each to one member or to all.
-pub(crate) type Said<P> = Vec<(Option<Peer>, P)>;
+pub(crate) type Outbox<P> = Vec<(Option<Peer>, P)>;
 
 /// An event at a member.
 #[derive(Debug, Clone)]
-pub(crate) enum Happening<M> {
+pub(crate) enum MemberEvent<M> {
     /// It receives a message.
     Hear { from: Peer, message: Verified<M> },
     /// It receives a message that fails its check.
@@ -55,7 +55,7 @@ impl Validity for AnyBytes {
 }
 
 /// The parts of a member that never change.
-pub(crate) struct Fixed<P: Explored> {
+pub(crate) struct MemberSetup<P: Explored> {
     pub(crate) committee: Committee,
     pub(crate) config: P::Config,
     me: MemberIndex,
@@ -63,7 +63,7 @@ pub(crate) struct Fixed<P: Explored> {
     has_payloads: bool,
 }
 
-impl<P: Explored> Fixed<P> {
+impl<P: Explored> MemberSetup<P> {
     pub(crate) fn new(committee: Committee, signer: Signer, bounds: Bounds) -> Self {
         let me = signer.index();
         let slots = bounds.slots;
@@ -110,7 +110,7 @@ impl Journal for Synced {
 
 /// One member's whole state.
 pub(crate) struct Member<P: Explored> {
-    fixed: Arc<Fixed<P>>,
+    fixed: Arc<MemberSetup<P>>,
     replica: Replica<P>,
     /// Its own clock in milliseconds, which counts its timeouts.
     clock_ms: u64,
@@ -155,7 +155,7 @@ impl<P: Explored> Clone for Member<P> {
 
 impl<P: Explored> Member<P> {
     /// Starts it for the first time.
-    pub(crate) fn new(fixed: Arc<Fixed<P>>, power_cuts: u8, said: &mut Said<P::Message>) -> Self {
+    pub(crate) fn new(fixed: Arc<MemberSetup<P>>, power_cuts: u8, outbox: &mut Outbox<P::Message>) -> Self {
         let journal = Synced(FrameNumber(0));
         let replica = Self::recover(&fixed, &[], &[], &journal, 0);
         let mut member = Self {
@@ -173,12 +173,12 @@ impl<P: Explored> Member<P> {
             sent: P::Sent::default(),
             record: Record::default(),
         };
-        member.begin(said);
+        member.begin(outbox);
         member
     }
 
     fn recover(
-        fixed: &Fixed<P>,
+        fixed: &MemberSetup<P>,
         records: &[P::Record],
         blocks: &[Bytes],
         journal: &Synced,
@@ -199,41 +199,41 @@ impl<P: Explored> Member<P> {
     }
 
     /// After every start, transactions wait in its pool.
-    fn begin(&mut self, said: &mut Said<P::Message>) {
+    fn begin(&mut self, outbox: &mut Outbox<P::Message>) {
         let bytes = (0..self.fixed.slots).map(|number| self.fixed.payload(number).bytes().len() as u64).sum();
-        self.carry_out([Input::Demand { oldest_since: None, turn_since: None, bytes }].into(), said);
-        self.demand_memory();
+        self.perform_effects([Input::Demand { oldest_since: None, turn_since: None, bytes }].into(), outbox);
+        self.check_promises_are_remembered();
     }
 
     /// The member after an event, and the messages that it sent.
-    pub(crate) fn after(&self, happening: Happening<P::Message>) -> (Self, Said<P::Message>) {
+    pub(crate) fn after(&self, event: MemberEvent<P::Message>) -> (Self, Outbox<P::Message>) {
         let mut next = self.clone();
-        let mut said = Vec::new();
-        match happening {
-            Happening::Hear { from, message } => {
-                next.carry_out([Input::Message { from, message }].into(), &mut said);
+        let mut outbox = Vec::new();
+        match event {
+            MemberEvent::Hear { from, message } => {
+                next.perform_effects([Input::Message { from, message }].into(), &mut outbox);
             }
-            Happening::Refuse { from, fault } => next.accuse(from, &fault),
-            Happening::Timeout => {
+            MemberEvent::Refuse { from, fault } => next.accuse(from, &fault),
+            MemberEvent::Timeout => {
                 next.clock_ms += 1;
-                next.carry_out([Input::Wake].into(), &mut said);
+                next.perform_effects([Input::Wake].into(), &mut outbox);
             }
-            Happening::JournalSynced => {
+            MemberEvent::JournalSynced => {
                 next.sync_journal();
-                next.carry_out(VecDeque::new(), &mut said);
+                next.perform_effects(VecDeque::new(), &mut outbox);
             }
-            Happening::BlockSynced => {
+            MemberEvent::BlockSynced => {
                 let executed = next.sync_block();
-                next.carry_out(executed.into_iter().collect(), &mut said);
+                next.perform_effects(executed.into_iter().collect(), &mut outbox);
             }
-            Happening::PowerCut => next.lose_power(&mut said),
+            MemberEvent::PowerCut => next.lose_power(&mut outbox),
         }
-        next.demand_memory();
-        (next, said)
+        next.check_promises_are_remembered();
+        (next, outbox)
     }
 
     /// Whether it has a timer that is running.
-    pub(crate) fn waits_for_time(&self) -> bool {
+    pub(crate) fn has_running_timer(&self) -> bool {
         self.replica.wake_at().is_some()
     }
 
@@ -243,7 +243,7 @@ impl<P: Explored> Member<P> {
     }
 
     /// Whether a block is on its way to the disk.
-    pub(crate) fn has_written(&self) -> bool {
+    pub(crate) fn has_unsynced_block(&self) -> bool {
         !self.written.is_empty()
     }
 
@@ -254,23 +254,23 @@ impl<P: Explored> Member<P> {
 
     /// Whether the message can have no effect on it any more, even after a loss of all state that is not
     /// durable.
-    pub(crate) fn is_void(&self, message: &P::Message) -> bool {
-        self.machine().is_void(message)
-            && (self.is_synced_at_once() || self.recovered().protocol().is_void(message))
+    pub(crate) fn has_no_effect(&self, message: &P::Message) -> bool {
+        self.machine().has_no_effect(message)
+            && (self.is_synced_at_once() || self.recovered().protocol().has_no_effect(message))
     }
 
     fn is_synced_at_once(&self) -> bool {
         self.power_cuts == 0
     }
 
-    fn lose_power(&mut self, said: &mut Said<P::Message>) {
+    fn lose_power(&mut self, outbox: &mut Outbox<P::Message>) {
         self.power_cuts -= 1;
         self.writing = None;
         self.written.clear();
         self.offered_before += self.fixed.slots;
         self.offered = self.offered_before;
         self.replica = self.recovered();
-        self.begin(said);
+        self.begin(outbox);
     }
 
     fn recovered(&self) -> Replica<P> {
@@ -279,11 +279,11 @@ impl<P: Explored> Member<P> {
 
     /// Does the work of a driver: writes frames, carries out effects, and passes the resulting inputs to the
     /// replica.
-    fn carry_out(&mut self, mut inputs: VecDeque<Input<P>>, said: &mut Said<P::Message>) {
+    fn perform_effects(&mut self, mut inputs: VecDeque<Input<P>>, outbox: &mut Outbox<P::Message>) {
         loop {
             self.write_frames();
             while let Some(effect) = self.replica.next_effect() {
-                self.act(effect, &mut inputs, said);
+                self.perform_effect(effect, &mut inputs, outbox);
             }
             let Some(input) = inputs.pop_front() else { return };
             self.replica.step(input, Time(0).plus_ms(self.clock_ms), WALL);
@@ -318,10 +318,15 @@ impl<P: Explored> Member<P> {
         Some(Input::Executed { position, block_hash })
     }
 
-    fn act(&mut self, effect: Effect<P>, inputs: &mut VecDeque<Input<P>>, said: &mut Said<P::Message>) {
+    fn perform_effect(
+        &mut self,
+        effect: Effect<P>,
+        inputs: &mut VecDeque<Input<P>>,
+        outbox: &mut Outbox<P::Message>,
+    ) {
         match effect {
-            Effect::Send { to, message } => self.say(Some(to), message, said),
-            Effect::Broadcast(message) => self.say(None, message, said),
+            Effect::Send { to, message } => self.check_and_send(Some(to), message, outbox),
+            Effect::Broadcast(message) => self.check_and_send(None, message, outbox),
             Effect::Append { position, body, .. } => {
                 self.append(position.slot.0, body);
                 if self.is_synced_at_once() {
@@ -352,14 +357,14 @@ impl<P: Explored> Member<P> {
         self.record.broken.get_or_insert(format!("member {peer} is accused: it {fault}"));
     }
 
-    fn say(&mut self, to: Option<Peer>, message: P::Message, said: &mut Said<P::Message>) {
+    fn check_and_send(&mut self, to: Option<Peer>, message: P::Message, outbox: &mut Outbox<P::Message>) {
         // The votes show contradictions between members. This check looks only for contradictions of one
         // member.
         let mut judge = P::Judge::default();
         let broken = judge.said(self.replica.protocol(), &mut self.sent, to, &message, &self.fixed.committee);
         self.record.broken = self.record.broken.take().or(broken.into_iter().next().map(|(_, how)| how));
         if !P::is_left_out(&message) {
-            said.push((to, message));
+            outbox.push((to, message));
         }
     }
 
@@ -387,7 +392,7 @@ impl<P: Explored> Member<P> {
     }
 
     /// Checks that it remembers the promises in its messages.
-    fn demand_memory(&mut self) {
+    fn check_promises_are_remembered(&mut self) {
         if self.record.broken.is_none() {
             let lost = self.replica.protocol().lost_promise(&self.sent);
             self.record.broken = lost.map(|what| format!("it has forgotten {what}"));
@@ -402,21 +407,22 @@ impl<P: Explored> Member<P> {
     /// The hash of all state that affects the member's future: machine, clock, disk, effects that wait for
     /// the journal, and its record. The random generator is left out, because its numbers decide nothing. So
     /// are the numbers of frames, and the journal if no power cut can follow.
-    pub(crate) fn identity(&self) -> B256 {
-        let mut text = Hashed(Sha256::new());
+    pub(crate) fn deduplication_key(&self) -> B256 {
+        let mut text = HashWriter(Sha256::new());
         let Self { clock_ms, power_cuts, blocks, written, offered, sent, record, .. } = self;
         let known = (clock_ms, power_cuts, blocks, written, offered, sent, record);
         write!(text, "{:?} {known:?}", self.machine()).expect("a hash takes all");
         if !self.is_synced_at_once() {
             let frame = self.writing.as_ref().map(|frame| (&frame.records, frame.restates));
-            write!(text, "{:?} {frame:?} {:?}", self.records, self.held_back()).expect("a hash takes all");
+            write!(text, "{:?} {frame:?} {:?}", self.records, self.effects_awaiting_journal())
+                .expect("a hash takes all");
         }
         B256::from_slice(&text.0.finalize())
     }
 
     /// The effects that wait for the journal, by frame, if nothing else happens. In this model, a repeated
     /// message adds nothing, so each frame's effects are a set.
-    fn held_back(&self) -> Vec<(Vec<P::Record>, BTreeSet<String>)> {
+    fn effects_awaiting_journal(&self) -> Vec<(Vec<P::Record>, BTreeSet<String>)> {
         let mut replica = self.replica.clone();
         let mut held = Vec::new();
         let mut through = self.writing.as_ref().map(|frame| frame.number);
@@ -444,9 +450,9 @@ fn hashes(blocks: &[Bytes]) -> Vec<BlockHash> {
 }
 
 /// Text, hashed as it is written.
-struct Hashed(Sha256);
+struct HashWriter(Sha256);
 
-impl Write for Hashed {
+impl Write for HashWriter {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         self.0.update(text.as_bytes());
         Ok(())

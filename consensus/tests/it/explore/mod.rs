@@ -37,7 +37,7 @@
 //!   mutants.
 //! - A member that will not lose power syncs at once. To the other members, a slow disk looks like a slow
 //!   message.
-//! - A message is removed from the network once it can have no effect on its receiver any more (`is_void`).
+//! - A message is removed from the network once it can have no effect on its receiver any more (`has_no_effect`).
 //!   This is checked for the current machine, and for the one that would remain after a power cut.
 //!
 //! States are distinguished by 64-bit hashes (stateright), and members by the SHA-256 of all state that
@@ -71,7 +71,7 @@ fn bounds(timeouts: u8, power_cuts: u8) -> Bounds {
 }
 
 /// The bounds, with the environment's values where it has any.
-fn asked_for(bounds: Bounds) -> Bounds {
+fn with_env_overrides(bounds: Bounds) -> Bounds {
     let asked = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
     Bounds {
         candidates: asked("SYNOD_EXPLORE_CANDIDATES").unwrap_or(bounds.candidates),
@@ -99,13 +99,13 @@ where
     let found = checker.discoveries();
     for (name, happens) in verdict::properties::<P>(bounds) {
         let path = found.get(name).map(|path| path.clone().into_actions()).unwrap_or_default();
-        let story = checker.model().story(&path);
+        let story = checker.model().describe_steps(&path);
         assert_eq!(found.contains_key(name), happens, "{name}; {} steps:\n{story}", path.len());
     }
 }
 
 /// Finds a path to a state that breaks the rule under a mutant. It is a shortest path, or one step longer.
-fn hunt<P: Explored>(bounds: Bounds, mutant: &'static str, rule: &'static str)
+fn assert_mutant_is_found<P: Explored>(bounds: Bounds, mutant: &'static str, rule: &'static str)
 where
     System<P>: Send + Sync,
 {
@@ -115,14 +115,14 @@ where
     let states = checker.unique_state_count();
     let path = checker.discovery(rule).map(|path| path.into_actions());
     let path = path.unwrap_or_else(|| panic!("{mutant} survives {states} states: {rule}"));
-    let story = checker.model().story(&path);
+    let story = checker.model().describe_steps(&path);
     println!("{mutant}: after {} steps ({states} states) it is not so that {rule}:\n{story}", path.len());
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn multi_paxos_is_safe_with_a_power_cut_at_any_point() {
-    explore::<Paxos>(asked_for(bounds(2, 1)));
+    explore::<Paxos>(with_env_overrides(bounds(2, 1)));
 }
 
 #[test]
@@ -150,7 +150,7 @@ fn the_safety_mutants_of_multi_paxos_are_found() {
         ("mpx-2-vote-without-body", PROMISES, 0),
         ("mpx-7-commit-across-ballots", AGREEMENT, 0),
     ] {
-        hunt::<Paxos>(bounds(2, power_cuts), mutant, rule);
+        assert_mutant_is_found::<Paxos>(bounds(2, power_cuts), mutant, rule);
     }
 }
 
@@ -158,7 +158,7 @@ fn the_safety_mutants_of_multi_paxos_are_found() {
 #[test]
 fn the_multi_paxos_mutants_that_need_two_slots_are_found() {
     for (mutant, rule) in [("mpx-3-truncated-promise", ONE_DECISION), ("delivered-out-of-order", MEMORY)] {
-        hunt::<Paxos>(Bounds { slots: 2, candidates: 2, ..bounds(2, 0) }, mutant, rule);
+        assert_mutant_is_found::<Paxos>(Bounds { slots: 2, candidates: 2, ..bounds(2, 0) }, mutant, rule);
     }
 }
 
@@ -166,7 +166,7 @@ fn the_multi_paxos_mutants_that_need_two_slots_are_found() {
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn zab_is_safe_with_up_to_three_timeouts() {
-    explore::<Zab>(asked_for(Bounds { candidates: 2, ..bounds(3, 0) }));
+    explore::<Zab>(with_env_overrides(Bounds { candidates: 2, ..bounds(3, 0) }));
 }
 
 #[test]
@@ -178,7 +178,7 @@ fn the_safety_mutants_of_zab_are_found() {
         ("zab-4646-ack-leader-before-sync", PROMISES, 1, 1),
         ("zab-3911-ack-before-sync", PROMISES, 1, 1),
     ] {
-        hunt::<Zab>(Bounds { candidates: 2, ..bounds(timeouts, power_cuts) }, mutant, rule);
+        assert_mutant_is_found::<Zab>(Bounds { candidates: 2, ..bounds(timeouts, power_cuts) }, mutant, rule);
     }
 }
 
@@ -189,10 +189,10 @@ fn two_proposers(power_cuts: u8) -> Bounds {
 
 #[test]
 fn fast_paxos_is_safe_in_every_collision_of_two_payloads() {
-    explore::<FastPaxos>(asked_for(two_proposers(0)));
+    explore::<FastPaxos>(with_env_overrides(two_proposers(0)));
 }
 
 #[test]
 fn the_safety_mutants_of_fast_paxos_are_found() {
-    hunt::<FastPaxos>(two_proposers(1), "fpx-4-forget-vote", PROMISES);
+    assert_mutant_is_found::<FastPaxos>(two_proposers(1), "fpx-4-forget-vote", PROMISES);
 }

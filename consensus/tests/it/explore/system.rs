@@ -21,7 +21,7 @@ use synod_consensus::{Peer, Verified};
 use synod_types::{Epoch, Height, SecretKey, mutant};
 
 use super::explored::Explored;
-use super::member::{Fixed, Happening, Member, Said};
+use super::member::{Member, MemberEvent, MemberSetup, Outbox};
 use super::verdict::{
     AGREEMENT, ALL_APPLY, DECISION, GAP, LATER_OTHER, LATER_SAME, MEMORY, ONE_DECISION, PROMISES, Record,
     VALIDITY, Verdict,
@@ -50,7 +50,7 @@ pub(crate) struct State {
     /// Each member, by its number in the table.
     members: Vec<u32>,
     /// The messages in the network, as sorted numbers.
-    said: Vec<u32>,
+    network: Vec<u32>,
     timeouts_left: u8,
 }
 
@@ -66,17 +66,17 @@ pub(crate) enum Action {
 }
 
 /// A message on one link.
-struct Letter<M> {
+struct Envelope<M> {
     from: Peer,
     to: u8,
     text: String,
-    said: M,
+    message: M,
     /// The checked message, `None` if the receiver has no use for it, or the fault that the check found.
     checked: Result<Option<Verified<M>>, String>,
 }
 
 /// A known state of a member, with the known outcomes of its steps.
-struct Known<P: Explored> {
+struct KnownMember<P: Explored> {
     member: Arc<Member<P>>,
     /// The number of its record for the verdict.
     record: u32,
@@ -86,12 +86,12 @@ struct Known<P: Explored> {
 }
 
 struct Tables<P: Explored> {
-    members: Vec<Known<P>>,
+    members: Vec<KnownMember<P>>,
     numbers: BTreeMap<B256, u32>,
     records: BTreeMap<Arc<Record>, u32>,
     verdicts: BTreeMap<Vec<u32>, Verdict>,
-    letters: Vec<Letter<P::Message>>,
-    letter_numbers: BTreeMap<(u8, u8, String), u32>,
+    envelopes: Vec<Envelope<P::Message>>,
+    envelope_numbers: BTreeMap<(u8, u8, String), u32>,
 }
 
 /// The model.
@@ -99,7 +99,7 @@ pub(crate) struct System<P: Explored> {
     bounds: Bounds,
     /// The mutant that is switched on.
     mutant: Option<&'static str>,
-    fixed: Vec<Arc<Fixed<P>>>,
+    fixed: Vec<Arc<MemberSetup<P>>>,
     /// All payloads that may be decided.
     proposals: BTreeSet<Bytes>,
     tables: Mutex<Tables<P>>,
@@ -109,8 +109,8 @@ impl<P: Explored> System<P> {
     pub(crate) fn new(bounds: Bounds, mutant: Option<&'static str>) -> Self {
         let (committee, signers) = committee::<P>(bounds.members);
         let fixed = signers.into_iter();
-        let fixed = fixed.map(|signer| Arc::new(Fixed::new(committee.clone(), signer, bounds)));
-        let fixed: Vec<Arc<Fixed<P>>> = fixed.collect();
+        let fixed = fixed.map(|signer| Arc::new(MemberSetup::new(committee.clone(), signer, bounds)));
+        let fixed: Vec<Arc<MemberSetup<P>>> = fixed.collect();
         let lives = 1 + u64::from(bounds.power_cuts);
         let numbers = || 0..bounds.slots * lives;
         let proposals = fixed.iter().flat_map(|fixed| numbers().map(|number| fixed.payload(number)));
@@ -120,8 +120,8 @@ impl<P: Explored> System<P> {
             numbers: BTreeMap::new(),
             records: BTreeMap::new(),
             verdicts: BTreeMap::new(),
-            letters: Vec::new(),
-            letter_numbers: BTreeMap::new(),
+            envelopes: Vec::new(),
+            envelope_numbers: BTreeMap::new(),
         };
         Self { bounds, mutant, fixed, proposals, tables: Mutex::new(tables) }
     }
@@ -142,17 +142,17 @@ impl<P: Explored> System<P> {
     /// The number of distinct states of single members, and of distinct messages on single links.
     pub(crate) fn parts(&self) -> (usize, usize) {
         let tables = self.tables();
-        (tables.members.len(), tables.letters.len())
+        (tables.members.len(), tables.envelopes.len())
     }
 
     /// Describes the steps, one in each line.
-    pub(crate) fn story(&self, actions: &[Action]) -> String {
+    pub(crate) fn describe_steps(&self, actions: &[Action]) -> String {
         let tables = self.tables();
         let mut story = String::new();
         for action in actions {
             match action {
                 Action::Deliver(number) => {
-                    let Letter { from, to, text, .. } = &tables.letters[*number as usize];
+                    let Envelope { from, to, text, .. } = &tables.envelopes[*number as usize];
                     writeln!(story, "  {from} -> {to}: {text}")
                 }
                 other => writeln!(story, "  {other:?}"),
@@ -162,20 +162,20 @@ impl<P: Explored> System<P> {
         story
     }
 
-    fn intern_said(&self, tables: &mut Tables<P>, at: u8, said: Said<P::Message>) -> Vec<u32> {
+    fn intern_sent(&self, tables: &mut Tables<P>, at: u8, sent: Outbox<P::Message>) -> Vec<u32> {
         let mut numbers = BTreeSet::new();
-        for (to, message) in said {
+        for (to, message) in sent {
             let text = format!("{message:?}");
             for receiver in (0..self.bounds.members).filter(|receiver| *receiver != at) {
                 if to.is_none_or(|to| to == MemberIndex(receiver).peer()) {
-                    numbers.insert(self.intern_letter(tables, at, receiver, &text, &message));
+                    numbers.insert(self.intern_envelope(tables, at, receiver, &text, &message));
                 }
             }
         }
         numbers.into_iter().collect()
     }
 
-    fn intern_letter(
+    fn intern_envelope(
         &self,
         tables: &mut Tables<P>,
         from: u8,
@@ -183,22 +183,27 @@ impl<P: Explored> System<P> {
         text: &str,
         message: &P::Message,
     ) -> u32 {
-        let Tables { letters, letter_numbers, .. } = tables;
-        *letter_numbers.entry((from, to, text.to_owned())).or_insert_with(|| {
+        let Tables { envelopes, envelope_numbers, .. } = tables;
+        *envelope_numbers.entry((from, to, text.to_owned())).or_insert_with(|| {
             let peer = MemberIndex(from).peer();
             let config = &self.fixed[usize::from(to)].config;
-            let said = message.clone();
             let checked = P::awaits(config, message).then(|| P::check(config, peer, message.clone()));
             let checked = checked.transpose().map_err(|fault| fault.to_string());
-            letters.push(Letter { from: peer, to, text: text.to_owned(), said, checked });
-            letters.len() as u32 - 1
+            envelopes.push(Envelope {
+                from: peer,
+                to,
+                text: text.to_owned(),
+                message: message.clone(),
+                checked,
+            });
+            envelopes.len() as u32 - 1
         })
     }
 
     /// The member that an action affects.
-    fn object(&self, tables: &Tables<P>, action: Action) -> u8 {
+    fn affected_member(&self, tables: &Tables<P>, action: Action) -> u8 {
         match action {
-            Action::Deliver(number) => tables.letters[number as usize].to,
+            Action::Deliver(number) => tables.envelopes[number as usize].to,
             Action::Timeout(at)
             | Action::JournalSynced(at)
             | Action::BlockSynced(at)
@@ -213,23 +218,23 @@ impl<P: Explored> System<P> {
         if let Some(outcome) = known.after.get(&action) {
             return Some(outcome.clone());
         }
-        let happening = match action {
-            Action::Deliver(letter) => {
-                let Letter { from, checked, .. } = &tables.letters[letter as usize];
+        let event = match action {
+            Action::Deliver(envelope) => {
+                let Envelope { from, checked, .. } = &tables.envelopes[envelope as usize];
                 match checked {
-                    Ok(message) => Happening::Hear { from: *from, message: message.clone()? },
-                    Err(fault) => Happening::Refuse { from: *from, fault: fault.clone() },
+                    Ok(message) => MemberEvent::Hear { from: *from, message: message.clone()? },
+                    Err(fault) => MemberEvent::Refuse { from: *from, fault: fault.clone() },
                 }
             }
-            Action::Timeout(_) => Happening::Timeout,
-            Action::JournalSynced(_) => Happening::JournalSynced,
-            Action::BlockSynced(_) => Happening::BlockSynced,
-            Action::PowerCut(_) => Happening::PowerCut,
+            Action::Timeout(_) => MemberEvent::Timeout,
+            Action::JournalSynced(_) => MemberEvent::JournalSynced,
+            Action::BlockSynced(_) => MemberEvent::BlockSynced,
+            Action::PowerCut(_) => MemberEvent::PowerCut,
         };
-        let at = self.object(tables, action);
+        let at = self.affected_member(tables, action);
         let member = Arc::clone(&known.member);
-        let (next, said) = self.with_mutant(|| member.after(happening));
-        let outcome = (tables.intern_member(next), self.intern_said(tables, at, said));
+        let (next, sent) = self.with_mutant(|| member.after(event));
+        let outcome = (tables.intern_member(next), self.intern_sent(tables, at, sent));
         tables.members[number as usize].after.insert(action, outcome.clone());
         Some(outcome)
     }
@@ -254,20 +259,22 @@ impl<P: Explored> System<P> {
 impl<P: Explored> Tables<P> {
     fn intern_member(&mut self, member: Member<P>) -> u32 {
         let Self { members, numbers, records, .. } = self;
-        *numbers.entry(member.identity()).or_insert_with(|| {
+        *numbers.entry(member.deduplication_key()).or_insert_with(|| {
             let length = records.len() as u32;
             let record = *records.entry(Arc::new(member.record.clone())).or_insert(length);
             let after = BTreeMap::new();
             let is_void = BTreeMap::new();
-            members.push(Known { member: Arc::new(member), record, after, is_void });
+            members.push(KnownMember { member: Arc::new(member), record, after, is_void });
             members.len() as u32 - 1
         })
     }
 
-    fn is_void(&mut self, member: u32, letter: u32) -> bool {
-        let Self { members, letters, .. } = self;
-        let Known { member, is_void, .. } = &mut members[member as usize];
-        *is_void.entry(letter).or_insert_with(|| member.is_void(&letters[letter as usize].said))
+    fn has_no_effect(&mut self, member: u32, envelope: u32) -> bool {
+        let Self { members, envelopes, .. } = self;
+        let KnownMember { member, is_void, .. } = &mut members[member as usize];
+        *is_void
+            .entry(envelope)
+            .or_insert_with(|| member.has_no_effect(&envelopes[envelope as usize].message))
     }
 }
 
@@ -283,13 +290,13 @@ impl<P: Explored> Model for System<P> {
             let mut members = Vec::new();
             let mut everything = BTreeSet::new();
             for (at, (fixed, cuts)) in (0..).zip(self.fixed.iter().zip(cuts)) {
-                let mut said = Said::new();
-                let member = self.with_mutant(|| Member::new(Arc::clone(fixed), cuts, &mut said));
+                let mut sent = Outbox::new();
+                let member = self.with_mutant(|| Member::new(Arc::clone(fixed), cuts, &mut sent));
                 members.push(tables.intern_member(member));
-                everything.extend(self.intern_said(&mut tables, at, said));
+                everything.extend(self.intern_sent(&mut tables, at, sent));
             }
-            let said = everything.into_iter().collect();
-            states.push(State { members, said, timeouts_left: self.bounds.timeouts });
+            let network = everything.into_iter().collect();
+            states.push(State { members, network, timeouts_left: self.bounds.timeouts });
         }
         states
     }
@@ -301,17 +308,17 @@ impl<P: Explored> Model for System<P> {
             if member.is_writing() {
                 actions.push(Action::JournalSynced(at));
             }
-            if member.has_written() {
+            if member.has_unsynced_block() {
                 actions.push(Action::BlockSynced(at));
             }
-            if at < self.bounds.candidates && state.timeouts_left > 0 && member.waits_for_time() {
+            if at < self.bounds.candidates && state.timeouts_left > 0 && member.has_running_timer() {
                 actions.push(Action::Timeout(at));
             }
             if member.may_lose_power() {
                 actions.push(Action::PowerCut(at));
             }
         }
-        actions.extend(state.said.iter().map(|letter| Action::Deliver(*letter)));
+        actions.extend(state.network.iter().map(|envelope| Action::Deliver(*envelope)));
     }
 
     fn next_state(&self, state: &State, action: Action) -> Option<State> {
@@ -319,23 +326,23 @@ impl<P: Explored> Model for System<P> {
         let mut next = state.clone();
         let mut at_once = vec![action];
         while let Some(action) = at_once.pop() {
-            let at = usize::from(self.object(&tables, action));
-            let (number, said) = self.outcome(&mut tables, next.members[at], action)?;
+            let at = usize::from(self.affected_member(&tables, action));
+            let (number, sent) = self.outcome(&mut tables, next.members[at], action)?;
             next.members[at] = number;
-            for letter in said {
-                if P::is_heard_at_once(&tables.letters[letter as usize].said) {
-                    at_once.push(Action::Deliver(letter));
+            for envelope in sent {
+                if P::is_heard_at_once(&tables.envelopes[envelope as usize].message) {
+                    at_once.push(Action::Deliver(envelope));
                 } else {
-                    next.said.push(letter);
+                    next.network.push(envelope);
                 }
             }
         }
-        next.said.sort_unstable();
-        next.said.dedup();
+        next.network.sort_unstable();
+        next.network.dedup();
         let members = &next.members;
-        next.said.retain(|letter| {
-            let to = usize::from(tables.letters[*letter as usize].to);
-            !tables.is_void(members[to], *letter)
+        next.network.retain(|envelope| {
+            let to = usize::from(tables.envelopes[*envelope as usize].to);
+            !tables.has_no_effect(members[to], *envelope)
         });
         if next == *state {
             return None;

@@ -42,7 +42,7 @@ impl Explored for FastPaxos {
         matches!(message, Message::Willing { .. })
     }
 
-    fn is_void(&self, message: &Message) -> bool {
+    fn has_no_effect(&self, message: &Message) -> bool {
         let Promises { promised, voted, .. } = self.promises();
         let is_preparing = || self.status().facts.contains(&("phase", "preparing".to_owned()));
         match message {

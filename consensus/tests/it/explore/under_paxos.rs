@@ -33,7 +33,7 @@ impl Explored for Paxos {
         matches!(message, Message::Willing { .. })
     }
 
-    fn is_void(&self, message: &Message) -> bool {
+    fn has_no_effect(&self, message: &Message) -> bool {
         let Promises { promised, accepted, .. } = self.promises();
         let has_left = |ballot: Ballot, phase: &str| {
             ballot < promised

@@ -43,7 +43,7 @@ impl Explored for Zab {
         matches!(message, Message::Vote(_))
     }
 
-    fn is_void(&self, message: &Message) -> bool {
+    fn has_no_effect(&self, message: &Message) -> bool {
         let kept = self.promises();
         let is_led = |epoch: &ZabEpoch| self.leads() == Some(*epoch);
         match message {

@@ -93,7 +93,7 @@ impl Verdict {
             // The safety theorem: all decisions of a slot, in all ballots, have the same value.
             decides_once: decided
                 .iter()
-                .all(|one| decided.iter().all(|two| one.slot != two.slot || one.value == two.value)),
+                .all(|vote| decided.iter().all(|other| vote.slot != other.slot || vote.value == other.value)),
             // The no-op only fills gaps, so a later slot must exist.
             is_valid: applied.iter().all(|(slot, bodies)| {
                 bodies.iter().all(|body| proposals.contains(*body) || (body.is_empty() && *slot < slots))

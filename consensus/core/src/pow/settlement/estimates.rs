@@ -62,7 +62,7 @@ impl Settlement {
         // Fast blocks double the difficulty in one half-life's worth of blocks. Their work is the rise times that
         // number, divided by ln 2.
         let rising_blocks = self.half_life_seconds * 3 / 2 / self.spacing_seconds.max(1);
-        let deep_height = self.settled.by_depth(self.tip()) as usize;
+        let deep_height = self.settled.highest_deep_enough(self.tip()) as usize;
         let cover = sufficient.saturating_mul(U256::from(self.settled.depth));
         let missing_cover = cover.saturating_sub(self.work_from(deep_height));
         rise.saturating_mul(U256::from(rising_blocks)).saturating_add(missing_cover)

@@ -98,7 +98,7 @@ impl<P: ViewBased> Builder<'_, P> {
         let primary = view.primary(&self.setting.committee);
         let genuine = self.vote(primary, propose, choice);
         let proposals = [
-            (genuine, self.needs(primary, Meaning::of_vote(propose, choice))),
+            (genuine, self.required_statements(primary, Meaning::of_vote(propose, choice))),
             (Vote { signature: INVALID_SIGNATURE, ..genuine }, MessageSet::ZERO),
         ];
         let sets = self.vote_sets(first_vote, choice);
@@ -248,7 +248,7 @@ impl<P: ViewBased> Builder<'_, P> {
         let mut needed = MessageSet::ZERO;
         for &member in members.take(setting.committee.quorum()) {
             signatures.insert(member, self.vote(member, phase, choice).signature);
-            needed |= self.needs(member, Meaning::of_vote(phase, choice));
+            needed |= self.required_statements(member, Meaning::of_vote(phase, choice));
         }
         (Signatures::new(&signatures), needed)
     }
@@ -272,7 +272,7 @@ impl<P: ViewBased> Builder<'_, P> {
             subset.retain(|member, _| signers & (1 << member.0) != 0);
             let mut needed = MessageSet::ZERO;
             for member in subset.keys() {
-                needed |= self.needs(*member, meaning);
+                needed |= self.required_statements(*member, meaning);
             }
             sets.push((Signatures::new(&subset), needed));
             if subset.len() == committee.quorum() || signers == 1 << self.me.0 {
@@ -283,7 +283,7 @@ impl<P: ViewBased> Builder<'_, P> {
     }
 
     /// Returns what must have been signed before the adversary may use `member`'s signature of a statement.
-    fn needs(&mut self, member: MemberIndex, meaning: Meaning) -> MessageSet {
+    fn required_statements(&mut self, member: MemberIndex, meaning: Meaning) -> MessageSet {
         if self.setting.byzantine.contains(&member) {
             return MessageSet::ZERO;
         }

@@ -118,7 +118,7 @@ impl<P: ViewBased> Honest<P> {
     }
 
     /// Takes one step, supplies any payload that the member then lacks, and updates the summary.
-    pub(super) fn take(&mut self, step: Step, shared: &mut Shared<P>) -> Result<(), Violation> {
+    pub(super) fn take_step(&mut self, step: Step, shared: &mut Shared<P>) -> Result<(), Violation> {
         let byzantine = shared.setting.byzantine[0];
         match step {
             Step::Receive(id) => self.receive(id, shared)?,

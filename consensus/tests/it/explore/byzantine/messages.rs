@@ -193,7 +193,7 @@ impl<P: ViewBased> Messages<P> {
     }
 
     /// True if some message in `set` is about `value`.
-    pub(super) fn mention(&self, set: MessageSet, value: Value) -> bool {
+    pub(super) fn any_is_about(&self, set: MessageSet, value: Value) -> bool {
         !(set & self.about[value as usize]).is_zero()
     }
 

@@ -152,17 +152,17 @@ fn random_runs_detect_a_state_that_the_exhaustive_search_missed() {
 
 #[test]
 fn each_checked_invariant_detects_a_mutant() {
-    for hunt in [hunt::<Pbft>, hunt::<Bpcon>] {
-        hunt("gen-1-send-before-persist", ONE_VIEW, 0, Durability);
-        hunt("gen-7-duplicate-signer", ONE_VIEW, 0, Agreement);
+    for assert_found in [assert_mutant_is_found::<Pbft>, assert_mutant_is_found::<Bpcon>] {
+        assert_found("gen-1-send-before-persist", ONE_VIEW, 0, Durability);
+        assert_found("gen-7-duplicate-signer", ONE_VIEW, 0, Agreement);
     }
-    hunt::<Pbft>("pbft-7-carry-nothing", ONE_CHANGE, 0, NoFalseAccusation);
-    hunt::<Bpcon>("bpx-4-carry-nothing", ONE_CHANGE, 0, NoFalseAccusation);
+    assert_mutant_is_found::<Pbft>("pbft-7-carry-nothing", ONE_CHANGE, 0, NoFalseAccusation);
+    assert_mutant_is_found::<Bpcon>("bpx-4-carry-nothing", ONE_CHANGE, 0, NoFalseAccusation);
 }
 
 #[test]
 fn an_early_proposal_that_displaces_a_carried_value_causes_a_fork() {
-    hunt::<Pbft>("pbft-8-early-proposal-wins", ONE_CHANGE, 1, Agreement);
+    assert_mutant_is_found::<Pbft>("pbft-8-early-proposal-wins", ONE_CHANGE, 1, Agreement);
 }
 
 #[test]
@@ -186,7 +186,7 @@ fn the_safety_mutants_of_pbft_are_found() {
         ("pbft-8-verify-o-off", ONE_CHANGE, 1, Agreement),
         ("pbft-16-trust-links", ONE_CHANGE, 0, NoFalseAccusation),
     ] {
-        hunt::<Pbft>(mutant, bounds, byzantine, rule);
+        assert_mutant_is_found::<Pbft>(mutant, bounds, byzantine, rule);
     }
 }
 
@@ -210,7 +210,7 @@ fn the_safety_mutants_of_bpcon_are_found() {
         ("bpx-6-forget-promise", WITH_RESTART, 2, NoFalseAccusation),
         ("pbft-8-lower-view", TWO_CHANGES, 3, Agreement),
     ] {
-        hunt::<Bpcon>(mutant, bounds, byzantine, rule);
+        assert_mutant_is_found::<Bpcon>(mutant, bounds, byzantine, rule);
     }
 }
 
@@ -256,7 +256,7 @@ fn expected_messages(bounds: Bounds) -> Vec<Meaning> {
 }
 
 /// Checks that the first violation under a mutant breaks `rule`, and prints the path to it.
-fn hunt<P: ViewBased>(mutant: &str, bounds: Bounds, byzantine: u8, rule: Rule) {
+fn assert_mutant_is_found<P: ViewBased>(mutant: &str, bounds: Bounds, byzantine: u8, rule: Rule) {
     match mutant::with(mutant, || Search::<P, 3>::new(bounds, &[byzantine]).run()) {
         Ok(states) => panic!("{mutant} survives {states} states of {}", P::NAME),
         Err(violation) => {

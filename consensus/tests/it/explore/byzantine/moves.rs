@@ -273,7 +273,7 @@ impl<P: ViewBased> Moves<P> {
         self.batch_count += 1;
         let mut member = self.member(from).clone();
         for step in batch {
-            if let Err(Violation { rule, description }) = member.take(*step, &mut self.shared) {
+            if let Err(Violation { rule, description }) = member.take_step(*step, &mut self.shared) {
                 let description = format!("{}: {description}", self.describe(member.me, batch));
                 return Err(Violation { rule, description });
             }

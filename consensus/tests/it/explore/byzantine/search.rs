@@ -80,7 +80,7 @@ impl<P: ViewBased, const HONEST: usize> Search<P, HONEST> {
             steps.extend(ids(incoming).into_iter().map(Step::Receive));
             let step = steps[random.below(steps.len() as u64) as usize];
             log.push(self.moves.describe(member.me, &[step]));
-            let outcome = member.take(step, &mut self.moves.shared);
+            let outcome = member.take_step(step, &mut self.moves.shared);
             assert!(outcome.is_ok(), "seed {seed}: {outcome:?} after {log:#?}");
             let mut next = state;
             if member.summary != members[index].summary {
@@ -149,7 +149,7 @@ impl<P: ViewBased, const HONEST: usize> Search<P, HONEST> {
         // The payloads are symmetric, so the first one that an honest member signs is called A.
         let signed = self.signed(state);
         let is_mirrored =
-            shared.messages.mention(signed, Value::B) && !shared.messages.mention(signed, Value::A);
+            shared.messages.any_is_about(signed, Value::B) && !shared.messages.any_is_about(signed, Value::A);
         restarts <= bounds.restarts && !is_mirrored
     }
 
