@@ -28,8 +28,8 @@
 //!   propose.
 //! - BPX-5 `check`: a promise with an invalid proof is rejected. If no promise reports an accepted proposal
 //!   for a slot, the slot is free.
-//! - BPX-6 `change`: a member that has promised a ballot never votes in a lower ballot, even after a restart.
-//! - BPX-7 `change`, `rules`: timers and rotation work as in PBFT (PBFT-12 to 14, 18, 20, 24 to 26). If the
+//! - BPX-6 `ballot_change`: a member that has promised a ballot never votes in a lower ballot, even after a restart.
+//! - BPX-7 `ballot_change`, `rules`: timers and rotation work as in PBFT (PBFT-12 to 14, 18, 20, 24 to 26). If the
 //!   primary does not respond, a member broadcasts its votes, and every member collects them.
 //! - BPX-8: a decision takes five delays and O(n) messages of O(n) bytes. Signatures are not batch-verified,
 //!   because that would need randomness.
@@ -48,14 +48,14 @@
 //! proposal, the echoes, the primary's acceptance, the other acceptances, and the block.
 
 mod agree;
+mod ballot_change;
 mod catch_up;
-mod change;
 mod check;
+mod checkpoint;
 mod config;
 pub mod evidence;
 pub mod messages;
 mod rules;
-mod settle;
 mod slots;
 #[cfg(any(test, feature = "mutants"))]
 pub(crate) mod stage;

@@ -20,8 +20,6 @@ pub(crate) mod censorship;
 pub mod certificate;
 pub mod common;
 pub mod config;
-#[cfg(test)]
-mod delays;
 pub(crate) mod delivery;
 mod dissent;
 pub mod fault;
@@ -29,6 +27,8 @@ pub mod footprint;
 pub(crate) mod in_flight;
 pub mod interface;
 pub mod members;
+#[cfg(test)]
+mod message_delay_tests;
 pub mod payload;
 pub(crate) mod progress;
 pub(crate) mod proposing;
@@ -61,6 +61,6 @@ pub use synod_types::committee::{EpochRecord, FaultModel, Member, QuorumError, Q
 pub use timeout::{Measurements, Reach};
 
 #[cfg(test)]
-mod last_block;
+mod last_block_tests;
 #[cfg(test)]
 mod tests;

@@ -72,10 +72,10 @@ mod accept;
 mod catch_up;
 mod check;
 mod cuts;
-#[cfg(test)]
-mod explored;
 pub(crate) mod graph;
 pub mod messages;
+#[cfg(test)]
+mod model_check;
 mod propose;
 mod quorums;
 pub(crate) mod recover;
