@@ -166,7 +166,7 @@ mod tests {
 
     /// Checks that the quadratic memory cost is rounded down, and saturates for huge sizes (EVM-1).
     #[test]
-    fn evm_1_memory_costs_three_a_word_and_a_square() {
+    fn evm_1_memory_costs_three_gas_per_word_plus_a_quadratic_term() {
         assert_eq!([0, 1, 22, 23, 32, 1024].map(memory), [0, 3, 66, 70, 98, 5_120]);
         assert_eq!(memory(u64::MAX), u64::MAX);
     }

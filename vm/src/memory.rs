@@ -219,7 +219,7 @@ mod tests {
 
     /// Checks that a callee starts with zeroed memory, and cannot change its caller's memory.
     #[test]
-    fn windows_are_apart() {
+    fn a_callee_starts_with_zeroed_memory_and_cannot_change_its_callers() {
         let mut memory = Memory::default();
         memory.expand(1000, 0, 32).unwrap();
         memory.set_byte(5, 7);

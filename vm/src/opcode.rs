@@ -269,7 +269,7 @@ mod tests {
     /// Checks that the table marks every instruction that is forbidden in a static call, apart from `CALL`
     /// with value (EVM-7).
     #[test]
-    fn evm_7_the_writers_are_marked() {
+    fn evm_7_exactly_the_state_changing_opcodes_are_marked_as_writes() {
         let writers: Vec<_> = TABLE.iter().flatten().filter(|row| row.writes).map(|row| row.name).collect();
         let expected = "SSTORE TSTORE LOG0 LOG1 LOG2 LOG3 LOG4 CREATE CREATE2 SELFDESTRUCT";
         assert_eq!(writers.join(" "), expected);

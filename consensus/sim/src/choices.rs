@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_sequence_of_answers_comes_once() {
+    fn exhaustive_search_visits_every_sequence_of_choices_once() {
         let mut seen = Vec::new();
         // The second question depends on the first answer.
         let runs = Choices::every(100, |choices| {
@@ -93,7 +93,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "more than 7 runs")]
-    fn a_search_that_is_cut_short_fails() {
+    fn exhaustive_search_panics_when_it_exceeds_its_run_limit() {
         Choices::every(7, |choices| {
             choices.one_of(8);
         });

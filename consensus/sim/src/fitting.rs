@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn each_option_that_cannot_apply_is_named_and_left_out() {
+    fn each_inapplicable_option_is_reported_and_adjusted() {
         let pbft = Options::pbft(1);
         let pow = Options::seed(1);
         for (options, told) in [
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_has_no_other_faults_than_those_asked_for() {
+    fn a_run_injects_only_the_requested_faults() {
         for subject in [Subject::Pow, Subject::Pbft, Subject::Paxos] {
             for (seed, faults) in
                 [(1, &[][..]), (1, &[Fault::Delay]), (2, &[Fault::Delay]), (3, &[Fault::Delay])]
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lie_that_is_asked_for_gets_a_liar() {
+    fn requesting_a_byzantine_fault_adds_a_byzantine_member() {
         for seed in 0..4 {
             let report = holding(&Options { blocks: 8, ..only(Subject::Pbft, seed, &[Fault::Twins]) });
             assert_eq!(report.faults, [Fault::Twins], "{}", report.command);
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn the_faults_end_at_the_height_that_was_asked_for() {
+    fn fault_injection_ends_at_the_requested_height() {
         let short = holding(&Options { blocks: 2, ..only(Subject::Paxos, 1, &[]) });
         assert!((2..10).contains(&short.blocks), "{}", short.blocks);
         // An ordinary run's time ends after 120 mined blocks.

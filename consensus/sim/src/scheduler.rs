@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a11_events_come_by_time_and_of_equal_times_as_scheduled() {
+    fn a11_events_are_ordered_by_time_and_then_by_scheduling_order() {
         let mut scheduler = Scheduler::default();
         for (at, name) in [(5, "c"), (1, "a"), (5, "d"), (1, "b")] {
             scheduler.schedule(Time(at), name);

@@ -114,6 +114,6 @@ fn mute() {}
 
 #[test]
 #[should_panic(expected = "the victim does not start: exit status: 0")]
-fn a_victim_that_ends_before_it_is_ready_is_waited_for_and_told_of() {
+fn start_panics_with_the_exit_status_if_the_child_exits_before_it_is_ready() {
     Apart::start("apart::mute");
 }

@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn percentiles_are_places_of_the_order() {
+    fn percentiles_are_taken_by_rank_from_the_sorted_times() {
         let times = (1..=200).rev().map(Duration::from_millis).collect();
         let found = Percentiles::of(times);
         assert_eq!(

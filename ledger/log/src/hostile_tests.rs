@@ -56,8 +56,8 @@ fn rewrite_content(bytes: &[u8]) -> Option<Vec<u8>> {
 }
 
 #[test]
-fn sto_9_hostile_bytes_in_the_logs_are_refused_or_kept_exactly() {
-    alone(module_path!(), "sto_9_hostile_bytes_in_the_logs_are_refused_or_kept_exactly", || {
+fn sto_9_mutated_log_bytes_are_rejected_or_round_trip_exactly() {
+    alone(module_path!(), "sto_9_mutated_log_bytes_are_rejected_or_round_trip_exactly", || {
         let segment = SegmentHeader::new(LogKind::Votes, 3, 1 << 20, Salt([5; 16])).encode().to_vec();
         let frame = FrameHeader::new(FrameNumber(9), Salt([5; 16]), B256::repeat_byte(1), b"payload");
         let marker = Marker::new(7).encode(LogKind::Votes).to_vec();

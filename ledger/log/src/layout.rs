@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_header_with_any_flipped_bit_is_none() {
+    fn a_header_with_any_flipped_bit_fails_to_decode() {
         let segment = SegmentHeader::new(LogKind::Votes, 1, 1 << 20, Salt([1; 16])).encode();
         let frame = FrameHeader::new(FrameNumber(1), Salt([2; 16]), B256::ZERO, b"").encode();
         for bit in 0..8 {

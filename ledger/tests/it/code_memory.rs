@@ -33,7 +33,7 @@ fn copying(passes: usize) -> Bytes {
 }
 
 #[test]
-fn a_transaction_that_no_simulation_finishes_succeeds_in_a_block() {
+fn a_transaction_that_loads_too_much_code_for_a_simulation_still_succeeds_in_a_block() {
     let mut chain = chain();
     let reader = chain.reader();
     let rules = chain.rules().clone();

@@ -170,7 +170,7 @@ fn cry_5_exactly_the_next_nonce_is_included_and_a_failed_transaction_uses_it() {
 
 /// A page covers at most 1,000 blocks and 10,000 events, whatever limit is asked for, and reports where it ended.
 #[test]
-fn rpc_3_a_page_of_events_ends_by_blocks_and_by_events() {
+fn rpc_3_a_page_of_events_is_limited_in_blocks_and_in_events() {
     let folder = tempfile::tempdir().unwrap();
     let mut chain = start(MemoryHistory::default(), &folder.path().join("index"));
     // PUSH2 count, JUMPDEST, an event without topics or data, and one less, until there are none.
@@ -198,7 +198,7 @@ fn rpc_3_a_page_of_events_ends_by_blocks_and_by_events() {
 /// Each block has an event with the topic 7, and one without. The filter asks for an event of another contract with
 /// that topic. The bloom filters of all blocks match, but no block has such an event.
 #[test]
-fn rpc_3_a_page_of_events_ends_by_the_blocks_that_were_read() {
+fn rpc_3_a_page_of_events_is_limited_in_blocks_read_even_if_none_matches() {
     let folder = tempfile::tempdir().unwrap();
     let mut chain = start(MemoryHistory::default(), &folder.path().join("index"));
     let codes = [&[0x60, 7, 0x5f, 0x5f, 0xa1][..], &[0x5f, 0x5f, 0xa0]];
@@ -223,7 +223,7 @@ fn rpc_3_a_page_of_events_ends_by_the_blocks_that_were_read() {
 }
 
 #[test]
-fn rpc_3_questions_are_answered_within_their_bounds() {
+fn rpc_3_read_only_calls_stay_within_their_resource_limits() {
     let folder = tempfile::tempdir().unwrap();
     let mut chain = start(MemoryHistory::default(), &folder.path().join("index"));
     let names = ["store", "revert", "endless", "environment"];
@@ -313,7 +313,7 @@ fn rpc_3_questions_are_answered_within_their_bounds() {
 
 /// A rewind removes code, storage and events, and the other branch has its own.
 #[test]
-fn pow_9_a_rewind_takes_contracts_with_it() {
+fn pow_9_a_rewind_reverts_contract_state() {
     let folder = tempfile::tempdir().unwrap();
     let mut chain = start(MemoryHistory::default(), &folder.path().join("index"));
     let base = block(&mut chain, Vec::new()).0;
@@ -362,7 +362,7 @@ fn written(index: &Path) -> (Vec<Block>, Vec<Entries>, Address) {
 /// POW-14: rewinds deeper than the window, down to the checkpoint and below it. Code and slots are restored from the
 /// checkpoint or from the earlier values, and another branch continues from them.
 #[test]
-fn pow_14_a_rewind_below_the_window_brings_contracts_back() {
+fn pow_14_a_rewind_below_the_in_memory_window_restores_contract_state() {
     for (to, from) in [(37, 36), (36, 36), (9, 9)] {
         let folder = tempfile::tempdir().unwrap();
         let index = folder.path().join("index");

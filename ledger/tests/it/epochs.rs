@@ -118,7 +118,7 @@ fn a_second_change_in_a_block_and_a_repeated_one_have_no_effect() {
 }
 
 #[test]
-fn a_change_pays_its_gas_and_takes_no_money() {
+fn a_committee_change_pays_for_gas_and_fails_if_it_carries_value() {
     let mut chain = begin();
     let change = adding(&chain, 4, &[0, 1, 2]);
     let Transaction::Native(SignedNative { transaction: mut native, .. }) =
@@ -149,7 +149,7 @@ fn a_change_pays_its_gas_and_takes_no_money() {
 }
 
 #[test]
-fn epochs_survive_replays_and_go_with_rewinds() {
+fn an_epoch_change_survives_a_replay_and_is_undone_by_a_rewind() {
     let mut chain = begin();
     let first = record(&chain);
     let change = adding(&chain, 4, &[0, 1, 2]);
@@ -175,7 +175,7 @@ fn epochs_survive_replays_and_go_with_rewinds() {
 }
 
 #[test]
-fn a_checkpoint_holds_the_record() {
+fn the_epoch_record_is_restored_from_a_checkpoint() {
     let folder = tempfile::tempdir().unwrap();
     let open = |log| {
         let index = Some(folder.path().join("index"));
@@ -205,7 +205,7 @@ fn a_checkpoint_holds_the_record() {
 }
 
 #[test]
-fn under_proof_of_work_the_address_is_like_any_other() {
+fn under_proof_of_work_the_committee_address_is_an_ordinary_account() {
     let (mut chain, _) = Ledger::open(genesis(), MemoryHistory::default(), Options::new([1; 32])).unwrap();
     let rules = chain.rules().clone();
     let native = running(&rules, key(1).public(), 0, Some(COMMITTEE_ADDRESS), Vec::new());

@@ -56,7 +56,7 @@ fn build(chain: &mut Chain, transactions: Vec<VerifiedTransaction>) -> (Block, V
 }
 
 #[test]
-fn payments_of_all_kinds_pay_what_they_say_and_are_found_by_their_hash() {
+fn payments_of_every_transaction_type_pay_the_stated_amounts_and_are_found_by_hash() {
     let mut chain = open(true);
     let kinds = [EthereumKind::Legacy, EthereumKind::AccessList, EthereumKind::DynamicFee];
     let to = Some(account(30));
@@ -85,7 +85,7 @@ fn payments_of_all_kinds_pay_what_they_say_and_are_found_by_their_hash() {
 
 /// EIP-2930: a declared slot is paid for, and is warm when the contract reads it.
 #[test]
-fn a_declared_slot_is_paid_for_and_then_warm() {
+fn a_slot_in_the_access_list_is_paid_for_and_then_warm() {
     let mut chain = open(true);
     // PUSH0, SLOAD, STOP
     let creation = EthereumRequest {
@@ -110,7 +110,7 @@ fn a_declared_slot_is_paid_for_and_then_warm() {
 
 /// A network whose genesis does not allow Ethereum transactions refuses them, also in a proposed block.
 #[test]
-fn an_older_network_refuses_them() {
+fn ethereum_transactions_are_rejected_if_the_genesis_does_not_allow_them() {
     let mut new = open(true);
     let mut old = open(false);
     let payment = verified(&new, request(EthereumKind::DynamicFee, 0, Some(account(30))));

@@ -71,7 +71,7 @@ fn check(chain: &Chain, blocks: &[Block]) {
 }
 
 #[test]
-fn a_replay_says_how_far_it_is() {
+fn a_replay_reports_its_progress_after_each_block() {
     let (_folder, index) = folder();
     let blocks = indexed(&index);
     let (told, heard) = std::sync::mpsc::sync_channel(100);
@@ -117,7 +117,7 @@ fn sto_4_an_older_index_catches_up() {
 }
 
 #[test]
-fn sto_4_an_index_newer_than_the_log_is_taken_back() {
+fn sto_4_an_index_newer_than_the_log_is_rolled_back() {
     let (_folder, index) = folder();
     let blocks = indexed(&index);
     let (chain, report) = start(log_of(&blocks[..20]), &index);
@@ -137,12 +137,12 @@ fn start_on_another_branch() -> IndexFound {
 }
 
 #[test]
-fn sto_4_an_index_of_another_branch_is_taken_back_to_the_fork() {
+fn sto_4_an_index_of_another_branch_is_rolled_back_to_the_fork() {
     assert_eq!(start_on_another_branch(), IndexFound::Used { height: Height(10) });
 }
 
 #[test]
-fn sto_4_the_mutant_that_does_not_ask_for_the_branch_dies() {
+fn sto_4_the_mutant_that_skips_the_branch_check_is_detected() {
     let found =
         std::panic::catch_unwind(|| synod_types::mutant::with("sto-4-branch", start_on_another_branch));
     assert_ne!(found.ok(), Some(IndexFound::Used { height: Height(10) }));
@@ -199,7 +199,7 @@ fn sto_4_a_damaged_index_is_moved_aside_or_does_no_harm() {
 }
 
 #[test]
-fn a_folder_that_is_no_index_is_made_again() {
+fn a_directory_without_a_valid_index_is_rebuilt() {
     let (_folder, index) = folder();
     std::fs::create_dir_all(index.join("accounts")).unwrap();
     std::fs::write(index.join("accounts/conf"), b"not sled's").unwrap();
@@ -233,7 +233,7 @@ fn damage_is_reported_before_the_rebuild_begins() {
 
 /// POW-14: a rewind deeper than the window and the checkpoint.
 #[test]
-fn pow_14_a_rewind_below_the_checkpoint_takes_the_index_back() {
+fn pow_14_a_rewind_below_the_checkpoint_rolls_the_index_back() {
     let (_folder, index) = folder();
     let (mut chain, _) = start(MemoryHistory::default(), &index);
     let blocks = extend(&mut chain, 40, 0);
@@ -299,7 +299,7 @@ fn reorganise() {
 }
 
 #[test]
-fn pow_9_the_mutant_that_drops_layers_out_of_order_dies() {
+fn pow_9_the_mutant_that_drops_layers_out_of_order_is_detected() {
     reorganise();
     let died = std::panic::catch_unwind(|| synod_types::mutant::with("pow-9-layer-order", reorganise));
     assert!(died.is_err());

@@ -312,7 +312,7 @@ fn a2_every_program_runs_as_in_revm() {
 }
 
 #[test]
-fn the_machines_mutants_die_in_the_ledger_too() {
+fn the_vms_mutants_are_detected_through_the_ledger() {
     let mutants = [
         "evm-64th-kept-off",
         "evm-warm-set-not-reverted",

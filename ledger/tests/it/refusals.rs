@@ -43,7 +43,7 @@ fn payment(rules: &Rules, nonce: u64) -> VerifiedTransaction {
 }
 
 #[test]
-fn pow_6_a_body_that_is_not_the_headers_blames_the_body_alone() {
+fn pow_6_a_body_that_does_not_match_its_header_is_rejected_without_invalidating_the_header() {
     let mut chain = open();
     let rules = chain.rules().clone();
     let good = build(&mut chain, vec![payment(&rules, 0), payment(&rules, 1)]);
@@ -59,7 +59,7 @@ fn pow_6_a_body_that_is_not_the_headers_blames_the_body_alone() {
 /// If a body does not match its header, the refusal blames the body, not a transaction. One thread checks a small
 /// block, two check a large one.
 #[test]
-fn pow_6_the_body_is_blamed_before_its_transactions() {
+fn pow_6_a_body_mismatch_is_reported_before_an_invalid_transaction() {
     for payments in [2, 300] {
         let mut chain = open();
         let rules = chain.rules().clone();
@@ -105,7 +105,7 @@ fn a2_a_bad_signature_or_an_unchargeable_transaction_makes_a_block_invalid() {
 }
 
 #[test]
-fn every_field_that_a_payload_builds_is_compared() {
+fn a_block_with_any_wrong_derived_field_is_rejected() {
     let mut chain = open();
     let rules = chain.rules().clone();
     let good = build(&mut chain, vec![payment(&rules, 0)]);
@@ -140,7 +140,7 @@ fn every_field_that_a_payload_builds_is_compared() {
 }
 
 #[test]
-fn a_block_elsewhere_is_not_on_the_head() {
+fn a_block_whose_parent_is_not_the_head_is_rejected() {
     let mut chain = open();
     let good = build(&mut chain, Vec::new());
     let mut bad = good.clone();

@@ -181,7 +181,7 @@ fn amendments_without_a_quorum_fail_as_in_releases_that_lack_them() {
 }
 
 #[test]
-fn only_listed_accounts_send_but_anybody_carries_a_quorums_change() {
+fn only_listed_accounts_may_send_but_anybody_may_submit_an_approved_committee_change() {
     let mut chain = open(network(listed()));
     let pay = |from| move |chain: &Chain| call(chain, from, Some(account(9)), []);
     assert!(run(&mut chain, pay(1)).is_ok());
@@ -277,7 +277,7 @@ fn an_account_that_may_not_send_neither_delegates_nor_runs_delegated_code() {
 }
 
 #[test]
-fn without_fees_an_empty_account_sends_whatever_it_offers() {
+fn on_a_free_network_an_empty_account_can_send_whatever_fee_it_offers() {
     let mut genesis = network(Consortium { free: true, ..Consortium::default() });
     genesis.fees.target_gas_per_second = 21_000;
     let mut chain = open(genesis);

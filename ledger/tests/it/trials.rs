@@ -48,7 +48,7 @@ fn words(output: &[u8]) -> Vec<u64> {
 }
 
 #[test]
-fn a_trial_sees_the_next_block_and_the_time_now_but_never_one_before_the_tip() {
+fn a_simulation_sees_the_next_block_and_the_current_time_but_no_time_before_the_tip() {
     let chain = chain();
     let reader = chain.reader();
     let head = chain.head();
@@ -65,7 +65,7 @@ fn a_trial_sees_the_next_block_and_the_time_now_but_never_one_before_the_tip() {
 }
 
 #[test]
-fn the_senders_waiting_transactions_run_first_as_far_as_they_can() {
+fn the_senders_executable_pending_transactions_run_before_the_simulated_call() {
     let chain = chain();
     let reader = chain.reader();
     let now = chain.head().time();
@@ -90,7 +90,7 @@ fn the_senders_waiting_transactions_run_first_as_far_as_they_can() {
 }
 
 #[test]
-fn rpc_3_all_of_a_trial_shares_one_limit_of_gas_and_time() {
+fn rpc_3_pending_transactions_and_the_simulated_call_share_one_gas_and_time_limit() {
     let chain = chain();
     let reader = chain.reader();
     let now = chain.head().time();
@@ -124,7 +124,7 @@ fn rpc_3_all_of_a_trial_shares_one_limit_of_gas_and_time() {
 
 /// Overrides give a call other code, storage, money and another block than the chain has. The chain does not change.
 #[test]
-fn a_trial_sees_its_overrides_and_the_chain_does_not() {
+fn state_overrides_affect_the_simulation_but_not_the_chain() {
     let chain = chain();
     let reader = chain.reader();
     let head = chain.head();

@@ -17,7 +17,7 @@ fn dependents(lock: &str, package: &str) -> Vec<String> {
 }
 
 #[test]
-fn sto_10_what_comes_with_sled_is_excused_by_name_and_comes_with_sled_alone() {
+fn sto_10_each_unmaintained_dependency_has_an_exception_and_is_used_only_by_sled() {
     let lock = text("Cargo.lock");
     let deny = text("deny.toml");
     let excuse = |advisory: &str, package: &str| {

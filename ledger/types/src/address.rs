@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn other_texts_are_no_addresses() {
+    fn malformed_addresses_are_rejected() {
         for text in ["", "0x", "5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed", "0x5aAeb6053F3E", "0xzz", "0x0x00"]
         {
             assert_eq!(parse_address(text), Err(AddressError::Form), "{text}");

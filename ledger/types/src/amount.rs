@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_guessed_or_rounded() {
+    fn malformed_too_precise_or_too_large_amounts_are_rejected() {
         for text in
             ["", ".", "1.", ".5", "1,000", "1e18", "-1", "+1", "0x10", "1 2", "wei", "1.2.3", "1ether"]
         {
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_back() {
+    fn a_formatted_amount_parses_back_to_the_same_value() {
         for wei in [0, 1, 10, SYN - 1, SYN, SYN + 1, 25 * SYN / 2, u128::MAX] {
             let wei = U256::from(wei);
             assert_eq!(parse_amount(&format_syn(wei)), Ok(wei));

@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn pow_6_a_body_of_another_header_is_told_apart() {
+    fn pow_6_a_body_that_belongs_to_another_header_is_detected() {
         assert_eq!(sample().check_body(), Ok(()));
         let mut other = sample();
         other.commitment.extra_nonce += 1;

@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn people_read_hex() {
+    fn bytes_are_hex_strings_in_json_and_round_trip() {
         let text = serde_json::to_string(&sample()).expect("serializes");
         assert!(text.contains("\"0x0101"));
         assert_eq!(serde_json::from_str::<Sample>(&text).expect("reads back"), sample());

@@ -540,7 +540,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quorum_changes_its_committee() {
+    fn a_change_approved_by_a_quorum_yields_the_next_committee() {
         let signed = signed(change(), &[3, 0, 1, 0]);
         let next = verdict(&signed).unwrap();
         assert_eq!((next.epoch, next.base, next.members.len()), (Epoch(3), Height(17), 5));
@@ -550,7 +550,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_a_quorums_will_changes_nothing() {
+    fn a_change_without_a_quorum_of_valid_approvals_is_rejected() {
         let good = signed(change(), &[0, 1, 2]);
         let few = signed(change(), &[0, 2]);
         assert_eq!(verdict(&few), Err(ChangeError::TooFew { approvals: 2, needed: 3 }));
@@ -573,7 +573,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_be_no_committee_does_not_follow() {
+    fn a_change_that_would_yield_an_invalid_committee_is_rejected() {
         let following = |spoil: &dyn Fn(&mut CommitteeChange)| {
             let mut change = change();
             spoil(&mut change);

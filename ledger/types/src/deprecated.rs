@@ -90,7 +90,7 @@ mod tests {
     use crate::{Bytes, Gas, SecretKey, U256};
 
     #[test]
-    fn the_root_of_leaves_is_that_of_their_list() {
+    fn root_of_leaves_equals_list_root_of_the_same_items() {
         for length in 0..6 {
             let items: Vec<[u8; 1]> = (0..length).map(|item| [item]).collect();
             let leaves = items.iter().map(|item| list_leaf(item)).collect();

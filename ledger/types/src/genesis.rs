@@ -457,7 +457,7 @@ mod tests {
     }
 
     #[test]
-    fn a_genesis_that_takes_ethereum_transactions_is_another_network() {
+    fn allowing_ethereum_transactions_changes_the_genesis_hash() {
         let old = sample();
         assert!(!old.to_json().contains("ethereum"), "older nodes read it");
         let new = Genesis { ethereum_transactions: true, ..sample() };
@@ -470,7 +470,7 @@ mod tests {
     }
 
     #[test]
-    fn each_rule_for_contracts_makes_another_network_and_is_left_out_when_absent() {
+    fn each_contract_rule_changes_the_genesis_hash_and_is_omitted_when_unset() {
         let old = Genesis { ethereum_transactions: true, ..sample() };
         for field in ["fork", "unprotected", "contracts", "transaction_gas", "code_bytes"] {
             assert!(!old.to_json().contains(field), "older nodes read it");
@@ -546,7 +546,7 @@ mod tests {
     }
 
     #[test]
-    fn accounts_that_stand_there_twice_and_amounts_without_digits_are_refused_by_name() {
+    fn duplicate_accounts_and_amounts_without_digits_are_rejected_by_name() {
         const ACCOUNT: &str = "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed";
         let read = |entries: &str| {
             let json =
@@ -572,7 +572,7 @@ mod tests {
     }
 
     #[test]
-    fn the_hash_is_over_the_meaning_not_the_text() {
+    fn the_genesis_hash_does_not_depend_on_json_formatting() {
         let text = sample().to_json();
         let compact = serde_json::to_string(&sample()).expect("serializes");
         assert_ne!(text, compact);

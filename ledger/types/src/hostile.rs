@@ -162,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equal_seeds_give_equal_inputs_and_all_kinds_of_them() {
+    fn the_mutator_is_deterministic_and_produces_every_kind_of_input() {
         let samples = [b"a sample of some bytes".to_vec(), vec![7; 100]];
         let inputs = |seed| {
             let mut mutator = Mutator::new(seed);

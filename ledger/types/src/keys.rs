@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn cry_2_the_bytes_tell_as_much_as_the_point() {
+    fn cry_2_checking_a_keys_encoding_agrees_with_checking_its_decompressed_point() {
         let mut points = 0;
         for number in 0..4_000_u32 {
             let key = PublicKey(crate::hash::sha256(&[&number.to_be_bytes()]).0);

@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn twenty_accounts_are_funded_and_the_first_one_never_moves() {
+    fn twenty_accounts_are_funded_and_the_first_has_a_fixed_address() {
         assert_eq!(funded().len(), 20);
         let (name, address) = dev_accounts().swap_remove(0);
         assert_eq!(name, "dev0");

@@ -121,7 +121,7 @@ mod tests {
 
     /// With a clock that advances by a millisecond at each call, a round of 10 ms has ten runs of 1 ms.
     #[test]
-    fn time_is_an_input() {
+    fn timing_uses_the_supplied_clock() {
         let ticks = Cell::new(0);
         let clock = || {
             ticks.set(ticks.get() + 1);
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn twice_and_half_as_fast_are_even() {
+    fn reciprocal_speed_ratios_have_a_geometric_mean_of_one() {
         let mean = geometric_mean(&[2.0, 0.5, 1.0]).unwrap();
         assert!((mean - 1.0).abs() < 1e-9);
         assert_eq!(geometric_mean(&[]), None);
@@ -142,7 +142,7 @@ mod tests {
 
     /// Checks that every benchmark program succeeds, because a revert would measure almost nothing.
     #[test]
-    fn our_programs_succeed() {
+    fn every_benchmark_program_succeeds() {
         for program in super::super::programs() {
             let execution = Vm::new().execute(&program.world, &program.block, &program.transaction).unwrap();
             assert_eq!(execution.status, crate::Status::Success, "{}", program.name);

@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_contract_is_measured_on_inputs_that_it_takes() {
+    fn every_precompile_has_a_benchmark_with_inputs_that_it_accepts() {
         let all = precompiles();
         assert_eq!(all.len(), OSAKA.len() + 2);
         for SlowCalls { name, contract, inputs } in all {

@@ -223,7 +223,7 @@ mod tests {
 
     /// Checks the edge cases of signed division that the Yellow Paper defines (EVM-13).
     #[test]
-    fn evm_13_the_corners_of_signed_division() {
+    fn evm_13_signed_division_edge_cases_follow_the_yellow_paper() {
         assert_eq!(sdiv(&MIN, &word(-1)), MIN);
         assert_eq!(sdiv(&word(-7), &word(2)), word(-3));
         assert_eq!(smod(&word(-7), &word(2)), word(-1));
@@ -236,7 +236,7 @@ mod tests {
 
     /// EVM-13: modular sums and products are not cut to 256 bits first.
     #[test]
-    fn evm_13_modular_arithmetic_is_wide() {
+    fn evm_13_addmod_and_mulmod_do_not_truncate_intermediate_results() {
         assert_eq!(addmod(&U256::MAX, &U256::MAX, &U256::from(10)), U256::ZERO);
         assert_eq!(addmod(&U256::MAX, &U256::from(2), &U256::MAX), U256::from(2));
         assert_eq!(mulmod(&U256::MAX, &U256::MAX, &U256::from(12)), U256::from(9));
@@ -246,7 +246,7 @@ mod tests {
 
     /// Checks shifts by 256 bits or more (EVM-13).
     #[test]
-    fn evm_13_shifts_beyond_the_word() {
+    fn evm_13_shifts_by_256_bits_or_more_yield_zero_or_the_sign() {
         for shift in [U256::from(256), U256::from(1) << 64usize, U256::MAX] {
             assert_eq!(shl(&shift, &U256::MAX), U256::ZERO);
             assert_eq!(shr(&shift, &U256::MAX), U256::ZERO);
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_and_signs() {
+    fn byte_and_signextend_give_the_expected_results_at_their_bounds() {
         assert_eq!(byte(&U256::from(31), &U256::from(0xabcd)), U256::from(0xcd));
         assert_eq!(byte(&U256::from(30), &U256::from(0xabcd)), U256::from(0xab));
         assert_eq!(byte(&U256::from(32), &U256::MAX), U256::ZERO);
@@ -294,7 +294,7 @@ mod tests {
 
         /// Compares the fast path for division by a power of two with the integer library's division.
         #[test]
-        fn powers_of_two_divide_as_others(a in any_word(), exponent in 0usize..256) {
+        fn division_by_a_power_of_two_agrees_with_general_division(a in any_word(), exponent in 0usize..256) {
             let b = U256::from(1) << exponent;
             prop_assert_eq!(div(&a, &b), a.wrapping_div(b));
             prop_assert_eq!(rem(&a, &b), a.wrapping_rem(b));
@@ -302,7 +302,7 @@ mod tests {
 
         /// Checks that a = q·b + r with r below b, and that signs follow the Yellow Paper.
         #[test]
-        fn divisions_obey_their_law(a in any_word(), b in any_word(), m in any_word()) {
+        fn quotient_times_divisor_plus_remainder_equals_the_dividend(a in any_word(), b in any_word(), m in any_word()) {
             if b != U256::ZERO {
                 prop_assert_eq!(div(&a, &b).wrapping_mul(b).wrapping_add(rem(&a, &b)), a);
                 prop_assert!(rem(&a, &b) < b);

@@ -157,7 +157,7 @@ mod tests {
 
     /// EVM-12: push data is the big-endian bytes after the opcode, with zeros past the end of the code.
     #[test]
-    fn evm_12_push_data_of_every_length() {
+    fn evm_12_push_data_of_every_length_is_read_correctly() {
         let bytes: Vec<u8> = (1..=40).collect();
         let code = Code::new(&bytes);
         for length in 1..=32 {

@@ -103,7 +103,7 @@ mod tests {
 
     /// RFC 7693, appendix A: the hash of "abc" is one compression of 12 rounds.
     #[test]
-    fn the_example_of_the_rfc() {
+    fn compression_matches_the_rfc_7693_test_vector() {
         let mut input = vec![0, 0, 0, 12];
         for (n, word) in IV.iter().enumerate() {
             let word = if n == 0 { word ^ 0x0101_0040 } else { *word };

@@ -117,7 +117,7 @@ mod tests {
 
     /// Checks that doubling the generator (1, 2) by addition and by multiplication gives the same point.
     #[test]
-    fn adding_and_multiplying_agree() {
+    fn doubling_the_generator_by_addition_and_by_multiplication_gives_the_same_point() {
         let mut sum = Vec::new();
         let mut product = Vec::new();
         assert_eq!(add(&words(&["1", "2", "1", "2"]), 150, &mut sum), Ok(0));
@@ -130,7 +130,7 @@ mod tests {
 
     /// Checks that an empty pairing input yields one, and that invalid points and lengths are rejected.
     #[test]
-    fn pairing_corners() {
+    fn an_empty_pairing_yields_one_and_invalid_inputs_are_rejected() {
         let mut output = Vec::new();
         assert_eq!(pairing(&[], 45_000, &mut output), Ok(0));
         assert_eq!(U256::from_be_slice(&output), U256::ONE);

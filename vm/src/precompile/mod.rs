@@ -90,7 +90,7 @@ mod tests {
     /// Checks that Cancun has exactly ten precompiles, and that the neighbouring addresses are plain accounts
     /// (EVM-14).
     #[test]
-    fn evm_14_the_set_is_ten() {
+    fn evm_14_cancun_has_exactly_ten_precompiles() {
         for n in 0..=255 {
             let found = at(&CANCUN, &Address::with_last_byte(n)).is_some();
             assert_eq!(found, (1..=10).contains(&n), "{n}");

@@ -106,7 +106,7 @@ mod tests {
 
     /// Checks small cases, such as 3^5 mod 100 = 43, at the minimum gas cost (EIP-198, EIP-2565).
     #[test]
-    fn small_numbers() {
+    fn small_operands_give_the_right_result_at_the_minimum_gas_cost() {
         assert_eq!(call([1, 1, 1], &[3, 5, 100], 1_000), (Ok(800), vec![43]));
         assert_eq!(call([1, 1, 2], &[3, 5, 0, 100], 1_000), (Ok(800), vec![0, 43]));
         assert_eq!(call([1, 1, 1], &[3, 5, 0], 1_000), (Ok(800), vec![0]));

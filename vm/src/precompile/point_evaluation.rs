@@ -109,7 +109,7 @@ mod tests {
     /// Tests with a constant polynomial c, whose proof can be built without the trusted setup: the commitment
     /// is \[c\]G₁, and the proof is the point at infinity.
     #[test]
-    fn a_constant_polynomial_has_its_value_everywhere() {
+    fn a_proof_for_a_constant_polynomial_verifies_only_with_its_value() {
         let constant = Fr::from(7u64);
         let commitment = (G1Affine::generator() * constant).into_affine();
         let proof = G1Affine::zero();

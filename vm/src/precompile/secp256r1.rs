@@ -72,7 +72,7 @@ mod tests {
     /// Compares results with the `p256` crate. The secret keys ±1 to ±3 are edge cases that put equal points
     /// or infinity into the lookup table.
     #[test]
-    fn the_verdict_is_that_of_the_crate_p256() {
+    fn verification_agrees_with_the_p256_crate() {
         let small = [1i8, 2, 3, -1, -2, -3].map(Fr::from);
         let random = (0..14).map(|seed| Fr::from_be_bytes_mod_order(&keccak256([seed])[..]));
         for secret in small.into_iter().chain(random) {

@@ -45,7 +45,7 @@ mod tests {
 
     /// Checks the well-known hashes of an empty log list and an empty state.
     #[test]
-    fn the_empty_hashes() {
+    fn an_empty_log_list_and_an_empty_state_have_the_well_known_hashes() {
         let no_logs = b256!("1dcc4de8dec75d7aab85b567b6ccd41ad312451b948a7413f0a142fd40d49347");
         assert_eq!(logs_hash(&[]), no_logs);
         let no_state = b256!("56e81f171bcc55a6ff8345e692c0f86e5b48e01b996cadc001622fb5e363b421");

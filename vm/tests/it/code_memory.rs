@@ -74,7 +74,7 @@ impl Host for Library {
 }
 
 #[test]
-fn a_size_is_loaded_once_and_its_code_is_not_held() {
+fn extcodesize_loads_code_once_and_does_not_keep_it_in_memory() {
     for mut vm in [Vm::new(), Vm::for_simulation(0)] {
         let library = Library::new(&[SIZE, SIZE, COPY, SIZE]);
         assert_eq!(number(&library.run(&mut vm, &mut NoTracer)), U256::from(CODE_BYTES));

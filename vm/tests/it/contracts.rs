@@ -159,7 +159,7 @@ fn every_artifact_is_what_its_source_compiled_to() {
 }
 
 #[test]
-fn what_lies_on_the_chain_is_the_deployed_bytecode() {
+fn the_deployed_code_equals_the_artifacts_runtime_bytecode() {
     let mut stage = stage();
     let gold = token(&mut stage);
     let silver = token(&mut stage);
@@ -188,7 +188,7 @@ fn what_lies_on_the_chain_is_the_deployed_bytecode() {
 }
 
 #[test]
-fn a_token_moves_is_allowed_and_burns() {
+fn the_token_supports_transfers_allowances_and_burning() {
     let mut stage = stage();
     let token = token(&mut stage);
     let coin = U256::from(10).pow(U256::from(18));
@@ -210,7 +210,7 @@ fn a_token_moves_is_allowed_and_burns() {
 }
 
 #[test]
-fn a_wallet_of_several_pays_when_enough_agree_and_once() {
+fn the_multisig_wallet_pays_once_when_enough_owners_approve() {
     let mut stage = stage();
     let owners = DynSolValue::Array(vec![address(SENDER), address(BOB), address(SELLER)]);
     let wallet = deploy(&mut stage, "MultiSignatureWallet", &[owners, number(2)], 1_000);

@@ -252,7 +252,7 @@ fn evm_9_code_that_begins_with_ef_halts_in_both() {
 
 /// The comparison finds a wrong machine, so it does not compare a machine with itself.
 #[test]
-fn a_wrong_machine_is_found_and_made_small() {
+fn the_fuzzer_detects_a_vm_mutant_and_shrinks_the_failing_case() {
     let found = (0..2_000).find_map(|seed| {
         let scene = Scene::new(seed);
         let wrong = |scene: &Scene| {

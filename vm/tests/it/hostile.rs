@@ -76,7 +76,7 @@ fn an_endless_loop_ends_with_its_gas() {
 
 /// EVM-1: memory that doubles until the gas is gone, in every frame of a chain.
 #[test]
-fn evm_1_memory_bombs_are_paid_for() {
+fn evm_1_huge_memory_expansions_run_out_of_gas() {
     let bombs = [
         "1 loop: DUP1 MSIZE MSTORE MSIZE DUP1 ADD 0 SWAP1 MSTORE @loop JUMP",
         "0xffffffffffffffff MLOAD",
@@ -105,7 +105,7 @@ fn evm_1_memory_bombs_are_paid_for() {
 
 /// Each frame calls itself twice: the tree is as large as the gas, and no larger.
 #[test]
-fn a_tree_of_calls_is_as_large_as_its_gas() {
+fn a_recursive_call_tree_is_bounded_by_its_gas() {
     let twice = "0 0 0 0 0 ADDRESS GAS CALL 0 0 0 0 0 ADDRESS GAS CALL";
     let mut stage = Stage::new().contract(0xc0, twice);
     let mut tracer = CallTracer::new(100, 1_000);
@@ -118,7 +118,7 @@ fn a_tree_of_calls_is_as_large_as_its_gas() {
 
 /// 10 MB of call data: refused below their price, copied and hashed above it.
 #[test]
-fn ten_megabytes_of_call_data() {
+fn ten_megabytes_of_call_data_run_only_if_the_gas_limit_covers_them() {
     let mut stage =
         Stage::new().contract(0xc0, "CALLDATASIZE 0 0 CALLDATACOPY CALLDATASIZE 0 KECCAK256 STOP");
     let mut transaction = stage.calling(0xc0);
@@ -136,7 +136,7 @@ fn ten_megabytes_of_call_data() {
 
 /// EVM-12: any bytes are code; whatever they do ends within the gas, and conserves money.
 #[test]
-fn any_bytes_are_code() {
+fn random_bytecode_ends_within_its_gas_and_conserves_the_supply() {
     let mut seed = 1u64;
     let mut next = || {
         seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -152,7 +152,7 @@ fn any_bytes_are_code() {
 
 /// EVM-12: 1,024 items fit, one more does not; an empty stack gives nothing.
 #[test]
-fn evm_12_the_stack_has_its_bounds() {
+fn evm_12_stack_overflow_and_underflow_halt_execution() {
     let pushes = |count: usize| Bytes::from(vec![opcode::PUSH0; count]);
     let cases = [
         (pushes(1_024), Status::Success),
@@ -171,7 +171,7 @@ fn evm_12_the_stack_has_its_bounds() {
 
 /// EVM-14: precompiled contracts asked for absurd work take the gas and no time.
 #[test]
-fn evm_14_absurd_work_for_precompiled_contracts() {
+fn evm_14_precompiles_fail_quickly_on_absurdly_expensive_inputs() {
     let all_ones = "0xffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff";
     let fill = (0..7).map(|n| format!("{all_ones} {} MSTORE ", n * 32)).collect::<String>();
     for number in [5, 6, 7, 8, 9, 10] {

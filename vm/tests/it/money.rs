@@ -65,7 +65,7 @@ const CALL_IT: &str = "0 0 0 0 0 DUP6 GAS CALL POP";
 
 /// EVM-10: a new contract that destroys itself in favour of itself burns what it has.
 #[test]
-fn evm_10_a_new_contract_that_sends_to_itself_burns() {
+fn evm_10_a_new_contract_that_self_destructs_to_itself_burns_its_balance() {
     let mut stage = factory("ADDRESS SELFDESTRUCT", CALL_IT);
     let execution = stage.call(0xc0);
     assert_eq!(execution.status, Status::Success);
@@ -75,7 +75,7 @@ fn evm_10_a_new_contract_that_sends_to_itself_burns() {
 
 /// EVM-10: wei that reach a contract after it destroyed itself are burnt at the end.
 #[test]
-fn evm_10_wei_sent_to_the_dead_are_burnt() {
+fn evm_10_wei_sent_to_a_self_destructed_contract_are_burnt() {
     let pay = "0 0 0 0 30 DUP6 GAS CALL POP";
     let mut stage = factory("0xbe SELFDESTRUCT", &format!("{CALL_IT} {pay} {CALL_IT} {pay}"));
     let execution = stage.call(0xc0);
@@ -95,7 +95,7 @@ fn evm_10_wei_sent_to_the_dead_are_burnt() {
 
 /// EVM-4, EVM-10: what a reverted frame burnt is not burnt.
 #[test]
-fn evm_4_a_revert_takes_a_burn_back() {
+fn evm_4_a_revert_undoes_a_burn() {
     let inner = factory("ADDRESS SELFDESTRUCT", CALL_IT).world.code_of(&at(0xc0));
     let mut code = inner[..inner.len() - 1].to_vec();
     code.extend_from_slice(&assemble("0 0 REVERT"));
@@ -123,7 +123,7 @@ fn evm_16_absurd_fees_are_refused() {
 
 /// EVM-16: nonces count one by one, contracts send nothing, the last nonce is never used.
 #[test]
-fn evm_16_senders_are_checked() {
+fn evm_16_wrong_nonces_and_contract_senders_are_rejected() {
     let mut stage = Stage::new().contract(0xc0, "STOP");
     let early = Transaction { nonce: 1, ..stage.calling(0xb0) };
     assert_eq!(stage.execute(&early), Err(Refusal::NonceTooHigh { expected: 0, found: 1 }));

@@ -41,7 +41,7 @@ const TABLE: [(&str, fn()); 17] = [
 
 #[test]
 #[allow(clippy::disallowed_methods, reason = "the table tells times")]
-fn every_mutant_dies() {
+fn every_vm_mutant_is_detected() {
     std::panic::set_hook(Box::new(|_| {}));
     let mut survivors = Vec::new();
     for (mutant, scenario) in TABLE {

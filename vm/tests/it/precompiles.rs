@@ -86,7 +86,7 @@ fn bytes(random: &mut Random, count: u64) -> Vec<u8> {
 }
 
 #[test]
-fn evm_14_signatures_recover_alike() {
+fn evm_14_ecrecover_agrees_with_revm() {
     let succeeded = check_many(1, 300, |random| {
         let v = U256::from(27 + random.below(2));
         let [hash, r, s] = [0; 3].map(|_| U256::from_limbs([0; 4].map(|_| random.next())));
@@ -96,7 +96,7 @@ fn evm_14_signatures_recover_alike() {
 }
 
 #[test]
-fn evm_14_hashes_and_the_identity_agree() {
+fn evm_14_hash_and_identity_precompiles_agree_with_revm() {
     for number in [2, 3, 4] {
         let succeeded = check_many(number, 100, |random| {
             let count = random.below(200);
@@ -107,7 +107,7 @@ fn evm_14_hashes_and_the_identity_agree() {
 }
 
 #[test]
-fn evm_14_modular_powers_agree() {
+fn evm_14_modexp_agrees_with_revm() {
     let succeeded = check_many(5, 400, |random| {
         let bound = random.choose(&[5, 33, 70]);
         let lengths = [0; 3].map(|_| random.below(bound));
@@ -124,7 +124,7 @@ fn evm_14_modular_powers_agree() {
 }
 
 #[test]
-fn evm_14_osaka_bounds_the_numbers_of_a_modular_power() {
+fn evm_14_osaka_limits_the_operand_sizes_of_modexp() {
     for (lengths, fits) in
         [([1024, 1, 1024], true), ([1, 1024, 1], true), ([1025, 1, 1], false), ([0, 1025, 0], false)]
     {
@@ -161,7 +161,7 @@ fn bls_point(random: &mut Random, group: usize) -> Vec<u8> {
 }
 
 #[test]
-fn evm_14_maps_sums_and_multiples_on_bls12_381_agree() {
+fn evm_14_bls12_381_maps_sums_and_multiples_agree_with_revm() {
     for (group, add, multiply, map) in [(1, 11, 12, 16), (2, 13, 14, 17)] {
         assert_eq!(check_many(map, 6, |random| elements(random, group)), 6);
         assert!(check(map, &vec![0; 64 * group]).0);
@@ -205,7 +205,7 @@ fn evm_14_only_an_addition_takes_a_point_outside_the_subgroup() {
 }
 
 #[test]
-fn evm_14_pairings_on_bls12_381_agree() {
+fn evm_14_bls12_381_pairings_agree_with_revm() {
     assert_eq!(check_many(15, 3, |random| [bls_point(random, 1), bls_point(random, 2)].concat()), 3);
     let [a, b] = [1, 2].map(|group| ours(15 + group as u16, &elements(&mut Random::new(1), group), 30_000).2);
     let last: U256 = "0x73eda753299d7d483339d80809a1d80553bda402fffe5bfeffffffff00000000".parse().unwrap();
@@ -216,7 +216,7 @@ fn evm_14_pairings_on_bls12_381_agree() {
 
 /// A signature that Node.js made, and changes to it.
 #[test]
-fn evm_14_p256_signatures_agree() {
+fn evm_14_p256_verification_agrees_with_revm() {
     let input = hex!(
         "8f434346648f6b96df89dda901c5176b10a6d83961dd3c1ac88b59b2dc327aa4"
         "116cae49b4b2131668f5a6f8139ac1bb6ba22e7e236a260e7a4c1b86f1ce2839"
@@ -238,7 +238,7 @@ fn point(random: &mut Random) -> Vec<u8> {
 }
 
 #[test]
-fn evm_14_sums_and_multiples_on_bn254_agree() {
+fn evm_14_bn254_sums_and_multiples_agree_with_revm() {
     assert!(check_many(6, 100, |random| [point(random), point(random)].concat()) == 100);
     let multiples = check_many(7, 100, |random| {
         let point = point(random);
@@ -248,7 +248,7 @@ fn evm_14_sums_and_multiples_on_bn254_agree() {
 }
 
 #[test]
-fn evm_14_pairings_agree() {
+fn evm_14_bn254_pairings_agree_with_revm() {
     let generator: Vec<U256> = [
         "11559732032986387107991004021392285783925812861821192530917403151452391805634",
         "10857046999023057135944570762232829481370756359578518086990519993285655852781",
@@ -280,7 +280,7 @@ fn evm_14_pairings_agree() {
 }
 
 #[test]
-fn evm_14_blake2_agrees() {
+fn evm_14_blake2_agrees_with_revm() {
     let succeeded = check_many(9, 200, |random| {
         let mut input = (random.below(40) as u32).to_be_bytes().to_vec();
         input.extend(bytes(random, 208));
@@ -292,7 +292,7 @@ fn evm_14_blake2_agrees() {
 
 /// The example that go-ethereum and the EIP's tests use, and changes to it.
 #[test]
-fn evm_14_point_evaluations_agree() {
+fn evm_14_point_evaluations_agree_with_revm() {
     let input = hex!(
         "01e798154708fe7789429634053cbf9f99b619f9f084048927333fce637f549b"
         "564c0a11a0f704f4fc3e8acfe0f8245f0ad1347b378fbf96e206da11a5d36306"

@@ -31,7 +31,7 @@ fn a_simulated_call_needs_no_account() {
 
 /// The estimate is enough, a 64th less is not, whatever refunds and 64ths come between.
 #[test]
-fn an_estimate_is_enough_and_tight() {
+fn a_gas_estimate_is_sufficient_and_close_to_the_minimum() {
     let sources = [
         "STOP",
         "1 0 SSTORE STOP",
@@ -79,7 +79,7 @@ fn an_estimate_without_inner_calls_is_exact() {
 
 /// A transaction that cannot succeed is shown as it fails.
 #[test]
-fn an_estimate_of_a_failure_is_the_failure() {
+fn estimating_a_failing_call_returns_its_failure() {
     let mut stage = Stage::new().contract(0xc0, "0x42 0 MSTORE 32 0 REVERT");
     let call = stage.calling(0xc0);
     let estimate = stage.vm.estimate(&stage.world, &stage.block, &call, 50_000_000).unwrap();
@@ -137,7 +137,7 @@ fn steps_are_recorded() {
 
 /// The costs of a frame's steps add up to the gas that it used, whatever its calls gave back.
 #[test]
-fn a_step_knows_its_cost_and_its_slot() {
+fn a_traced_step_records_its_gas_cost_and_storage_slot() {
     let mut stage = Stage::new()
         .contract(0xb0, "7 5 SSTORE STOP")
         .contract(0xb1, "INVALID")
@@ -174,7 +174,7 @@ fn evm_15_blockhash_reaches_256_blocks() {
 
 /// A simulation may come from a contract, and create one.
 #[test]
-fn a_simulated_creation_shows_the_code() {
+fn a_simulated_creation_returns_the_deployed_code() {
     let mut stage = Stage::new().contract(0xc0, "STOP");
     let code = stage::assembler::assemble("0x5b 0 MSTORE 1 31 RETURN");
     let create = Transaction { sender: at(0xc0), ..stage.creating(code) };
@@ -186,7 +186,7 @@ fn a_simulated_creation_shows_the_code() {
 
 /// Absurd balances, fees and blobs in a simulation: an answer or a refusal, never a panic.
 #[test]
-fn a_simulation_of_the_impossible_ends_well() {
+fn a_simulation_with_absurd_balances_fees_or_blobs_does_not_panic() {
     let mut stage = Stage::new().contract(0xc0, "0 0 0 0 500 0xb0 GAS CALL STOP");
     stage.world.insert(at(0xb0), U256::MAX, 0, Bytes::new(), []);
     stage.world.insert(stage::COINBASE, U256::MAX, 0, Bytes::new(), []);

@@ -241,7 +241,7 @@ mod tests {
     /// Checks that a payment at the leader in Virginia takes two round trips to the nearest quorum (Oregon
     /// and Ireland): one for the decision and one for the certificate.
     #[test]
-    fn a_lone_payment_takes_its_round_trips_and_a_few_syncs() {
+    fn a_single_payment_at_the_paxos_leader_takes_two_round_trips_and_a_few_syncs() {
         let twice = 2 * ROUND_TRIPS_MS[0][2];
         assert!((twice..twice + 10).contains(&usual_ms(Subject::Paxos, 0)));
     }

@@ -211,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_ordering_follows_every_other() {
+    fn the_switching_schedule_covers_every_ordered_pair_of_protocols() {
         let next = |at: usize| (ROUND[at].0, ROUND[(at + 1) % ROUND.len()].0);
         let pairs: BTreeSet<_> = (0..ROUND.len()).map(next).filter(|(one, other)| one != other).collect();
         assert_eq!(pairs.len(), 30);

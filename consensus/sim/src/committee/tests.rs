@@ -41,7 +41,7 @@ pub(super) fn run_without_violation(options: &Options, count: u64) -> RangeRepor
 
 /// Ordinary runs keep all rules, and contain the expected events (A15).
 #[test]
-fn a1_to_a15_hold_over_some_seeds() {
+fn a1_to_a15_hold_under_pbft_over_some_seeds() {
     let range = run_without_violation(&Options::pbft(0), seeds(6));
     assert!(
         range.short_runs <= range.runs / 50,
@@ -63,7 +63,7 @@ fn a1_to_a15_hold_over_some_seeds() {
 }
 
 #[test]
-fn a11_a_seed_run_twice_tells_one_story() {
+fn a11_the_same_seed_gives_the_same_run_under_pbft() {
     for seed in 0..seeds(1).min(3) {
         let first = run(&Options::pbft(seed));
         let second = run(&Options::pbft(seed));
@@ -74,7 +74,7 @@ fn a11_a_seed_run_twice_tells_one_story() {
 
 /// Two liars among four members can break agreement. Then evidence names exactly these two.
 #[test]
-fn a9_with_more_liars_than_it_survives_agreement_breaks_and_the_liars_are_named() {
+fn a9_two_byzantine_members_of_four_break_pbft_agreement_and_are_identified() {
     two_liars_of_four_are_named(Options::pbft);
 }
 
@@ -139,7 +139,7 @@ fn holds_where_members_crash(subject: Subject, count: u64) {
 /// Every deliberate bug in Fast Paxos is caught.
 #[cfg(feature = "mutants")]
 #[test]
-fn the_mutants_of_fast_paxos_die() {
+fn every_fast_paxos_mutant_is_detected() {
     let mutants = crate::committee::fast_paxos_mutants::MUTANTS;
     let runs = Options::of(Subject::FastPaxos, 0);
     hunt_all(mutants, &runs, &run, seeds(60));
@@ -171,13 +171,13 @@ fn a1_to_a15_hold_while_the_ordering_is_switched() {
 
 #[cfg(feature = "mutants")]
 #[test]
-fn the_mutants_of_the_boundary_die() {
+fn every_epoch_change_mutant_is_detected() {
     let mutants = crate::committee::switching_mutants::MUTANTS;
     hunt_all(mutants, &Options::of(Subject::Switching, 0), &run, seeds(60));
 }
 
 #[test]
-fn a11_a_seed_run_twice_among_members_that_crash_tells_one_story() {
+fn a11_the_same_seed_gives_the_same_run_under_crash_tolerant_protocols() {
     for subject in [Subject::Paxos, Subject::Zab, Subject::FastPaxos, Subject::Switching] {
         let options = |seed| Options::of(subject, seed);
         assert_eq!(run(&options(1)), run(&options(1)));
@@ -203,7 +203,7 @@ fn a_decision_under_paxos_costs_three_messages_to_each_follower_and_attestations
 /// Every deliberate bug in Multi-Paxos is caught.
 #[cfg(feature = "mutants")]
 #[test]
-fn the_mutants_of_paxos_die() {
+fn every_paxos_mutant_is_detected() {
     hunt_all(crate::committee::paxos_mutants::MUTANTS, &Options::of(Subject::Paxos, 0), &run, seeds(60));
 }
 
@@ -224,14 +224,14 @@ fn a_decision_under_zab_costs_three_messages_to_each_follower_and_attestations()
 #[cfg(feature = "mutants")]
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn the_mutants_of_zab_die() {
+fn every_zab_mutant_is_detected() {
     hunt_all(crate::committee::zab_mutants::MUTANTS, &Options::of(Subject::Zab, 0), &run, seeds(120));
 }
 
 /// Every way to split the network in two rounds while one member runs twice. By default only one case in 128
 /// runs; SYNOD_SIM_STRIDE=1 runs all.
 #[test]
-fn a1_twins_break_nothing_in_two_rounds() {
+fn a1_pbft_stays_safe_with_a_twin_member_in_two_rounds_of_partitions() {
     let stride = from_environment("SYNOD_SIM_STRIDE", 128);
     let mut run_cases = 0;
     for case in (0..CASES).step_by(stride as usize) {
@@ -245,7 +245,7 @@ fn a1_twins_break_nothing_in_two_rounds() {
 /// Each member sends two votes and an attestation to every other member. The proposal also brings the body to
 /// each.
 #[test]
-fn a_decision_costs_quadratically_many_small_messages() {
+fn a_decision_under_pbft_costs_quadratically_many_small_messages() {
     for members in [4, 7] {
         let figures = figures::<Pbft>(members, 10);
         let n = members as u64;
@@ -257,7 +257,7 @@ fn a_decision_costs_quadratically_many_small_messages() {
 
 /// The pages in `docs/protocols` name these numbers. `committee::delays` counts the message delays.
 #[test]
-fn a_certificate_takes_as_many_syncs_as_the_manual_says() {
+fn each_protocol_needs_the_documented_number_of_disk_syncs_for_a_certificate() {
     let found = [
         ("PBFT", syncs::<Pbft>(4)),
         ("Multi-Paxos", syncs::<Paxos>(3)),
@@ -272,7 +272,7 @@ fn a_certificate_takes_as_many_syncs_as_the_manual_says() {
 
 #[cfg(feature = "mutants")]
 #[test]
-fn every_drill_holds_without_its_mutant_and_fails_with_it() {
+fn every_mutants_dedicated_check_passes_without_the_mutant_and_fails_with_it() {
     use super::{bpcon_mutants, epaxos_mutants, fast_paxos_mutants, mutants, paxos_mutants, zab_mutants};
     let tables = [
         mutants::MUTANTS,
@@ -293,7 +293,7 @@ fn every_drill_holds_without_its_mutant_and_fails_with_it() {
 /// Every deliberate bug in PBFT is caught, most of them by ordinary runs.
 #[cfg(feature = "mutants")]
 #[test]
-fn the_mutants_of_pbft_die() {
+fn every_pbft_mutant_is_detected() {
     // These searches begin at a seed that catches the mutant. That only saves time.
     let first = [("certified-not-fetched", 16), ("pbft-8-min-s-own", 5)];
     let run_later = |options: &Options| {

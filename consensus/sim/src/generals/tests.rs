@@ -65,7 +65,7 @@ fn loyal(generals: u8) -> Army {
 }
 
 #[test]
-fn lsp_1_oral_messages_number_as_the_paper_says() {
+fn lsp_1_the_number_of_oral_messages_matches_the_papers_formula() {
     assert_eq!([(4, 1), (7, 2), (10, 3)].map(|(n, m)| oral::messages(n, m)), [9, 156, 3609]);
     for generals in 2..=8 {
         for m in 0..=generals - 2 {
@@ -75,7 +75,7 @@ fn lsp_1_oral_messages_number_as_the_paper_says() {
 }
 
 #[test]
-fn lsp_2_signed_messages_are_few() {
+fn lsp_2_the_number_of_signed_messages_matches_its_formula_and_is_bounded_under_traitors() {
     for generals in 2..=8 {
         for m in 0..=generals - 2 {
             let messages = signed::messages(generals, m);
@@ -135,7 +135,7 @@ fn lsp_2_signed_messages_tolerate_any_number_of_traitors() {
 }
 
 #[test]
-fn lsp_2_each_part_of_a_signed_order_is_needed() {
+fn lsp_2_every_mutant_of_the_signed_messages_algorithm_is_detected() {
     for wrong in [
         "lsp-2-other-battle",
         "lsp-2-any-commander",

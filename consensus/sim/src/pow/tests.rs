@@ -28,7 +28,7 @@ fn miners_that_hash_more_slowly_than_their_templates_change_make_blocks() {
 }
 
 #[test]
-fn a11_a_seed_run_twice_tells_one_story() {
+fn a11_the_same_seed_gives_the_same_run() {
     for seed in 0..5 {
         let first = run(&Options::seed(seed));
         let second = run(&Options::seed(seed));
@@ -40,7 +40,7 @@ fn a11_a_seed_run_twice_tells_one_story() {
 /// Every deliberate bug in proof of work is caught within a small part of an ordinary search.
 #[cfg(feature = "mutants")]
 #[test]
-fn the_mutants_of_proof_of_work_die() {
+fn every_proof_of_work_mutant_is_detected() {
     let budget = seeds(40).max(400);
     let mut survivors = Vec::new();
     for prey in crate::mutants::MUTANTS {
@@ -62,7 +62,7 @@ fn the_mutants_of_proof_of_work_die() {
 /// A failing run is shortened to fewer faults or nodes, and still breaks the same rule.
 #[cfg(feature = "mutants")]
 #[test]
-fn a_failure_is_shrunk_to_a_shorter_story() {
+fn shrinking_a_failing_run_removes_faults_or_nodes_and_keeps_the_violation() {
     synod_types::mutant::with("pow-14-silent-reversal", || {
         let failing =
             (0..200).map(|seed| run(&Options::seed(seed))).find(|report| report.violation.is_some());
@@ -76,7 +76,7 @@ fn a_failure_is_shrunk_to_a_shorter_story() {
 
 /// A15: the runs contain the events that the faults are meant to cause.
 #[test]
-fn a15_runs_contain_what_they_are_meant_to_contain() {
+fn a15_runs_cover_every_event_that_the_faults_should_cause() {
     let mut range = crate::RangeReport::starting_at(0);
     crate::run_range(&mut range, &Options::seed(0), &run, seeds(40).max(60), 1, |_| true);
     for name in [

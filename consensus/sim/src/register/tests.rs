@@ -72,7 +72,7 @@ fn most_alone(found: &Explored, algorithms: &[Algorithm<'_>], time_limit: usize)
 }
 
 #[test]
-fn shm_3_compare_and_swap_is_wait_free_for_any_number() {
+fn shm_3_compare_and_swap_gives_wait_free_consensus_for_any_number_of_processes() {
     for count in 1..=4 {
         let algorithms = all(count, |memory, me, proposal| compare_and_swap::decide(memory, me, proposal));
         assert_wait_free(&format!("compare-and-swap, {count}"), &algorithms, count.min(2) + 1);
@@ -94,7 +94,7 @@ fn shm_2_a_lock_is_safe_and_its_holders_crash_blocks_everybody() {
 
 /// With version and value in two words, one process writes after the other has decided.
 #[test]
-fn a_torn_versioned_register_decides_twice() {
+fn a_non_atomic_versioned_register_allows_two_different_decisions() {
     let algorithms = all(2, |memory, me, proposal| versioned::torn(memory, 1 + me as u64, proposal));
     let schedule = disagreement(&algorithms).expect("two decisions");
     println!("torn: two decisions after the steps of {schedule:?}");
@@ -102,7 +102,7 @@ fn a_torn_versioned_register_decides_twice() {
 }
 
 #[test]
-fn a_versioned_register_is_safe_and_ends_for_a_process_that_runs_alone() {
+fn a_versioned_register_is_safe_and_terminates_for_a_process_that_runs_alone() {
     let once = all(3, |memory, me, proposal| {
         let decided = versioned::attempt(memory, &[0], 1 + me as u16, proposal as u32)?;
         Ok(decided.unwrap_or(0).into())
@@ -132,7 +132,7 @@ fn on_three_machines<'a>() -> Vec<Algorithm<'a>> {
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn versioned_registers_on_a_majority_of_machines_are_paxos() {
+fn versioned_registers_on_a_majority_of_machines_are_safe_in_every_interleaving() {
     let algorithms = on_three_machines();
     assert_safe("three machines", &algorithms);
     for wrong in ["versioned-late-write", "versioned-own-value", "versioned-oldest-value"] {
@@ -141,7 +141,7 @@ fn versioned_registers_on_a_majority_of_machines_are_paxos() {
 }
 
 #[test]
-fn test_and_set_swap_and_fetch_and_add_decide_for_two() {
+fn test_and_set_swap_and_fetch_and_add_solve_consensus_for_two_processes() {
     for object in [two::Object::TestAndSet, two::Object::Swap, two::Object::FetchAndAdd] {
         let algorithms = all(2, |memory, me, proposal| two::decide(memory, object, me, proposal));
         assert_wait_free(&format!("{object:?}"), &algorithms, 3);
@@ -159,7 +159,7 @@ fn test_and_set_swap_and_fetch_and_add_decide_for_two() {
 }
 
 #[test]
-fn assignment_of_n_words_decides_for_n() {
+fn atomic_assignment_of_n_words_solves_consensus_for_n_processes() {
     for (count, steps) in [(2, 7), (3, 14)] {
         let algorithms = all(count, |memory, me, proposal| assignment::decide(memory, me, count, proposal));
         assert_wait_free(&format!("{count}-register assignment"), &algorithms, steps);
@@ -217,7 +217,7 @@ fn is_chained(rounds: usize, asks_who_is_first: bool) -> bool {
 }
 
 #[test]
-fn shm_1_reads_and_writes_decide_for_no_second_process() {
+fn shm_1_reads_and_writes_alone_cannot_solve_consensus_for_two_processes() {
     for rounds in 1..=4 {
         assert!(is_chained(rounds, false), "{rounds} rounds");
         // One test-and-set more, and the chain is broken.
@@ -227,7 +227,7 @@ fn shm_1_reads_and_writes_decide_for_no_second_process() {
 
 /// Process 0 is slow to propose in decision 0. Meanwhile process 1 ends decision 0, and proposes in decision 1.
 #[test]
-fn shm_4_a_word_that_is_open_again_is_not_the_word_that_was_open() {
+fn shm_4_a_reused_word_does_not_accept_a_late_proposal_for_its_previous_decision() {
     let algorithms: Vec<Algorithm<'_>> = vec![
         Box::new(|memory| reused::decide(memory, 0, 10).map(|_| 1)),
         Box::new(|memory| {
@@ -243,7 +243,7 @@ fn shm_4_a_word_that_is_open_again_is_not_the_word_that_was_open() {
 }
 
 #[test]
-fn shm_4_the_last_write_is_read() {
+fn shm_4_a_multi_writer_register_returns_the_last_write() {
     let words: [AtomicU64; 2] = Default::default();
     let last = || -> Answer<u32> {
         let mut memory = Shared(&words);
@@ -259,7 +259,7 @@ fn shm_4_the_last_write_is_read() {
 
 /// While two others write, one reads twice: time does not go back.
 #[test]
-fn shm_4_no_reader_sees_the_new_and_then_the_old() {
+fn shm_4_a_reader_never_sees_an_older_value_after_a_newer_one() {
     let algorithms = all(3, |memory, me, proposal| {
         if me < 2 {
             many_writers::write(memory, 2, me, proposal as u32)?;
@@ -272,7 +272,7 @@ fn shm_4_no_reader_sees_the_new_and_then_the_old() {
 }
 
 #[test]
-fn shm_4_used_up_numbers_are_an_error() {
+fn shm_4_exhausted_sequence_numbers_are_an_error() {
     let words: [AtomicU64; 2] = Default::default();
     let mut memory = Shared(&words);
     assert_eq!(reused::open_next(&mut memory, u32::MAX, 1), Err(Stopped::UsedUp));
@@ -306,7 +306,7 @@ fn race(seed: u64, count: usize) -> (bool, usize) {
 }
 
 #[test]
-fn registers_and_a_coin_decide() {
+fn randomised_consensus_with_registers_and_a_coin_agrees_and_terminates() {
     const SEEDS: u64 = 300;
     let mut most = 0;
     for seed in 0..SEEDS {

@@ -22,7 +22,7 @@ fn every_solution_wins_with_its_last_move() {
 }
 
 #[test]
-fn running_the_protocol_undisturbed_wins_nothing() {
+fn running_the_protocol_without_faults_solves_no_puzzle() {
     for puzzle in built_in() {
         for moves in ["run", "timeout 0\nrun", &"round\n".repeat(9)] {
             // A protocol rejects the moves that it lacks, so look at the goals rather than at `solved`.
@@ -33,7 +33,7 @@ fn running_the_protocol_undisturbed_wins_nothing() {
 }
 
 #[test]
-fn every_companion_stops_the_attack_at_a_marked_step() {
+fn every_puzzles_companion_script_stops_the_attack_at_one_marked_step() {
     for (file, puzzle) in PUZZLES.iter().zip(built_in()) {
         let Some(position) = puzzle.companion_position() else {
             assert!(WITHOUT_COMPANION.contains(&file.name), "{}", file.name);
@@ -231,7 +231,7 @@ fn a_wiped_disk_reverses_no_payment() {
 }
 
 #[test]
-fn a_move_costs_only_the_members_that_it_reaches() {
+fn a_move_is_charged_to_the_budget_once_for_each_member_that_it_affects() {
     for (setup, line, cost) in [
         ("protocol pbft", "lie 3 silence", 3),
         ("protocol pbft", "lie 3 silence to 0 1 2", 3),

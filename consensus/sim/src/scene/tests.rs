@@ -24,7 +24,7 @@ fn failures(script: &str, all: bool) -> Vec<String> {
 }
 
 #[test]
-fn every_scene_shows_its_point_with_and_without_housekeeping() {
+fn every_scene_meets_its_expectations_with_and_without_background_messages() {
     for scene in SCENES {
         assert!(scene.script.contains("\nexpect "), "{} tests nothing", scene.name);
         for all in [false, true] {
@@ -70,7 +70,7 @@ fn a_lost_message_is_sent_again_and_answered_again() {
 }
 
 #[test]
-fn a_reason_follows_from_what_happened() {
+fn the_explanation_of_a_message_matches_the_events_that_caused_it() {
     let repeated = "protocol paxos\ntimeout 0\nrun\nsubmit A to 0\ndrop ACCEPT\nrepeat 0";
     let held_back = "protocol paxos\ntimeout 0\nrun\ncut 0\nsubmit A to 0\nheal";
     let joined = "protocol pbft with 7\nsubmit A to 1 2 3\ntimeout 1 2 3\ndeliver COMPLAINT to 4";
@@ -94,7 +94,7 @@ fn a_reason_follows_from_what_happened() {
 }
 
 #[test]
-fn a_repeat_says_whether_it_has_called_for_a_new_leader() {
+fn a_repeat_move_reports_whether_the_member_called_for_a_new_leader() {
     for (script, calls) in [
         ("protocol paxos\nrepeat 0", true),
         ("protocol fast-paxos\nrepeat 0", true),
@@ -111,7 +111,7 @@ fn a_repeat_says_whether_it_has_called_for_a_new_leader() {
 }
 
 #[test]
-fn a_promise_outlives_a_crash() {
+fn a_members_promise_survives_a_crash_and_restart() {
     let restart = "protocol paxos\ncut 0 from 2\ntimeout 0\nrun\nsubmit A to 0\ndrop ACCEPT\ntimeout 2\nrun\n\
                    crash 1 2\nrestart 1\nrun\nexpect 1 never sent ACCEPTED\nexpect 1 sent REFUSED";
     assert_eq!(failures(restart, false), [""; 0]);
@@ -119,7 +119,7 @@ fn a_promise_outlives_a_crash() {
 }
 
 #[test]
-fn a_step_that_cannot_happen_is_refused_with_those_that_can() {
+fn an_impossible_step_is_rejected_with_a_list_of_possible_steps() {
     let (story, refusal) = play("", "protocol paxos\n\n# phase 1\ntimeout 0\ndeliver PROMISE", false);
     let refusal = refusal.unwrap();
     assert_eq!((refusal.line, refusal.possible[0].as_str()), (5, "deliver PREPARE from 0 to 1 and 2"));
@@ -143,7 +143,7 @@ fn a_line_is_rejected_if_it_names_another_message_or_link() {
 }
 
 #[test]
-fn a_remark_does_not_change_what_a_line_does() {
+fn extra_words_in_a_script_line_do_not_change_its_effect() {
     let synchronous = "protocol synchronous\nsubmit A to all";
     for (start, plain, with_remark) in [
         ("protocol generals", "round", "round 2"),
@@ -165,7 +165,7 @@ fn a_remark_does_not_change_what_a_line_does() {
 }
 
 #[test]
-fn a_client_can_submit_a_value_that_a_liar_has_already_had_decided() {
+fn a_client_can_submit_a_value_that_a_byzantine_member_has_already_had_decided() {
     let script =
         "protocol pbft\nlie 0 equivocate to 1 2 3\nsubmit A to 0\nrun\nexpect 1 decided B\nsubmit B to all";
     assert_eq!(failures(script, false), [""; 0]);
@@ -186,14 +186,14 @@ fn healing_one_link_leaves_the_other_cut() {
 }
 
 #[test]
-fn a_liar_does_not_propose_again_after_its_substitute_is_decided() {
+fn a_byzantine_leader_does_not_propose_again_after_its_substitute_value_is_decided() {
     let script =
         "protocol pbft with 7\nlie 0 equivocate to 2 3 4 5 6\nsubmit A to 0\nrun\nexpect 2 decided B";
     assert_eq!(failures(script, false), [""; 0]);
 }
 
 #[test]
-fn a_liars_value_and_a_clients_value_share_a_name_only_if_they_are_equal() {
+fn a_byzantine_value_and_a_clients_value_share_a_name_only_if_they_are_equal() {
     let start = "protocol fast-paxos\ntimeout 0\nrun\nlie 1 equivocate to 0 3";
     for rest in [
         "submit B to 2\nsubmit A to 1\ndeliver PROPOSE from 2 to 0\ndeliver VOTED to 0\nexpect 0 decided B",
@@ -205,7 +205,7 @@ fn a_liars_value_and_a_clients_value_share_a_name_only_if_they_are_equal() {
 }
 
 #[test]
-fn a_member_never_waits_with_more_votes_than_it_needs() {
+fn a_waiting_members_status_never_shows_more_votes_than_it_needs() {
     for (script, waits_for) in [
         (script("fast-paxos-collision"), "votes for slot 1: 1 of 3"),
         (
@@ -226,7 +226,7 @@ fn a_member_never_waits_with_more_votes_than_it_needs() {
 
 /// A random walk through each protocol, by the hints of its refusals alone.
 #[test]
-fn every_step_that_a_refusal_offers_can_happen() {
+fn every_step_suggested_for_a_rejected_line_can_be_played() {
     let mut random = Random::new(1);
     for mut script in play("", "", false).1.unwrap().possible {
         for _ in 0..12 {
@@ -239,7 +239,7 @@ fn every_step_that_a_refusal_offers_can_happen() {
 }
 
 #[test]
-fn a_trace_is_in_words_and_becomes_a_story_that_knows_the_liar() {
+fn a_trace_is_readable_and_its_narration_marks_the_byzantine_member() {
     for subject in Subject::ALL {
         let liars = matches!(subject, Subject::Pbft | Subject::Bpcon).then_some(1);
         let only = Some(liars.map(|_| Fault::Equivocate).into_iter().collect());

@@ -110,14 +110,14 @@ fn lateness_breaks(late: Phase, rules: &[&str], is_enough: usize) {
 }
 
 #[test]
-fn add_1_safety_stands_on_every_message_being_in_time() {
+fn add_1_the_protocol_is_safe_with_timely_messages_and_one_late_input_breaks_validity() {
     is_safe_in_time(1);
     lateness_breaks(Phase::Input, &["validity"], 1);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn add_1_each_late_message_breaks_its_own_rule_and_no_other() {
+fn add_1_a_late_message_in_each_phase_breaks_only_the_expected_property() {
     is_safe_in_time(3);
     lateness_breaks(Phase::Input, &["validity"], 2);
     lateness_breaks(Phase::Status, &[], 2);
@@ -127,7 +127,7 @@ fn add_1_each_late_message_breaks_its_own_rule_and_no_other() {
 }
 
 #[test]
-fn add_1_each_part_is_needed() {
+fn add_1_every_mutant_of_the_protocol_is_detected() {
     for wrong in ["add-1-small-quorum", "add-1-no-lock", "add-1-votes-tell-nothing"] {
         let found = mutant::with(wrong, || search(None, 2, 1));
         assert!(!found.broken.is_empty(), "{wrong} survives {} states", found.states);

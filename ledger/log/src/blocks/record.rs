@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn gen_9_cut_or_strange_records_are_refused() {
+    fn gen_9_truncated_or_unknown_records_are_rejected() {
         let mut bytes = Vec::new();
         Record::Appended { block: tip(1), parent: tip(0).hash, bytes: &[5; 50] }.encode(&mut bytes);
         for length in 1..bytes.len() {

@@ -211,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sto_8_a_folder_has_one_owner() {
+    fn sto_8_a_locked_directory_cannot_be_opened_a_second_time() {
         let home = tempfile::tempdir().unwrap();
         let path = home.path().join("a/b");
         let first = RealDisk::open(&path).unwrap();

@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn gen_9_cut_operations_are_refused() {
+    fn gen_9_truncated_operations_are_rejected() {
         let mut bytes = Vec::new();
         Operation::Put { place: RecordPlace::Register(1), bytes: &[5; 50] }.encode(&mut bytes);
         for length in 0..bytes.len() {

@@ -181,18 +181,18 @@ fn every_crash_point(seed: u64) {
 }
 
 #[test]
-fn a5_a14_a_reopened_log_is_the_view_of_the_last_commit_after_a_crash_anywhere() {
+fn a5_a14_after_a_crash_at_any_point_the_log_reopens_at_its_last_commit() {
     seed_range(seeds()).for_each(every_crash_point);
 }
 
 #[test]
-fn mutant_ack_before_sync_dies_in_the_block_log_too() {
+fn the_ack_before_sync_mutant_is_detected_in_the_block_log() {
     let died = std::panic::catch_unwind(|| mutant::with("sto-1-ack-before-sync", || every_crash_point(1)));
     assert!(died.is_err());
 }
 
 #[test]
-fn deliveries_out_of_order_are_refused_and_change_nothing() {
+fn out_of_order_records_are_rejected_and_change_nothing() {
     let disk = SimDisk::new(0);
     let model = chain_of(&disk, 5);
     let mut log = open(&disk);
@@ -207,7 +207,7 @@ fn deliveries_out_of_order_are_refused_and_change_nothing() {
 }
 
 #[test]
-fn a_group_may_rewind_what_it_appended_itself() {
+fn a_commit_group_may_rewind_blocks_that_it_appended() {
     let disk = SimDisk::new(0);
     chain_of(&disk, 3);
     let mut log = open(&disk);
@@ -230,7 +230,7 @@ fn a_group_may_rewind_what_it_appended_itself() {
 
 /// The very first blocks, not committed yet, may be taken back down to what they stand on, and no further.
 #[test]
-fn the_first_group_of_all_may_rewind_to_its_base() {
+fn the_first_commit_group_may_rewind_to_the_parent_of_its_first_block() {
     let disk = SimDisk::new(1);
     let mut log = open(&disk);
     log.append(tip(1, 1), hash(0), &block_bytes(1)).unwrap();
@@ -245,7 +245,7 @@ fn the_first_group_of_all_may_rewind_to_its_base() {
 }
 
 #[test]
-fn a_rewind_may_lead_to_the_base_and_a_restart_anywhere() {
+fn a_rewind_cannot_go_below_the_logs_base_but_a_restart_may_jump_to_any_height() {
     let disk = SimDisk::new(0);
     let mut log = open(&disk);
     log.append(tip(101, 1), hash(100), b"first").unwrap();
@@ -266,7 +266,7 @@ fn a_rewind_may_lead_to_the_base_and_a_restart_anywhere() {
 }
 
 #[test]
-fn gen_9_a_group_larger_than_a_frame_is_refused_whole() {
+fn gen_9_a_commit_group_larger_than_a_frame_is_rejected_entirely() {
     let disk = SimDisk::new(0);
     let mut log = open(&disk);
     log.append(tip(1, 1), hash(0), &[1; 5000]).unwrap();
@@ -326,7 +326,7 @@ fn s_d5_lost_blocks_are_named_and_repaired_from_peers() {
 }
 
 #[test]
-fn s_d5_the_way_out_of_damage_that_no_peer_can_mend_keeps_what_is_before_it() {
+fn s_d5_discarding_unrepairable_damage_keeps_the_blocks_before_it() {
     let disk = SimDisk::new(0);
     let mut model = chain_of(&disk, 40);
     let segments = segment_names(&disk);
@@ -345,7 +345,7 @@ fn s_d5_the_way_out_of_damage_that_no_peer_can_mend_keeps_what_is_before_it() {
 }
 
 #[test]
-fn s_d5_a_block_that_rots_after_the_boot_is_not_served_and_can_be_put_back() {
+fn s_d5_a_block_corrupted_after_startup_is_not_served_and_can_be_restored() {
     let disk = SimDisk::new(0);
     let model = chain_of(&disk, 3);
     let mut log = open(&disk);
@@ -365,7 +365,7 @@ fn s_d5_a_block_that_rots_after_the_boot_is_not_served_and_can_be_put_back() {
 }
 
 #[test]
-fn a_run_of_blocks_reads_their_frame_once_and_the_next_run_sees_damage() {
+fn consecutive_block_reads_share_one_frame_read_and_a_later_read_detects_damage() {
     let disk = SimDisk::new(0);
     let mut model = Model::default();
     let mut log = open(&disk);

@@ -141,12 +141,12 @@ fn gen_1_every_crash_point_keeps_what_was_acknowledged() {
 }
 
 #[test]
-fn gen_1_every_crash_point_keeps_it_in_segments_that_are_used_again() {
+fn gen_1_every_crash_point_keeps_acknowledged_frames_in_recycled_segments() {
     seed_range(seeds()).for_each(|seed| every_crash_point(seed, 2));
 }
 
 #[test]
-fn mutant_ack_before_sync_dies_at_a_crash_point() {
+fn the_ack_before_sync_mutant_is_detected_at_a_crash_point() {
     let died = std::panic::catch_unwind(|| mutant::with("sto-1-ack-before-sync", || every_crash_point(0, 0)));
     assert!(died.is_err());
 }
@@ -176,7 +176,7 @@ fn sto_1_a_commit_in_place_is_one_write_and_one_sync() {
 }
 
 #[test]
-fn sto_1_no_append_prepares_more_than_its_share_of_the_next_segment() {
+fn sto_1_each_append_preallocates_only_a_bounded_part_of_the_next_segment() {
     let disk = SimDisk::new(0);
     let big = LogOptions { segment_bytes: 1 << 20, ..options(1) };
     let mut log = create(disk.clone(), big, 0).unwrap();
@@ -210,13 +210,13 @@ fn gen_4_after_a_failed_sync_the_log_refuses_everything() {
 }
 
 #[test]
-fn mutant_continue_after_eio_dies() {
+fn the_continue_after_eio_mutant_is_detected() {
     let died = std::panic::catch_unwind(|| mutant::with("gen-4-continue-after-eio", failing_sync));
     assert!(died.is_err());
 }
 
 #[test]
-fn s_d3_what_a_restart_finds_after_a_failed_sync_is_made_durable_before_it_is_believed() {
+fn s_d3_a_restart_after_a_failed_sync_makes_recovered_frames_durable_before_using_them() {
     let mut found = 0;
     for seed in 0..40 {
         let disk = SimDisk::new(seed);
@@ -294,7 +294,7 @@ fn s_d4_a_full_disk_refuses_appends_keeps_reads_and_recovers() {
 }
 
 #[test]
-fn gen_13_trimmed_frames_answer_trimmed_and_stay_trimmed() {
+fn gen_13_reading_a_trimmed_frame_fails_as_trimmed_even_after_a_restart() {
     let lengths = [3000; 9];
     let disk = SimDisk::new(0);
     let mut log = filled(&disk, &lengths);
@@ -324,7 +324,7 @@ fn fill_up_to(log: &mut FrameLog<SimDisk>, number: u64) {
 /// A reused segment still has whole old frames behind its last new one. They do not count as a torn tail, and nothing
 /// is written to remove them.
 #[test]
-fn gen_13_what_a_reused_segment_held_is_no_torn_tail() {
+fn gen_13_old_data_in_a_recycled_segment_is_not_reported_as_a_torn_tail() {
     for last in 10..=16 {
         let disk = SimDisk::new(last);
         let mut log = create(disk.clone(), LogOptions { keeps: 2, ..options(1) }, 0).unwrap();
@@ -340,7 +340,7 @@ fn gen_13_what_a_reused_segment_held_is_no_torn_tail() {
 
 /// Old frames in a reused segment are ignored. A new frame that was torn there is a torn tail.
 #[test]
-fn gen_13_a_trimmed_segment_becomes_a_new_one() {
+fn gen_13_a_trimmed_segment_is_recycled_and_its_old_frames_are_ignored() {
     let options = |salt| LogOptions { keeps: 2, ..options(salt) };
     let check = |log: &FrameLog<SimDisk>, last: u64| {
         (9..=last).for_each(|number| check_frame(log.read(FrameNumber(number)), number, &[3000; 20]));
@@ -377,7 +377,7 @@ fn gen_13_a_trimmed_segment_becomes_a_new_one() {
 }
 
 #[test]
-fn gen_13_a_trim_cut_short_twice_loses_no_kept_frame() {
+fn gen_13_a_trim_that_is_interrupted_twice_loses_no_retained_frame() {
     let lengths = [3000; 9];
     let disk = SimDisk::new(0);
     drop(filled(&disk, &lengths));

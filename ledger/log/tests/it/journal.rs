@@ -140,7 +140,7 @@ fn a10_gen_12_every_crash_point_keeps_every_acknowledged_vote() {
 }
 
 #[test]
-fn mutant_ack_before_sync_dies_in_the_journal_too() {
+fn the_ack_before_sync_mutant_is_detected_in_the_journal() {
     let died = std::panic::catch_unwind(|| mutant::with("sto-1-ack-before-sync", || every_crash_point(0)));
     assert!(died.is_err());
 }
@@ -158,7 +158,7 @@ fn refusal(disk: &SimDisk) -> JournalError {
 }
 
 #[test]
-fn gen_3_a_missing_journal_is_not_an_empty_one() {
+fn gen_3_a_missing_journal_is_an_error_instead_of_an_empty_journal() {
     let disk = SimDisk::new(0);
     assert!(matches!(refusal(&disk), JournalError::Log(LogError::Missing { .. })));
     with_votes(&disk, 20);
@@ -183,7 +183,7 @@ fn gen_3_a_missing_journal_is_not_an_empty_one() {
 }
 
 #[test]
-fn s_c5_a_journal_put_back_from_a_backup_is_refused() {
+fn s_c5_a_journal_restored_from_a_backup_is_rejected() {
     let disk = SimDisk::new(0);
     with_votes(&disk, 3);
     let backup = disk.image();
@@ -202,7 +202,7 @@ fn s_c5_a_journal_put_back_from_a_backup_is_refused() {
 }
 
 #[test]
-fn gen_3_a_damaged_vote_is_reported_with_its_place() {
+fn gen_3_a_damaged_vote_is_reported_with_its_segment_and_offset() {
     let disk = SimDisk::new(0);
     with_votes(&disk, 5);
     disk.flip("0000000000.seg", 8192 + 512 + 200, 1);
@@ -276,7 +276,7 @@ fn s_d4_a_full_disk_keeps_the_staged_group_for_later() {
 }
 
 #[test]
-fn a_votes_log_is_not_a_block_log() {
+fn a_vote_journal_cannot_be_opened_as_a_block_log() {
     let disk = SimDisk::new(0);
     with_votes(&disk, 1);
     let blocks = LogOptions { salt: Salt([1; 16]), ..support::options(1) };

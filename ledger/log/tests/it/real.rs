@@ -63,7 +63,7 @@ fn gen_3_votes_written_to_a_folder_are_read_by_the_next_process() {
 
 /// The swap of a damaged log and its copy, on a real disk: whatever moment it was cut at.
 #[test]
-fn s_d5_a_replacement_of_real_folders_is_ended_and_forgotten() {
+fn s_d5_an_interrupted_log_replacement_on_a_real_disk_is_completed_and_cleaned_up() {
     let home = tempfile::tempdir().unwrap();
     let folders = RealFolders(home.path().to_owned());
     let [log, copy, aside] = ["blocks", "blocks.copy", "blocks.aside"].map(|name| home.path().join(name));

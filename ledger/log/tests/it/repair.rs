@@ -104,7 +104,7 @@ fn rot(disk: &SimDisk, segments: &[String], choices: &mut Choices) {
 }
 
 #[test]
-fn s_d5_what_rot_took_comes_back_in_place_or_as_a_copy() {
+fn s_d5_corrupted_blocks_are_restored_in_place_or_in_a_copy_of_the_log() {
     let mut in_place = 0;
     let mut copied = 0;
     for seed in seed_range(seeds() * 4) {
@@ -137,7 +137,7 @@ fn s_d5_what_rot_took_comes_back_in_place_or_as_a_copy() {
 }
 
 #[test]
-fn s_d5_what_was_not_fetched_is_not_made_up() {
+fn s_d5_a_repair_fails_if_the_fetched_blocks_are_missing_or_wrong() {
     let disk = SimDisk::new(0);
     let story = Story::write(&disk, &mut Choices::new(3));
     assert!(disk.zero_sector(&segment_names(&disk)[0], 8192 + 512));
@@ -165,7 +165,7 @@ fn repair(disk: &SimDisk, story: &Story) -> Result<BlockLog<SimDisk>, BlockLogEr
 }
 
 #[test]
-fn s_d5_a_repair_that_a_power_cut_ends_is_done_again() {
+fn s_d5_a_repair_interrupted_by_a_power_cut_can_be_repeated() {
     let disk = SimDisk::new(0);
     let story = Story::write(&disk, &mut Choices::new(1));
     // Three sectors of a frame's payload, so that the repair is several writes to the disk.
@@ -231,7 +231,7 @@ fn beyond_repair_in_place() -> (SimDisk, Story) {
 /// The power fails at every operation of a repair by copy: of the copy itself, of the swap of the folders, of the
 /// removal of the old one. The next start has the chain, and leaves one folder.
 #[test]
-fn s_d5_a_replacement_that_a_power_cut_ends_leaves_one_whole_log() {
+fn s_d5_a_replacement_interrupted_by_a_power_cut_leaves_one_intact_log() {
     let (home, story) = beyond_repair_in_place();
     let damaged = home.image();
     let tip = start(&home, &story).unwrap().tip();
@@ -266,7 +266,7 @@ fn check_to_the_ground(log: &BlockLog<SimDisk>, story: &Story) {
 }
 
 #[test]
-fn s_d5_a_log_that_is_cut_before_its_damage_has_the_chain_up_to_there() {
+fn s_d5_a_log_truncated_before_its_damage_keeps_the_chain_up_to_that_point() {
     let mut cut = 0;
     let mut emptied = 0;
     for seed in seed_range(seeds() * 4) {
@@ -311,7 +311,7 @@ fn start_under_a_committee(home: &SimDisk) -> Result<BlockLog<SimDisk>, BlockLog
 /// The power fails at every operation of such a replacement. The next start has the chain below the damage, and the old
 /// log, with the good blocks above the damage, is still there.
 #[test]
-fn s_d5_a_cut_that_a_power_cut_ends_loses_nothing_that_was_good() {
+fn s_d5_a_truncation_interrupted_by_a_power_cut_loses_no_intact_block() {
     let (home, story) = beyond_repair_in_place();
     let damaged = home.image();
     let OpenedBlocks::Damaged(log) = BlockLog::open(home.folder("blocks"), options(7)).unwrap() else {

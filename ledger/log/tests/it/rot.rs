@@ -12,7 +12,7 @@ use crate::support::*;
 const LENGTHS: [usize; 8] = [700, 0, 3000, 100, 2500, 4000, 600, 50];
 
 #[test]
-fn sto_1_a_log_cut_at_any_byte_is_repaired_as_a_torn_tail() {
+fn sto_1_a_log_truncated_at_any_byte_is_repaired_as_a_torn_tail() {
     let disk = SimDisk::new(0);
     drop(filled(&disk, &LENGTHS));
     let image = disk.image();
@@ -53,7 +53,7 @@ fn goes_on_after_the_cut(mut log: FrameLog<SimDisk>, report: &Report) {
 }
 
 #[test]
-fn s_c5_a_log_that_ends_before_an_earlier_boot_says_so() {
+fn s_c5_a_log_that_is_shorter_than_at_an_earlier_startup_reports_a_rollback() {
     let disk = SimDisk::new(0);
     drop(filled(&disk, &[100, 100, 100]));
     drop(reopen(&disk));
@@ -122,7 +122,7 @@ fn s_d5_a_byte_flipped_at_any_position_is_refused_repaired_and_never_served() {
 }
 
 #[test]
-fn mutants_that_ignore_the_middle_die_by_a_flipped_byte() {
+fn mutants_that_skip_integrity_checks_are_detected_by_a_flipped_byte() {
     for id in ["sto-1-ignore-checksum", "sto-1-ignore-middle", "sto-1-unchecked-repair"] {
         let died = std::panic::catch_unwind(|| mutant::with(id, || flip_everywhere(61)));
         assert!(died.is_err(), "{id} lives");
@@ -130,7 +130,7 @@ fn mutants_that_ignore_the_middle_die_by_a_flipped_byte() {
 }
 
 #[test]
-fn s_d5_a_run_of_frames_and_a_lost_segment_are_repaired_by_the_chain() {
+fn s_d5_damaged_frames_and_a_lost_segment_are_repaired_and_verified_by_the_hash_chain() {
     let lengths = [700, 0, 3000, 100, 2500, 4000, 600, 50, 3000, 3000, 3000];
     let disk = SimDisk::new(0);
     drop(filled(&disk, &lengths));
@@ -193,7 +193,7 @@ fn s_d5_misdirected_zeroed_and_forgotten_sectors_are_never_served() {
 }
 
 #[test]
-fn s_d5_rot_after_the_boot_is_found_by_the_read() {
+fn s_d5_corruption_after_startup_is_detected_on_read() {
     let disk = SimDisk::new(0);
     let log = filled(&disk, &[700, 700, 700]);
     disk.flip("0000000000.seg", 8192 + 300, 4);
@@ -222,7 +222,7 @@ fn a_payload_that_imitates_frames_is_not_taken_for_them() {
 }
 
 #[test]
-fn an_unknown_version_is_refused_with_the_way_out() {
+fn an_unknown_format_version_is_rejected_with_advice() {
     let disk = SimDisk::new(0);
     drop(filled(&disk, &[100]));
     let marker = disk.bytes("marker").unwrap();

@@ -56,7 +56,7 @@ fn check(log: &BlockLog<SimDisk>, chain: &[Fetched]) {
 }
 
 #[test]
-fn appends_rewinds_removals_and_another_release_leave_one_chain() {
+fn random_appends_rewinds_pruning_and_writes_by_another_release_keep_the_chain_consistent() {
     for seed in seed_range(4 * seeds()) {
         let disk = SimDisk::new(seed);
         let mut choices = Choices::new(seed);
@@ -118,7 +118,7 @@ fn long_log(disk: &SimDisk, first: u64) -> (BlockLog<SimDisk>, Vec<Fetched>) {
 }
 
 #[test]
-fn a_start_reads_two_segments_and_memory_has_only_their_blocks() {
+fn startup_reads_only_two_segments_and_indexes_only_their_blocks_in_memory() {
     let disk = SimDisk::new(0);
     let (log, chain) = long_log(&disk, 0);
     assert!(segment_names(&disk).len() > 12 && log.blocks() < 40, "{}", log.blocks());
@@ -144,7 +144,7 @@ fn a_summary_of_a_segment_that_was_written_again_is_not_used() {
 }
 
 #[test]
-fn a_damaged_or_missing_segment_is_found_and_takes_back_only_its_own_blocks() {
+fn a_damaged_or_missing_segment_is_detected_and_repaired_only_with_its_own_blocks() {
     for (first, segment, is_missing) in [(0, 3, false), (0, 3, true), (500, 0, true)] {
         let disk = SimDisk::new(0);
         let name = format!("{segment:010}.seg");
@@ -172,7 +172,7 @@ fn a_damaged_or_missing_segment_is_found_and_takes_back_only_its_own_blocks() {
 }
 
 #[test]
-fn a_damaged_table_or_manifest_is_made_again() {
+fn a_damaged_table_or_manifest_is_rebuilt() {
     let disk = SimDisk::new(0);
     let (log, chain) = long_log(&disk, 0);
     let sealed = log.sealed().unwrap();

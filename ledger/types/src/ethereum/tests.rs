@@ -46,7 +46,7 @@ fn all() -> impl Iterator<Item = EthereumTransaction> {
 }
 
 #[test]
-fn what_is_signed_is_read_as_it_was_written() {
+fn a_signed_transaction_round_trips_through_its_encoding() {
     assert_eq!(key().address().to_string(), "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266");
     for signed in all() {
         assert_eq!(EthereumTransaction::from_raw(signed.raw().clone()).as_ref(), Ok(&signed));
@@ -122,7 +122,7 @@ fn cry_4_a_changed_envelope_is_malformed_or_of_another_sender() {
 }
 
 #[test]
-fn only_this_chains_are_taken_and_only_where_the_genesis_allows_them() {
+fn a_transaction_is_accepted_only_with_this_chain_id_and_if_the_genesis_allows_it() {
     for signed in all().map(Transaction::Ethereum) {
         let elsewhere = Chain { id: 1, ..CHAIN };
         let refused = signed.clone().verify(&elsewhere);
@@ -163,7 +163,7 @@ fn a_tip_above_the_fee_is_refused() {
 }
 
 #[test]
-fn other_types_are_refused_by_name() {
+fn unsupported_transaction_types_are_rejected_by_name() {
     let read = |first: u8| EthereumTransaction::from_raw(vec![first, 0xc0].into()).expect_err("refused");
     assert_eq!([read(3), read(5)], [EthereumError::Blobs, EthereumError::UnknownType(5)]);
     for first in [0, 0x7f, 0x80, 0xbf, 0xc0, 0xff] {
@@ -174,7 +174,7 @@ fn other_types_are_refused_by_name() {
 
 /// The other of the two signatures that would hold (EIP-2).
 #[test]
-fn the_high_s_is_refused() {
+fn a_signature_with_a_high_s_is_rejected() {
     let order = U256::from_str_radix("fffffffffffffffffffffffffffffffebaaedce6af48a03bbfd25e8cd0364141", 16);
     let signed = request(EthereumKind::DynamicFee).sign(&key());
     let EthereumSignature { r, s, is_odd } = *signed.signature();
@@ -200,7 +200,7 @@ fn cry_3_a_sender_that_a_peer_names_is_recovered_again() {
 
 /// The decoder makes nothing out of what it is not given.
 #[test]
-fn cut_off_bytes_are_refused() {
+fn a_truncated_transaction_is_rejected() {
     for signed in all() {
         for length in 0..signed.raw().len() {
             assert!(EthereumTransaction::from_raw(signed.raw().slice(..length)).is_err(), "{length} bytes");

@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn pow_6_an_inner_node_is_no_leaf() {
+    fn pow_6_an_inner_merkle_node_cannot_pass_as_a_leaf() {
         let a = sha256(&[b"synod/list/leaf/v1", b"a"]);
         let b = sha256(&[b"synod/list/leaf/v1", b"b"]);
         let forged = [a.as_slice(), b.as_slice()].concat();
@@ -232,7 +232,7 @@ mod tests {
 
     /// Checks the list root against a fixed value computed by an independent implementation.
     #[test]
-    fn the_root_of_a_long_list_never_changes() {
+    fn the_root_of_a_long_list_matches_its_golden_value() {
         let root = list_root((0..75_u8).map(|number| vec![number; 3 * usize::from(number)]));
         assert_eq!(root.to_string(), "0x5769e732638b920778a78858de2493cea0e91c30430a456b830fa0f5c0b359fb");
     }

@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_whole_compression_from_these_parts_is_sha2s() {
+    fn a_compression_built_from_these_functions_matches_the_sha2_crate() {
         let block: [u8; 64] = core::array::from_fn(|i| (i * 37 + 11) as u8);
         let mut words = [0u32; 64];
         for (word, bytes) in words.iter_mut().zip(block.chunks_exact(4)) {

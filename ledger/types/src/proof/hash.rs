@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_compression_is_sha_256s_own() {
+    fn the_compression_function_matches_sha_256() {
         // SHA-256 of a message of 64 bytes is two compressions, the second over the padding.
         let message = [0x61; 64];
         let mut state = INITIAL_STATE;

@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_subset_is_proven_at_its_own_places_only() {
+    fn a_proof_of_any_subset_verifies_only_at_its_own_indexes() {
         for length in 1..=7 {
             let values = Vec::from_iter(0..length);
             let subset = |bits: u32| Vec::from_iter((0..=length).filter(|index| bits >> index & 1 == 1));

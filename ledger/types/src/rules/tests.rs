@@ -47,7 +47,7 @@ fn golden_text_of_all_amendments() {
 }
 
 #[test]
-fn any_other_spelling_is_an_unknown_rule() {
+fn unknown_or_non_canonical_amendments_fail_to_parse() {
     for text in [
         "pbft; ",
         "pbft; colour=red",
@@ -88,7 +88,7 @@ fn values_that_could_stop_a_committee_are_refused() {
 }
 
 #[test]
-fn only_a_test_network_is_free_for_everybody() {
+fn only_a_test_network_may_have_no_fees_and_unrestricted_senders() {
     assert!(settings().amended([Setting::Free(true)], true).is_ok());
     assert_eq!(settings().amended([Setting::Free(true)], false), Err(RuleError::FreeForAll));
     let free = settings().amended([Setting::Free(true), Setting::Senders(Who::Listed)], false).unwrap();

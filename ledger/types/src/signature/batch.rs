@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_that_share_a_place_get_their_own_points_and_only_two_stay() {
+    fn keys_that_collide_in_the_cache_get_their_own_points_and_only_two_stay_cached() {
         let known = KnownKeys::new(2);
         let claims = claims([1, 2, 1, 3, 2, 1]);
         // The negative of a key differs in its last bit alone.

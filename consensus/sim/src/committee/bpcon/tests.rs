@@ -22,7 +22,7 @@ fn holds_among(members: usize, until: u64, contain: &[&str]) {
 }
 
 #[test]
-fn a1_to_a15_hold_under_bpcon_among_four() {
+fn a1_to_a15_hold_under_bpcon_with_four_members() {
     let contain =
         ["view change", "healed", "crash", "partition", "null slot", "blocks fetched", "liar caught"];
     holds_among(4, seeds(20), &contain);
@@ -30,12 +30,12 @@ fn a1_to_a15_hold_under_bpcon_among_four() {
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn a1_to_a15_hold_under_bpcon_among_seven() {
+fn a1_to_a15_hold_under_bpcon_with_seven_members() {
     holds_among(7, seeds(12), &["view change", "healed", "crash", "blocks fetched", "liar caught"]);
 }
 
 #[test]
-fn a11_a_seed_run_twice_under_bpcon_tells_one_story() {
+fn a11_the_same_seed_gives_the_same_run_under_bpcon() {
     let tell = |seed| run(&Options::of(Subject::Bpcon, seed));
     assert_eq!(tell(1), tell(1));
     assert_ne!(tell(1).trace_hash, tell(2).trace_hash);
@@ -43,14 +43,14 @@ fn a11_a_seed_run_twice_under_bpcon_tells_one_story() {
 
 /// Two liars among four members can break agreement. Then evidence names exactly these two.
 #[test]
-fn a9_with_more_liars_than_bpcon_survives_agreement_breaks_and_the_liars_are_named() {
+fn a9_two_byzantine_members_of_four_break_bpcon_agreement_and_are_identified() {
     two_liars_of_four_are_named(|seed| Options::of(Subject::Bpcon, seed));
 }
 
 /// Every way to split the network in two rounds while one member runs twice. By default only one case in 128
 /// runs; SYNOD_SIM_STRIDE=1 runs all.
 #[test]
-fn a1_twins_break_nothing_in_two_rounds_under_bpcon() {
+fn a1_bpcon_stays_safe_with_a_twin_member_in_two_rounds_of_partitions() {
     let stride = from_environment("SYNOD_SIM_STRIDE", 128);
     let mut run_cases = 0;
     for case in (0..CASES).step_by(stride as usize) {
@@ -86,7 +86,7 @@ fn a_decision_under_bpcon_costs_linearly_many_messages() {
 #[cfg(feature = "mutants")]
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn the_mutants_of_bpcon_die() {
+fn every_bpcon_mutant_is_detected() {
     let mutants = super::mutants::MUTANTS;
     super::super::tests::hunt_all(mutants, &Options::of(Subject::Bpcon, 0), &run, seeds(40));
 }

@@ -142,7 +142,7 @@ fn a1_to_a15_hold_under_epaxos_when_connections_break() {
 /// EPX-35: members agree on all blocks at every rate of interference. The rates here are independent of the
 /// real transfers. So agreement holds even if the footprint function is wrong.
 #[test]
-fn epx_35_blocks_are_equal_at_every_rate_of_interference_and_where_it_is_wrong() {
+fn epx_35_members_agree_on_blocks_at_every_conflict_rate_even_with_wrong_footprints() {
     assert_whole("0", &search(None, seeds(6), &run_on::<Meeting<0>>));
     assert_whole("1 of 50", &search(None, seeds(6), &run_on::<Meeting<50>>));
     assert_whole("1 of 3", &search(None, seeds(6), &run_on::<Meeting<3>>));
@@ -176,7 +176,7 @@ fn share_of_one_exchange<C: Chain<Ordering = EPaxos>>(nodes: usize) -> u64 {
 }
 
 #[test]
-fn epx_6_without_interference_nearly_all_need_one_exchange() {
+fn epx_6_without_conflicts_nearly_all_instances_commit_on_the_fast_path() {
     for nodes in [3, 5] {
         let apart = share_of_one_exchange::<Meeting<0>>(nodes);
         assert!(apart >= 95 && share_of_one_exchange::<Meeting<1>>(nodes) < apart);
@@ -184,7 +184,7 @@ fn epx_6_without_interference_nearly_all_need_one_exchange() {
 }
 
 #[test]
-fn a11_a_seed_run_twice_under_epaxos_tells_one_story() {
+fn a11_the_same_seed_gives_the_same_run_under_epaxos() {
     let run = |seed| run_on::<ModelChain<EPaxos>>(&Options::of(Subject::EPaxos, seed));
     assert_eq!(run(1), run(1));
     assert_ne!(run(1).trace_hash, run(2).trace_hash);
@@ -193,7 +193,7 @@ fn a11_a_seed_run_twice_under_epaxos_tells_one_story() {
 /// Every deliberate bug in EPaxos is caught.
 #[cfg(feature = "mutants")]
 #[test]
-fn the_mutants_of_epaxos_die() {
+fn every_epaxos_mutant_is_detected() {
     let run = run_on::<ModelChain<EPaxos>>;
     let budget = seeds(60);
     super::super::tests::hunt_all(mutants::MUTANTS, &Options::of(Subject::EPaxos, 0), &run, budget);
@@ -201,7 +201,7 @@ fn the_mutants_of_epaxos_die() {
 
 /// In these runs a member lags by more than its window, and the others need it for a quorum.
 #[test]
-fn a6_a_member_far_behind_keeps_the_payloads_of_its_cuts() {
+fn a6_the_chain_progresses_when_a_quorum_needs_a_member_that_lags_beyond_its_window() {
     for (nodes, seed) in [(3, 854), (3, 1882), (4, 1239)] {
         let report = crate::run(&Options { nodes: Some(nodes), ..Options::of(Subject::EPaxos, seed) });
         assert!(report.violation.is_none(), "{report:?}");

@@ -241,7 +241,7 @@ mod tests {
     /// A vote is durable, but has not left when the power is cut. After the start the member promises a higher ballot,
     /// and then repeats that vote. This breaks no promise, because its response to the ballot reports the vote.
     #[test]
-    fn a10_a_vote_from_before_a_power_cut_may_leave_after_a_higher_promise() {
+    fn a10_a_vote_from_before_a_power_cut_may_be_sent_after_a_higher_promise() {
         let mut world = undisturbed::<FastPaxos>(3);
         let vote = loop {
             let event = world.scheduler.take().expect("timers never end");

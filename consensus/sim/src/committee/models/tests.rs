@@ -38,7 +38,7 @@ fn seeds(cell: &Cell) -> Vec<u64> {
 }
 
 #[test]
-fn every_cell_of_the_table_is_as_theory_says() {
+fn every_cell_of_the_fault_model_table_has_the_predicted_safety_and_liveness() {
     let asked: Option<u64> = std::env::var("SYNOD_SIM_SEEDS").ok().and_then(|text| text.parse().ok());
     let mut wrong = Vec::new();
     let mut runs = 0;
@@ -69,7 +69,7 @@ fn every_cell_of_the_table_is_as_theory_says() {
 /// FLP: without a bound on delays a scheduler keeps every committee undecided, although no member fails. As
 /// soon as messages are in time, the same members decide, even if two of them stop.
 #[test]
-fn flp_nothing_is_decided_for_ten_thousand_messages_and_then_everything() {
+fn flp_adversarial_delays_prevent_decisions_for_ten_thousand_messages_until_they_end() {
     for entry in ENTRIES.iter().filter(|entry| entry.committee.is_some()) {
         let all = cells();
         let cell =

@@ -7,7 +7,7 @@ fn setting(name: &str, default: u64) -> u64 {
 }
 
 #[test]
-fn a_group_of_friends_keeps_one_honest_chain_for_months() {
+fn a_group_of_friends_who_mine_intermittently_keeps_all_invariants_for_months() {
     let first = setting("SYNOD_SIM_FIRST", 0);
     let mut failures = String::new();
     for seed in first..first + setting("SYNOD_FRIENDS_SEEDS", 2) {
@@ -28,7 +28,7 @@ fn a_group_of_friends_keeps_one_honest_chain_for_months() {
 /// Each mutant restores one fault of release 0.5.0.
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn the_friends_find_every_mutant_of_their_rules() {
+fn the_intermittent_mining_simulation_detects_every_mutant_of_its_rules() {
     let mutants = [
         ("pow-15-pause-repaid", "POW-15"),
         ("pow-16-depth-alone", "POW-16"),

@@ -27,7 +27,7 @@ fn synced_bytes_and_names_survive_every_power_cut() {
 }
 
 #[test]
-fn s_d2_a_torn_write_shows_every_shape_over_the_seeds() {
+fn s_d2_torn_writes_produce_every_kind_of_partial_result_across_seeds() {
     let mut lost = 0;
     let mut kept = 0;
     let mut prefix = 0;
@@ -67,7 +67,7 @@ fn s_d2_overlapping_writes_land_in_any_order() {
 }
 
 #[test]
-fn an_unsynced_name_may_vanish_with_all_its_synced_bytes() {
+fn a_synced_file_may_vanish_in_a_power_cut_if_its_directory_was_not_synced() {
     let disk = SimDisk::new(0);
     let file = disk.create("a").unwrap();
     file.write_at(0, b"bytes").unwrap();
@@ -102,7 +102,7 @@ fn s_d4_a_full_disk_refuses_growth_and_nothing_else() {
 }
 
 #[test]
-fn s_c1_the_power_goes_off_at_the_chosen_operation_and_handles_die() {
+fn s_c1_the_power_fails_at_the_chosen_operation_and_invalidates_open_files() {
     let disk = SimDisk::new(0);
     let file = written(&disk, "a");
     disk.set_faults(Faults { power_off_after: Some(disk.operations() + 1), ..Faults::default() });
@@ -126,7 +126,7 @@ fn a_killed_process_leaves_its_writes_in_the_cache() {
 }
 
 #[test]
-fn s_c5_an_image_put_back_is_the_past() {
+fn s_c5_restoring_a_disk_image_restores_the_earlier_content() {
     let disk = SimDisk::new(0);
     let file = written(&disk, "a");
     let past = disk.image();
@@ -140,7 +140,7 @@ fn s_c5_an_image_put_back_is_the_past() {
 }
 
 #[test]
-fn folders_share_a_machine_but_not_names() {
+fn directories_on_one_simulated_machine_have_separate_file_names_and_syncs() {
     let disk = SimDisk::new(0);
     let votes = disk.folder("votes");
     let blocks = disk.folder("blocks");
