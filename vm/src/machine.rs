@@ -166,7 +166,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
 
     fn begin_call(&mut self, request: CallRequest) -> Option<End> {
         let moved = if request.transfers { request.value } else { U256::ZERO };
-        if let Err(halt) = self.may_descend(request.payer, moved) {
+        if let Err(halt) = self.check_depth_and_balance(request.payer, moved) {
             return Some(End { status: Status::Halt(halt), gas_left: request.gas });
         }
         let checkpoint = self.journal.checkpoint();
@@ -213,7 +213,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
 
     /// Checks the preconditions of a call or creation: the call depth limit, and that `payer` can afford
     /// `value`.
-    fn may_descend(&self, payer: AccountId, value: U256) -> Result<(), Halt> {
+    fn check_depth_and_balance(&self, payer: AccountId, value: U256) -> Result<(), Halt> {
         let too_deep = DEPTH_LIMIT + usize::from(synod_types::mutant!("evm-one-frame-more"));
         if self.buffers.frames.len() > too_deep {
             return Err(Halt::TooDeep);
@@ -271,7 +271,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
 
     fn begin_create(&mut self, request: CreateRequest, creator: AccountId) -> Option<End> {
         let nonce_is_last = self.journal.account(creator).nonce == u64::MAX;
-        let allowed = self.may_descend(creator, request.value);
+        let allowed = self.check_depth_and_balance(creator, request.value);
         if let Err(halt) = allowed.and(if nonce_is_last { Err(Halt::NonceUsedUp) } else { Ok(()) }) {
             return Some(End { status: Status::Halt(halt), gas_left: request.gas });
         }

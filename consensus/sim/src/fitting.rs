@@ -52,7 +52,7 @@ impl Options {
             misfits.push("--blocks 0 cannot apply: the faults end at block 1".to_owned());
         }
         for fault in self.only.iter().flatten() {
-            if let Some(reason) = fitted.why_never(*fault) {
+            if let Some(reason) = fitted.why_impossible(*fault) {
                 misfits.push(format!("--only {} is left out: {reason}", fault.name()));
                 fitted.only.iter_mut().for_each(|only| only.retain(|kept| kept != fault));
             }
@@ -106,7 +106,7 @@ impl Options {
     }
 
     /// Returns the reason why a kind of fault cannot occur with these options, or `None` if it can occur.
-    fn why_never(&self, fault: Fault) -> Option<String> {
+    fn why_impossible(&self, fault: Fault) -> Option<String> {
         let name = self.subject.name();
         let is_mined = self.subject == Subject::Pow;
         let is_cut = matches!(fault, Fault::Partition | Fault::OneWay);
@@ -173,7 +173,7 @@ mod tests {
         Options { only: Some(faults.to_vec()), trace: true, ..Options::of(subject, seed) }
     }
 
-    fn holding(options: &Options) -> Report {
+    fn run_without_violation(options: &Options) -> Report {
         let report = run(options);
         assert_eq!(report.violation, None, "{}", report.command);
         report
@@ -183,7 +183,7 @@ mod tests {
     fn each_inapplicable_option_is_reported_and_adjusted() {
         let pbft = Options::pbft(1);
         let pow = Options::seed(1);
-        for (options, told) in [
+        for (options, expected_warning) in [
             (Options { nodes: Some(3), ..pbft.clone() }, "--nodes 3 cannot apply, and 4 run"),
             (Options { nodes: Some(99), ..pow.clone() }, "at most 64"),
             (Options { nodes: Some(4), byzantine: Some(5), ..pbft.clone() }, "there are 4 members"),
@@ -203,8 +203,11 @@ mod tests {
             ),
         ] {
             let (fitted, misfits) = options.fitted();
-            assert!(misfits.len() == 1 && misfits[0].contains(told), "{told}: {misfits:?}");
-            assert_eq!(fitted.fitted(), (fitted.clone(), Vec::new()), "{told}");
+            assert!(
+                misfits.len() == 1 && misfits[0].contains(expected_warning),
+                "{expected_warning}: {misfits:?}"
+            );
+            assert_eq!(fitted.fitted(), (fitted.clone(), Vec::new()), "{expected_warning}");
         }
         assert_eq!(pbft.fitted(), (pbft.clone(), Vec::new()));
     }
@@ -215,7 +218,7 @@ mod tests {
             for (seed, faults) in
                 [(1, &[][..]), (1, &[Fault::Delay]), (2, &[Fault::Delay]), (3, &[Fault::Delay])]
             {
-                let report = holding(&only(subject, seed, faults));
+                let report = run_without_violation(&only(subject, seed, faults));
                 assert_eq!(report.faults, faults, "{}", report.command);
                 let is_fault =
                     |line: &&String| [" cut ", "parted", "loses power"].iter().any(|it| line.contains(it));
@@ -228,19 +231,21 @@ mod tests {
     #[test]
     fn requesting_a_byzantine_fault_adds_a_byzantine_member() {
         for seed in 0..4 {
-            let report = holding(&Options { blocks: 8, ..only(Subject::Pbft, seed, &[Fault::Twins]) });
+            let report =
+                run_without_violation(&Options { blocks: 8, ..only(Subject::Pbft, seed, &[Fault::Twins]) });
             assert_eq!(report.faults, [Fault::Twins], "{}", report.command);
         }
-        let honest = holding(&Options { byzantine: Some(0), blocks: 2, ..Options::pbft(1) });
+        let honest = run_without_violation(&Options { byzantine: Some(0), blocks: 2, ..Options::pbft(1) });
         assert!(!honest.faults.iter().any(|fault| fault.is_lie()), "{:?}", honest.faults);
     }
 
     #[test]
     fn fault_injection_ends_at_the_requested_height() {
-        let short = holding(&Options { blocks: 2, ..only(Subject::Paxos, 1, &[]) });
+        let short = run_without_violation(&Options { blocks: 2, ..only(Subject::Paxos, 1, &[]) });
         assert!((2..10).contains(&short.blocks), "{}", short.blocks);
         // An ordinary run's time ends after 120 mined blocks.
-        let long = holding(&Options { blocks: 200, nodes: Some(2), ..only(Subject::Pow, 1, &[]) });
+        let long =
+            run_without_violation(&Options { blocks: 200, nodes: Some(2), ..only(Subject::Pow, 1, &[]) });
         assert_eq!(long.healed_height, Some(200));
     }
 }

@@ -21,15 +21,15 @@ const START: Duration = Duration::from_secs(60);
 /// the process, even if the test panics.
 pub struct Apart {
     child: Child,
-    orders: Option<ChildStdin>,
-    said: Option<BufReader<ChildStdout>>,
+    stdin: Option<ChildStdin>,
+    stdout: Option<BufReader<ChildStdout>>,
 }
 
 impl Apart {
     /// Runs the ignored test `test` in a child process, as the target of hostile input. Returns a handle to
     /// the process and the address at which it listens.
     pub fn start(test: &str) -> (Self, String) {
-        Self::of(Command::new(std::env::current_exe().unwrap()).args([
+        Self::spawn_and_await_address(Command::new(std::env::current_exe().unwrap()).args([
             "--exact",
             test,
             "--ignored",
@@ -37,20 +37,20 @@ impl Apart {
         ]))
     }
 
-    fn of(command: &mut Command) -> (Self, String) {
+    fn spawn_and_await_address(command: &mut Command) -> (Self, String) {
         let command = command.env(MARK, "1").stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = command.spawn().unwrap();
-        let orders = child.stdin.take();
-        let said = child.stdout.take().unwrap();
-        let mut apart = Self { child, orders, said: None };
+        let stdin = child.stdin.take();
+        let stdout = child.stdout.take().unwrap();
+        let mut apart = Self { child, stdin, stdout: None };
         let (announcer, announced) = mpsc::sync_channel(1);
         std::thread::spawn(move || {
-            let mut said = BufReader::new(said);
-            let _ = announcer.send((read_announcement(&mut said), said));
+            let mut stdout = BufReader::new(stdout);
+            let _ = announcer.send((read_announcement(&mut stdout), stdout));
         });
         match announced.recv_timeout(START) {
-            Ok((Some(at), said)) => {
-                apart.said = Some(said);
+            Ok((Some(at), stdout)) => {
+                apart.stdout = Some(stdout);
                 (apart, at)
             }
             Ok((None, _)) => panic!("the victim does not start: {}", apart.child.wait().unwrap()),
@@ -59,19 +59,19 @@ impl Apart {
     }
 
     pub fn order(&mut self, what: &str) {
-        writeln!(self.orders.as_ref().unwrap(), "{what}").unwrap();
+        writeln!(self.stdin.as_ref().unwrap(), "{what}").unwrap();
     }
 
     /// Sends `what` as the last command to the child process under test. Asserts that the process stays
     /// within its memory limit and exits successfully.
     pub fn end(mut self, what: &str) {
         self.order(what);
-        drop(self.orders.take());
-        let mut said = String::new();
-        self.said.take().unwrap().read_to_string(&mut said).unwrap();
-        println!("{}", said.lines().filter(|line| line.contains("memory")).collect::<Vec<_>>().join("\n"));
-        assert!(self.child.wait().unwrap().success(), "the victim ended badly: {said}");
-        assert!(said.contains("memory") && said.contains("1 passed"), "{said}");
+        drop(self.stdin.take());
+        let mut output = String::new();
+        self.stdout.take().unwrap().read_to_string(&mut output).unwrap();
+        println!("{}", output.lines().filter(|line| line.contains("memory")).collect::<Vec<_>>().join("\n"));
+        assert!(self.child.wait().unwrap().success(), "the victim ended badly: {output}");
+        assert!(output.contains("memory") && output.contains("1 passed"), "{output}");
     }
 }
 
@@ -85,9 +85,9 @@ impl Drop for Apart {
 
 /// Reads the output of the child process under test until the process prints its address. Returns `None` if
 /// the output ends first.
-fn read_announcement(said: &mut impl BufRead) -> Option<String> {
+fn read_announcement(stdout: &mut impl BufRead) -> Option<String> {
     let mut line = String::new();
-    while said.read_line(&mut line).ok()? > 0 {
+    while stdout.read_line(&mut line).ok()? > 0 {
         if let Some((_, at)) = line.split_once(AT) {
             return Some(at.trim().to_owned());
         }

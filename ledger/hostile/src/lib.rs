@@ -82,11 +82,11 @@ fn enter_own_process(name: &str) -> bool {
         .env(ALONE, name)
         .output()
         .expect("a test can start its own binary again");
-    let said = String::from_utf8_lossy(&output.stdout);
-    println!("{said}");
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    println!("{stdout}");
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{name} failed in a process of its own: {errors}");
-    assert!(said.contains("1 passed"), "no test is called {name}");
+    assert!(stdout.contains("1 passed"), "no test is called {name}");
     false
 }
 
@@ -104,18 +104,18 @@ impl Memory {
         // Writing 5 to this file resets the kernel's peak RSS counter. If the write fails, the peak covers
         // the whole life of the process, which only makes the test stricter.
         let _ = std::fs::write("/proc/self/clear_refs", "5");
-        Self { start: status("VmRSS:"), data_at_start: status("RssAnon:") }
+        Self { start: process_status_bytes("VmRSS:"), data_at_start: process_status_bytes("RssAnon:") }
     }
 
     /// Returns the peak growth of resident memory in bytes, or 0 if the operating system does not report it.
     pub fn peak(&self) -> u64 {
-        status("VmHWM:").saturating_sub(self.start)
+        process_status_bytes("VmHWM:").saturating_sub(self.start)
     }
 
     /// Returns the current growth of anonymous memory in bytes. Code pages are excluded, because the first
     /// call of a function may map megabytes of them.
     pub fn grown(&self) -> u64 {
-        status("RssAnon:").saturating_sub(self.data_at_start)
+        process_status_bytes("RssAnon:").saturating_sub(self.data_at_start)
     }
 
     /// Prints the memory measurements, and checks that the process grew by at most [`GROWTH`].
@@ -146,7 +146,7 @@ fn report_unmeasured_memory() {
 }
 
 /// Returns the field `name` of `/proc/self/status` in bytes, or 0 on a system that cannot measure memory.
-fn status(name: &str) -> u64 {
+fn process_status_bytes(name: &str) -> u64 {
     if !MEASURES_MEMORY {
         return 0;
     }
@@ -224,7 +224,7 @@ impl Decoder {
 
     /// Decodes and re-encodes `input`, and returns the result with the elapsed time. A slow input is run
     /// three times and the shortest time counts, because a busy machine may stall the process.
-    fn timed(&self, input: &[u8]) -> (Option<Vec<u8>>, Duration) {
+    fn timed_round_trip(&self, input: &[u8]) -> (Option<Vec<u8>>, Duration) {
         let once = || {
             let begun = Instant::now();
             ((self.rewrite)(input), begun.elapsed())
@@ -252,7 +252,7 @@ impl Decoder {
                 true => mutator.text(&self.samples).into_bytes(),
                 false => mutator.bytes(&self.samples),
             };
-            let (written, taken) = self.timed(&input);
+            let (written, taken) = self.timed_round_trip(&input);
             slowest = slowest.max(taken);
             let Some(written) = written else { continue };
             accepted += 1;

@@ -77,7 +77,7 @@ impl Division<'_> {
         let mut payload = self.records[start..first.max(start + 1) - 1].concat();
         for end in first..=last {
             payload.extend_from_slice(&self.records[end - 1]);
-            let Some(hash) = self.link(header, number, previous, &payload) else { continue };
+            let Some(hash) = self.candidate_hash(header, number, previous, &payload) else { continue };
             self.cuts.push(end);
             if self.search(end, number.next(), hash) {
                 return true;
@@ -90,7 +90,7 @@ impl Division<'_> {
     /// Returns the hash that the damaged frame `number` would have with the candidate `payload`. Returns
     /// `None` if `header`, the frame's intact header, rules the candidate out, or if the limit on hash
     /// computations is reached.
-    fn link(
+    fn candidate_hash(
         &mut self,
         header: Option<FrameHeader>,
         number: FrameNumber,

@@ -12,9 +12,9 @@ use synod_types::B256;
 use super::error::LogError;
 use super::layout::{FRAME_HEADER, FRAMES_START, FrameHeader, frame_space};
 use super::marker::Marker;
-use super::place::{Found, FrameIndex, Place};
+use super::place::{Found, FrameIndex, FrameLocation};
 use super::sealed::{Boundary, SealedSegments};
-use super::segment::{Preparation, Segment, open_segment, segment_name, whole_bytes};
+use super::segment::{Preparation, Segment, new_segment_bytes, open_segment, segment_name};
 use super::{Durable, FrameNumber, LogOptions};
 use crate::disk::{Disk, DiskError, DiskFile, PendingSync};
 
@@ -92,7 +92,7 @@ impl<D: Disk> FrameLog<D> {
         if payload.len() > self.largest_payload() {
             return Err(LogError::TooLarge { length: payload.len(), limit: self.largest_payload() });
         }
-        self.keep_pace()?;
+        self.preallocate_next_segment()?;
         let space = frame_space(payload.len());
         if self.offset + space > self.current.bytes() {
             self.start_next_segment()?;
@@ -132,8 +132,8 @@ impl<D: Disk> FrameLog<D> {
     pub fn finish_commit(&mut self, synced: Result<(), DiskError>) -> Result<Durable, LogError> {
         self.check_running()?;
         let Some(pending) = self.pending.take() else { return Ok(self.durable()) };
-        self.fatal(synced)?;
-        self.index.push(Place { segment: self.current.number(), offset: self.offset });
+        self.stop_on_error(synced)?;
+        self.index.push(FrameLocation { segment: self.current.number(), offset: self.offset });
         self.offset += pending.space;
         self.previous = pending.hash;
         Ok(self.durable())
@@ -173,7 +173,7 @@ impl<D: Disk> FrameLog<D> {
     /// Returns the maximum payload size, in bytes, for a frame that fits both the current and the next
     /// segment.
     pub fn largest_payload(&self) -> usize {
-        let segment = self.current.bytes().min(whole_bytes(&self.options) as usize);
+        let segment = self.current.bytes().min(new_segment_bytes(&self.options) as usize);
         segment - FRAMES_START - FRAME_HEADER
     }
 
@@ -215,7 +215,7 @@ impl<D: Disk> FrameLog<D> {
         let mut bytes = Vec::new();
         fill_frame(&mut bytes, &header, payload);
         let written = segment.file.write_at(place.offset as u64, &bytes);
-        self.fatal(written.and_then(|()| segment.file.sync_data()))
+        self.stop_on_error(written.and_then(|()| segment.file.sync_data()))
     }
 
     /// The former name of [`Self::repair`].
@@ -253,14 +253,14 @@ impl<D: Disk> FrameLog<D> {
             ..self.marker
         };
         let marked = self.marker.write(&self.disk, self.options.kind);
-        self.fatal(marked)?;
+        self.stop_on_error(marked)?;
         self.trimmed.extend(self.index.drop_below(segment));
         // Delete the oldest files first, because the segments kept for reuse must be contiguous with the live
         // segments.
         let surplus = self.trimmed.len().saturating_sub(self.options.keeps);
         let gone: Vec<u32> = self.trimmed.drain(..surplus).collect();
         let removed = remove_segments(&self.disk, &gone);
-        self.fatal(removed)?;
+        self.stop_on_error(removed)?;
         Ok(floor)
     }
 
@@ -292,7 +292,7 @@ impl<D: Disk> FrameLog<D> {
         self.check_running()?;
         self.marker.at_least = self.durable().through;
         let marked = self.marker.write(&self.disk, self.options.kind);
-        self.fatal(marked)
+        self.stop_on_error(marked)
     }
 
     /// Returns the disk that the log writes to.
@@ -312,7 +312,7 @@ impl<D: Disk> FrameLog<D> {
 
     /// Preallocates the next segment at least as fast as the current segment fills, so that no single append
     /// has to preallocate a whole segment.
-    fn keep_pace(&mut self) -> Result<(), LogError> {
+    fn preallocate_next_segment(&mut self) -> Result<(), LogError> {
         loop {
             let written = match &self.spare {
                 Spare::None => 0,
@@ -379,7 +379,7 @@ impl<D: Disk> FrameLog<D> {
     }
 
     /// Returns `result`, and stops the log permanently if it is an error.
-    fn fatal<T>(&mut self, result: Result<T, DiskError>) -> Result<T, LogError> {
+    fn stop_on_error<T>(&mut self, result: Result<T, DiskError>) -> Result<T, LogError> {
         self.stopped |= result.is_err() && !synod_types::mutant!("gen-4-continue-after-eio");
         Ok(result?)
     }
@@ -389,7 +389,7 @@ impl<D: Disk> FrameLog<D> {
     fn fatal_unless_full<T>(&mut self, result: Result<T, DiskError>) -> Result<T, LogError> {
         match result {
             Err(error) if error.is_no_space() => Err(error.into()),
-            result => self.fatal(result),
+            result => self.stop_on_error(result),
         }
     }
 }
@@ -411,7 +411,11 @@ pub(super) fn fill_frame(buffer: &mut Vec<u8>, header: &FrameHeader, payload: &[
 }
 
 /// Returns the location of a frame, or an error if the frame is damaged, pruned or not yet written.
-pub(super) fn find(index: &FrameIndex, number: FrameNumber, durable: Durable) -> Result<Place, LogError> {
+pub(super) fn find(
+    index: &FrameIndex,
+    number: FrameNumber,
+    durable: Durable,
+) -> Result<FrameLocation, LogError> {
     match index.find(number) {
         Found::Here(place) => Ok(place),
         Found::Damaged => Err(LogError::Damaged { segment: 0, frame: number, offset: 0 }),
@@ -424,7 +428,7 @@ pub(super) fn find(index: &FrameIndex, number: FrameNumber, durable: Durable) ->
 pub(super) fn read_frame<F: DiskFile>(
     file: &F,
     number: FrameNumber,
-    place: Place,
+    place: FrameLocation,
 ) -> Result<Vec<u8>, LogError> {
     let header = read_header(file, number, place)?;
     let start = (place.offset + FRAME_HEADER) as u64;
@@ -434,22 +438,30 @@ pub(super) fn read_frame<F: DiskFile>(
     }
     let mut payload = vec![0; header.length as usize];
     read_or_damaged(file.read_at(start, &mut payload), number, place)?;
-    if header.vouches_for(&payload) { Ok(payload) } else { Err(damaged(number, place)) }
+    if header.matches_payload(&payload) { Ok(payload) } else { Err(damaged(number, place)) }
 }
 
-fn read_header<F: DiskFile>(file: &F, number: FrameNumber, place: Place) -> Result<FrameHeader, LogError> {
+fn read_header<F: DiskFile>(
+    file: &F,
+    number: FrameNumber,
+    place: FrameLocation,
+) -> Result<FrameHeader, LogError> {
     let mut bytes = [0; FRAME_HEADER];
     read_or_damaged(file.read_at(place.offset as u64, &mut bytes), number, place)?;
     FrameHeader::decode(&bytes).filter(|header| header.number == number).ok_or_else(|| damaged(number, place))
 }
 
-fn read_or_damaged(read: Result<(), DiskError>, number: FrameNumber, place: Place) -> Result<(), LogError> {
+fn read_or_damaged(
+    read: Result<(), DiskError>,
+    number: FrameNumber,
+    place: FrameLocation,
+) -> Result<(), LogError> {
     match read {
         Err(DiskError::ShortRead { .. }) => Err(damaged(number, place)),
         read => Ok(read?),
     }
 }
 
-fn damaged(number: FrameNumber, place: Place) -> LogError {
+fn damaged(number: FrameNumber, place: FrameLocation) -> LogError {
     LogError::Damaged { segment: place.segment, frame: number, offset: place.offset as u64 }
 }

@@ -69,7 +69,7 @@ fn sto_9_mutated_log_bytes_are_rejected_or_round_trip_exactly() {
             }),
             checked("frame header", frame.encode().to_vec(), b"synod/log/frame-header/v1", |bytes| {
                 let header = FrameHeader::decode(bytes)?;
-                let _ = header.vouches_for(bytes);
+                let _ = header.matches_payload(bytes);
                 Some(header.encode().to_vec())
             }),
             checked("log marker", marker, b"synod/log/marker/v1", |bytes| {

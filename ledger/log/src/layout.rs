@@ -141,7 +141,7 @@ impl FrameHeader {
     }
 
     /// Returns true if `payload` matches the length and hash in this header.
-    pub(super) fn vouches_for(&self, payload: &[u8]) -> bool {
+    pub(super) fn matches_payload(&self, payload: &[u8]) -> bool {
         if synod_types::mutant!("sto-1-ignore-checksum") {
             return payload.len() == self.length as usize;
         }
@@ -204,7 +204,7 @@ mod tests {
         let bytes = header.encode();
         assert_eq!(hex::encode(bytes), GOLDEN_FRAME);
         assert_eq!(FrameHeader::decode(&bytes), Some(header));
-        assert!(header.vouches_for(b"payload") && !header.vouches_for(b"paYload"));
+        assert!(header.matches_payload(b"payload") && !header.matches_payload(b"paYload"));
     }
 
     #[test]

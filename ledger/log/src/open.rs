@@ -13,7 +13,7 @@ use super::error::LogError;
 use super::frames::{FrameLog, fill_frame, read_frame, remove_segments};
 use super::layout::{FRAMES_START, FrameHeader, SegmentHeader};
 use super::marker::Marker;
-use super::place::Place;
+use super::place::FrameLocation;
 use super::repair::DamagedLog;
 use super::scan::{Report, Scan, SegmentRepair, TornTail, scan};
 use super::sealed::Boundary;
@@ -152,7 +152,7 @@ fn finish<D: Disk>(
         opened => opened?,
     };
     if let Some(place) = scan.index.last() {
-        write_again(&disk, FrameNumber(scan.index.next().0 - 1), place)?;
+        rewrite_frame(&disk, FrameNumber(scan.index.next().0 - 1), place)?;
     }
     // A rolled-back vote journal keeps its old minimum length, so that every later startup also rejects it.
     if options.kind == LogKind::Blocks || report.rolled_back_from.is_none() {
@@ -212,7 +212,7 @@ pub(super) fn write_zeros<F: DiskFile>(
 
 /// Rewrites an intact frame in place and syncs it, to guarantee that it is durable. The bytes are identical,
 /// so a torn write is harmless.
-fn write_again<D: Disk>(disk: &D, number: FrameNumber, place: Place) -> Result<(), LogError> {
+fn rewrite_frame<D: Disk>(disk: &D, number: FrameNumber, place: FrameLocation) -> Result<(), LogError> {
     let segment = open_segment(disk, place.segment)?;
     let payload = read_frame(&*segment.file, number, place)?;
     let mut header = vec![0; super::layout::FRAME_HEADER];

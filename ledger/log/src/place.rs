@@ -7,7 +7,7 @@ use super::layout::SECTOR;
 
 /// The location of a frame on disk: its segment number and byte offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Place {
+pub(super) struct FrameLocation {
     pub(super) segment: u32,
     pub(super) offset: usize,
 }
@@ -15,7 +15,7 @@ pub(super) struct Place {
 /// The result of looking up a frame number in the index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Found {
-    Here(Place),
+    Here(FrameLocation),
     Damaged,
     Trimmed,
     Unknown,
@@ -43,7 +43,7 @@ impl FrameIndex {
         FrameIndex { segments: VecDeque::new(), next: floor }
     }
 
-    pub(super) fn push(&mut self, place: Place) {
+    pub(super) fn push(&mut self, place: FrameLocation) {
         self.push_sector(place.segment, (place.offset / SECTOR) as u32);
     }
 
@@ -62,7 +62,7 @@ impl FrameIndex {
     }
 
     /// Returns the location of the last frame, unless that frame is damaged or the index is empty.
-    pub(super) fn last(&self) -> Option<Place> {
+    pub(super) fn last(&self) -> Option<FrameLocation> {
         match self.find(FrameNumber(self.next.0.checked_sub(1)?)) {
             Found::Here(place) => Some(place),
             _ => None,
@@ -80,7 +80,7 @@ impl FrameIndex {
         match segment.sectors.get((number.0 - segment.first.0) as usize) {
             Some(0) | None => Found::Damaged,
             Some(sector) => {
-                Found::Here(Place { segment: segment.segment, offset: *sector as usize * SECTOR })
+                Found::Here(FrameLocation { segment: segment.segment, offset: *sector as usize * SECTOR })
             }
         }
     }

@@ -10,7 +10,7 @@ use super::frames::{fill_frame, find, read_frame};
 use super::layout::{FRAMES_START, FrameHeader, frame_space};
 use super::marker::Marker;
 use super::open::{Opened, open};
-use super::place::Place;
+use super::place::FrameLocation;
 use super::scan::{Report, Scan};
 use super::segment::{Listing, Segment, make_segment, open_segment, segment_name};
 use super::{Durable, FrameNumber, LogOptions};
@@ -30,7 +30,7 @@ pub struct Damage {
     pub frames: u64,
     pub(super) previous: B256,
     pub(super) successor: FrameHeader,
-    pub(super) successor_place: Place,
+    pub(super) successor_place: FrameLocation,
 }
 
 /// A frame log with damaged frames, which must be repaired before it can be appended to.
@@ -203,7 +203,7 @@ impl<'a, D: Disk> Layout<'a, D> {
         Ok(())
     }
 
-    fn place(&mut self, space: usize) -> Result<Place, LogError> {
+    fn place(&mut self, space: usize) -> Result<FrameLocation, LogError> {
         let full = |segment: &Segment<D::File>| self.offset + space > segment.bytes();
         let next = self.segments.last().filter(|segment| full(segment)).map(|segment| segment.number() + 1);
         if let Some(next) = next {
@@ -211,12 +211,12 @@ impl<'a, D: Disk> Layout<'a, D> {
             self.offset = FRAMES_START;
         }
         let segment = self.segments.last().map_or(0, Segment::number);
-        let place = Place { segment, offset: self.offset };
+        let place = FrameLocation { segment, offset: self.offset };
         self.offset += space;
         Ok(place)
     }
 
-    fn write(&self, place: Place, mut header: FrameHeader, payload: &[u8]) -> Result<(), LogError> {
+    fn write(&self, place: FrameLocation, mut header: FrameHeader, payload: &[u8]) -> Result<(), LogError> {
         let Some(segment) = self.segments.iter().find(|segment| segment.number() == place.segment) else {
             return Ok(());
         };

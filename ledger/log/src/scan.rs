@@ -17,7 +17,7 @@ use super::layout::{
     SegmentHeader, VERSION, frame_space, segment_salt,
 };
 use super::marker::Marker;
-use super::place::{FrameIndex, Place};
+use super::place::{FrameIndex, FrameLocation};
 use super::repair::Damage;
 use super::segment::segment_name;
 use super::{FrameNumber, LogOptions};
@@ -54,7 +54,7 @@ pub(super) struct Scan {
     pub(super) index: FrameIndex,
     pub(super) damage: Vec<Damage>,
     /// The position after the last frame, where the next frame is written if it fits.
-    pub(super) end: Place,
+    pub(super) end: FrameLocation,
     /// The hash of the last frame.
     pub(super) previous: B256,
     pub(super) repairs: Vec<SegmentRepair>,
@@ -104,7 +104,7 @@ pub(super) fn scan<D: Disk>(
         scan: Scan {
             index: FrameIndex::new(marker.floor),
             damage: Vec::new(),
-            end: Place { segment: marker.floor_segment, offset: FRAMES_START },
+            end: FrameLocation { segment: marker.floor_segment, offset: FRAMES_START },
             previous: marker.floor_previous,
             repairs: Vec::new(),
             frames: 0,
@@ -141,14 +141,14 @@ impl<D: Disk> Walk<'_, D> {
         loop {
             if let Some(header) = image.good_frame(offset, self.next(), self.previous) {
                 (self.visit)(header.number, image.payload(offset, &header).unwrap_or_default());
-                self.scan.index.push(Place { segment: image.segment, offset });
+                self.scan.index.push(FrameLocation { segment: image.segment, offset });
                 self.scan.frames += 1;
                 self.previous = header.hash;
                 offset += frame_space(header.length as usize);
                 continue;
             }
-            let place = Place { segment: image.segment, offset };
-            match self.look_beyond(image, offset)? {
+            let place = FrameLocation { segment: image.segment, offset };
+            match self.search_past_invalid_frame(image, offset)? {
                 Next::Boundary(boundary) => (image, offset) = (boundary, FRAMES_START),
                 Next::Later(later, at, header) => {
                     self.note_damage(place, &later, at, &header)?;
@@ -168,9 +168,13 @@ impl<D: Disk> Walk<'_, D> {
         self.scan.index.next()
     }
 
-    fn look_beyond(&mut self, mut image: SegmentImage, offset: usize) -> Result<Next, LogError> {
+    fn search_past_invalid_frame(
+        &mut self,
+        mut image: SegmentImage,
+        offset: usize,
+    ) -> Result<Next, LogError> {
         let later = self.next().next();
-        if let Some((at, header)) = image.lowest_from(offset + SECTOR, later) {
+        if let Some((at, header)) = image.lowest_header_from(offset + SECTOR, later) {
             return Ok(Next::Later(image, at, header));
         }
         let mut rest = Vec::new();
@@ -191,7 +195,7 @@ impl<D: Disk> Walk<'_, D> {
                 self.scan.repairs.append(&mut rest);
                 return Ok(Next::Boundary(image));
             }
-            if let Some((at, header)) = image.lowest_from(FRAMES_START, later) {
+            if let Some((at, header)) = image.lowest_header_from(FRAMES_START, later) {
                 return Ok(Next::Later(image, at, header));
             }
         }
@@ -199,7 +203,7 @@ impl<D: Disk> Walk<'_, D> {
 
     fn note_damage(
         &mut self,
-        place: Place,
+        place: FrameLocation,
         later: &SegmentImage,
         at: usize,
         header: &FrameHeader,
@@ -219,7 +223,7 @@ impl<D: Disk> Walk<'_, D> {
             frames,
             previous: self.previous,
             successor: *header,
-            successor_place: Place { segment: later.segment, offset: at },
+            successor_place: FrameLocation { segment: later.segment, offset: at },
         });
         (0..frames).for_each(|_| self.scan.index.push_damaged(place.segment));
         self.previous = header.previous;
@@ -232,7 +236,7 @@ impl<D: Disk> Walk<'_, D> {
         let bytes = file.unwrap_or_default();
         let header = match self.header(segment, &bytes)? {
             Some(header) => header,
-            None => self.lost_header(segment, &bytes)?,
+            None => self.reconstruct_header(segment, &bytes)?,
         };
         let intact = |offset: &usize| bytes.get(*offset..*offset + SEGMENT_HEADER) == Some(&header.encode());
         if !missing && !SEGMENT_HEADERS.iter().all(intact) {
@@ -263,7 +267,7 @@ impl<D: Disk> Walk<'_, D> {
     /// Reconstructs a segment file's header when both stored copies are damaged. Every frame repeats the
     /// header's random salt, so the salt is recovered from the first frame, provided that the frame continues
     /// the hash chain. An empty segment gets a new salt.
-    fn lost_header(&self, segment: u32, bytes: &[u8]) -> Result<SegmentHeader, LogError> {
+    fn reconstruct_header(&self, segment: u32, bytes: &[u8]) -> Result<SegmentHeader, LogError> {
         let frames = bytes.get(FRAMES_START..).unwrap_or_default();
         let first = FrameHeader::decode(frames)
             .filter(|frame| frame.number == self.next() && frame.previous == self.previous);
@@ -293,27 +297,27 @@ impl SegmentImage {
     /// Returns the header of the frame at `offset`, if the frame is intact and has the expected number and
     /// previous hash.
     fn good_frame(&self, offset: usize, number: FrameNumber, previous: B256) -> Option<FrameHeader> {
-        let header = self.believable(offset)?;
+        let header = self.plausible_header(offset)?;
         let payload = self.payload(offset, &header)?;
         let expected = header.number == number && header.previous == previous;
-        (expected && header.vouches_for(payload)).then_some(header)
+        (expected && header.matches_payload(payload)).then_some(header)
     }
 
     /// Searches from offset `start` for the valid header with the lowest frame number that is at least
     /// `number`. Among duplicates, which misdirected writes can leave, the first with an intact payload wins.
-    fn lowest_from(&self, start: usize, number: FrameNumber) -> Option<(usize, FrameHeader)> {
+    fn lowest_header_from(&self, start: usize, number: FrameNumber) -> Option<(usize, FrameHeader)> {
         if synod_types::mutant!("sto-1-ignore-middle") {
             return None;
         }
         (start..self.bytes.len())
             .step_by(SECTOR)
-            .filter_map(|offset| Some((offset, self.believable(offset)?)))
+            .filter_map(|offset| Some((offset, self.plausible_header(offset)?)))
             .filter(|(_, header)| header.number >= number)
             .min_by_key(|(offset, header)| (header.number, !self.is_whole(*offset, header)))
     }
 
     fn is_whole(&self, offset: usize, header: &FrameHeader) -> bool {
-        self.payload(offset, header).is_some_and(|payload| header.vouches_for(payload))
+        self.payload(offset, header).is_some_and(|payload| header.matches_payload(payload))
     }
 
     fn payload(&self, offset: usize, header: &FrameHeader) -> Option<&[u8]> {
@@ -321,7 +325,7 @@ impl SegmentImage {
         self.bytes.get(start..start.checked_add(header.length as usize)?)
     }
 
-    fn believable(&self, offset: usize) -> Option<FrameHeader> {
+    fn plausible_header(&self, offset: usize) -> Option<FrameHeader> {
         FrameHeader::decode(self.bytes.get(offset..)?).filter(|header| header.salt == self.header.salt)
     }
 
@@ -336,7 +340,7 @@ impl SegmentImage {
         let is_dirty = |sector: &[u8]| sector != &[0; SECTOR][..sector.len()];
         let sectors = rest.len().div_ceil(SECTOR);
         let dirty = if self.header.is_reused {
-            let begun = self.believable(start);
+            let begun = self.plausible_header(start);
             begun.map(|header| (start, start.saturating_add(frame_space(header.length as usize))))
         } else {
             rest.chunks(SECTOR).position(is_dirty).map(|first| {

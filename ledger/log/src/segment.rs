@@ -130,7 +130,7 @@ pub(super) fn new_name(number: u32) -> String {
 }
 
 fn new_header(number: u32, options: &LogOptions) -> SegmentHeader {
-    SegmentHeader::new(options.kind, number, whole_bytes(options), segment_salt(options.salt, number))
+    SegmentHeader::new(options.kind, number, new_segment_bytes(options), segment_salt(options.salt, number))
 }
 
 /// Creates and fully preallocates a segment in one call.
@@ -187,9 +187,9 @@ impl Listing {
     pub(super) fn read<D: Disk>(disk: &D) -> Result<Self, LogError> {
         let mut listing = Listing::default();
         for name in disk.list()? {
-            if let Some(number) = numbered(&name, SUFFIX) {
+            if let Some(number) = parse_segment_number(&name, SUFFIX) {
                 listing.segments.push(number);
-            } else if numbered(&name, NEW_SUFFIX).is_some() {
+            } else if parse_segment_number(&name, NEW_SUFFIX).is_some() {
                 listing.unfinished.push(name);
             }
         }
@@ -198,7 +198,7 @@ impl Listing {
     }
 }
 
-fn numbered(name: &str, suffix: &str) -> Option<u32> {
+fn parse_segment_number(name: &str, suffix: &str) -> Option<u32> {
     let digits = name.strip_suffix(suffix)?;
     let plain = digits.len() == 10 && digits.bytes().all(|byte| byte.is_ascii_digit());
     plain.then(|| digits.parse().ok()).flatten()
@@ -206,7 +206,7 @@ fn numbered(name: &str, suffix: &str) -> Option<u32> {
 
 /// Returns the size of new segments: the configured size, clamped to the allowed range and rounded up to
 /// whole sectors.
-pub(super) fn whole_bytes(options: &LogOptions) -> u32 {
+pub(super) fn new_segment_bytes(options: &LogOptions) -> u32 {
     let asked = options.segment_bytes.clamp(*SEGMENT_BYTES.start(), *SEGMENT_BYTES.end());
     asked.next_multiple_of(SECTOR as u32)
 }

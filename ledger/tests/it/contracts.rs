@@ -28,8 +28,9 @@ fn start(history: MemoryHistory, index: &Path) -> Chain {
 fn block(chain: &mut Chain, wanted: Vec<NativeTransaction>) -> (Block, Vec<Receipt>) {
     let rules = chain.rules().clone();
     let nonce = chain.view().account(&account(1)).nonce;
-    let numbered = (nonce..).zip(wanted).map(|(nonce, one)| NativeTransaction { nonce, ..one });
-    let transactions: Vec<_> = numbered.map(|one| signed(&rules, &key(1), one)).collect();
+    let numbered =
+        (nonce..).zip(wanted).map(|(nonce, transaction)| NativeTransaction { nonce, ..transaction });
+    let transactions: Vec<_> = numbered.map(|transaction| signed(&rules, &key(1), transaction)).collect();
     let count = transactions.len();
     let time = UnixMillis(chain.head().time().0 + 60_000);
     let proposal = Proposal { time, proposer: account(15), fee_recipient: account(15), transactions };
@@ -40,7 +41,7 @@ fn block(chain: &mut Chain, wanted: Vec<NativeTransaction>) -> (Block, Vec<Recei
 }
 
 fn program(name: &str) -> Bytes {
-    programs::ALL.iter().find(|one| one.name == name).unwrap().code()
+    programs::ALL.iter().find(|program| program.name == name).unwrap().code()
 }
 
 fn create(chain: &Chain, code: &[u8]) -> NativeTransaction {
@@ -84,17 +85,20 @@ fn check(chain: &Chain, history: &[(Block, Vec<Receipt>)], contracts: &[Address]
             (0..).zip(logs).map(move |(index, log)| (block.height(), index, log))
         })
         .collect();
-    let told = |found: &FoundLog| (found.place.height, found.place.index, found.log.clone());
+    let position_and_log = |found: &FoundLog| (found.place.height, found.place.index, found.log.clone());
     let first = LogPlace { height: Height(0), index: 0 };
     let all = reader.logs(&LogFilter::default(), first, Height(u64::MAX), 10_000).unwrap();
-    assert_eq!((all.logs.iter().map(told).collect::<Vec<_>>(), all.next), (expected.clone(), None));
+    assert_eq!(
+        (all.logs.iter().map(position_and_log).collect::<Vec<_>>(), all.next),
+        (expected.clone(), None)
+    );
     // The same, three at a time.
     let mut pieces = Vec::new();
     let mut next = Some(first);
     while let Some(from) = next {
         let page = reader.logs(&LogFilter::default(), from, Height(u64::MAX), 3).unwrap();
         assert!(page.logs.len() <= 3);
-        pieces.extend(page.logs.iter().map(told));
+        pieces.extend(page.logs.iter().map(position_and_log));
         next = page.next;
     }
     assert_eq!(pieces, expected);
@@ -267,7 +271,7 @@ fn rpc_3_read_only_calls_stay_within_their_resource_limits() {
     let second = limited(gas);
     let third = call(&chain, environment, [0, 0]);
     let (_, receipts) = block(&mut chain, vec![first, second, third]);
-    assert_eq!(receipts.iter().map(|one| one.succeeded).collect::<Vec<_>>(), [false, true, true]);
+    assert_eq!(receipts.iter().map(|receipt| receipt.succeeded).collect::<Vec<_>>(), [false, true, true]);
     assert!(matches!(
         reader.estimate(head, &query(revert, [0, 0]), &UNHURRIED).unwrap().answer,
         Estimate::Fails(_)
@@ -338,7 +342,7 @@ fn pow_9_a_rewind_reverts_contract_state() {
 }
 
 /// 40 blocks of a contract's writes, in a log; the state after each of them; the contract.
-fn written(index: &Path) -> (Vec<Block>, Vec<Entries>, Address) {
+fn contract_history(index: &Path) -> (Vec<Block>, Vec<Entries>, Address) {
     let mut chain = start(MemoryHistory::default(), index);
     let creation = create(&chain, &program("store"));
     let (first, receipts) = block(&mut chain, vec![creation]);
@@ -366,7 +370,7 @@ fn pow_14_a_rewind_below_the_in_memory_window_restores_contract_state() {
     for (to, from) in [(37, 36), (36, 36), (9, 9)] {
         let folder = tempfile::tempdir().unwrap();
         let index = folder.path().join("index");
-        let (blocks, states, store) = written(&index);
+        let (blocks, states, store) = contract_history(&index);
         let mut log = MemoryHistory::default();
         blocks.iter().for_each(|block| log.append(block).unwrap());
         let mut chain = start(log, &index);

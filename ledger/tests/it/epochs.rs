@@ -14,7 +14,7 @@ use synod_types::{
 
 type Chain = Ledger<MemoryHistory>;
 
-fn four() -> Genesis {
+fn four_member_genesis() -> Genesis {
     let member = |number: u64| First { name: format!("m{number}"), key: key(100 + number).public() };
     Genesis { ordering: Ordering::Pbft, members: (0..4).map(member).collect(), ..genesis() }
 }
@@ -24,7 +24,7 @@ fn begin() -> Chain {
 }
 
 fn reopen(log: MemoryHistory) -> Chain {
-    Ledger::open(four(), log, Options::new([1; 32])).unwrap().0
+    Ledger::open(four_member_genesis(), log, Options::new([1; 32])).unwrap().0
 }
 
 fn record(chain: &Chain) -> EpochRecord {
@@ -32,7 +32,7 @@ fn record(chain: &Chain) -> EpochRecord {
 }
 
 /// A change that adds a member, approved by the members with these numbers.
-fn adding(chain: &Chain, number: u64, approving: &[u64]) -> SignedChange {
+fn add_member_change(chain: &Chain, number: u64, approving: &[u64]) -> SignedChange {
     let current = record(chain);
     let mut members = current.members.clone();
     members.push(Member::new(format!("m{number}"), key(100 + number).public()));
@@ -45,7 +45,7 @@ fn adding(chain: &Chain, number: u64, approving: &[u64]) -> SignedChange {
 }
 
 /// The change in a transaction of an account.
-fn carried(chain: &Chain, from: u64, nonce: u64, change: &SignedChange) -> VerifiedTransaction {
+fn change_transaction(chain: &Chain, from: u64, nonce: u64, change: &SignedChange) -> VerifiedTransaction {
     let rules = chain.rules();
     let native = running(rules, key(from).public(), nonce, Some(COMMITTEE_ADDRESS), change.to_bytes());
     signed(rules, &key(from), native)
@@ -71,8 +71,8 @@ fn the_block_that_changes_the_committee_is_its_epochs_last() {
     extend(&mut chain, first);
     assert_eq!(position(&chain), Position { epoch: Epoch(0), slot: Slot(1) });
     assert_eq!(chain.head().commitment.next_committee, B256::ZERO);
-    let change = adding(&chain, 4, &[0, 2, 3]);
-    let block = vec![pay(&chain, 1), carried(&chain, 1, 0, &change), pay(&chain, 2)];
+    let change = add_member_change(&chain, 4, &[0, 2, 3]);
+    let block = vec![pay(&chain, 1), change_transaction(&chain, 1, 0, &change), pay(&chain, 2)];
     extend(&mut chain, block);
     let ended = chain.head();
     let next = record(&chain);
@@ -84,9 +84,9 @@ fn the_block_that_changes_the_committee_is_its_epochs_last() {
     extend(&mut chain, third);
     assert_eq!(position(&chain), Position { epoch: Epoch(1), slot: Slot(1) });
     // With five members the quorum is 4.
-    let few = adding(&chain, 5, &[0, 1, 4]);
-    let enough = adding(&chain, 5, &[0, 1, 3, 4]);
-    let block = vec![carried(&chain, 1, 1, &few), carried(&chain, 1, 2, &enough)];
+    let few = add_member_change(&chain, 5, &[0, 1, 4]);
+    let enough = add_member_change(&chain, 5, &[0, 1, 3, 4]);
+    let block = vec![change_transaction(&chain, 1, 1, &few), change_transaction(&chain, 1, 2, &enough)];
     extend(&mut chain, block);
     let second = record(&chain);
     assert_eq!((second.epoch, second.base, second.members.len()), (Epoch(2), Height(4), 6));
@@ -96,7 +96,7 @@ fn the_block_that_changes_the_committee_is_its_epochs_last() {
     let reader = chain.reader();
     let before = reader.record_before(&second).unwrap().unwrap();
     assert_eq!(before, next);
-    assert_eq!(reader.record_before(&before).unwrap(), EpochRecord::first(&four()));
+    assert_eq!(reader.record_before(&before).unwrap(), EpochRecord::first(&four_member_genesis()));
     assert_eq!(reader.end_before(&second).unwrap().unwrap().block.height(), Height(4));
     assert_eq!(chain.recount_root(), chain.head().commitment.state_root);
 }
@@ -104,13 +104,13 @@ fn the_block_that_changes_the_committee_is_its_epochs_last() {
 #[test]
 fn a_second_change_in_a_block_and_a_repeated_one_have_no_effect() {
     let mut chain = begin();
-    let change = adding(&chain, 4, &[0, 1, 2]);
-    let other = adding(&chain, 5, &[0, 1, 2]);
-    let block = vec![carried(&chain, 1, 0, &change), carried(&chain, 2, 0, &other)];
+    let change = add_member_change(&chain, 4, &[0, 1, 2]);
+    let other = add_member_change(&chain, 5, &[0, 1, 2]);
+    let block = vec![change_transaction(&chain, 1, 0, &change), change_transaction(&chain, 2, 0, &other)];
     extend(&mut chain, block);
     let next = record(&chain);
     assert!(!chain.head().receipts[1].succeeded);
-    let again = vec![carried(&chain, 1, 1, &change)];
+    let again = vec![change_transaction(&chain, 1, 1, &change)];
     extend(&mut chain, again);
     let receipt = chain.head().receipts[0].clone();
     assert!(!receipt.succeeded && !receipt.output.is_empty());
@@ -120,9 +120,9 @@ fn a_second_change_in_a_block_and_a_repeated_one_have_no_effect() {
 #[test]
 fn a_committee_change_pays_for_gas_and_fails_if_it_carries_value() {
     let mut chain = begin();
-    let change = adding(&chain, 4, &[0, 1, 2]);
+    let change = add_member_change(&chain, 4, &[0, 1, 2]);
     let Transaction::Native(SignedNative { transaction: mut native, .. }) =
-        carried(&chain, 1, 0, &change).into_transaction()
+        change_transaction(&chain, 1, 0, &change).into_transaction()
     else {
         unreachable!()
     };
@@ -152,8 +152,8 @@ fn a_committee_change_pays_for_gas_and_fails_if_it_carries_value() {
 fn an_epoch_change_survives_a_replay_and_is_undone_by_a_rewind() {
     let mut chain = begin();
     let first = record(&chain);
-    let change = adding(&chain, 4, &[0, 1, 2]);
-    let block = vec![carried(&chain, 1, 0, &change)];
+    let change = add_member_change(&chain, 4, &[0, 1, 2]);
+    let block = vec![change_transaction(&chain, 1, 0, &change)];
     extend(&mut chain, block);
     extend(&mut chain, Vec::new());
     let next = record(&chain);
@@ -180,11 +180,11 @@ fn the_epoch_record_is_restored_from_a_checkpoint() {
     let open = |log| {
         let index = Some(folder.path().join("index"));
         let options = Options { layers: 2, checkpoint_every: 2, index, ..Options::new([1; 32]) };
-        Ledger::open(four(), log, options).unwrap().0
+        Ledger::open(four_member_genesis(), log, options).unwrap().0
     };
     let mut chain = open(MemoryHistory::default());
-    let change = adding(&chain, 4, &[0, 1, 2]);
-    let block = vec![carried(&chain, 1, 0, &change)];
+    let change = add_member_change(&chain, 4, &[0, 1, 2]);
+    let block = vec![change_transaction(&chain, 1, 0, &change)];
     extend(&mut chain, block);
     for nonce in 0..20 {
         let payment = vec![transfer(chain.rules(), &key(2), nonce, key(5).public(), 7)];
@@ -197,7 +197,7 @@ fn the_epoch_record_is_restored_from_a_checkpoint() {
     let (again, report) = {
         let index = Some(folder.path().join("index"));
         let options = Options { layers: 2, checkpoint_every: 2, index, ..Options::new([1; 32]) };
-        Ledger::open(four(), synod_ledger::testing::log_of(&blocks), options).unwrap()
+        Ledger::open(four_member_genesis(), synod_ledger::testing::log_of(&blocks), options).unwrap()
     };
     assert!(matches!(report.index, synod_ledger::IndexFound::Used { .. }), "{report:?}");
     assert_eq!((record(&again), again.head().hash), (next, blocks[20].hash()));
@@ -227,7 +227,7 @@ fn under_proof_of_work_the_committee_address_is_an_ordinary_account() {
 #[test]
 fn gen_20_a_replay_rejects_a_block_with_the_right_state_and_other_receipts() {
     let mut chain = begin();
-    let unapproved = vec![carried(&chain, 1, 0, &adding(&chain, 4, &[]))];
+    let unapproved = vec![change_transaction(&chain, 1, 0, &add_member_change(&chain, 4, &[]))];
     extend(&mut chain, unapproved);
     let mut block = chain.reader().block_at(Height(1)).unwrap().unwrap();
     block.commitment.receipts_root = B256::repeat_byte(1);
@@ -235,7 +235,7 @@ fn gen_20_a_replay_rejects_a_block_with_the_right_state_and_other_receipts() {
     let open = |index| {
         let mut log = MemoryHistory::default();
         log.append(&block).unwrap();
-        Ledger::open(four(), log, Options { index, ..Options::new([1; 32]) }).map(drop)
+        Ledger::open(four_member_genesis(), log, Options { index, ..Options::new([1; 32]) }).map(drop)
     };
     let folder = tempfile::tempdir().unwrap();
     for index in [None, Some(folder.path().join("index"))] {

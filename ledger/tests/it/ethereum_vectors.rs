@@ -28,7 +28,7 @@ fn cases(folder: &Path) -> Vec<(String, Value)> {
 }
 
 /// The fields that the vectors list for a valid transaction: its hash, its sender, and its intrinsic gas.
-fn judge(raw: Bytes) -> Result<(String, String, u64), String> {
+fn validate_transaction(raw: Bytes) -> Result<(String, String, u64), String> {
     let signed = EthereumTransaction::from_raw(raw).map_err(|error| match error {
         EthereumError::Malformed { field: "the fee", problem: "is too large" } => BEYOND_ALL_MONEY.to_owned(),
         error => error.to_string(),
@@ -63,7 +63,7 @@ fn transactions_are_judged_as_ethereum_judges_them_in_official_vectors() {
         let results = case["result"].as_object().unwrap();
         let newest = ["Cancun", "Shanghai", "London"].iter().find_map(|fork| results.get(*fork)).unwrap();
         let verdict = case["txbytes"].as_str().unwrap().parse::<Bytes>().map_err(|error| error.to_string());
-        match (verdict.and_then(judge), newest.get("exception")) {
+        match (verdict.and_then(validate_transaction), newest.get("exception")) {
             (Ok((hash, sender, gas)), None) => {
                 let expected = |field: &str| newest[field].as_str().unwrap().to_owned();
                 assert_eq!((hash, sender), (expected("hash"), expected("sender")), "{name}");

@@ -74,12 +74,12 @@ fn check(chain: &Chain, blocks: &[Block]) {
 fn a_replay_reports_its_progress_after_each_block() {
     let (_folder, index) = folder();
     let blocks = indexed(&index);
-    let (told, heard) = std::sync::mpsc::sync_channel(100);
-    let on_progress = Progress::new(move |reached, last| told.send((reached.0, last.0)).unwrap());
+    let (sender, receiver) = std::sync::mpsc::sync_channel(100);
+    let on_progress = Progress::new(move |reached, last| sender.send((reached.0, last.0)).unwrap());
     let options =
         Options { layers: 4, checkpoint_every: 3, index: Some(index), on_progress, ..Options::new([1; 32]) };
     drop(Ledger::open(genesis(), log_of(&blocks), options).unwrap());
-    assert_eq!(heard.iter().collect::<Vec<_>>(), [(37, 40), (38, 40), (39, 40), (40, 40)]);
+    assert_eq!(receiver.iter().collect::<Vec<_>>(), [(37, 40), (38, 40), (39, 40), (40, 40)]);
 }
 
 #[test]

@@ -63,7 +63,7 @@ fn authorizing(authorization: Authorization, call: EthereumRequest) -> EthereumR
 }
 
 /// The chain's own check is left out, so that the ledger's rules are what refuses.
-fn by(number: u8, request: EthereumRequest) -> VerifiedTransaction {
+fn signed_by(number: u8, request: EthereumRequest) -> VerifiedTransaction {
     Transaction::Ethereum(request.sign(&signer(number))).accepted_before(B256::ZERO)
 }
 
@@ -88,7 +88,7 @@ fn the_contracts_of_a_genesis_run_with_their_storage() {
     let init_code = [0x60, 1, 0x5f, 0xf3];
     let deploying =
         EthereumRequest { data: [&salt[..], &init_code].concat().into(), ..call(1, CREATE2_DEPLOYER) };
-    let built = extend(&mut chain, [by(1, call(0, COUNTER)), by(1, deploying)]);
+    let built = extend(&mut chain, [signed_by(1, call(0, COUNTER)), signed_by(1, deploying)]);
     assert_eq!(chain.view().slot(&COUNTER, &B256::ZERO), U256::from(42));
     let created = CREATE2_DEPLOYER.create2_from_code(salt, init_code);
     assert_eq!(built.receipts[1].output[..], created[..]);
@@ -104,12 +104,15 @@ fn a_delegated_account_runs_code_when_it_is_paid_and_still_signs() {
     let owner = signer(2).address();
     // The recipient has no code, so only the authorization takes this to the VM.
     let sponsored = authorizing(Authorization::signed(7, COUNTER, 0, &signer(2)), call(0, account(30)));
-    let built = extend(&mut chain, [by(1, sponsored), by(1, call(1, owner)), by(2, call(1, account(30)))]);
+    let built = extend(
+        &mut chain,
+        [signed_by(1, sponsored), signed_by(1, call(1, owner)), signed_by(2, call(1, account(30)))],
+    );
     assert_eq!((reasons(&built), built.receipts[0].gas_used), (vec![], Gas(46_000 - 46_000 / 5)));
     assert_eq!((chain.view().slot(&owner, &B256::ZERO), chain.view().account(&owner).nonce), (U256::ONE, 2));
 
     let ending = authorizing(Authorization::signed(0, Address::ZERO, 3, &signer(2)), call(2, owner));
-    let built = extend(&mut chain, [by(2, ending), by(1, call(2, owner))]);
+    let built = extend(&mut chain, [signed_by(2, ending), signed_by(1, call(2, owner))]);
     assert_eq!(built.receipts[1].gas_used, Gas(21_000));
     assert!(!chain.view().account(&owner).has_code());
     assert_eq!(chain.view().slot(&owner, &B256::ZERO), U256::ONE, "the storage stays");
@@ -120,8 +123,8 @@ fn others_can_use_up_a_delegated_accounts_nonce_and_money_within_a_block() {
     let mut chain = open(network(ForkName::Osaka));
     let owner = signer(2).address();
     let draining = authorizing(Authorization::signed(7, SPENDER, 0, &signer(2)), call(0, owner));
-    let own = [0, 1, 2].map(|nonce| by(2, call(nonce, account(30))));
-    let built = extend(&mut chain, [&[by(1, draining)][..], &own].concat());
+    let own = [0, 1, 2].map(|nonce| signed_by(2, call(nonce, account(30))));
+    let built = extend(&mut chain, [&[signed_by(1, draining)][..], &own].concat());
     assert_eq!(reasons(&built), ["nonce_too_low", "nonce_too_low", "insufficient_funds"]);
 }
 
@@ -141,7 +144,7 @@ fn authorizations_are_applied_also_when_they_are_sent_to_the_committees_address(
         (0..4).map(|index| Member { name: format!("m{index}"), key: key(index).public() }).collect();
     let mut chain = open(Genesis { ordering: Ordering::Pbft, members, ..network(ForkName::Osaka) });
     let sent = authorizing(Authorization::signed(7, COUNTER, 0, &signer(2)), call(0, COMMITTEE_ADDRESS));
-    extend(&mut chain, [by(1, sent)]);
+    extend(&mut chain, [signed_by(1, sent)]);
     assert!(chain.view().account(&signer(2).address()).has_code());
 }
 
@@ -154,7 +157,12 @@ fn cancun_has_none_of_osakas_rules() {
     };
     let to_p256 = call(0, Address::left_padding_from(&[1, 0]));
     let delegating = authorizing(Authorization::signed(7, COUNTER, 0, &signer(3)), call(1, account(30)));
-    let all = [by(1, with_data(0, 24_999)), by(1, with_data(0, 25_000)), by(2, to_p256), by(2, delegating)];
+    let all = [
+        signed_by(1, with_data(0, 24_999)),
+        signed_by(1, with_data(0, 25_000)),
+        signed_by(2, to_p256),
+        signed_by(2, delegating),
+    ];
     let run = |fork| {
         let built = extend(&mut open(network(fork)), all.clone());
         (built.receipts.iter().map(|receipt| receipt.gas_used.0).collect::<Vec<_>>(), reasons(&built))
@@ -165,7 +173,7 @@ fn cancun_has_none_of_osakas_rules() {
 
 #[test]
 fn a_transaction_may_have_a_blocks_gas_unless_the_genesis_has_a_cap() {
-    let with_gas = |gas| by(1, EthereumRequest { gas_limit: Gas(gas), ..call(0, COUNTER) });
+    let with_gas = |gas| signed_by(1, EthereumRequest { gas_limit: Gas(gas), ..call(0, COUNTER) });
     let mut genesis = network(ForkName::Osaka);
     assert_eq!(extend(&mut open(genesis.clone()), [with_gas(genesis.limits.block_gas.0)]).receipts.len(), 1);
     let cap = Gas(1 << 24);

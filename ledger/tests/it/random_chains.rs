@@ -152,13 +152,13 @@ fn append(chain: &mut Chain, oracles: &mut Vec<Oracle>, block: &Block, seed: u64
     assert_eq!(executed.commitment.gas_used.0, verdict.gas_used, "seed {seed}");
     assert_eq!(executed.commitment.state_root, verdict.state_root, "seed {seed}");
     check_accounts(&oracle, &executed.view);
-    let done: Vec<Done> = executed.receipts.iter().map(told).collect();
+    let done: Vec<Done> = executed.receipts.iter().map(to_oracle_receipt).collect();
     assert_eq!(done, verdict.done, "seed {seed}");
     oracles.push(oracle);
 }
 
 /// A receipt in the oracle's form.
-fn told(receipt: &Receipt) -> Done {
+fn to_oracle_receipt(receipt: &Receipt) -> Done {
     let log = |log: &Log| (log.address, log.topics.clone(), log.data.to_vec());
     Done {
         succeeded: receipt.succeeded,
@@ -243,7 +243,7 @@ fn a2_a4_random_chains_agree_with_the_naive_ledger() {
         let receipts: Vec<_> = blocks.iter().flat_map(|block| &block.receipts).collect();
         failed += receipts.iter().filter(|receipt| !receipt.succeeded).count();
         logs += receipts.iter().map(|receipt| receipt.logs.len()).sum::<usize>();
-        burnt_by_contracts += blocks.iter().filter(|block| burns(block)).count();
+        burnt_by_contracts += blocks.iter().filter(|block| burns_beyond_base_fee(block)).count();
     }
     assert!(failed > 0 && logs > 0 && burnt_by_contracts > 0, "{failed} {logs} {burnt_by_contracts}");
     assert!(deep_rewinds > 0, "some rewinds went below the window");
@@ -251,7 +251,7 @@ fn a2_a4_random_chains_agree_with_the_naive_ledger() {
 }
 
 /// Whether a block burnt more than the base fee of its gas. The rest is the balance of a destroyed contract.
-fn burns(block: &Executed) -> bool {
+fn burns_beyond_base_fee(block: &Executed) -> bool {
     let Some(diff) = &block.diff else { return false };
     let base_fees = U256::from(block.commitment.base_fee) * U256::from(block.commitment.gas_used.0);
     diff.system.1.burnt - diff.system.0.burnt > base_fees
@@ -271,7 +271,7 @@ fn every_program_runs_as_in_revm() {
     block_of(&mut chain, &mut oracles, deployed);
     let created: Vec<Address> =
         chain.head().receipts.iter().map(|receipt| receipt.created.unwrap()).collect();
-    let named = |name: &str| created[programs::ALL.iter().position(|one| one.name == name).unwrap()];
+    let named = |name: &str| created[programs::ALL.iter().position(|program| program.name == name).unwrap()];
     for words in [7_u64, 0] {
         let mut calls = Vec::new();
         let first = chain.view().account(&account(1)).nonce;
@@ -297,7 +297,7 @@ fn every_program_runs_as_in_revm() {
 fn block_of(chain: &mut Chain, oracles: &mut Vec<Oracle>, wanted: Vec<NativeTransaction>) {
     let rules = chain.rules().clone();
     let count = wanted.len();
-    let transactions = wanted.into_iter().map(|one| signed(&rules, &key(1), one)).collect();
+    let transactions = wanted.into_iter().map(|transaction| signed(&rules, &key(1), transaction)).collect();
     let time = UnixMillis(chain.head().time().0 + 60_000);
     let recipient = account(15);
     let proposal = Proposal { time, proposer: recipient, fee_recipient: recipient, transactions };
@@ -332,7 +332,7 @@ fn the_vms_mutants_are_detected_through_the_ledger() {
 }
 
 /// Everything in a state. Code outlives the branch that created it, so only code of this state's accounts counts.
-fn living(chain: &Chain) -> Entries {
+fn reachable_state(chain: &Chain) -> Entries {
     let mut entries = chain.view().entries();
     let of_accounts: BTreeSet<B256> =
         entries.accounts.iter().filter_map(|(_, account)| account.code_hash.as_deref().copied()).collect();
@@ -356,7 +356,7 @@ fn a14_reorganised_straight_and_restarted_chains_are_equal() {
         let restarted = open(&genesis, log, 8);
         for other in [&straight, &restarted] {
             assert_eq!(other.head().hash, chain.head().hash);
-            assert_eq!(living(other), living(&chain));
+            assert_eq!(reachable_state(other), reachable_state(&chain));
             assert_eq!(other.recount_root(), chain.head().commitment.state_root);
         }
     }

@@ -97,7 +97,7 @@ fn change(chain: &Chain, amendments: &str, approvals: u64) -> SignedChange {
     change
 }
 
-fn carried(chain: &Chain, from: u64, change: &SignedChange) -> VerifiedTransaction {
+fn change_transaction(chain: &Chain, from: u64, change: &SignedChange) -> VerifiedTransaction {
     call(chain, from, Some(COMMITTEE_ADDRESS), change.to_bytes())
 }
 
@@ -117,11 +117,11 @@ fn run(chain: &mut Chain, make: impl FnOnce(&Chain) -> VerifiedTransaction) -> R
 }
 
 fn amend(chain: &mut Chain, amendments: &str) -> bool {
-    run(chain, |chain| carried(chain, 0, &change(chain, amendments, 3))).unwrap().succeeded
+    run(chain, |chain| change_transaction(chain, 0, &change(chain, amendments, 3))).unwrap().succeeded
 }
 
 /// A second node executes all blocks, with the checks of their signatures.
-fn follow(chain: &Chain) {
+fn replay_on_second_node(chain: &Chain) {
     let mut follower = open(Genesis::clone(chain.genesis()));
     for height in 1..=chain.head().height().0 {
         follower.append(&chain.reader().block_at(Height(height)).unwrap().unwrap(), &()).unwrap();
@@ -133,8 +133,11 @@ fn follow(chain: &Chain) {
 fn new_rules_hold_from_the_next_block_and_old_blocks_keep_theirs() {
     let mut chain = open(network(Consortium::default()));
     let before = call(&chain, 1, Some(NEEDS_OSAKA), []);
-    let amendment =
-        carried(&chain, 0, &change(&chain, "fork=osaka; block_gas=3000000; base_fee_floor=3000000000", 3));
+    let amendment = change_transaction(
+        &chain,
+        0,
+        &change(&chain, "fork=osaka; block_gas=3000000; base_fee_floor=3000000000", 3),
+    );
     let (receipts, _) = extend(&mut chain, vec![amendment, before.clone()]);
     assert_eq!([receipts[0].succeeded, receipts[1].succeeded], [true, false]);
     assert_eq!(chain.head().commitment.gas_limit, Gas(100_000_000));
@@ -155,7 +158,7 @@ fn new_rules_hold_from_the_next_block_and_old_blocks_keep_theirs() {
     let since = Register::of(&chain.view()).since;
     assert_eq!((since["fork"], since["closed"], since.len()), (Height(2), Height(5), 4));
     assert_eq!(chain.reader().record_after(&chain.head()).unwrap().ordering, "pbft");
-    follow(&chain);
+    replay_on_second_node(&chain);
 }
 
 #[test]
@@ -175,7 +178,8 @@ fn amendments_take_effect_together_or_not_at_all() {
 #[test]
 fn amendments_without_a_quorum_fail_as_in_releases_that_lack_them() {
     let mut chain = open(network(Consortium::default()));
-    let receipt = run(&mut chain, |chain| carried(chain, 0, &change(chain, "closed=true", 2))).unwrap();
+    let receipt =
+        run(&mut chain, |chain| change_transaction(chain, 0, &change(chain, "closed=true", 2))).unwrap();
     let reason = String::from_utf8_lossy(&receipt.output[68..]).trim_end_matches('\0').to_owned();
     assert_eq!(reason, r#"no committee orders by "pbft; closed=true""#);
 }
@@ -189,19 +193,21 @@ fn only_listed_accounts_may_send_but_anybody_may_submit_an_approved_committee_ch
     let denial = format!("deny_account={}", account(1));
     let listing = format!("allow_account={}", account(2));
     let by_stranger = |approvals| {
-        move |chain: &Chain| carried(chain, 5, &change(chain, &format!("{denial}; {listing}"), approvals))
+        move |chain: &Chain| {
+            change_transaction(chain, 5, &change(chain, &format!("{denial}; {listing}"), approvals))
+        }
     };
     assert_eq!(run(&mut chain, by_stranger.clone()(2)), Err(LeftOut::MayNotSend));
 
     // The lists change after the block, and a second copy of the change is no longer valid.
-    let copy = carried(&chain, 6, &change(&chain, "closed=true", 3));
+    let copy = change_transaction(&chain, 6, &change(&chain, "closed=true", 3));
     let block = vec![by_stranger(3)(&chain), copy, pay(1)(&chain), pay(2)(&chain)];
     let (receipts, left_out) = extend(&mut chain, block);
     assert!(receipts.len() == 2 && receipts.iter().all(|receipt| receipt.succeeded));
     assert_eq!(left_out, [LeftOut::MayNotSend, LeftOut::MayNotSend]);
     assert_eq!(run(&mut chain, pay(1)), Err(LeftOut::MayNotSend));
     assert!(run(&mut chain, pay(2)).is_ok());
-    follow(&chain);
+    replay_on_second_node(&chain);
 }
 
 #[test]
@@ -300,7 +306,7 @@ fn on_a_free_network_an_empty_account_can_send_whatever_fee_it_offers() {
     ));
     assert_eq!(run(&mut chain, |chain| by_ethereum(chain, 1, |_| {})), Err(LeftOut::NativeOnly));
     assert_eq!(chain.head().commitment.base_fee, GWEI);
-    follow(&chain);
+    replay_on_second_node(&chain);
 }
 
 /// Periods are counted from the genesis, so a longer period has a lower number than the last one.
@@ -325,8 +331,9 @@ fn minted_money_is_in_the_supply_and_in_the_history() {
     assert_eq!((view.account(&account(30)).balance, view.system().issued), (minted, minted));
     let all = Movements { transactions: true, money: true, tokens: true };
     let history = chain.reader().movements(&account(30), all, MovementPlace::end_of(Height(1)), 10).unwrap();
-    let history: Vec<_> = history.iter().map(|one| (one.kind, one.from, one.value)).collect();
+    let history: Vec<_> =
+        history.iter().map(|movement| (movement.kind, movement.from, movement.value)).collect();
     assert_eq!(history, [(MovementKind::Minted, None, minted)]);
     assert!(!amend(&mut chain, &format!("mint={}:{}", account(30), u128::MAX)), "sums could overflow");
-    follow(&chain);
+    replay_on_second_node(&chain);
 }

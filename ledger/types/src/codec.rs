@@ -118,7 +118,7 @@ pub fn decode<T: Serialize + DeserializeOwned, const LIMIT: usize>(bytes: &[u8])
     }
     let config: Configuration<BigEndian, Fixint, Limit<LIMIT>> = ENCODE.with_limit::<LIMIT>();
     let (value, read): (T, usize) = bincode::serde::decode_from_slice(bytes, config)
-        .map_err(|error| DecodeError::Malformed(told(&error)))?;
+        .map_err(|error| DecodeError::Malformed(describe_decode_error(&error)))?;
     if read != bytes.len() {
         return Err(DecodeError::Trailing(bytes.len() - read));
     }
@@ -130,7 +130,7 @@ pub fn decode<T: Serialize + DeserializeOwned, const LIMIT: usize>(bytes: &[u8])
 }
 
 /// Returns a readable message for a bincode error, because bincode prints most errors as Rust debug output.
-fn told(error: &bincode::error::DecodeError) -> String {
+fn describe_decode_error(error: &bincode::error::DecodeError) -> String {
     match error {
         bincode::error::DecodeError::UnexpectedEnd { .. } => "they end too early".to_owned(),
         bincode::error::DecodeError::LimitExceeded => {

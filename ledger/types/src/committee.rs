@@ -454,7 +454,7 @@ impl SignedChange {
         let is_newer = self.change.epoch == current.epoch
             && *ordering != current.ordering
             && !Ordering::is_of_first_release(ordering);
-        self.judge(current, genesis, base).map_err(|error| match is_newer {
+        self.validate(current, genesis, base).map_err(|error| match is_newer {
             true => ChangeError::Ordering(ordering.clone()),
             false => error,
         })
@@ -473,7 +473,12 @@ impl SignedChange {
         is_chosen.then_some(self.change.ordering.as_str())
     }
 
-    fn judge(&self, current: &EpochRecord, genesis: B256, base: Height) -> Result<EpochRecord, ChangeError> {
+    fn validate(
+        &self,
+        current: &EpochRecord,
+        genesis: B256,
+        base: Height,
+    ) -> Result<EpochRecord, ChangeError> {
         let next = self.change.follow(current, base)?;
         let needed = if mutant!("gen-7-one-approval") { 1 } else { current.check()?.quorum };
         let approvals = self.approvals.len();

@@ -33,8 +33,8 @@ impl PublicKey {
 
 /// The canonical encodings of the eight points of small order.
 const SMALL_ORDER: [[u8; 32]; 8] = {
-    const ONE: [u8; 32] = ends(1, 0, 0);
-    const MINUS_ONE: [u8; 32] = ends(0xec, 0xff, 0x7f);
+    const ONE: [u8; 32] = bytes_with_ends(1, 0, 0);
+    const MINUS_ONE: [u8; 32] = bytes_with_ends(0xec, 0xff, 0x7f);
     const EIGHTH: [u8; 32] = [
         0x26, 0xe8, 0x95, 0x8f, 0xc2, 0xb2, 0x27, 0xb0, 0x45, 0xc3, 0xf4, 0x89, 0xf2, 0xef, 0x98, 0xf0, 0xd5,
         0xdf, 0xac, 0x05, 0xd3, 0xc6, 0x33, 0x39, 0xb1, 0x38, 0x02, 0x88, 0x6d, 0x53, 0xfc, 0x05,
@@ -46,17 +46,17 @@ const SMALL_ORDER: [[u8; 32]; 8] = {
     [
         ONE,
         MINUS_ONE,
-        ends(0, 0, 0),
-        ends(0, 0, 0x80),
+        bytes_with_ends(0, 0, 0),
+        bytes_with_ends(0, 0, 0x80),
         EIGHTH,
-        negative(EIGHTH),
+        with_sign_bit(EIGHTH),
         OTHER_EIGHTH,
-        negative(OTHER_EIGHTH),
+        with_sign_bit(OTHER_EIGHTH),
     ]
 };
 
 /// Returns 32 bytes that start with `first`, end with `last`, and are otherwise filled with `between`.
-const fn ends(first: u8, between: u8, last: u8) -> [u8; 32] {
+const fn bytes_with_ends(first: u8, between: u8, last: u8) -> [u8; 32] {
     let mut bytes = [between; 32];
     bytes[0] = first;
     bytes[31] = last;
@@ -64,7 +64,7 @@ const fn ends(first: u8, between: u8, last: u8) -> [u8; 32] {
 }
 
 /// Sets the sign bit of x in an encoded curve point.
-const fn negative(mut bytes: [u8; 32]) -> [u8; 32] {
+const fn with_sign_bit(mut bytes: [u8; 32]) -> [u8; 32] {
     bytes[31] |= 0x80;
     bytes
 }

@@ -409,7 +409,10 @@ pub fn verify_transactions(
     keys: &KnownKeys,
     randomness: &mut dyn rand_core::CryptoRng,
 ) -> Vec<Result<VerifiedTransaction, TransactionError>> {
-    let forms: Vec<_> = transactions.iter().map(|one| one.check_fields(chain).map(|()| *one)).collect();
+    let forms: Vec<_> = transactions
+        .iter()
+        .map(|transaction| transaction.check_fields(chain).map(|()| *transaction))
+        .collect();
     // The signed bytes of all well-formed native transactions share one buffer.
     let mut bytes = Vec::with_capacity(codec::USUAL_LENGTH * transactions.len());
     let mut natives = Vec::new();
@@ -535,7 +538,7 @@ mod tests {
         for index in 0..bytes.len() {
             let mut changed = bytes.clone();
             changed[index] ^= 1;
-            let verdict = Transaction::from_bytes(&changed).and_then(|one| one.verify(&chain()));
+            let verdict = Transaction::from_bytes(&changed).and_then(|decoded| decoded.verify(&chain()));
             assert!(verdict.is_err(), "byte {index}");
         }
     }

@@ -59,13 +59,13 @@ pub fn precompiles() -> Vec<SlowCalls> {
         at(2, "sha256", hashed.clone()),
         at(3, "ripemd160", hashed.clone()),
         at(4, "identity", hashed),
-        at(5, "modexp", powers()),
-        SlowCalls { name: "modexp under Cancun", contract: CANCUN[4], inputs: powers() },
+        at(5, "modexp", modexp_inputs()),
+        SlowCalls { name: "modexp under Cancun", contract: CANCUN[4], inputs: modexp_inputs() },
         at(6, "bn254 add", vec![[&bn[..], &bn_other].concat()]),
         at(7, "bn254 multiply", terms(&bn, &[1])),
         at(8, "bn254 pairing", repeated(bn_pair)),
         at(9, "blake2", vec![[&10_000u32.to_be_bytes()[..], &[1; 209]].concat()]),
-        at(10, "point evaluation", vec![evaluation()]),
+        at(10, "point evaluation", vec![point_evaluation_input()]),
         at(11, "bls12-381 add G1", vec![[&g1[..], &g1_other].concat()]),
         at(12, "bls12-381 multiply G1", terms(&g1, &[1, 2, 32])),
         at(13, "bls12-381 add G2", vec![[&g2[..], &g2_other].concat()]),
@@ -84,7 +84,7 @@ pub fn precompiles() -> Vec<SlowCalls> {
 
 /// Returns worst-case `modexp` inputs: long exponents with short operands and vice versa, each with an odd
 /// and an even modulus.
-fn powers() -> Vec<Vec<u8>> {
+fn modexp_inputs() -> Vec<Vec<u8>> {
     let input = |(number, exponent): (usize, usize), last: u8| {
         let lengths = [number, exponent, number].map(word).concat();
         [lengths, vec![0xe7; number], vec![0xff; exponent], vec![0xfb; number - 1], vec![last]].concat()
@@ -96,7 +96,7 @@ fn powers() -> Vec<Vec<u8>> {
 /// Returns a valid input for the KZG point evaluation precompile, using a constant polynomial. This is not
 /// quite the worst case: for other polynomials, the pairing check processes two pairs of points instead of
 /// one.
-fn evaluation() -> Vec<u8> {
+fn point_evaluation_input() -> Vec<u8> {
     let value = ark_bls12_381::Fr::from_be_bytes_mod_order(&keccak256("value")[..]);
     let mut points = Vec::new();
     (ark_bls12_381::G1Affine::generator() * value).serialize_compressed(&mut points).unwrap();

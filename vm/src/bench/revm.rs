@@ -141,7 +141,7 @@ pub fn execute(world: &World, block: &Block, tx: &Transaction) -> Option<(Outcom
         Err(EVMError::Transaction(_)) => return None,
         Err(error) => panic!("revm failed: {error:?}"),
     };
-    Some((outcome(result), after(world, &state)))
+    Some((outcome(result), world_after(world, &state)))
 }
 
 fn outcome(result: ExecutionResult) -> Outcome {
@@ -160,7 +160,7 @@ fn outcome(result: ExecutionResult) -> Outcome {
 }
 
 /// Returns a copy of `world` with revm's state changes applied.
-fn after(world: &World, state: &EvmState) -> World {
+fn world_after(world: &World, state: &EvmState) -> World {
     let mut world = world.clone();
     for (address, account) in state.iter().filter(|(_, account)| account.is_touched()) {
         let info = &account.info;

@@ -65,11 +65,11 @@ pub(super) fn call<T>(
     if frame.is_static && !operands.value.is_zero() {
         return Err(Halt::WriteInStaticFrame);
     }
-    let (mut gas, request) = price(scope, frame, gas, &operands)?;
+    let (mut gas, request) = charge_call_gas(scope, frame, gas, &operands)?;
     if !operands.value.is_zero() && scope.journal.account(request.account).is_empty() {
         gas = gas::charge(gas, gas::NEW_ACCOUNT)?;
     }
-    forward(gas, &operands, request)
+    forward_gas(gas, &operands, request)
 }
 
 /// Prepares a `CALLCODE`, which runs another account's code on the caller's storage. The caller sends the
@@ -82,9 +82,9 @@ pub(super) fn callcode<T>(
     operands: [U256; 7],
 ) -> Prepared {
     let operands = Operands::with_value(&operands);
-    let (gas, request) = price(scope, frame, gas, &operands)?;
+    let (gas, request) = charge_call_gas(scope, frame, gas, &operands)?;
     let request = CallRequest { kind: CallKind::CallCode, account: frame.account, ..request };
-    forward(gas, &operands, request)
+    forward_gas(gas, &operands, request)
 }
 
 /// Prepares a `DELEGATECALL` (EIP-7), which runs another account's code with the current frame's storage,
@@ -97,7 +97,7 @@ pub(super) fn delegatecall<T>(
     operands: [U256; 6],
 ) -> Prepared {
     let operands = Operands::without_value(&operands);
-    let (gas, request) = price(scope, frame, gas, &operands)?;
+    let (gas, request) = charge_call_gas(scope, frame, gas, &operands)?;
     let request = CallRequest {
         kind: CallKind::DelegateCall,
         account: frame.account,
@@ -107,7 +107,7 @@ pub(super) fn delegatecall<T>(
         is_static: frame.is_static && !synod_types::mutant!("evm-static-lost-in-delegatecall"),
         ..request
     };
-    forward(gas, &operands, request)
+    forward_gas(gas, &operands, request)
 }
 
 /// Prepares a `STATICCALL` (EIP-214), in which the callee and its nested calls must not change the state
@@ -120,9 +120,9 @@ pub(super) fn staticcall<T>(
     operands: [U256; 6],
 ) -> Prepared {
     let operands = Operands::without_value(&operands);
-    let (gas, request) = price(scope, frame, gas, &operands)?;
+    let (gas, request) = charge_call_gas(scope, frame, gas, &operands)?;
     let request = CallRequest { kind: CallKind::StaticCall, is_static: true, ..request };
-    forward(gas, &operands, request)
+    forward_gas(gas, &operands, request)
 }
 
 impl<'a> Operands<'a> {
@@ -139,8 +139,13 @@ impl<'a> Operands<'a> {
 
 /// Charges the dynamic gas that all call opcodes share: memory expansion, cold account access and value
 /// transfer. Returns a request for a plain `CALL`, without gas for the callee. The caller adapts the request
-/// to its opcode, and adds the gas with `forward`.
-fn price<T>(scope: &mut Scope<'_, '_, T>, frame: &Frame, gas: u64, operands: &Operands<'_>) -> Prepared {
+/// to its opcode, and adds the gas with `forward_gas`.
+fn charge_call_gas<T>(
+    scope: &mut Scope<'_, '_, T>,
+    frame: &Frame,
+    gas: u64,
+    operands: &Operands<'_>,
+) -> Prepared {
     let [input_offset, input_len, output_offset, output_len] = operands.ranges;
     let (gas, input_offset, input_len) = range(scope.memory, gas, input_offset, input_len)?;
     let (gas, output_offset, output_len) = range(scope.memory, gas, output_offset, output_len)?;
@@ -172,7 +177,7 @@ fn price<T>(scope: &mut Scope<'_, '_, T>, frame: &Frame, gas: u64, operands: &Op
 
 /// Moves the forwarded gas from the caller into `request`, adding the free stipend if the call transfers
 /// value.
-fn forward(gas: u64, operands: &Operands<'_>, mut request: CallRequest) -> Prepared {
+fn forward_gas(gas: u64, operands: &Operands<'_>, mut request: CallRequest) -> Prepared {
     let asked = operands.gas.saturating_to::<u64>();
     let forwarded = asked.min(gas::forwardable(gas));
     let stipend = if operands.value.is_zero() { 0 } else { gas::CALL_STIPEND };

@@ -34,7 +34,7 @@ pub(super) fn create<T>(
     let [value, offset, len] = operands;
     let (gas, init_code) = init_code(scope, gas, &offset, &len)?;
     let address = create_address(&frame.address, scope.journal.account(frame.account).nonce);
-    Ok(forward(gas, CreateRequest { kind: CallKind::Create, address, value, gas: 0, init_code }))
+    Ok(forward_gas(gas, CreateRequest { kind: CallKind::Create, address, value, gas: 0, init_code }))
 }
 
 /// Prepares a `CREATE2` (EIP-1014), whose operands are value, offset, length and salt. The new address is
@@ -51,7 +51,7 @@ pub(super) fn create2<T>(
     let gas = gas::charge(gas, gas::per_word(init_code.len, gas::KECCAK_WORD))?;
     let hash = keccak256(scope.memory.absolute(init_code.start, init_code.len));
     let address = frame.address.create2(B256::from(salt), hash);
-    Ok(forward(gas, CreateRequest { kind: CallKind::Create2, address, value, gas: 0, init_code }))
+    Ok(forward_gas(gas, CreateRequest { kind: CallKind::Create2, address, value, gas: 0, init_code }))
 }
 
 /// Returns the address of the contract that `creator` creates at `nonce`, derived from the hash of their RLP
@@ -91,7 +91,7 @@ fn init_code<T>(
 }
 
 /// Moves all but one 64th of the creator's gas into `request` (EIP-150).
-fn forward(gas: u64, mut request: CreateRequest) -> (u64, CreateRequest) {
+fn forward_gas(gas: u64, mut request: CreateRequest) -> (u64, CreateRequest) {
     request.gas = gas::forwardable(gas);
     (gas - request.gas, request)
 }

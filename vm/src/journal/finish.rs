@@ -34,7 +34,7 @@ impl Journal<'_> {
         let mut storage = self.changed_slots();
         for id in self.ids() {
             let slots = storage.remove(&id).unwrap_or_default();
-            self.read_off(id, slots, &mut diff);
+            self.add_account_to_diff(id, slots, &mut diff);
         }
         // Free the held code now, because the next transaction may be a long time away.
         self.tables.accounts.clear();
@@ -52,7 +52,7 @@ impl Journal<'_> {
         let changed_slots = self.changed_slots();
         let (changed, unchanged): (Vec<_>, Vec<_>) = self.ids().partition(|id| {
             let entry = self.entry(*id);
-            entry.original != after(entry) || changed_slots.contains_key(id)
+            entry.original != final_account(entry) || changed_slots.contains_key(id)
         });
         let mut accounts = BTreeMap::new();
         for id in changed.into_iter().chain(unchanged) {
@@ -87,9 +87,14 @@ impl Journal<'_> {
     }
 
     /// Adds an account to the diff if anything in it changed.
-    fn read_off(&self, id: AccountId, storage: BTreeMap<U256, (U256, U256)>, diff: &mut StateDiff) {
+    fn add_account_to_diff(
+        &self,
+        id: AccountId,
+        storage: BTreeMap<U256, (U256, U256)>,
+        diff: &mut StateDiff,
+    ) {
         let entry = self.entry(id);
-        let after = after(entry);
+        let after = final_account(entry);
         let storage = if after.is_some() { storage } else { BTreeMap::new() };
         if entry.original == after && storage.is_empty() && !entry.destroyed {
             return;
@@ -112,7 +117,7 @@ impl Journal<'_> {
 }
 
 /// Returns an account's final state, or `None` if the account does not exist after the transaction.
-fn after(entry: &Entry) -> Option<Account> {
+fn final_account(entry: &Entry) -> Option<Account> {
     if entry.destroyed || (entry.touched && entry.current.is_empty()) {
         return None;
     }

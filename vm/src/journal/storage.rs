@@ -62,7 +62,7 @@ impl Journal<'_> {
         if let Some(&id) = self.tables.slot_index.get(&(account, key)) {
             return id;
         }
-        let value = self.stored(account, &key);
+        let value = self.original_value(account, &key);
         let id = SlotId(self.tables.slots.len() as u32);
         self.tables.slots.push(Slot { account, key, original: value, current: value, warm: false });
         self.tables.slot_index.insert((account, key), id);
@@ -71,7 +71,7 @@ impl Journal<'_> {
 
     /// Returns a slot's value from before the transaction. The value is zero for a contract that this
     /// transaction created.
-    fn stored(&self, account: AccountId, key: &U256) -> U256 {
+    fn original_value(&self, account: AccountId, key: &U256) -> U256 {
         let entry = self.entry(account);
         if entry.created || entry.original.is_none() {
             return U256::ZERO;

@@ -101,7 +101,7 @@ fn add<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Ha
 
 /// Runs the multi-scalar multiplication precompile. The scalars may exceed the group order.
 fn sum_of_multiples<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
-    let terms = pieces(input, G::POINT_BYTES + SCALAR_BYTES)?;
+    let terms = exact_chunks(input, G::POINT_BYTES + SCALAR_BYTES)?;
     let discount = u64::from(G::DISCOUNTS[terms.len().min(G::DISCOUNTS.len()) - 1]);
     let left = charge(gas, (terms.len() as u64).saturating_mul(G::MULTIPLY_GAS * discount) / 1_000)?;
     let mut points = Vec::new();
@@ -121,7 +121,7 @@ fn sum_of_multiples<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> R
 
 /// Runs the BLS12-381 pairing check, which outputs 1 if the product of the pairings is one, and 0 otherwise.
 pub(super) fn pairing(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
-    let pairs = pieces(input, G1::POINT_BYTES + G2::POINT_BYTES)?;
+    let pairs = exact_chunks(input, G1::POINT_BYTES + G2::POINT_BYTES)?;
     let left = charge(gas, PAIRING_GAS + PAIR_GAS * pairs.len() as u64)?;
     let mut left_points = Vec::new();
     let mut right_points = Vec::new();
@@ -154,7 +154,7 @@ fn map<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Ha
 
 /// Splits the input into chunks of `length` bytes. Fails if the input is empty, or is not a multiple of that
 /// length.
-fn pieces(input: &[u8], length: usize) -> Result<std::slice::ChunksExact<'_, u8>, Halt> {
+fn exact_chunks(input: &[u8], length: usize) -> Result<std::slice::ChunksExact<'_, u8>, Halt> {
     let fits = !input.is_empty() && input.len().is_multiple_of(length);
     if fits { Ok(input.chunks_exact(length)) } else { Err(Halt::PrecompileFailed) }
 }

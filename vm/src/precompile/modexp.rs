@@ -48,9 +48,9 @@ fn compute(rest: &[u8], [base_len, exponent_len, modulus_len]: Lengths, output: 
     if modulus_len == 0 {
         return;
     }
-    let base = part(rest, 0, base_len);
-    let exponent = part(rest, base_len, exponent_len);
-    let modulus = part(rest, base_len.saturating_add(exponent_len), modulus_len);
+    let base = padded_slice(rest, 0, base_len);
+    let exponent = padded_slice(rest, base_len, exponent_len);
+    let modulus = padded_slice(rest, base_len.saturating_add(exponent_len), modulus_len);
     let result = aurora_engine_modexp::modexp(&base, &exponent, &modulus);
     output.resize(modulus_len, 0);
     let start = modulus_len.saturating_sub(result.len());
@@ -59,7 +59,7 @@ fn compute(rest: &[u8], [base_len, exponent_len, modulus_len]: Lengths, output: 
 
 /// Returns `len` bytes of `input` from `start`, padded with zeros. The allocation is bounded, because the
 /// caller has already charged gas that grows with `len`.
-fn part(input: &[u8], start: usize, len: usize) -> Vec<u8> {
+fn padded_slice(input: &[u8], start: usize, len: usize) -> Vec<u8> {
     let mut bytes = input.get(start..).unwrap_or_default().to_vec();
     bytes.resize(len, 0);
     bytes

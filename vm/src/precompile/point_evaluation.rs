@@ -37,7 +37,7 @@ const RETURN: [u8; 64] = hex!(
 pub(super) fn verify(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let left = charge(gas, GAS)?;
     let input: &[u8; INPUT_BYTES] = input.try_into().map_err(|_| Halt::PrecompileFailed)?;
-    if stands(input) != Some(true) {
+    if is_proof_valid(input) != Some(true) {
         return Err(Halt::PrecompileFailed);
     }
     output.extend_from_slice(&RETURN);
@@ -45,7 +45,7 @@ pub(super) fn verify(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64
 }
 
 /// Returns whether the proof is valid, or `None` if a part of the input is malformed.
-fn stands(input: &[u8; INPUT_BYTES]) -> Option<bool> {
+fn is_proof_valid(input: &[u8; INPUT_BYTES]) -> Option<bool> {
     let (hash, rest) = input.split_at(32);
     let (z, rest) = rest.split_at(32);
     let (y, rest) = rest.split_at(32);

@@ -163,7 +163,7 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
             None => self.create(gas),
         };
         let output = self.output(end, created);
-        self.settle(end, output, created)
+        self.refund_and_pay_fees(end, output, created)
     }
 
     /// Charges the sender for all gas and blobs before anything runs.
@@ -249,7 +249,7 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
     }
 
     /// Refunds gas, pays the coinbase, counts the burnt wei, and builds the diff.
-    fn settle(self, end: End, output: Bytes, created: Option<Address>) -> Execution {
+    fn refund_and_pay_fees(self, end: End, output: Bytes, created: Option<Address>) -> Execution {
         let blob_fee = self.blob_fee();
         let Machine { mut journal, environment: Environment { block, .. }, tracer, .. } = self.machine;
         let gas_limit = self.transaction.gas_limit;

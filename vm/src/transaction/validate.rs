@@ -104,13 +104,13 @@ fn price(transaction: &Transaction, block: &Block, rules: Rules) -> Result<U256,
 /// overflows 256 bits also counts as unaffordable (EVM-16).
 fn check_funds(transaction: &Transaction, sender: &Account) -> Result<(), Refusal> {
     let balance = sender.balance;
-    match upfront(transaction) {
+    match upfront_cost(transaction) {
         Some(needed) if needed <= balance => Ok(()),
         needed => Err(Refusal::InsufficientFunds { balance, needed: needed.unwrap_or(U256::MAX) }),
     }
 }
 
-fn upfront(transaction: &Transaction) -> Option<U256> {
+fn upfront_cost(transaction: &Transaction) -> Option<U256> {
     let gas = U256::from(transaction.gas_limit).checked_mul(transaction.max_fee_per_gas)?;
     let blobs = match &transaction.blobs {
         Some(blobs) => blobs.gas().checked_mul(blobs.max_fee_per_gas)?,

@@ -104,8 +104,8 @@ impl Contract {
             declared.map_or_else(|| keccak256("Error(string)")[..4].to_vec(), |selector| selector.to_vec());
         assert_eq!(execution.output[..4], text, "{name}: {}", execution.output);
         if declared.is_none() {
-            let said = String::from_utf8_lossy(&execution.output);
-            assert!(said.contains(error), "{said}");
+            let revert_text = String::from_utf8_lossy(&execution.output);
+            assert!(revert_text.contains(error), "{revert_text}");
         }
     }
 }

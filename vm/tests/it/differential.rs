@@ -97,11 +97,11 @@ fn difference(vm: &mut Vm, scene: &Scene) -> Option<String> {
     } else if ours.is_some() != theirs.is_some() {
         return Some(format!("one machine refuses\nours   {ours:?}\ntheirs {theirs:?}"));
     }
-    unsound(&world, execution.as_ref()?)
+    violated_invariant(&world, execution.as_ref()?)
 }
 
 /// The invariant that an execution breaks, if any: money is conserved, and the diff can be undone.
-fn unsound(world: &World, execution: &Execution) -> Option<String> {
+fn violated_invariant(world: &World, execution: &Execution) -> Option<String> {
     let mut after = world.clone();
     after.apply(&execution.diff);
     if world.total() != after.total() + execution.burnt.total() {
@@ -115,7 +115,7 @@ fn unsound(world: &World, execution: &Execution) -> Option<String> {
 }
 
 /// Runs the scene again with a tracer: counts instructions, and must change nothing.
-fn watched(vm: &mut Vm, scene: &Scene, coverage: &mut Coverage) {
+fn run_with_tracer(vm: &mut Vm, scene: &Scene, coverage: &mut Coverage) {
     let world = scene.world();
     let plain = ours(vm, scene, &world);
     let watched = vm.execute_traced(&world, &scene.block(), &scene.transaction(), coverage).ok();
@@ -155,7 +155,7 @@ fn evm_17_random_programs_run_as_in_revm() {
             report(&mut vm, seed, scene);
         }
         if seed.is_multiple_of(15) {
-            watched(&mut vm, &scene, &mut coverage);
+            run_with_tracer(&mut vm, &scene, &mut coverage);
         }
         seed += 1;
         if seed.is_multiple_of(64) {

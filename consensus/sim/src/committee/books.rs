@@ -56,14 +56,14 @@ impl Books {
         let taken_back: BTreeMap<u8, u16> = taken_back.map(|(count, member)| (member, *count)).collect();
         let same_committee = state.epoch == book.ended && taken_back == book.taken_back;
         if !same_money || !same_committee || state.nonces[..] != book.nonces[..] {
-            return Err(wrong("A2", format!("block {} was executed differently", block.hash)));
+            return Err(complaint("A2", format!("block {} was executed differently", block.hash)));
         }
         let total: i64 = book.balances.iter().sum();
         if total != FIRST_BALANCE as i64 * ACCOUNTS as i64 || book.balances.iter().any(|it| *it < 0) {
-            return Err(wrong("A4", format!("the accounts hold {total} after block {}", block.hash)));
+            return Err(complaint("A4", format!("the accounts hold {total} after block {}", block.hash)));
         }
         match block.executed.iter().find(|transfer| !self.submitted.contains(transfer)) {
-            Some(stranger) => Err(wrong("A2", format!("nobody submitted {stranger:?}"))),
+            Some(stranger) => Err(complaint("A2", format!("nobody submitted {stranger:?}"))),
             None => Ok(()),
         }
     }
@@ -93,6 +93,6 @@ impl Book {
     }
 }
 
-fn wrong(oracle: &'static str, message: String) -> Complaint {
+fn complaint(oracle: &'static str, message: String) -> Complaint {
     Complaint { oracle, message }
 }

@@ -19,7 +19,7 @@ const ISOLATED_MS: u64 = 3_000;
 pub(super) const SLOW_DELTA_MS: u64 = 16 * 60;
 
 impl<C: Chain> World<C> {
-    pub(super) fn chaos(&mut self) {
+    pub(super) fn inject_random_fault(&mut self) {
         if self.healed_at.is_some() {
             return;
         }
@@ -35,7 +35,7 @@ impl<C: Chain> World<C> {
             Fault::OneWay => self.partition(false),
             Fault::Clog => self.clog(),
             Fault::Crash => self.crash(at),
-            Fault::Amnesia => self.forget(),
+            Fault::Amnesia => self.restart_byzantine_without_journal(),
             Fault::PowerCut if self.random.chance(300_000) => {
                 self.count("power cut");
                 (0..self.processes.len()).for_each(|at| self.crash(at));
@@ -138,7 +138,7 @@ impl<C: Chain> World<C> {
     }
 
     /// Restarts a Byzantine member without its vote journal (S-B11).
-    fn forget(&mut self) {
+    fn restart_byzantine_without_journal(&mut self) {
         let liars: Vec<usize> =
             (0..self.processes.len()).filter(|at| !self.processes[*at].is_honest()).collect();
         let Some(at) = self.random.pick(&liars).copied() else { return };
@@ -232,14 +232,14 @@ impl<C: Chain> World<C> {
                 let lie = *common.get_or_insert(liar.lie());
                 liar.conspire(lie, victims);
             }
-            let said = liar.volunteer(view.map_or(0, |((view, _), _)| view), &mut self.random);
+            let messages = liar.volunteer(view.map_or(0, |((view, _), _)| view), &mut self.random);
             self.trace.deed(now, at, TraceKind::NewAttack, |_| {
                 format!("lies now: {}", liar.lie().map_or("not at all", Fault::name))
             });
             if let Some(lie) = liar.lie() {
                 self.coverage.entry(lie.name()).and_modify(|count| *count += 1).or_insert(1);
             }
-            for message in said {
+            for message in messages {
                 for member in self.committee.indexes().collect::<Vec<MemberIndex>>() {
                     self.send_as_is(at, member, &message);
                 }

@@ -14,7 +14,9 @@ use crate::ledger::Complaint;
 use crate::swarm::Fault;
 use crate::trace::TraceKind;
 use crate::words::{Spoken as _, Words, committee_event, short};
-use synod_consensus_core::committee::{CommitteeMessage as _, Event as Told, Job, MemberIndex, Outcome};
+use synod_consensus_core::committee::{
+    CommitteeMessage as _, Event as ProtocolEvent, Job, MemberIndex, Outcome,
+};
 use synod_consensus_core::effects::Effect;
 use synod_consensus_core::protocol::{Input, Peer, Protocol};
 use synod_consensus_core::replica::Replica;
@@ -25,7 +27,7 @@ impl<C: Chain> World<C> {
     pub(super) fn start(&mut self, at: usize) {
         let seed = self.random.next_u64();
         let now = self.scheduler.now();
-        let wall = self.wall(at);
+        let wall = self.wall_clock(at);
         let has_ended = self.enter(at);
         let config = self.config(at);
         self.processes[at].start(config, has_ended, seed, now, wall);
@@ -33,10 +35,10 @@ impl<C: Chain> World<C> {
         for transaction in self.submitted.keys() {
             self.processes[at].node.hear(transaction, now);
         }
-        self.ask_node(at);
-        self.carry_out(at);
+        self.collect_node_reports(at);
+        self.perform_effects(at);
         self.pool_changed(at);
-        self.answer();
+        self.feed_queued_inputs();
         for other in 0..self.processes.len() {
             if self.processes[other].replica.is_some() {
                 self.connect(at, other);
@@ -96,10 +98,10 @@ impl<C: Chain> World<C> {
             Packet::AskBlocks { from } => self.serve_blocks(at, envelope.from, *from),
             Packet::Blocks { from, bodies } => self.take_blocks(at, *from, bodies),
             _ if envelope.epoch != self.processes[at].committee.epoch() => {
-                self.elsewhere(at, envelope.from, envelope.epoch);
+                self.handle_message_from_other_epoch(at, envelope.from, envelope.epoch);
             }
             Packet::Protocol(message) => self.deliver_message(at, envelope, message),
-            Packet::Where => self.tell_follower(at, envelope.from),
+            Packet::Where => self.send_certificate_to_follower(at, envelope.from),
         }
     }
 
@@ -119,10 +121,10 @@ impl<C: Chain> World<C> {
         let verdict = envelope.verdict.get_or_init(|| C::Ordering::check(&config, from, message.clone()));
         match verdict.clone() {
             Ok(verified) => {
-                self.note_heard(at, message);
+                self.check_received(at, message);
                 self.feed(at, Input::Message { from, message: verified });
             }
-            Err(fault) => self.accused(at, from, &fault),
+            Err(fault) => self.record_accusation(at, from, &fault),
         }
         if let Some(liar) = &mut self.processes[at].liar {
             let sender = if liar.conspires() { self.committee.member(from) } else { None };
@@ -165,12 +167,12 @@ impl<C: Chain> World<C> {
         if let Some(replica) = &mut state.replica {
             replica.durable(&proof);
         }
-        self.carry_out(at);
+        self.perform_effects(at);
         // A vote that a failed sync has lost is usually obsolete before the next periodic check.
         if std::mem::take(&mut self.processes[at].has_failed_sync) {
             self.imagine_power_cut(at);
         }
-        self.answer();
+        self.feed_queued_inputs();
     }
 
     /// Handles the completion of a block log sync.
@@ -204,21 +206,21 @@ impl<C: Chain> World<C> {
     /// Gives a process one input, then handles all inputs that follow from it at any process.
     pub(super) fn feed(&mut self, at: usize, input: Input<C::Ordering>) {
         self.inputs.push_back((at, input));
-        self.answer();
+        self.feed_queued_inputs();
     }
 
-    pub(super) fn answer(&mut self) {
+    pub(super) fn feed_queued_inputs(&mut self) {
         while let Some((at, input)) = self.inputs.pop_front() {
             let now = self.scheduler.now();
-            let wall = self.wall(at);
+            let wall = self.wall_clock(at);
             let Some(replica) = self.processes[at].replica.as_mut() else { continue };
             replica.step(input, now, wall);
             self.processes[at].has_stepped = true;
-            self.carry_out(at);
+            self.perform_effects(at);
         }
     }
 
-    fn carry_out(&mut self, at: usize) {
+    fn perform_effects(&mut self, at: usize) {
         let now = self.scheduler.now();
         let state = &mut self.processes[at];
         let Some(replica) = state.replica.as_mut() else { return };
@@ -231,16 +233,16 @@ impl<C: Chain> World<C> {
             let event = Event::JournalSynced { process: at as u8, run: state.run };
             self.scheduler.schedule(now.plus_us(state.sync_us), event);
             if is_too_long {
-                self.violate("A7", || {
+                self.report_violation("A7", || {
                     format!("process {at} adds to a journal of {before} bytes without trimming it")
                 });
             }
         }
         while let Some(effect) = self.processes[at].replica.as_mut().and_then(Replica::next_effect) {
-            self.act(at, effect);
+            self.perform_effect(at, effect);
         }
         self.set_wake(at);
-        self.succeed(at);
+        self.start_next_epoch(at);
     }
 
     fn set_wake(&mut self, at: usize) {
@@ -253,7 +255,7 @@ impl<C: Chain> World<C> {
         }
     }
 
-    fn act(&mut self, at: usize, effect: Effect<C::Ordering>) {
+    fn perform_effect(&mut self, at: usize, effect: Effect<C::Ordering>) {
         match effect {
             Effect::Send { to, message } => {
                 self.note_sent(at, Some(to), &message);
@@ -272,8 +274,8 @@ impl<C: Chain> World<C> {
                 self.assemble(at, 0, 0);
             }
             Effect::Start(Job::Fetch { certificate }) => self.begin_fetch(at, certificate),
-            Effect::Accuse { peer, fault } => self.accused(at, peer, &fault),
-            Effect::Tell(event) => self.told(at, event),
+            Effect::Accuse { peer, fault } => self.record_accusation(at, peer, &fault),
+            Effect::Tell(event) => self.handle_protocol_event(at, event),
             // A committee's chain has no branches, and its bodies are not read back.
             Effect::Rewind { .. } | Effect::Load { .. } | Effect::Cancel => {}
         }
@@ -309,8 +311,8 @@ impl<C: Chain> World<C> {
             return self.scheduler.schedule(self.scheduler.now().plus_ms(late), held);
         }
         let Some(liar) = &mut self.processes[at].liar else { return };
-        for said in liar.alter(member, message, &mut self.random) {
-            self.send_as_is(at, member, &said);
+        for altered in liar.alter(member, message, &mut self.random) {
+            self.send_as_is(at, member, &altered);
         }
     }
 
@@ -397,7 +399,8 @@ impl<C: Chain> World<C> {
         let now = self.scheduler.now();
         let Some(expected) = self.next_position(at) else { return self.count("void after an epoch's end") };
         if position != expected {
-            return self.violate("A1", || format!("process {at} appends {position}, expected {expected}"));
+            return self
+                .report_violation("A1", || format!("process {at} appends {position}, expected {expected}"));
         }
         if let Some(meter) = &mut self.meter {
             meter.decided(body, self.processes[at].node.length() + 1);
@@ -405,10 +408,11 @@ impl<C: Chain> World<C> {
         let hash = match self.processes[at].node.append(body) {
             Ok(hash) => hash,
             Err(reason) => {
-                return self.violate("A2", || format!("process {at} cannot append {position}: {reason}"));
+                return self
+                    .report_violation("A2", || format!("process {at} cannot append {position}: {reason}"));
             }
         };
-        self.ask_node(at);
+        self.collect_node_reports(at);
         self.trace.event(now, 7, at, position.slot.0);
         self.trace.deed(now, at, TraceKind::Decision, |names| {
             format!("decides {} for slot {}: block {}", names.body(body), position.slot, short(hash))
@@ -419,7 +423,7 @@ impl<C: Chain> World<C> {
         let height = self.processes[at].node.length();
         self.check_block(at, height);
         // The real driver also reports an epoch's end before the block is durable.
-        self.tell_of_end(at, position);
+        self.notify_if_epoch_ended(at, position);
         if mutant!("sto-1-ack-before-sync") {
             self.inputs.push_back((at, Input::Executed { position, block_hash: hash }));
         } else {
@@ -453,7 +457,7 @@ impl<C: Chain> World<C> {
             };
             return self.scheduler.schedule(self.scheduler.now().plus_us(10_000), again);
         }
-        let wall = self.wall(at);
+        let wall = self.wall_clock(at);
         let salt = self.random.next_u64();
         let process = &mut self.processes[at];
         let lie = process.liar.as_ref().and_then(Lies::lie);
@@ -476,7 +480,7 @@ impl<C: Chain> World<C> {
     }
 
     /// Collects the events and violations that the node itself reports.
-    pub(super) fn ask_node(&mut self, at: usize) {
+    pub(super) fn collect_node_reports(&mut self, at: usize) {
         for name in self.processes[at].node.happened() {
             self.count(name);
         }
@@ -485,56 +489,60 @@ impl<C: Chain> World<C> {
         if let Some(Complaint { oracle, message }) = complaint
             && self.processes[at].is_honest()
         {
-            self.violate(oracle, || format!("process {at}: {message}"));
+            self.report_violation(oracle, || format!("process {at}: {message}"));
         }
     }
 
-    fn told(&mut self, at: usize, event: Told) {
+    fn handle_protocol_event(&mut self, at: usize, event: ProtocolEvent) {
         self.trace.deed(self.scheduler.now(), at, TraceKind::of_committee_event(&event), |names| {
             committee_event(&event, names)
         });
         match event {
-            Told::Certified(certificate) => {
+            ProtocolEvent::Certified(certificate) => {
                 self.check_certificate(at, &certificate);
                 if let Some(meter) = &mut self.meter {
                     meter.certified(certificate.statement.height.0, self.scheduler.now());
                 }
                 self.processes[at].node.store_certificate(certificate);
             }
-            Told::Abandoned { digest } => {
+            ProtocolEvent::Abandoned { digest } => {
                 self.processes[at].node.abandoned(digest);
                 self.pool_changed(at);
                 self.count("proposal abandoned");
             }
-            Told::LeaderChanged { view, .. } if view <= C::Ordering::FIRST_VIEW => {}
-            Told::LeaderChanged { .. } => self.count("view change"),
-            Told::Pickup(pickup) => self.processes[at].pickup = pickup,
-            Told::Urge { leader } => self.urge(at, leader),
+            ProtocolEvent::LeaderChanged { view, .. } if view <= C::Ordering::FIRST_VIEW => {}
+            ProtocolEvent::LeaderChanged { .. } => self.count("view change"),
+            ProtocolEvent::Pickup(pickup) => self.processes[at].pickup = pickup,
+            ProtocolEvent::Urge { leader } => self.urge(at, leader),
             // The oracles compare the honest members' blocks directly.
-            Told::Dissent { .. } => {}
-            Told::Caught(evidence) => {
+            ProtocolEvent::Dissent { .. } => {}
+            ProtocolEvent::Caught(evidence) => {
                 self.count("liar caught");
                 let is_proof = C::Ordering::is_proof(&evidence, &self.processes[at].committee);
                 if !is_proof || self.is_honest(evidence.member) {
-                    self.violate("A9", || format!("process {at} has worthless evidence: {evidence:?}"));
+                    self.report_violation("A9", || {
+                        format!("process {at} has worthless evidence: {evidence:?}")
+                    });
                 }
             }
-            Told::Diverged { position, ours, theirs, .. } => {
+            ProtocolEvent::Diverged { position, ours, theirs, .. } => {
                 if self.processes[at].is_honest() {
-                    self.violate("A1", || format!("process {at} at {position}: {ours} here, {theirs} there"));
+                    self.report_violation("A1", || {
+                        format!("process {at} at {position}: {ours} here, {theirs} there")
+                    });
                 }
             }
         }
     }
 
     /// Records an accusation, and checks that an honest member never accuses another honest member (A9).
-    fn accused(&mut self, at: usize, peer: Peer, fault: &FaultOf<C>) {
+    fn record_accusation(&mut self, at: usize, peer: Peer, fault: &FaultOf<C>) {
         self.trace
             .deed(self.scheduler.now(), at, TraceKind::Objection, |_| format!("accuses {peer}: it {fault}"));
         let Some(member) = self.committee.member(peer) else { return };
         // A Byzantine member's accusations need not be true.
         if self.processes[at].is_honest() && self.is_honest(member) {
-            self.violate("A9", || format!("process {at} accuses the honest member {peer}: {fault}"));
+            self.report_violation("A9", || format!("process {at} accuses the honest member {peer}: {fault}"));
         }
         self.count("liar accused");
     }
@@ -551,7 +559,7 @@ impl<C: Chain> World<C> {
             let running = self.processes.iter().filter(|process| process.replica.is_some());
             let nodes: Vec<&C::Node> = running.map(|process| &process.node).collect();
             let Some(transaction) = self.chain.wish(&nodes, now, &mut self.random) else { continue };
-            self.hand_in(&transaction);
+            self.submit_transaction(&transaction);
         }
         // Heartbeat blocks appear only while the clients pause.
         let lull_ppm = if self.limits.idle_block_ms.is_some() { 100_000 } else { 30_000 };
@@ -561,7 +569,7 @@ impl<C: Chain> World<C> {
     }
 
     /// Submits a transaction, which reaches each process after a delay.
-    pub(super) fn hand_in(&mut self, transaction: &C::Transaction) {
+    pub(super) fn submit_transaction(&mut self, transaction: &C::Transaction) {
         let now = self.scheduler.now();
         self.submitted.entry(transaction.clone()).or_insert(now);
         let everybody = C::Ordering::EVERYBODY_PROPOSES;
@@ -588,7 +596,7 @@ impl<C: Chain> World<C> {
         if self.processes[at].replica.is_some() {
             self.processes[at].node.hear(transaction, now);
             self.pool_changed(at);
-            self.answer();
+            self.feed_queued_inputs();
         }
     }
 }

@@ -22,7 +22,7 @@ use synod_consensus_core::time::Time;
 /// milliseconds.
 const SHOWING_MS: u64 = 100;
 /// The time between two rounds in which every process announces its epoch, in milliseconds.
-const SAYING_MS: u64 = 1_000;
+const ANNOUNCE_EPOCH_MS: u64 = 1_000;
 
 /// The incarnation (rejoin count) and epoch that a member's vote journal belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,14 +45,14 @@ impl<C: Chain> World<C> {
             let height = end.statement.height;
             // A certificate is stored only after its block.
             let Some(incarnations) = node.epoch_end(height.0) else { break };
-            committee = self.following(&committee, height, &incarnations);
+            committee = self.next_committee(&committee, height, &incarnations);
         }
         let tip = node.length();
         let has_ended = tip > committee.record().base.0 && node.epoch_end(tip).is_some();
         (committee, has_ended)
     }
 
-    fn following(&self, committee: &Committee, base: Height, incarnations: &[u32]) -> Committee {
+    fn next_committee(&self, committee: &Committee, base: Height, incarnations: &[u32]) -> Committee {
         let epoch = Epoch(committee.epoch().0 + 1);
         let (ordering, model) = C::Ordering::in_epoch(self.seed, epoch);
         let ordering = ordering.to_owned();
@@ -125,7 +125,7 @@ impl<C: Chain> World<C> {
     }
 
     /// Notifies the protocol if the process's tip is the last block of the epoch.
-    pub(super) fn tell_of_end(&mut self, at: usize, position: Position) {
+    pub(super) fn notify_if_epoch_ended(&mut self, at: usize, position: Position) {
         let process = &self.processes[at];
         let Some(incarnations) = process.node.epoch_end(process.node.length()) else { return };
         let next = Epoch(position.epoch.0 + 1);
@@ -137,7 +137,7 @@ impl<C: Chain> World<C> {
 
     /// Starts the next epoch at a process, once the current epoch's last block is certified and durable at
     /// that process.
-    pub(super) fn succeed(&mut self, at: usize) {
+    pub(super) fn start_next_epoch(&mut self, at: usize) {
         let process = &mut self.processes[at];
         // The messages of the last step must leave first. They wait for their records to be durable.
         let replica = process.replica.as_ref().filter(|replica| replica.sealed_steps() == 0);
@@ -145,7 +145,8 @@ impl<C: Chain> World<C> {
         let end = machine.and_then(|machine| machine.common().end_certificate());
         let Some(end) = end.cloned() else { return };
         if !process.written.is_empty() || process.fetching.is_some() {
-            return self.violate("A1", || format!("process {at} ends an epoch and still writes in it"));
+            return self
+                .report_violation("A1", || format!("process {at} ends an epoch and still writes in it"));
         }
         process.ends.insert(end.statement.position.epoch, end);
         process.shown.clear();
@@ -162,7 +163,7 @@ impl<C: Chain> World<C> {
 
     /// Responds to a message from another epoch. A lagging sender gets the certificate that ended its epoch.
     /// If this process lags instead, it announces its own epoch.
-    pub(super) fn elsewhere(&mut self, at: usize, from: Peer, epoch: Epoch) {
+    pub(super) fn handle_message_from_other_epoch(&mut self, at: usize, from: Peer, epoch: Epoch) {
         let now = self.scheduler.now();
         let process = &mut self.processes[at];
         let is_soon = process.shown.get(&from).is_some_and(|at| at.plus_ms(SHOWING_MS) > now);
@@ -183,7 +184,7 @@ impl<C: Chain> World<C> {
     }
 
     /// Sends the newest certificate to a node that is not in this epoch's committee.
-    pub(super) fn tell_follower(&mut self, at: usize, to: Peer) {
+    pub(super) fn send_certificate_to_follower(&mut self, at: usize, to: Peer) {
         let process = &self.processes[at];
         if process.committee.member(to).is_some() {
             return;
@@ -197,8 +198,8 @@ impl<C: Chain> World<C> {
 
     /// Makes every simulated node announce its epoch periodically, so that nodes left behind in an old epoch
     /// are noticed (GEN-8). Does nothing until the first epoch has ended.
-    pub(super) fn say_where_now_and_then(&mut self, now: Time) {
-        let is_time = (now.0 / 1_000).is_multiple_of(SAYING_MS);
+    pub(super) fn announce_epochs_periodically(&mut self, now: Time) {
+        let is_time = (now.0 / 1_000).is_multiple_of(ANNOUNCE_EPOCH_MS);
         if !is_time || self.processes.iter().all(|process| process.ends.is_empty()) {
             return;
         }
@@ -224,7 +225,7 @@ impl<C: Chain> World<C> {
         let before = self.newest.1.get(usize::from(nobody.0)).copied().unwrap_or(0);
         let Some(change) = self.chain.rejoin(nobody, epoch, before + 1) else { return };
         self.count("switch asked for");
-        self.hand_in(&change);
+        self.submit_transaction(&change);
     }
 
     /// Simulates an operator who asks the committee to readmit a member that has lost its vote journal. The
@@ -242,6 +243,6 @@ impl<C: Chain> World<C> {
         let Some(change) = self.chain.rejoin(member, epoch, incarnation) else { return };
         self.processes[at].memory = Some(Memory { incarnation, epoch: None });
         self.count("rejoin asked for");
-        self.hand_in(&change);
+        self.submit_transaction(&change);
     }
 }

@@ -95,12 +95,12 @@ pub struct Figures {
 /// Counts the consecutive syncs from a proposal to its certificate among `members`, in the best case.
 /// Messages take no time here, so the elapsed time gives the number of syncs.
 pub fn syncs<P: Simulated>(members: usize) -> u64 {
-    let mut world = undisturbed::<P>(members);
+    let mut world = fault_free_world::<P>(members);
     world.network.take_exactly(0);
     for process in &mut world.processes {
         process.sync_us = SYNC_US;
     }
-    decide(&mut world, 12);
+    run_until_height(&mut world, 12);
     world.meter.and_then(|meter| meter.shortest_us).unwrap_or(0) / SYNC_US
 }
 
@@ -125,8 +125,8 @@ pub fn table(subject: Subject) -> Option<Vec<Figures>> {
 
 /// Decides `blocks` payloads of at most eight small transfers among `members`, and counts the messages.
 pub fn figures<P: Simulated>(members: usize, blocks: u64) -> Figures {
-    let mut world = undisturbed::<P>(members);
-    decide(&mut world, blocks);
+    let mut world = fault_free_world::<P>(members);
+    run_until_height(&mut world, blocks);
     let decisions = world.processes[0].node.length().max(1);
     let Meter { kinds, received, .. } = world.meter.take().unwrap_or_default();
     let messages = rounded_averages(kinds.values().map(|sums| sums.0).collect(), decisions);
@@ -160,7 +160,7 @@ fn rounded_averages(sums: Vec<u64>, count: u64) -> Vec<u64> {
 }
 
 /// Creates a fault-free simulation that counts messages.
-pub(super) fn undisturbed<P: Simulated>(members: usize) -> World<ModelChain<P>> {
+pub(super) fn fault_free_world<P: Simulated>(members: usize) -> World<ModelChain<P>> {
     let options = Options {
         nodes: Some(members),
         byzantine: Some(0),
@@ -175,7 +175,7 @@ pub(super) fn undisturbed<P: Simulated>(members: usize) -> World<ModelChain<P>> 
 }
 
 /// Runs until the first member has `blocks` blocks.
-fn decide<P: Simulated>(world: &mut World<ModelChain<P>>, blocks: u64) {
+fn run_until_height<P: Simulated>(world: &mut World<ModelChain<P>>, blocks: u64) {
     while world.violation.is_none()
         && world.processes[0].node.length() < blocks
         && let Some(event) = world.scheduler.take()

@@ -453,7 +453,7 @@ impl<C: Chain> World<C> {
         if let Some(cause) = panicked {
             let text = cause.downcast_ref::<String>().cloned();
             let text = text.or_else(|| cause.downcast_ref::<&str>().map(|text| (*text).to_owned()));
-            self.violate("A8", || format!("panic: {}", text.unwrap_or_default()));
+            self.report_violation("A8", || format!("panic: {}", text.unwrap_or_default()));
         }
     }
 
@@ -463,7 +463,7 @@ impl<C: Chain> World<C> {
             && let Some(event) = self.scheduler.take()
         {
             if self.trace.events() > most {
-                return self.violate("A6", || format!("{most} events and no end"));
+                return self.report_violation("A6", || format!("{most} events and no end"));
             }
             self.handle(event);
         }
@@ -483,7 +483,7 @@ impl<C: Chain> World<C> {
             Event::Wake { process, run } => self.wake(process, run),
             Event::JournalSynced { process, run } => self.journal_synced(process, run),
             Event::BlocksSynced { process, run } => self.blocks_synced(process, run),
-            Event::Installed { process, run } => self.installed(process.into(), run),
+            Event::Installed { process, run } => self.complete_block_fetch(process.into(), run),
             Event::Assemble { process, run, max_bytes, max_transactions } => {
                 if self.processes[usize::from(process)].run == run {
                     self.assemble(process.into(), max_bytes, max_transactions);
@@ -491,14 +491,14 @@ impl<C: Chain> World<C> {
             }
             Event::AskNext { process, run } => {
                 if self.processes[usize::from(process)].run == run {
-                    self.ask_next(process.into());
+                    self.request_blocks_from_next_member(process.into());
                 }
             }
             Event::Restart { process } => self.restart(process.into()),
             Event::Rejoin { process } => self.rejoin(process.into()),
             Event::Submit => self.submit(),
             Event::Arrive { process, transaction } => self.arrive(process.into(), &transaction),
-            Event::Chaos => self.chaos(),
+            Event::Chaos => self.inject_random_fault(),
             Event::Heal(directions) => self.reconnect(&directions),
             Event::Strategies => self.change_strategies(),
             Event::Held { from, to, message } => {
@@ -531,7 +531,7 @@ impl<C: Chain> World<C> {
     }
 
     /// Returns the wall-clock time of a process, including its clock skew.
-    fn wall(&self, process: usize) -> UnixMillis {
+    fn wall_clock(&self, process: usize) -> UnixMillis {
         let shown = (EPOCH_MS + self.scheduler.now().0 / 1000) as i64 + self.processes[process].clock_ms;
         UnixMillis(shown.max(0) as u64)
     }
@@ -555,7 +555,7 @@ impl<C: Chain> World<C> {
         *self.coverage.entry(name).or_default() += 1;
     }
 
-    fn violate(&mut self, oracle: &str, message: impl FnOnce() -> String) {
+    fn report_violation(&mut self, oracle: &str, message: impl FnOnce() -> String) {
         if self.violation.is_none() {
             let at_ms = self.scheduler.now().0 / 1000;
             self.violation = Some(Violation { oracle: oracle.to_owned(), message: message(), at_ms });

@@ -68,7 +68,7 @@ impl<C: Chain> World<C> {
         let Some(hash) = self.processes[at].node.hash_at(height) else { return };
         match self.observer.chain.get(&height).copied() {
             Some(first) if first != hash => {
-                return self.violate("A1", || {
+                return self.report_violation("A1", || {
                     format!("process {at} has {hash} at height {height}, another {first}")
                 });
             }
@@ -78,7 +78,9 @@ impl<C: Chain> World<C> {
         self.observer.chain.insert(height, hash);
         if let Some(certified) = self.observer.certified.get(&height).copied().filter(|known| *known != hash)
         {
-            self.violate("A1", || format!("height {height} holds {hash} and is certified as {certified}"));
+            self.report_violation("A1", || {
+                format!("height {height} holds {hash} and is certified as {certified}")
+            });
         }
     }
 
@@ -89,12 +91,16 @@ impl<C: Chain> World<C> {
         let height = certificate.statement.height.0;
         let hash = certificate.statement.block_hash;
         if let Err(error) = certificate.verify(&self.processes[at].committee) {
-            return self.violate("A1", || format!("process {at} holds a certificate that is none: {error}"));
+            return self.report_violation("A1", || {
+                format!("process {at} holds a certificate that is none: {error}")
+            });
         }
         let known = self.observer.certified.insert(height, hash);
         let ours = self.observer.chain.get(&height).copied();
         if known.is_some_and(|known| known != hash) || ours.is_some_and(|ours| ours != hash) {
-            self.violate("A1", || format!("height {height} is certified as {hash}, and holds another block"));
+            self.report_violation("A1", || {
+                format!("height {height} is certified as {hash}, and holds another block")
+            });
         }
     }
 
@@ -111,15 +117,15 @@ impl<C: Chain> World<C> {
         let committee = &process.committee;
         let judge = self.judges.entry(committee.epoch()).or_default();
         let broken = judge.said(replica.protocol(), &mut process.sent, to, message, committee);
-        self.accuse_of(at, broken);
+        self.report_violations(at, broken);
     }
 
     /// Checks a message that an honest member receives.
-    pub(super) fn note_heard(&mut self, at: usize, message: &MessageOf<C>) {
+    pub(super) fn check_received(&mut self, at: usize, message: &MessageOf<C>) {
         if self.processes[at].is_honest() {
             let committee = &self.processes[at].committee;
             let broken = self.judges.entry(committee.epoch()).or_default().heard(message, committee);
-            self.accuse_of(at, broken);
+            self.report_violations(at, broken);
         }
     }
 
@@ -128,14 +134,14 @@ impl<C: Chain> World<C> {
         self.judges.values().flat_map(Judge::named).collect()
     }
 
-    fn accuse_of(&mut self, at: usize, broken: Broken) {
+    fn report_violations(&mut self, at: usize, broken: Broken) {
         // Crash-fault-tolerant protocols trust every message, so their protocol-specific checks are
         // meaningless once a member is Byzantine.
         if self.is_beyond_budget() && C::Ordering::MODEL == FaultModel::Crash {
             return;
         }
         for (oracle, message) in broken {
-            self.violate(oracle, || format!("process {at}: {message}"));
+            self.report_violation(oracle, || format!("process {at}: {message}"));
         }
     }
 
@@ -150,7 +156,7 @@ impl<C: Chain> World<C> {
         let lost = lost_promise(replica.protocol(), &process.node, &process.sent, &process.attested);
         replica.protocol().note_restored(&mut process.sent);
         if let Some(lost) = lost {
-            self.violate("A10", || format!("process {at} forgot {lost}"));
+            self.report_violation("A10", || format!("process {at} forgot {lost}"));
         }
     }
 
@@ -166,21 +172,22 @@ impl<C: Chain> World<C> {
         let complaint = left.complaint();
         let (committee, has_ended) = self.current_committee(&left, &process.ends);
         if committee.epoch() != process.committee.epoch() {
-            return self.violate("A10", || format!("process {at} would forget its epoch in a power cut"));
+            return self
+                .report_violation("A10", || format!("process {at} would forget its epoch in a power cut"));
         }
         let proof = left.proof();
         let records = left.records();
         let history = History { has_ended, ..left.history(&committee) };
         let now = self.scheduler.now();
-        let wall = self.wall(at);
+        let wall = self.wall_clock(at);
         let replica =
             Replica::<C::Ordering>::recover(self.config(at), records, history, &proof, 0, now, wall);
         if let Some(Complaint { oracle, message }) = complaint {
-            self.violate(oracle, || format!("process {at} after a power cut: {message}"));
+            self.report_violation(oracle, || format!("process {at} after a power cut: {message}"));
         }
         let process = &self.processes[at];
         if let Some(lost) = lost_promise(replica.protocol(), &left, &process.sent, &process.attested) {
-            self.violate("A10", || format!("process {at} would forget {lost} in a power cut"));
+            self.report_violation("A10", || format!("process {at} would forget {lost} in a power cut"));
         }
     }
 
@@ -196,14 +203,14 @@ impl<C: Chain> World<C> {
             self.imagine_power_cut((now.0 / 1000 / AUDIT_MS) as usize % self.processes.len());
         }
         if self.judges.values().any(|judge| judge.worthless() > 0) {
-            self.violate("A9", || "evidence does not hold when a stranger checks it".to_owned());
+            self.report_violation("A9", || "evidence does not hold when a stranger checks it".to_owned());
         }
         if let Some(named) = self.named().into_iter().find(|member| self.is_honest(*member)) {
-            self.violate("A9", || format!("the honest member {named} is named a liar"));
+            self.report_violation("A9", || format!("the honest member {named} is named a liar"));
         }
         // For the fault-model table, the run can end as soon as the members disagree.
         self.is_over |= self.trial.is_some() && self.violation.is_some() && self.split().is_some();
-        self.say_where_now_and_then(now);
+        self.announce_epochs_periodically(now);
         self.switch_now_and_then();
         match self.healed_at {
             None => self.heal_if_due(now),
@@ -240,8 +247,8 @@ impl<C: Chain> World<C> {
             return self.isolate_primary();
         }
         if (height >= self.target_blocks && has_changed) || is_long {
-            let has_said = self.timing == Timing::Asynchronous && has_changed && !is_slow;
-            if has_said || self.is_beyond_budget() {
+            let has_shown_enough = self.timing == Timing::Asynchronous && has_changed && !is_slow;
+            if has_shown_enough || self.is_beyond_budget() {
                 self.is_over = true;
                 return;
             }
@@ -299,8 +306,8 @@ impl<C: Chain> World<C> {
             }
         }
         if let Some((at, transaction)) = late {
-            let waits = self.waits();
-            return self.violate("A6", || {
+            let waits = self.describe_waits();
+            return self.report_violation("A6", || {
                 format!(
                     "process {at} did not execute {transaction:?} within {bound} ms; waiting for: {waits:?}"
                 )
@@ -331,11 +338,13 @@ impl<C: Chain> World<C> {
                 self.is_over = true;
             }
             (Some(at), _) if is_late => {
-                self.violate("A5", || format!("process {at} lacks height {last}, which is certified"));
+                self.report_violation("A5", || {
+                    format!("process {at} lacks height {last}, which is certified")
+                });
             }
             (_, Some(at)) if is_late => {
-                let waits = self.waits();
-                self.violate("A6", || {
+                let waits = self.describe_waits();
+                self.report_violation("A6", || {
                     format!("process {at} has no certificate for height {executed} after {bound} ms; waiting for: {waits:?}")
                 });
             }
@@ -344,7 +353,7 @@ impl<C: Chain> World<C> {
     }
 
     /// Describes what each process is waiting for.
-    fn waits(&self) -> Vec<String> {
+    fn describe_waits(&self) -> Vec<String> {
         let replicas = self.processes.iter().map(|process| process.replica.as_ref());
         replicas.map(|replica| replica.map_or("down".to_owned(), |it| it.status().waits_for)).collect()
     }
@@ -369,7 +378,7 @@ impl<C: Chain> World<C> {
             ("slots with attestations", attested, all),
         ];
         if let Some((what, count, bound)) = bounds.into_iter().find(|(_, count, bound)| count > bound) {
-            self.violate("A7", || format!("process {at} keeps {count} {what}, bound {bound}"));
+            self.report_violation("A7", || format!("process {at} keeps {count} {what}, bound {bound}"));
         }
     }
 }

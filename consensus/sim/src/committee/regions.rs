@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 use serde::Serialize;
 
 use super::application::Node;
-use super::figures::undisturbed;
+use super::figures::fault_free_world;
 use super::ledger::{Transfer, transfers};
 use super::model::ModelChain;
 use super::ordering::Simulated;
@@ -91,7 +91,7 @@ struct Payment {
 impl Payment {
     /// Advances a pending payment: adds it to the mempool of each member that is now allowed to propose it,
     /// and records its block height once it is executed.
-    fn follow<P: Simulated>(&mut self, region: usize, world: &mut World<ModelChain<P>>) {
+    fn advance<P: Simulated>(&mut self, region: usize, world: &mut World<ModelChain<P>>) {
         for (at, is_there) in self.is_at.iter_mut().enumerate().filter(|(_, is_there)| !**is_there) {
             let pickup = world.processes[at].pickup;
             let now = world.scheduler.now();
@@ -132,7 +132,7 @@ pub fn measure(subject: Subject, load: Load) -> Option<Result<Measured, String>>
 }
 
 fn run<P: Simulated>(load: Load) -> Result<Measured, String> {
-    let mut world = undisturbed::<P>(REGIONS.len());
+    let mut world = fault_free_world::<P>(REGIONS.len());
 
     // The network has one more node, for runs in which a member runs twice.
     let round_trip_ms = |from: usize, to: usize| ROUND_TRIPS_MS.get(from)?.get(to).copied();
@@ -155,7 +155,7 @@ fn run<P: Simulated>(load: Load) -> Result<Measured, String> {
         if world.scheduler.now() > Time(0).plus_ms(LONGEST_MS) {
             return Err("payments are not decided".to_owned());
         }
-        clients.look(&mut world);
+        clients.record_finalised_payments(&mut world);
     }
     let leader = if P::SUBJECT == Subject::EPaxos { None } else { world.leader() };
     clients.times_us.iter_mut().for_each(|times| times.sort_unstable());
@@ -205,7 +205,7 @@ impl Clients {
     }
 
     /// Records the latency of each payment that has become final, and replaces it with a new payment.
-    fn look<P: Simulated>(&mut self, world: &mut World<ModelChain<P>>) {
+    fn record_finalised_payments<P: Simulated>(&mut self, world: &mut World<ModelChain<P>>) {
         for region in 0..REGIONS.len() {
             while let Some(since) = self.next_final(region, world) {
                 if since >= Time(0).plus_ms(WARM_UP_MS) {
@@ -213,7 +213,7 @@ impl Clients {
                 }
                 self.pay(region, world);
             }
-            self.waiting[region].iter_mut().for_each(|payment| payment.follow(region, world));
+            self.waiting[region].iter_mut().for_each(|payment| payment.advance(region, world));
         }
     }
 
@@ -232,7 +232,7 @@ mod tests {
     use super::*;
 
     /// Returns the median latency of an isolated payment from a region, in milliseconds.
-    fn usual_ms(subject: Subject, region: usize) -> u64 {
+    fn median_latency_ms(subject: Subject, region: usize) -> u64 {
         let load = Load { in_flight: 1, pause_ms: 30_000, interference_ppm: 0, payments: 7 };
         let times = &measure(subject, load).unwrap().unwrap().times_us[region];
         times[times.len() / 2] / 1_000
@@ -243,7 +243,7 @@ mod tests {
     #[test]
     fn a_single_payment_at_the_paxos_leader_takes_two_round_trips_and_a_few_syncs() {
         let twice = 2 * ROUND_TRIPS_MS[0][2];
-        assert!((twice..twice + 10).contains(&usual_ms(Subject::Paxos, 0)));
+        assert!((twice..twice + 10).contains(&median_latency_ms(Subject::Paxos, 0)));
     }
 
     /// Checks that EPaxos's latency stays bounded under a steady stream of conflicting payments, which could

@@ -73,7 +73,7 @@ impl<C: Chain> World<C> {
             self.count("leader urged");
             self.processes[at].node.urged(member, transaction, self.scheduler.now());
             self.pool_changed(at);
-            self.answer();
+            self.feed_queued_inputs();
         }
     }
 }

@@ -6,7 +6,7 @@
 use synod_types::codec;
 
 use super::application::Node;
-use super::figures::undisturbed;
+use super::figures::fault_free_world;
 use super::ledger::{TRANSFER, Transfer};
 use super::model::ModelChain;
 use super::ordering::{Lies, Simulated};
@@ -49,7 +49,7 @@ impl<P: Simulated> Scene<P> {
         limits: Limits,
         prepare: impl FnOnce(&mut World<ModelChain<P>>),
     ) -> Self {
-        let mut world = undisturbed::<P>(members);
+        let mut world = fault_free_world::<P>(members);
         world.network.take_exactly(delay_ms * 1_000);
         world.restart_with(limits, 1_000);
         prepare(&mut world);
@@ -464,9 +464,9 @@ pub fn without_a_fast_quorum_rounds_are_classic() -> bool {
 /// everyone's payments, without having to recover proposals that the other four could not finish (EPX-36).
 pub fn one_member_with_a_quorum_is_enough() -> bool {
     let mut scene = Scene::<EPaxos>::new(5, 1, Limits::default());
-    for (one, other) in (0..4).flat_map(|one| (0..4).map(move |other| (one, other))) {
-        scene.cut(one, other, true);
-        scene.world.feed(one, Input::Disconnected(Peer(other as u64)));
+    for (from, to) in (0..4).flat_map(|from| (0..4).map(move |to| (from, to))) {
+        scene.cut(from, to, true);
+        scene.world.feed(from, Input::Disconnected(Peer(to as u64)));
     }
     let mut pay = |_| {
         let transfers = [0, 1].map(|member| scene.submit(member, member.into()));

@@ -213,7 +213,7 @@ mod tests {
     #[test]
     fn the_switching_schedule_covers_every_ordered_pair_of_protocols() {
         let next = |at: usize| (ROUND[at].0, ROUND[(at + 1) % ROUND.len()].0);
-        let pairs: BTreeSet<_> = (0..ROUND.len()).map(next).filter(|(one, other)| one != other).collect();
+        let pairs: BTreeSet<_> = (0..ROUND.len()).map(next).filter(|(from, to)| from != to).collect();
         assert_eq!(pairs.len(), 30);
     }
 }

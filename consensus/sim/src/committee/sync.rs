@@ -35,11 +35,11 @@ impl<C: Chain> World<C> {
         let remaining_peers = others.map(|member| member.peer()).collect();
         self.processes[at].fetching =
             Some(Fetching { goal, remaining_peers, until: Time(0), is_writing: false });
-        self.ask_next(at);
+        self.request_blocks_from_next_member(at);
     }
 
     /// Requests the missing blocks from the next member, once the previous request has timed out.
-    pub(super) fn ask_next(&mut self, at: usize) {
+    pub(super) fn request_blocks_from_next_member(&mut self, at: usize) {
         let now = self.scheduler.now();
         let process = &mut self.processes[at];
         let Some(fetching) = process.fetching.as_mut().filter(|known| !known.is_writing) else { return };
@@ -90,7 +90,7 @@ impl<C: Chain> World<C> {
             return self.count("lying sync seen through");
         }
         self.end_fetch(at, if count < missing { "blocks partly fetched" } else { "blocks fetched" });
-        self.ask_node(at);
+        self.collect_node_reports(at);
     }
 
     /// Stops querying members, counts the outcome, and starts to sync any blocks that have arrived.
@@ -104,7 +104,7 @@ impl<C: Chain> World<C> {
     }
 
     /// Completes a block fetch: syncs and checks the fetched blocks, and reports the tip to the protocol.
-    pub(super) fn installed(&mut self, at: usize, run: u32) {
+    pub(super) fn complete_block_fetch(&mut self, at: usize, run: u32) {
         let process = &mut self.processes[at];
         if process.run != run || process.fetching.take().is_none() {
             return;
@@ -120,7 +120,7 @@ impl<C: Chain> World<C> {
         self.pool_changed(at);
         // Without a block of this epoch, the tip is the end of the previous epoch.
         if slot > Slot(0) {
-            self.tell_of_end(at, position);
+            self.notify_if_epoch_ended(at, position);
         }
         self.feed(at, Input::Done(Outcome::Installed { position, block_hash }));
     }

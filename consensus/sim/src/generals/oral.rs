@@ -17,18 +17,18 @@ pub fn messages(generals: u8, m: u8) -> u64 {
     in_round.fold(0, u64::saturating_add)
 }
 
-/// Runs the oral messages algorithm OM(m). `choices` determines what the traitors send, and `tell` is called
+/// Runs the oral messages algorithm OM(m). `choices` determines what the traitors send, and `on_message` is called
 /// for every message.
-pub fn run(army: &Army, m: u8, choices: &mut Choices, tell: &mut dyn FnMut(Message<'_>)) -> Decisions {
+pub fn run(army: &Army, m: u8, choices: &mut Choices, on_message: &mut dyn FnMut(Message<'_>)) -> Decisions {
     let lieutenants: Vec<General> = army.lieutenants().collect();
-    let decided = Oral { army, choices, tell }.om(m, &[COMMANDER], army.order, &lieutenants);
+    let decided = Oral { army, choices, on_message }.om(m, &[COMMANDER], army.order, &lieutenants);
     lieutenants.into_iter().zip(decided).filter(|(lieutenant, _)| army.is_loyal(*lieutenant)).collect()
 }
 
 struct Oral<'a> {
     army: &'a Army,
     choices: &'a mut Choices,
-    tell: &'a mut dyn FnMut(Message<'_>),
+    on_message: &'a mut dyn FnMut(Message<'_>),
 }
 
 impl Oral<'_> {
@@ -46,8 +46,8 @@ impl Oral<'_> {
             let listeners = (0..lieutenants.len()).filter(|listener| *listener != speaker);
             let others: Vec<General> = listeners.clone().map(|listener| lieutenants[listener]).collect();
             let path = [path, &[lieutenants[speaker]]].concat();
-            for (listener, told) in listeners.zip(self.om(m - 1, &path, heard, &others)) {
-                orders[listener].push(told);
+            for (listener, relayed) in listeners.zip(self.om(m - 1, &path, heard, &others)) {
+                orders[listener].push(relayed);
             }
         }
         // (3) Each follows the majority of what he heard and was told.
@@ -58,13 +58,13 @@ impl Oral<'_> {
     /// default order.
     fn send(&mut self, path: &[General], to: General, order: Order) -> Order {
         let is_free = path.last().is_some_and(|from| !self.army.is_loyal(*from)) && self.army.is_loyal(to);
-        let said = if is_free {
+        let sent_order = if is_free {
             [Some(Order::Attack), Some(Order::Retreat), None][self.choices.one_of(3)]
         } else {
             Some(order)
         };
-        (self.tell)(Message { path, to, order: said });
-        said.unwrap_or_default()
+        (self.on_message)(Message { path, to, order: sent_order });
+        sent_order.unwrap_or_default()
     }
 }
 

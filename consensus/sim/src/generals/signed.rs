@@ -67,14 +67,16 @@ pub fn messages(generals: u8, m: u8) -> u64 {
 /// run.
 const BATTLE: u64 = 2;
 
-/// Runs the signed messages algorithm SM(m). `choices` determines what the traitors send, and `tell` is
+/// Runs the signed messages algorithm SM(m). `choices` determines what the traitors send, and `on_message` is
 /// called for every message.
-pub fn run(army: &Army, m: u8, choices: &mut Choices, tell: &mut dyn FnMut(Message<'_>)) -> Decisions {
+pub fn run(army: &Army, m: u8, choices: &mut Choices, on_message: &mut dyn FnMut(Message<'_>)) -> Decisions {
     run_rounds(
         army,
         m,
-        &mut |seen, traitors, round| lies(seen, traitors, round, loyal_lieutenants(army), choices),
-        &mut |delivery| tell(delivery.message),
+        &mut |seen, traitors, round| {
+            traitor_messages(seen, traitors, round, loyal_lieutenants(army), choices)
+        },
+        &mut |delivery| on_message(delivery.message),
     )
 }
 
@@ -91,7 +93,7 @@ pub(crate) fn run_scripted(
     army: &Army,
     m: u8,
     script: &dyn Fn(usize, General, General) -> Option<Order>,
-    tell: &mut dyn FnMut(CheckedMessage<'_>),
+    on_message: &mut dyn FnMut(CheckedMessage<'_>),
 ) -> Decisions {
     let mut scripted_lies = |seen: &BTreeSet<Signed>, traitors: &[&Seal], round| {
         let mut sent = Vec::new();
@@ -104,7 +106,7 @@ pub(crate) fn run_scripted(
         }
         sent
     };
-    run_rounds(army, m, &mut scripted_lies, tell)
+    run_rounds(army, m, &mut scripted_lies, on_message)
 }
 
 /// Returns `order` with a valid chain of signatures that ends with the sender's. If the traitors cannot build such a
@@ -117,7 +119,7 @@ fn most_credible(
     round: usize,
 ) -> Signed {
     let accomplices: Vec<&Seal> = traitors.iter().copied().filter(|seal| seal.0 != sender.0).collect();
-    let chains = possible(seen, &accomplices, round - 1);
+    let chains = forgeable_orders(seen, &accomplices, round - 1);
     let mut extended = seen.iter().chain(&chains).map(|chain| sender.countersign(chain));
     let valid = extended.find(|lie| lie.order == order && lie.is_valid(BATTLE, round));
     valid.unwrap_or_else(|| sender.sign(BATTLE, order))
@@ -134,7 +136,7 @@ fn run_rounds(
     army: &Army,
     m: u8,
     strategy: &mut TraitorStrategy<'_>,
-    tell: &mut dyn FnMut(CheckedMessage<'_>),
+    on_message: &mut dyn FnMut(CheckedMessage<'_>),
 ) -> Decisions {
     let seals = Seal::all(army);
     let traitors: Vec<&Seal> = seals.iter().filter(|seal| !army.is_loyal(seal.0)).collect();
@@ -142,7 +144,7 @@ fn run_rounds(
     let mut seen: BTreeSet<Signed> = ORDERS.map(|order| seals[0].sign(BATTLE - 1, order)).into();
     // The paper's V: the orders that each loyal lieutenant has accepted.
     let mut accepted: BTreeMap<General, BTreeSet<Order>> =
-        loyal_lieutenants(army).map(|one| (one, BTreeSet::new())).collect();
+        loyal_lieutenants(army).map(|lieutenant| (lieutenant, BTreeSet::new())).collect();
 
     // (1) The commander signs his order and sends it to every lieutenant.
     let mut sent: Vec<(General, Signed)> = Vec::new();
@@ -156,7 +158,7 @@ fn run_rounds(
         for (to, signed) in sent {
             let message = Message { path: &signed.signers, to, order: Some(signed.order) };
             let is_valid = signed.is_valid(BATTLE, round);
-            tell(CheckedMessage { message, round, is_valid });
+            on_message(CheckedMessage { message, round, is_valid });
             let Some(orders) = accepted.get_mut(&to) else {
                 seen.insert(signed);
                 continue;
@@ -189,33 +191,33 @@ fn choice(orders: &BTreeSet<Order>) -> Order {
 ///
 /// Only one chain of signatures is tried for each order. Other chains would have the same effect: the
 /// lieutenant relays the order to everyone who has not signed it, and the signers already know it.
-fn lies(
+fn traitor_messages(
     seen: &BTreeSet<Signed>,
     traitors: &[&Seal],
     round: usize,
     loyal: impl Iterator<Item = General>,
     choices: &mut Choices,
 ) -> Vec<(General, Signed)> {
-    let possible = possible(seen, traitors, round);
+    let possible = forgeable_orders(seen, traitors, round);
     let believed = |order: Order| {
         let mut fitting = possible.iter().filter(move |lie| lie.order == order);
         fitting.find(|lie| lie.is_valid(BATTLE, round))
     };
     let believed: Vec<&Signed> = ORDERS.into_iter().filter_map(believed).collect();
-    let mut told = Vec::new();
+    let mut messages = Vec::new();
     for to in loyal {
         for lie in &believed {
             if choices.one_of(2) == 1 {
-                told.push((to, (*lie).clone()));
+                messages.push((to, (*lie).clone()));
             }
         }
     }
-    told
+    messages
 }
 
 /// Returns the signed orders that the traitors can create or extend from the orders that they have seen. Each
 /// order ends with a traitor's signature, and has at most `signatures` signatures.
-fn possible(seen: &BTreeSet<Signed>, traitors: &[&Seal], signatures: usize) -> BTreeSet<Signed> {
+fn forgeable_orders(seen: &BTreeSet<Signed>, traitors: &[&Seal], signatures: usize) -> BTreeSet<Signed> {
     let own = traitors.iter().flat_map(|seal| ORDERS.map(|order| seal.sign(BATTLE, order)));
     let mut made: BTreeSet<Signed> = own.collect();
     for mut lie in seen.iter().chain(&made.clone()).cloned() {

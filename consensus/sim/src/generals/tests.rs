@@ -14,7 +14,8 @@ type Algorithm = fn(&Army, u8, &mut Choices, &mut dyn FnMut(Message<'_>)) -> Dec
 /// Each choice of so many traitors, under both orders.
 fn armies(generals: u8, traitors: u8) -> Vec<Army> {
     let sets = (0..1_u32 << generals).filter(|set| set.count_ones() == u32::from(traitors));
-    let members = |set: u32| (0..generals).filter(move |one| set >> one & 1 == 1).map(General).collect();
+    let members =
+        |set: u32| (0..generals).filter(move |general| set >> general & 1 == 1).map(General).collect();
     let armies = sets.flat_map(|set| ORDERS.map(|order| Army { generals, traitors: members(set), order }));
     armies.collect()
 }
@@ -89,7 +90,10 @@ fn lsp_2_the_number_of_signed_messages_matches_its_formula_and_is_bounded_under_
         signed::run(&army, 3, &mut Choices::seeded(seed), &mut |message| {
             sent[usize::from(message.path[message.path.len() - 1].0)] += 1;
         });
-        assert!(army.lieutenants().all(|one| !army.is_loyal(one) || sent[usize::from(one.0)] <= 2 * 5));
+        assert!(
+            army.lieutenants()
+                .all(|general| !army.is_loyal(general) || sent[usize::from(general.0)] <= 2 * 5)
+        );
     }
     assert!(mutant::with("lsp-2-known-again", || count(signed::run, &loyal(4), 2)) > signed::messages(4, 2));
 }

@@ -81,7 +81,7 @@ impl<L: Ledger> World<'_, L> {
         self.nodes.len()
     }
 
-    fn tell_all(&mut self, message: Message) {
+    fn attacker_broadcast(&mut self, message: Message) {
         let from = self.attacker_peer();
         let message = Rc::new(message);
         for node in 0..self.nodes.len() {
@@ -89,7 +89,7 @@ impl<L: Ledger> World<'_, L> {
         }
     }
 
-    fn tell_one(&mut self, message: Message) {
+    fn attacker_send_to_one(&mut self, message: Message) {
         let node = self.random.below(self.nodes.len() as u64);
         self.transmit(self.attacker_peer(), Peer(node), &Rc::new(message));
     }
@@ -113,7 +113,7 @@ impl<L: Ledger> World<'_, L> {
             Some(body) => self.attacker_solved(body, valid),
             None => attacker.search = Some((block, nonce.wrapping_add(HASHES), valid)),
         }
-        self.attacker_decides();
+        self.attacker_considers_release();
     }
 
     /// Builds the next block for the attacker to mine. The block extends the attacker's secret branch, unless
@@ -191,7 +191,7 @@ impl<L: Ledger> World<'_, L> {
     fn attacker_follows(&mut self, to: BlockHash) {
         let Some(attacker) = &mut self.attacker else { return };
         attacker.private.clear();
-        let common = self.facts.common(attacker.ledger.tip(), to);
+        let common = self.facts.common_ancestor(attacker.ledger.tip(), to);
         if attacker.ledger.tip() != common {
             attacker.ledger.rewind(common).expect("the attacker's ledger is below its own tip");
         }
@@ -212,7 +212,7 @@ impl<L: Ledger> World<'_, L> {
         let is_too_old = u64::from(body.header().header().time) < self.lowest_time(body.header().parent());
         self.facts.add(&body, valid && !is_too_old);
         if !valid || is_too_old {
-            return self.tell_all(Message::NewBlock(body));
+            return self.attacker_broadcast(Message::NewBlock(body));
         }
         let Some(attacker) = &mut self.attacker else { return };
         attacker.ledger.execute(body.hash(), body.bytes()).expect("the attacker mines on its own tip");
@@ -220,7 +220,7 @@ impl<L: Ledger> World<'_, L> {
     }
 
     /// Decides whether to release the secret branch.
-    fn attacker_decides(&mut self) {
+    fn attacker_considers_release(&mut self) {
         let public = self.public_tip();
         let selfish = self.swarm.has(Fault::Selfish);
         let Some(attacker) = &mut self.attacker else { return };
@@ -244,21 +244,21 @@ impl<L: Ledger> World<'_, L> {
         }
         attacker.private.clear();
         if self.swarm.has(Fault::Withhold) && self.random.chance(500_000) {
-            self.tell_all(Message::NewHeader(*tip.header()));
+            self.attacker_broadcast(Message::NewHeader(*tip.header()));
         } else {
-            self.tell_all(Message::NewBlock(tip));
+            self.attacker_broadcast(Message::NewBlock(tip));
         }
     }
 
     /// Sends a wrong body for the header of a block that an honest miner has just found.
-    pub(super) fn attacker_sees(&mut self, body: &Body) {
+    pub(super) fn attacker_sends_wrong_body(&mut self, body: &Body) {
         if self.attacker.is_none() || !self.swarm.has(Fault::WrongBody) || !self.random.chance(300_000) {
             return;
         }
         let Ok(mut block) = Block::from_bytes(body.bytes()) else { return };
         block.commitment.extra_nonce ^= 1;
         self.count("wrong body sent");
-        self.tell_all(Message::NewBlock(Body::from_block(&block)));
+        self.attacker_broadcast(Message::NewBlock(Body::from_block(&block)));
     }
 
     /// Runs the attacker's periodic network attacks, if they are enabled: floods nodes with junk headers, and
@@ -275,7 +275,7 @@ impl<L: Ledger> World<'_, L> {
         if self.swarm.has(Fault::Liar) {
             let work = Work(U256::from(1) << self.random.between(20, 200));
             let block_hash = BlockHash(B256::from(U256::from(self.random.next_u64())));
-            self.tell_one(Message::Tip { block_hash, height: Height(1 << 40), work });
+            self.attacker_send_to_one(Message::Tip { block_hash, height: Height(1 << 40), work });
         }
     }
 
@@ -284,7 +284,7 @@ impl<L: Ledger> World<'_, L> {
         for _ in 0..FLOOD {
             let parent = BlockHash(B256::from(U256::from(self.random.next_u64())));
             if let Some(header) = self.cheap_header(parent, (self.true_ms() / 1000) as u32, bits) {
-                self.tell_one(Message::NewHeader(header));
+                self.attacker_send_to_one(Message::NewHeader(header));
             }
         }
         self.count("orphan flood");
@@ -316,7 +316,7 @@ impl<L: Ledger> World<'_, L> {
 
     /// Answers an honest node's request for a tip, headers or a body, using the branch that the attacker has
     /// published.
-    pub(super) fn attacker_hears(&mut self, from: u8, message: &Message) {
+    pub(super) fn attacker_answers_request(&mut self, from: u8, message: &Message) {
         let Some(shown) = self.attacker.as_ref().and_then(|attacker| attacker.shown) else { return };
         let answer = match message {
             Message::AskTip => {

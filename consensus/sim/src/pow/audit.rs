@@ -30,7 +30,7 @@ impl<L: Ledger> World<'_, L> {
                 self.check_heaviest(node);
             }
         }
-        self.go_on();
+        self.advance_stage();
         self.scheduler.schedule(now.plus_ms(super::AUDIT_MS), Event::Audit);
     }
 
@@ -38,12 +38,13 @@ impl<L: Ledger> World<'_, L> {
         let Some(replica) = &self.nodes[node].replica else { return };
         let tip = self.nodes[node].ledger.tip();
         if replica.protocol().tip().block_hash != tip {
-            return self.violate("A1", || format!("node {node}: machine and ledger have different tips"));
+            return self
+                .report_violation("A1", || format!("node {node}: machine and ledger have different tips"));
         }
         let work = self.facts.work(tip);
         let heavier = replica.protocol().complete_blocks().find(|hash| self.facts.work(*hash) > work);
         if let Some(heavier) = heavier {
-            self.violate("A1", || {
+            self.report_violation("A1", || {
                 format!("node {node} stays at {tip}, though it holds the heavier {heavier}")
             });
         }
@@ -77,17 +78,17 @@ impl<L: Ledger> World<'_, L> {
             ("requests", requested, limits.requests),
         ];
         if let Some((what, count, bound)) = bounds.into_iter().find(|(_, count, bound)| count > bound) {
-            self.violate("A7", || format!("node {node} keeps {count} {what}, bound {bound}"));
+            self.report_violation("A7", || format!("node {node} keeps {count} {what}, bound {bound}"));
         }
     }
 
     pub(super) fn check_executed(&mut self, node: usize, hash: BlockHash) {
         match self.facts.get(hash) {
             Some(fact) if fact.valid => {}
-            _ => self.violate("A2", || format!("node {node} executed the invalid block {hash}")),
+            _ => self.report_violation("A2", || format!("node {node} executed the invalid block {hash}")),
         }
         if let Some(fault) = self.facts.header_fault(hash, self.config.rules.monotonic_time) {
-            self.violate("A2", || format!("node {node} executed {hash}: {fault}"));
+            self.report_violation("A2", || format!("node {node} executed {hash}: {fault}"));
         }
         let settled = self.facts.height(hash).saturating_sub(self.config.rules.settled_depth);
         self.nodes[node].settled = self.nodes[node].settled.max(settled);
@@ -95,14 +96,15 @@ impl<L: Ledger> World<'_, L> {
 
     pub(super) fn check_refused(&mut self, node: usize, hash: BlockHash) {
         if self.facts.get(hash).is_some_and(|fact| fact.valid) {
-            self.violate("A2", || format!("node {node} refused the valid block {hash}"));
+            self.report_violation("A2", || format!("node {node} refused the valid block {hash}"));
         }
     }
 
     pub(super) fn check_rewound(&mut self, node: usize, before: BlockHash, to: BlockHash) {
         if !self.facts.is_below(to, before) {
-            return self
-                .violate("A1", || format!("node {node} rewound to {to}, which is not below {before}"));
+            return self.report_violation("A1", || {
+                format!("node {node} rewound to {to}, which is not below {before}")
+            });
         }
         self.note_heavy_headers(node);
         let height = self.facts.height(to);
@@ -113,25 +115,28 @@ impl<L: Ledger> World<'_, L> {
     }
 
     /// Records a block that a node announces. The node thereby promises that the block is durable.
-    pub(super) fn note_promise(&mut self, node: usize, message: &Message) {
+    pub(super) fn record_announcement(&mut self, node: usize, message: &Message) {
         let hash = match message {
             Message::Tip { block_hash, .. } => *block_hash,
             Message::NewBlock(body) => body.hash(),
             Message::NewHeader(header) => header.hash(),
             _ => return,
         };
-        let told =
-            self.nodes[node].told.map_or(alloy_primitives::aliases::U512::ZERO, |told| self.facts.work(told));
-        if self.facts.work(hash) > told {
-            self.nodes[node].told = Some(hash);
+        let announced_work = self.nodes[node]
+            .heaviest_announced
+            .map_or(alloy_primitives::aliases::U512::ZERO, |heaviest| self.facts.work(heaviest));
+        if self.facts.work(hash) > announced_work {
+            self.nodes[node].heaviest_announced = Some(hash);
         }
     }
 
     /// Checks that a restarted node still has the heaviest block that it announced (A5, A10).
-    pub(super) fn check_kept(&mut self, node: usize) {
-        let Some(told) = self.nodes[node].told else { return };
-        if told != self.facts.genesis() && self.nodes[node].ledger.load(told).is_none() {
-            self.violate("A5", || format!("node {node} lost block {told} that it had told others of"));
+    pub(super) fn check_announced_block_survived(&mut self, node: usize) {
+        let Some(announced) = self.nodes[node].heaviest_announced else { return };
+        if announced != self.facts.genesis() && self.nodes[node].ledger.load(announced).is_none() {
+            self.report_violation("A5", || {
+                format!("node {node} lost block {announced} that it had told others of")
+            });
         }
     }
 
@@ -141,7 +146,7 @@ impl<L: Ledger> World<'_, L> {
             return;
         };
         if !replica.protocol().is_condemned(hash) {
-            self.violate("A10", || format!("node {node} forgot that it had condemned block {hash}"));
+            self.report_violation("A10", || format!("node {node} forgot that it had condemned block {hash}"));
         }
     }
 
@@ -151,7 +156,7 @@ impl<L: Ledger> World<'_, L> {
             self.count(name);
         }
         if let Some(complaint) = self.nodes[node].ledger.complaint() {
-            self.violate(complaint.oracle, || format!("node {node}: {}", complaint.message));
+            self.report_violation(complaint.oracle, || format!("node {node}: {}", complaint.message));
         }
     }
 }

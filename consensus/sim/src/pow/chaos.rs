@@ -26,7 +26,7 @@ pub(super) enum Heal {
 
 impl<L: Ledger> World<'_, L> {
     /// Injects a random fault from those enabled for this simulation, and schedules the next injection.
-    pub(super) fn chaos(&mut self) {
+    pub(super) fn inject_random_fault(&mut self) {
         if !self.has_faults() {
             return;
         }

@@ -82,7 +82,7 @@ impl<L: Ledger> World<'_, L> {
         if !self.nodes[node].is_full || self.nodes[node].replica.is_none() {
             return;
         }
-        self.check_kept(node);
+        self.check_announced_block_survived(node);
     }
 
     /// Cuts a node's power, and restarts the node with an empty disk. This happens only once in a run.
@@ -128,7 +128,7 @@ impl<L: Ledger> World<'_, L> {
         self.count("disk rotted");
         self.crash(node);
         if self.nodes[node].ledger.rot(&mut self.random) {
-            self.nodes[node].told = None;
+            self.nodes[node].heaviest_announced = None;
         }
         self.listen_to_ledger(node);
     }

@@ -11,7 +11,7 @@ use crate::ledger::{Ledger, Template};
 use crate::trace::TraceKind;
 use crate::words::{Spoken as _, mining_event};
 use synod_consensus_core::effects::Effect;
-use synod_consensus_core::pow::{Body, Event as Told, Fault, Job, Message, Outcome, ProofOfWork};
+use synod_consensus_core::pow::{Body, Event as ProtocolEvent, Fault, Job, Message, Outcome, ProofOfWork};
 use synod_consensus_core::protocol::{Input, Peer, Protocol};
 use synod_consensus_core::time::Time;
 
@@ -33,11 +33,11 @@ impl<L: Ledger> World<'_, L> {
         }
         let config = self.config.clone();
         self.nodes[node].start(config, seed, now, wall);
-        self.check_kept(node);
+        self.check_announced_block_survived(node);
         self.check_condemned(node);
         self.listen_to_ledger(node);
-        self.carry_out(node);
-        self.answer(node);
+        self.perform_effects(node);
+        self.feed_queued_inputs(node);
         for peer in self.nodes[node].peers.clone() {
             self.feed(node, Input::Connected(peer));
             let other = peer.0 as usize;
@@ -65,7 +65,7 @@ impl<L: Ledger> World<'_, L> {
         }
         self.trace.message(now, from.into(), index, |names| message.words(names));
         if index >= self.nodes.len() {
-            return self.attacker_hears(from, message);
+            return self.attacker_answers_request(from, message);
         }
         if self.nodes[index].replica.is_none() {
             return;
@@ -73,7 +73,7 @@ impl<L: Ledger> World<'_, L> {
         let peer = Peer(from.into());
         match ProofOfWork::check(&self.config, peer, Message::clone(message)) {
             Ok(message) => self.feed(index, Input::Message { from: peer, message }),
-            Err(fault) => self.accused(index, peer, &fault),
+            Err(fault) => self.record_accusation(index, peer, &fault),
         }
     }
 
@@ -112,7 +112,7 @@ impl<L: Ledger> World<'_, L> {
             self.trace.deed(now, index, TraceKind::Other, |names| {
                 format!("finds block {}", names.block_at(body.hash(), body.height()))
             });
-            self.attacker_sees(&body);
+            self.attacker_sends_wrong_body(&body);
             self.block_was_found();
             return self.feed(index, Input::Done(Outcome::Solved(body)));
         }
@@ -168,29 +168,29 @@ impl<L: Ledger> World<'_, L> {
             return self.scheduler.schedule(later, Event::JournalSynced { node, run });
         }
         replica.durable(&state.journal.sync());
-        self.carry_out(index);
-        self.answer(index);
+        self.perform_effects(index);
+        self.feed_queued_inputs(index);
     }
 
     /// Gives a node one input, then handles all inputs that follow from it.
     pub(super) fn feed(&mut self, node: usize, input: NodeInput) {
         self.inputs.push_back(input);
-        self.answer(node);
+        self.feed_queued_inputs(node);
     }
 
     /// Feeds a node its queued inputs, such as block templates that it has requested, until the queue is
     /// empty.
-    fn answer(&mut self, node: usize) {
+    fn feed_queued_inputs(&mut self, node: usize) {
         while let Some(input) = self.inputs.pop_front() {
             let now = self.scheduler.now();
             let wall = self.wall(node);
             let Some(replica) = self.nodes[node].replica.as_mut() else { return self.inputs.clear() };
             replica.step(input, now, wall);
-            self.carry_out(node);
+            self.perform_effects(node);
         }
     }
 
-    fn carry_out(&mut self, node: usize) {
+    fn perform_effects(&mut self, node: usize) {
         let now = self.scheduler.now();
         let state = &mut self.nodes[node];
         let Some(replica) = state.replica.as_mut() else { return };
@@ -204,10 +204,10 @@ impl<L: Ledger> World<'_, L> {
         while let Some(effect) =
             self.nodes[node].replica.as_mut().and_then(synod_consensus_core::replica::Replica::next_effect)
         {
-            self.act(node, effect);
+            self.perform_effect(node, effect);
         }
         if std::mem::take(&mut self.nodes[node].owes_event) {
-            self.violate("A1", || format!("node {node} reversed settled blocks without saying so"));
+            self.report_violation("A1", || format!("node {node} reversed settled blocks without saying so"));
         }
         self.set_wake(node);
     }
@@ -225,14 +225,14 @@ impl<L: Ledger> World<'_, L> {
         }
     }
 
-    fn act(&mut self, node: usize, effect: Effect<ProofOfWork>) {
+    fn perform_effect(&mut self, node: usize, effect: Effect<ProofOfWork>) {
         match effect {
             Effect::Send { to, message } => {
-                self.note_promise(node, &message);
+                self.record_announcement(node, &message);
                 self.transmit(node, to, &Rc::new(message));
             }
             Effect::Broadcast(message) => {
-                self.note_promise(node, &message);
+                self.record_announcement(node, &message);
                 let message = Rc::new(message);
                 for at in 0..self.nodes[node].peers.len() {
                     self.transmit(node, self.nodes[node].peers[at], &message);
@@ -252,8 +252,8 @@ impl<L: Ledger> World<'_, L> {
                 self.nodes[node].search = None;
                 self.nodes[node].search_number += 1;
             }
-            Effect::Accuse { peer, fault } => self.accused(node, peer, &fault),
-            Effect::Tell(event) => self.told(node, &event),
+            Effect::Accuse { peer, fault } => self.record_accusation(node, peer, &fault),
+            Effect::Tell(event) => self.handle_protocol_event(node, &event),
         }
     }
 
@@ -262,7 +262,7 @@ impl<L: Ledger> World<'_, L> {
         let to = to.0 as usize;
         for at in self.network.send(from, to, now, &mut self.random).into_iter().flatten() {
             let at = self.trial.as_ref().map_or(at, |trial| trial.arrival(from, to, at));
-            self.send_off(from, to, at, Rc::clone(message));
+            self.schedule_delivery(from, to, at, Rc::clone(message));
         }
     }
 
@@ -280,7 +280,9 @@ impl<L: Ledger> World<'_, L> {
         let parent = self.facts.parent(hash);
         if parent != self.nodes[node].ledger.tip() {
             if self.facts.get(parent).is_none_or(|fact| fact.valid) {
-                self.violate("A1", || format!("node {node} appends {hash}, whose parent is not the tip"));
+                self.report_violation("A1", || {
+                    format!("node {node} appends {hash}, whose parent is not the tip")
+                });
             }
             return;
         }
@@ -318,7 +320,7 @@ impl<L: Ledger> World<'_, L> {
         self.trace.event(self.scheduler.now(), 8, node, short(to));
         let before = self.nodes[node].ledger.tip();
         if let Err(reason) = self.nodes[node].ledger.rewind(to) {
-            return self.violate("A1", || format!("node {node} cannot rewind: {reason}"));
+            return self.report_violation("A1", || format!("node {node} cannot rewind: {reason}"));
         }
         self.check_rewound(node, before, to);
         self.listen_to_ledger(node);
@@ -359,33 +361,33 @@ impl<L: Ledger> World<'_, L> {
         }
     }
 
-    fn told(&mut self, node: usize, event: &Told) {
+    fn handle_protocol_event(&mut self, node: usize, event: &ProtocolEvent) {
         self.trace.deed(self.scheduler.now(), node, TraceKind::Objection, |names| mining_event(event, names));
         match event {
-            Told::Reorganised { depth, .. } => {
+            ProtocolEvent::Reorganised { depth, .. } => {
                 self.count("reorg");
                 if *depth >= 3 {
                     self.count("deep reorg");
                 }
             }
-            Told::SettledReversed { .. } => {
+            ProtocolEvent::SettledReversed { .. } => {
                 self.nodes[node].owes_event = false;
                 self.count("settled reversed");
             }
-            Told::Condemned { block_hash, .. } => {
+            ProtocolEvent::Condemned { block_hash, .. } => {
                 self.nodes[node].condemned = Some(*block_hash);
                 self.count("block condemned");
             }
         }
     }
 
-    pub(super) fn accused(&mut self, node: usize, peer: Peer, fault: &Fault) {
+    pub(super) fn record_accusation(&mut self, node: usize, peer: Peer, fault: &Fault) {
         self.trace.deed(self.scheduler.now(), node, TraceKind::Objection, |_| {
             format!("accuses {peer}: it {fault}")
         });
         let is_soft = matches!(fault, Fault::TimedOut(_) | Fault::EmptyPromise);
         if (peer.0 as usize) < self.nodes.len() && !is_soft {
-            self.violate("A9", || format!("node {node} accuses the honest node {peer}: {fault}"));
+            self.report_violation("A9", || format!("node {node} accuses the honest node {peer}: {fault}"));
         }
         if *fault == Fault::Flood {
             self.count("flood found out");

@@ -73,7 +73,7 @@ pub(super) enum Stage {
 
 impl<L: Ledger> World<'_, L> {
     /// Advances the simulation to its next `Stage` once the current stage's goal or time limit is reached.
-    pub(super) fn go_on(&mut self) {
+    pub(super) fn advance_stage(&mut self) {
         if self.trial.is_some() {
             return self.go_on_with_trial();
         }
@@ -152,7 +152,9 @@ impl<L: Ledger> World<'_, L> {
             let height = self.facts.height(self.public_tip());
             self.stage = Stage::Calm { since: now, height, converged: false, apart: None };
         } else if now >= healed.plus_ms(CALM_MS) {
-            self.violate("A6", || "the difficulty did not find back to its ordinary pace".to_owned());
+            self.report_violation("A6", || {
+                "the difficulty did not find back to its ordinary pace".to_owned()
+            });
         }
     }
 
@@ -175,7 +177,7 @@ impl<L: Ledger> World<'_, L> {
 
     fn look_for_progress(&mut self, since: Time, height: u64, converged: bool, apart: Option<Time>) {
         let now = self.scheduler.now();
-        if !converged && self.spread() <= PREFIX {
+        if !converged && self.fork_depth() <= PREFIX {
             self.count("healing");
             self.count_wiped();
             self.stage = Stage::Calm { since, height, converged: true, apart };
@@ -191,13 +193,13 @@ impl<L: Ledger> World<'_, L> {
             return;
         }
         let is_higher = self.facts.height(self.public_tip()) > height;
-        let decided = self.lowest();
+        let decided = self.lowest_tip_height();
         let has_reorg = !self.lacks_reorganisation();
         if is_higher && decided >= DECIDED.min(self.target_blocks) && has_reorg {
             // The nodes must still agree if the difficulty is ordinary. But a secret branch that is heavier
             // may be released at this very moment. Then the nodes get the same time to converge as after
             // healing.
-            if self.spread() > PREFIX && self.is_calm() {
+            if self.fork_depth() > PREFIX && self.is_calm() {
                 let apart = apart.unwrap_or(now);
                 self.stage = Stage::Calm { since, height, converged, apart: Some(apart) };
                 if now > apart.plus_ms(CONVERGE_MS) {
@@ -211,7 +213,7 @@ impl<L: Ledger> World<'_, L> {
             // One part may have found no block in time, or both may be on the same branch.
             self.part_for_a_reorganisation();
         } else if now >= since.plus_ms(DECIDE_MS) {
-            self.violate("A6", || {
+            self.report_violation("A6", || {
                 format!(
                     "{decided} blocks decided long after healing, at height {height} then; reorganised: {has_reorg}"
                 )
@@ -224,7 +226,7 @@ impl<L: Ledger> World<'_, L> {
         let tip = self.public_tip();
         let Some(node) = self.nodes.iter().position(|node| node.ledger.tip() == tip) else { return };
         if self.nodes[node].ledger.waits_since().is_some_and(|since| since < calm) {
-            self.violate("A6", || {
+            self.report_violation("A6", || {
                 format!("a transaction that waits since before {calm} is not executed at {tip}")
             });
         }
@@ -269,20 +271,22 @@ impl<L: Ledger> World<'_, L> {
                 format!("{tip} at {} (waits for {waits_for})", self.facts.height(tip))
             })
             .collect();
-        let spread = self.spread();
-        self.violate("A6", || format!("the tips differ by {spread} blocks {when}: {}", tips.join(", ")));
+        let spread = self.fork_depth();
+        self.report_violation("A6", || {
+            format!("the tips differ by {spread} blocks {when}: {}", tips.join(", "))
+        });
     }
 
     /// Returns the number of blocks from the highest common ancestor of all tips to the highest tip.
-    fn spread(&self) -> u64 {
+    fn fork_depth(&self) -> u64 {
         let tips: Vec<BlockHash> = self.nodes.iter().map(|node| node.ledger.tip()).collect();
-        let common = tips.iter().fold(tips[0], |common, tip| self.facts.common(common, *tip));
+        let common = tips.iter().fold(tips[0], |common, tip| self.facts.common_ancestor(common, *tip));
         let highest = tips.iter().map(|tip| self.facts.height(*tip)).max().unwrap_or(0);
         highest - self.facts.height(common)
     }
 
     /// Returns the height of the lowest tip among the nodes.
-    pub(super) fn lowest(&self) -> u64 {
+    pub(super) fn lowest_tip_height(&self) -> u64 {
         self.nodes.iter().map(|node| self.facts.height(node.ledger.tip())).min().unwrap_or(0)
     }
 }

@@ -80,7 +80,7 @@ impl Facts {
     }
 
     /// Returns the highest common ancestor of two blocks.
-    pub(super) fn common(&self, left: BlockHash, right: BlockHash) -> BlockHash {
+    pub(super) fn common_ancestor(&self, left: BlockHash, right: BlockHash) -> BlockHash {
         let mut left = left;
         let mut right = right;
         while left != right {
@@ -106,7 +106,7 @@ impl Facts {
 
     /// True if `ancestor` is the block `hash` or one of its ancestors.
     pub(super) fn is_below(&self, ancestor: BlockHash, hash: BlockHash) -> bool {
-        self.common(ancestor, hash) == ancestor
+        self.common_ancestor(ancestor, hash) == ancestor
     }
 
     /// Describes the rule that a block's header violates, if any. Checks the proof of work, the median time

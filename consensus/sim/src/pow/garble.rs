@@ -15,19 +15,19 @@ use synod_consensus_core::time::Time;
 
 impl<L: Ledger> World<'_, L> {
     /// Schedules a message's delivery, and sometimes corrupts its bytes if that fault is enabled.
-    pub(super) fn send_off(&mut self, from: usize, to: usize, at: Time, message: Rc<Message>) {
+    pub(super) fn schedule_delivery(&mut self, from: usize, to: usize, at: Time, message: Rc<Message>) {
         let sender = from as u8;
         let receiver = to as u8;
         if !self.network.garbles(&mut self.random) {
             let run = self.nodes.get(from).map_or(0, |node| node.run);
             return self.scheduler.schedule(at, Event::Deliver { from: sender, to: receiver, run, message });
         }
-        let bytes = garble(message.to_bytes(), &mut self.random);
+        let bytes = corrupt_bytes(message.to_bytes(), &mut self.random);
         self.count("frame damaged");
         self.scheduler.schedule(at, Event::Garbled { from: sender, to: receiver, bytes });
     }
 
-    pub(super) fn garbled(&mut self, from: u8, to: u8, bytes: &[u8]) {
+    pub(super) fn receive_corrupted(&mut self, from: u8, to: u8, bytes: &[u8]) {
         let sender = usize::from(from);
         let receiver = usize::from(to);
         let arrived = self.network.arrive(sender, receiver);
@@ -48,7 +48,7 @@ impl<L: Ledger> World<'_, L> {
                 self.count("odd message of the attacker taken");
                 self.feed(receiver, Input::Message { from: peer, message });
             }
-            Err(fault) if is_attacker => self.accused(receiver, peer, &fault),
+            Err(fault) if is_attacker => self.record_accusation(receiver, peer, &fault),
             Ok(_) | Err(_) => {
                 self.count("damaged frame reads as a message");
                 self.reconnect(sender, receiver);
@@ -69,7 +69,7 @@ impl<L: Ledger> World<'_, L> {
 
 /// Corrupts a message: flips bits, truncates it, appends bytes, overwrites a possible length field, or
 /// replaces all bytes.
-fn garble(mut bytes: Vec<u8>, random: &mut Random) -> Vec<u8> {
+fn corrupt_bytes(mut bytes: Vec<u8>, random: &mut Random) -> Vec<u8> {
     let length = bytes.len() as u64;
     match random.below(5) {
         0 => (0..=random.below(8)).for_each(|_| {

@@ -187,10 +187,12 @@ impl<'a, L: Ledger> World<'a, L> {
     /// Runs the simulation to its end, and returns the height of the shortest chain among the honest nodes.
     fn run_to_end(&mut self) -> u64 {
         // A panic in the machine counts as a violation (A8), and the report has the command that repeats it.
-        let Err(cause) = catch_unwind(AssertUnwindSafe(|| self.run())) else { return self.lowest() };
+        let Err(cause) = catch_unwind(AssertUnwindSafe(|| self.run())) else {
+            return self.lowest_tip_height();
+        };
         let text = cause.downcast_ref::<String>().cloned();
         let text = text.or_else(|| cause.downcast_ref::<&str>().map(|text| (*text).to_owned()));
-        self.violate("A8", || format!("panic: {}", text.unwrap_or_default()));
+        self.report_violation("A8", || format!("panic: {}", text.unwrap_or_default()));
         // A ledger may be inconsistent after a panic, so none is read any more.
         0
     }
@@ -201,7 +203,7 @@ impl<'a, L: Ledger> World<'a, L> {
             && let Some(event) = self.scheduler.take()
         {
             if self.trace.events() > most {
-                return self.violate("A6", || format!("{most} events and no end"));
+                return self.report_violation("A6", || format!("{most} events and no end"));
             }
             if self.stage == Stage::Over {
                 return;
@@ -214,7 +216,7 @@ impl<'a, L: Ledger> World<'a, L> {
         let now = self.scheduler.now();
         match event {
             Event::Deliver { from, to, run, message } => self.deliver(from, to, run, &message),
-            Event::Garbled { from, to, bytes } => self.garbled(from, to, &bytes),
+            Event::Garbled { from, to, bytes } => self.receive_corrupted(from, to, &bytes),
             Event::Wake { node, run } => self.wake(node, run),
             Event::Mine { node, search } => self.mine(node, search),
             Event::Synced { node, run } => self.synced(node, run),
@@ -232,7 +234,7 @@ impl<'a, L: Ledger> World<'a, L> {
                 }
             }
             Event::Client => self.client(),
-            Event::Chaos => self.chaos(),
+            Event::Chaos => self.inject_random_fault(),
             Event::Heal(heal) => self.end_fault(&heal),
             Event::Attack => self.attack(),
             Event::AttackerMines => self.attacker_mines(),
@@ -260,7 +262,7 @@ impl<'a, L: Ledger> World<'a, L> {
         *self.coverage.entry(name).or_default() += 1;
     }
 
-    fn violate(&mut self, oracle: &str, message: impl FnOnce() -> String) {
+    fn report_violation(&mut self, oracle: &str, message: impl FnOnce() -> String) {
         if self.violation.is_none() {
             let at_ms = self.scheduler.now().0 / 1000;
             self.violation = Some(Violation { oracle: oracle.to_owned(), message: message(), at_ms });

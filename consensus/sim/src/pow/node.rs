@@ -76,7 +76,7 @@ pub(super) struct Node<L> {
     /// Microseconds that a sync takes.
     pub(super) sync_us: u64,
     /// The heaviest block that the node has announced.
-    pub(super) told: Option<BlockHash>,
+    pub(super) heaviest_announced: Option<BlockHash>,
     /// The highest height that the node has reported as settled (deep enough to be considered safe) and has
     /// not reverted since.
     pub(super) settled: u64,
@@ -115,7 +115,7 @@ impl<L: Ledger> Node<L> {
             written: VecDeque::new(),
             syncing: None,
             sync_us,
-            told: None,
+            heaviest_announced: None,
             settled: 0,
             owes_event: false,
             condemned: None,
@@ -157,7 +157,7 @@ impl<L: Ledger> Node<L> {
     pub(super) fn restore_image(&mut self) {
         self.journal.restore_image();
         self.ledger.restore_image();
-        self.told = None;
+        self.heaviest_announced = None;
         self.condemned = None;
     }
 

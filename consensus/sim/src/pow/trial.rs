@@ -136,7 +136,7 @@ impl<L: Ledger> World<'_, L> {
                 at + 1
             );
             trial.split = Some(split.clone());
-            return self.violate("A1", || split);
+            return self.report_violation("A1", || split);
         }
         let is_served = self.has_transaction(settled);
         if let Some(trial) = &mut self.trial {
@@ -178,7 +178,9 @@ impl<L: Ledger> World<'_, L> {
             self.stage = Stage::Over;
         } else if now >= Time(0).plus_ms(SUBMITTED_MS + SETTLING_MS) {
             let seconds = SETTLING_MS / 1000;
-            self.violate("A6", || format!("a transaction is not settled {seconds} s after it was submitted"));
+            self.report_violation("A6", || {
+                format!("a transaction is not settled {seconds} s after it was submitted")
+            });
         }
     }
 }

@@ -28,7 +28,8 @@ pub trait Assign: Memory {
 /// Fails if the process crashes.
 pub fn decide(memory: &mut dyn Assign, me: usize, processes: usize, proposal: u64) -> Answer {
     let others = (0..processes).filter(|other| *other != me);
-    let mut words: Vec<(usize, u64)> = others.map(|other| (pair(me, other), 1 + me as u64)).collect();
+    let mut words: Vec<(usize, u64)> =
+        others.map(|other| (pair_word_address(me, other), 1 + me as u64)).collect();
     words.insert(0, (me, proposal));
     if mutant!("assignment-one-by-one") {
         for (word, value) in words {
@@ -38,7 +39,7 @@ pub fn decide(memory: &mut dyn Assign, me: usize, processes: usize, proposal: u6
         memory.assign(&words)?;
     }
     for candidate in 0..processes {
-        if let Some(decided) = first(memory, candidate, processes)? {
+        if let Some(decided) = proposal_if_first(memory, candidate, processes)? {
             return Ok(decided);
         }
     }
@@ -46,13 +47,14 @@ pub fn decide(memory: &mut dyn Assign, me: usize, processes: usize, proposal: u6
 }
 
 /// Returns the proposal of `candidate` if it wrote before all other processes.
-fn first(memory: &mut dyn Assign, candidate: usize, processes: usize) -> Answer<Option<u64>> {
+fn proposal_if_first(memory: &mut dyn Assign, candidate: usize, processes: usize) -> Answer<Option<u64>> {
     let proposal = memory.read(candidate)?;
     if proposal == 0 {
         return Ok(None);
     }
     for other in (0..processes).filter(|other| *other != candidate) {
-        let is_later = memory.read(other)? == 0 || memory.read(pair(candidate, other))? == 1 + other as u64;
+        let is_later =
+            memory.read(other)? == 0 || memory.read(pair_word_address(candidate, other))? == 1 + other as u64;
         if !is_later {
             return Ok(None);
         }
@@ -62,7 +64,7 @@ fn first(memory: &mut dyn Assign, candidate: usize, processes: usize) -> Answer<
 
 /// Returns the address of the memory word that records which of two processes wrote last. Each pair of
 /// processes has one such word, located after the words that hold the proposals.
-fn pair(one: usize, other: usize) -> usize {
+fn pair_word_address(one: usize, other: usize) -> usize {
     let low = one.min(other);
     let high = one.max(other);
     100 + high * high + low

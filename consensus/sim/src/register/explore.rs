@@ -57,7 +57,12 @@ impl World {
     /// Returns how many steps process `who` needs to decide if no other process runs from this state on, or
     /// `None` if it needs more than `time_limit` steps. If the process had given up without a decision, it is
     /// resumed first.
-    pub(super) fn alone(&self, algorithms: &[Algorithm<'_>], who: usize, time_limit: usize) -> Option<usize> {
+    pub(super) fn steps_to_decide_alone(
+        &self,
+        algorithms: &[Algorithm<'_>],
+        who: usize,
+        time_limit: usize,
+    ) -> Option<usize> {
         let mut world = self.clone();
         world.processes[who].decided = None;
         (1..=time_limit).find(|_| {
@@ -92,7 +97,7 @@ impl Explored {
     }
 
     /// Returns the decisions in each explored state in which every process has decided.
-    pub(super) fn ends(&self) -> impl Iterator<Item = Vec<u64>> {
+    pub(super) fn final_decisions(&self) -> impl Iterator<Item = Vec<u64>> {
         let decided = |world: &World| world.processes.iter().map(|process| process.decided).collect();
         self.worlds.iter().filter_map(decided)
     }

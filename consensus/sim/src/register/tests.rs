@@ -52,7 +52,7 @@ fn assert_wait_free(name: &str, algorithms: &[Algorithm<'_>], steps: usize) {
     let found = assert_safe(name, algorithms);
     assert_eq!(found.steps(), steps, "{name}");
     let proposals = 10..10 + algorithms.len() as u64;
-    assert!(found.ends().all(|decided| proposals.contains(&decided[0])), "{name}");
+    assert!(found.final_decisions().all(|decided| proposals.contains(&decided[0])), "{name}");
 }
 
 /// A schedule after which two processes decided differently, if there is one.
@@ -61,11 +61,15 @@ fn disagreement(algorithms: &[Algorithm<'_>]) -> Option<Vec<usize>> {
 }
 
 /// The most steps that a process without a decision needs alone, from any of these states on; `None` if it does not end.
-fn most_alone(found: &Explored, algorithms: &[Algorithm<'_>], time_limit: usize) -> Option<usize> {
+fn max_steps_to_decide_alone(
+    found: &Explored,
+    algorithms: &[Algorithm<'_>],
+    time_limit: usize,
+) -> Option<usize> {
     let mut most = 0;
     for world in &found.worlds {
         for who in (0..algorithms.len()).filter(|who| matches!(world.decided(*who), None | Some(0))) {
-            most = most.max(world.alone(algorithms, who, time_limit)?);
+            most = most.max(world.steps_to_decide_alone(algorithms, who, time_limit)?);
         }
     }
     Some(most)
@@ -86,8 +90,8 @@ fn shm_2_a_lock_is_safe_and_its_holders_crash_blocks_everybody() {
     assert_safe("lock", &algorithms);
     let mut world = World::new(3);
     world.step(&algorithms, 0);
-    assert_eq!(world.alone(&algorithms, 0, 1_000), Some(3), "the holder goes on");
-    assert_eq!(world.alone(&algorithms, 1, 1_000), None, "and no other");
+    assert_eq!(world.steps_to_decide_alone(&algorithms, 0, 1_000), Some(3), "the holder goes on");
+    assert_eq!(world.steps_to_decide_alone(&algorithms, 1, 1_000), None, "and no other");
     let two = all(2, |memory, _, proposal| lock::decide(memory, proposal));
     assert!(mutant::with("shm-2-look-then-lock", || disagreement(&two)).is_some());
 }
@@ -115,7 +119,7 @@ fn a_versioned_register_is_safe_and_terminates_for_a_process_that_runs_alone() {
             versioned::decide(memory, &[0], me as u16, count, proposal as u32)
         })
     };
-    let alone = most_alone(&found, &again(3), 100).expect("an end");
+    let alone = max_steps_to_decide_alone(&found, &again(3), 100).expect("an end");
     println!("versioned: {alone} steps alone are enough");
     // But two that always come between each other never end.
     assert_eq!(delay(&again(2), 10_000), 10_000);
@@ -200,7 +204,7 @@ fn is_chained(rounds: usize, asks_who_is_first: bool) -> bool {
         }
         world.decided(who).expect("it ended")
     });
-    let pairs: BTreeSet<Vec<u64>> = found.ends().collect();
+    let pairs: BTreeSet<Vec<u64>> = found.final_decisions().collect();
     let mut reached = BTreeSet::from([lonely]);
     loop {
         let before = reached.len();

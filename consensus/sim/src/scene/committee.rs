@@ -87,7 +87,7 @@ fn plain_payload(letter: u8) -> Payload {
 
 /// Returns the second, conflicting value that an equivocating validator proposes: B for A, C for B, and so on. The
 /// value is identical to a client's value with that letter.
-fn another(first: &Payload) -> Payload {
+fn conflicting_payload(first: &Payload) -> Payload {
     plain_payload(b'A' + (first.bytes()[8] - b'A' + 1) % 26)
 }
 
@@ -214,7 +214,7 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
         let lies = Members::<P>::supported_lies();
         let usage =
             || format!("write `lie 0 equivocate to 1`; the lies are {}", list(lies.iter().map(|it| it.0)));
-        let (_, lie, told) = lies.iter().find(|(known, ..)| *known == lie).ok_or_else(usage)?;
+        let (_, lie, description) = lies.iter().find(|(known, ..)| *known == lie).ok_or_else(usage)?;
         self.check_running(liars)?;
         let to: Vec<usize> = to.iter().copied().filter(|victim| !liars.contains(victim)).collect();
         if to.is_empty() {
@@ -223,10 +223,11 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
         for &at in liars {
             let node = &mut self.host.nodes[at];
             let committee = self.host.committee.clone();
-            let mut liar = P::Liar::new(node.signer.clone(), committee, &Swarm::only(&[]), another);
+            let mut liar =
+                P::Liar::new(node.signer.clone(), committee, &Swarm::only(&[]), conflicting_payload);
             liar.conspire(Some(*lie), to.iter().fold(0, |bits, victim| bits | 1 << victim));
             node.liar = Some((liar, to.clone()));
-            log.note(Kind::Act, at, format!("turns liar, and {told} {}", list(&to)));
+            log.note(Kind::Act, at, format!("turns liar, and {description} {}", list(&to)));
         }
         Ok(())
     }
@@ -265,7 +266,7 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
         self.feed(at, Input::Done(Outcome::Installed { position, block_hash: node.tip() }));
     }
 
-    fn told(&mut self, at: usize, event: Event, log: &mut Log) {
+    fn log_protocol_event(&mut self, at: usize, event: Event, log: &mut Log) {
         let text = committee_event(&event, &mut self.names);
         let node = &mut self.host.nodes[at];
         let is_news = matches!(event, Event::Abandoned { .. } | Event::Caught(_) | Event::Diverged { .. });
@@ -303,7 +304,7 @@ impl<P: Simulated> Node<P> {
         let pending = self.pool.iter_mut().find(|pending| !pending.is_proposed)?;
         pending.is_proposed = true;
         if self.liar.as_ref().is_some_and(|(liar, _)| liar.lie() == Some(Fault::Equivocate)) {
-            pending.substitute = Some(another(&pending.payload).digest());
+            pending.substitute = Some(conflicting_payload(&pending.payload).digest());
         }
         Some(pending.payload.clone())
     }
@@ -365,7 +366,7 @@ impl<P: Simulated<Record: Written>> Host for Members<P> {
                 network.feed(at, Input::Done(Outcome::Assembled(offer)));
             }
             Effect::Start(Job::Fetch { certificate }) => network.fetch(at, &certificate, log),
-            Effect::Tell(event) => network.told(at, event, log),
+            Effect::Tell(event) => network.log_protocol_event(at, event, log),
             _ => {}
         }
     }

@@ -147,7 +147,7 @@ fn have_same_words(one: &str, other: &str) -> bool {
 pub(super) fn contains_words(text: &str, pattern: &str) -> bool {
     let text = text.to_lowercase();
     let pattern = pattern.to_lowercase();
-    first_unmatched_word(&script::words(&text), &script::words(&pattern), &|one, other| one == other)
+    first_unmatched_word(&script::words(&text), &script::words(&pattern), &|word, other| word == other)
         .is_none()
 }
 

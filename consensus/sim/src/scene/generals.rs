@@ -47,12 +47,12 @@ impl RelayedOrder {
     }
 
     fn text(&self, messengers: Messengers) -> String {
-        let said = self.order.map_or("nothing, so retreat".to_owned(), |order| order.to_string());
+        let order_text = self.order.map_or("nothing, so retreat".to_owned(), |order| order.to_string());
         match messengers {
-            Messengers::Signed => format!("{said}, signed by {}", list(&self.path)),
+            Messengers::Signed => format!("{order_text}, signed by {}", list(&self.path)),
             Messengers::Oral => {
                 let sources = self.path.iter().rev().skip(1).map(|general| format!("{general} said "));
-                sources.chain([said]).collect()
+                sources.chain([order_text]).collect()
             }
         }
     }
@@ -151,12 +151,12 @@ impl Generals {
         }
         if self.round == self.rounds() {
             self.decisions = decisions;
-            self.tell_decisions(&relayed, log);
+            self.log_decisions(&relayed, log);
         }
         Ok(())
     }
 
-    fn tell_decisions(&self, relayed: &[RelayedOrder], log: &mut Log) {
+    fn log_decisions(&self, relayed: &[RelayedOrder], log: &mut Log) {
         for (general, order) in &self.decisions {
             let accepted = relayed.iter().filter(|message| message.to == *general && message.is_valid);
             let heard = list(accepted.map(|message| message.order.unwrap_or_default()));

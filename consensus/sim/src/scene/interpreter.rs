@@ -178,7 +178,7 @@ impl Interpreter {
         act.steps.push(Step {
             line: line.number,
             note: std::mem::take(&mut self.note).join(" "),
-            told: teller::tell(&act.cast, &events, self.log.is_all()),
+            told: teller::narrate(&act.cast, &events, self.log.is_all()),
             events,
             states: stage.states(),
             graph: stage.graph(),
@@ -233,8 +233,8 @@ impl Interpreter {
         self.note.push(self.story.shows);
         self.story.shows = self.note.join(" ").trim().to_owned();
         for act in &mut self.story.acts {
-            act.result = teller::result(act);
-            act.advice = teller::advice(act);
+            act.result = teller::summarise_decisions(act);
+            act.advice = teller::timeout_advice(act);
         }
         self.story
     }

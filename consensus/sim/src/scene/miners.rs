@@ -185,7 +185,7 @@ impl Network<Miners> {
         }
         self.now = self.now.plus_ms(u64::from(parameters().spacing_seconds) * 1000);
         self.feed(at, Input::Wake);
-        self.settle(log)?;
+        self.process_queued_inputs(log)?;
         let parent = match (parent_name, &self.host.nodes[at].job) {
             (Some(wanted), _) => {
                 let found = self.host.parents(at).into_iter().find(|(name, _)| *name == wanted);
@@ -211,7 +211,7 @@ impl Network<Miners> {
         for body in unstored.into_iter().chain([body]) {
             self.feed(at, Input::Done(Outcome::Solved(body)));
         }
-        self.settle(log)
+        self.process_queued_inputs(log)
     }
 
     fn submit(

@@ -83,7 +83,7 @@ fn text(message: &Message) -> String {
     message.to_string().replacen(' ', "(", 1).replace(" by ", ", certificate for ") + ")"
 }
 
-fn why(message: &Message) -> &'static str {
+fn explanation(message: &Message) -> &'static str {
     match message {
         Message::Input(_) => "",
         Message::Status(_) => "the leader needs the newest certificate: two votes for one value",
@@ -110,7 +110,7 @@ impl Rounds {
 
     /// Returns every possible outcome of the next round, over all Byzantine messages and delays. Each outcome
     /// is the resulting network state and the messages sent.
-    fn ways(&self) -> Vec<(Network, Vec<Sent>)> {
+    fn possible_outcomes(&self) -> Vec<(Network, Vec<Sent>)> {
         let (Some(network), mut ways) = (&self.network, Vec::new()) else { return Vec::new() };
         Choices::every(10_000, |choices| {
             let mut network = network.late_in(self.phase());
@@ -124,7 +124,7 @@ impl Rounds {
 
     fn add_fault(&mut self, fault: RoundFault) -> Result<(), String> {
         self.faults.insert(fault);
-        if self.way().is_none() {
+        if self.scripted_outcome().is_none() {
             return Err(format!("`{}` cannot happen in the next round", fault.to_move()));
         }
         Ok(())
@@ -139,15 +139,15 @@ impl Rounds {
         if !MESSAGE_TYPES.contains(&message_type(&filter.pattern)) {
             return Ok(());
         }
-        let mut messages = self.way().into_iter().flat_map(|(_, sent)| sent);
+        let mut messages = self.scripted_outcome().into_iter().flat_map(|(_, sent)| sent);
         if !messages.any(|sent| sent.is_late && filter.matches(from, to, &text(&sent.message))) {
             return Err("no such message is sent in the next round".to_owned());
         }
         Ok(())
     }
 
-    fn way(&self) -> Option<(Network, Vec<Sent>)> {
-        self.ways().into_iter().find(|(_, sent)| faults_in(sent) == self.faults)
+    fn scripted_outcome(&self) -> Option<(Network, Vec<Sent>)> {
+        self.possible_outcomes().into_iter().find(|(_, sent)| faults_in(sent) == self.faults)
     }
 
     fn may_choose_leader(&self) -> bool {
@@ -155,7 +155,7 @@ impl Rounds {
     }
 
     fn next_round(&mut self, log: &mut Log) -> Result<(), String> {
-        let (network, sent) = self.way().ok_or("members 0 and 1 need their inputs first")?;
+        let (network, sent) = self.scripted_outcome().ok_or("members 0 and 1 need their inputs first")?;
         let before = self.states();
         if self.phase() == Phase::Status {
             log.note(Kind::Act, self.leader.into(), format!("leads iteration {}", self.round.div_ceil(4)));
@@ -163,7 +163,7 @@ impl Rounds {
         let mut tickets = Vec::new();
         for Sent { from, to, message, is_late } in sent {
             tickets.push((log.send(from.0.into(), to.0.into(), text(&message)), is_late));
-            log.because(if usize::from(from.0) == LIAR { "" } else { why(&message) });
+            log.because(if usize::from(from.0) == LIAR { "" } else { explanation(&message) });
         }
         for (ticket, is_late) in tickets {
             log.mark(if is_late { Kind::Delay } else { Kind::Receive }, &ticket);
@@ -236,7 +236,7 @@ impl Stage for Rounds {
             let inputs = |at| [b'A', b'B'].map(|letter| Move::Submit { letter, to: vec![at], account: None });
             return (0..LIAR).filter(|at| self.inputs[*at].is_none()).flat_map(inputs).collect();
         }
-        let ways = self.ways().into_iter().map(|(_, sent)| faults_in(&sent));
+        let ways = self.possible_outcomes().into_iter().map(|(_, sent)| faults_in(&sent));
         let faults: BTreeSet<RoundFault> =
             ways.filter(|way| way.is_superset(&self.faults)).flatten().collect();
         let mut moves: Vec<Move> = faults.difference(&self.faults).map(|fault| fault.to_move()).collect();
@@ -252,7 +252,7 @@ impl Stage for Rounds {
     }
 
     fn next_round_plan(&self) -> Option<String> {
-        let (_, messages) = self.way()?;
+        let (_, messages) = self.scripted_outcome()?;
         let phase = match self.phase() {
             Phase::Input => "INPUT",
             Phase::Status => "STATUS",

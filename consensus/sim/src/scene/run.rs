@@ -92,7 +92,7 @@ impl Story {
         let note = format!("Events {} to {end} of {}.", before.len() + 1, entries.len());
         let mut steps = vec![Step { note, states: states.clone(), ..Step::default() }];
         let mut log = Log::new(all);
-        let groups = shown.chunk_by(|(one, _), (next, _)| are_similar(one, next));
+        let groups = shown.chunk_by(|(previous, _), (next, _)| are_similar(previous, next));
         for group in groups.flat_map(|group| group.chunks(EVENTS_PER_STEP)) {
             let (first, line) = group[0];
             let mut note = format!("At {} s.", Time(first.at_us));
@@ -104,8 +104,15 @@ impl Story {
                 }
             }
             let events = log.take();
-            let told = teller::tell(&cast, &events, false);
-            steps.push(Step { line, note, told, events, states: states.clone(), ..Step::default() });
+            let paragraphs = teller::narrate(&cast, &events, false);
+            steps.push(Step {
+                line,
+                note,
+                told: paragraphs,
+                events,
+                states: states.clone(),
+                ..Step::default()
+            });
         }
         let result = match &report.violation {
             Some(broken) => {

@@ -32,8 +32,8 @@ pub(super) fn lines(script: &str) -> Vec<Line> {
         let (verb, text) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
         let verb = verb.trim_end_matches(':').to_lowercase();
         let lowered = text.split('#').next().unwrap_or_default().to_lowercase();
-        let is_said = !line.is_empty() && !line.starts_with('#');
-        is_said.then(|| Line { number, verb, text: text.trim().to_owned(), lowered })
+        let has_command = !line.is_empty() && !line.starts_with('#');
+        has_command.then(|| Line { number, verb, text: text.trim().to_owned(), lowered })
     });
     lines.collect()
 }

@@ -21,30 +21,32 @@ struct Group<'a> {
 
 /// Narrates the events of a step as paragraphs. If `in_order` is true, the events keep their order. Otherwise
 /// they are grouped by member.
-pub(super) fn tell(cast: &[String], events: &[Event], in_order: bool) -> Vec<Paragraph> {
+pub(super) fn narrate(cast: &[String], events: &[Event], in_order: bool) -> Vec<Paragraph> {
     // A message that is sent and received in the same step is mentioned only once.
     let sent: BTreeSet<_> = events.iter().filter(|it| it.kind == Kind::Send).map(|it| it.message).collect();
-    let is_told = |event: &&Event| in_order || event.kind != Kind::Receive || !sent.contains(&event.message);
-    let (fates, deeds): (Vec<&Event>, Vec<&Event>) =
-        events.iter().filter(is_told).partition(|event| matches!(event.kind, Kind::Lose | Kind::Delay));
+    let is_narrated =
+        |event: &&Event| in_order || event.kind != Kind::Receive || !sent.contains(&event.message);
+    let (undelivered, actions): (Vec<&Event>, Vec<&Event>) =
+        events.iter().filter(is_narrated).partition(|event| matches!(event.kind, Kind::Lose | Kind::Delay));
     let mut reasons: Vec<&Event> = events.iter().filter(|event| event.why.is_some()).collect();
-    let deeds = joined(by_member(&deeds, in_order), in_order);
-    let mut told: Vec<Paragraph> = deeds.iter().map(|group| group.paragraph(cast, &mut reasons)).collect();
-    for group in joined(by_member(&fates, false), false) {
+    let actions = merge_similar_groups(group_by_member(&actions, in_order), in_order);
+    let mut paragraphs: Vec<Paragraph> =
+        actions.iter().map(|group| group.paragraph(cast, &mut reasons)).collect();
+    for group in merge_similar_groups(group_by_member(&undelivered, false), false) {
         let mut senders = group.members.clone();
         senders.sort_unstable();
         for clause in &group.clauses {
             let outcome = if clause.event.kind == Kind::Lose { "lost" } else { "delayed" };
-            let from = named(cast, &senders);
+            let from = list_members(cast, &senders);
             let to = group.peers(clause, cast);
             let head = format!("{} from {from} to {to} is {outcome}", clause.event.text);
-            told.push(Paragraph { head, lines: Vec::new() });
+            paragraphs.push(Paragraph { head, lines: Vec::new() });
         }
     }
-    told
+    paragraphs
 }
 
-fn joined(singles: Vec<Group<'_>>, in_order: bool) -> Vec<Group<'_>> {
+fn merge_similar_groups(singles: Vec<Group<'_>>, in_order: bool) -> Vec<Group<'_>> {
     let mut groups: Vec<Group<'_>> = Vec::new();
     for group in singles {
         let first = if in_order { groups.len().saturating_sub(1) } else { 0 };
@@ -56,7 +58,7 @@ fn joined(singles: Vec<Group<'_>>, in_order: bool) -> Vec<Group<'_>> {
     groups
 }
 
-fn by_member<'a>(events: &[&'a Event], in_order: bool) -> Vec<Group<'a>> {
+fn group_by_member<'a>(events: &[&'a Event], in_order: bool) -> Vec<Group<'a>> {
     let mut groups: Vec<Group<'a>> = Vec::new();
     for event in events {
         let first = if in_order { groups.len().saturating_sub(1) } else { 0 };
@@ -135,8 +137,8 @@ impl Group<'_> {
         let mut members = self.members.clone();
         members.sort_unstable();
         let subject = match members[..] {
-            [one] => capital(&cast[one]),
-            _ => format!("Each of {}", named(cast, &members)),
+            [one] => capitalise(&cast[one]),
+            _ => format!("Each of {}", list_members(cast, &members)),
         };
         Paragraph { head: format!("{subject} {}", lines.remove(0)), lines }
     }
@@ -151,26 +153,26 @@ impl Group<'_> {
             match all.len() {
                 2 => "the other".to_owned(),
                 _ if all.iter().all(|member| self.members.contains(member)) => "the others".to_owned(),
-                _ => format!("the others among {}", named(cast, &all)),
+                _ => format!("the others among {}", list_members(cast, &all)),
             }
         } else {
-            named(cast, &clause.peers)
+            list_members(cast, &clause.peers)
         }
     }
 }
 
 /// Lists members by number only, so that `member 1` becomes `1`.
-fn named(cast: &[String], members: &[usize]) -> String {
+fn list_members(cast: &[String], members: &[usize]) -> String {
     list(members.iter().map(|member| cast[*member].rsplit(' ').next().unwrap_or_default()))
 }
 
-fn capital(text: &str) -> String {
+fn capitalise(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map(|first| first.to_uppercase().chain(letters).collect()).unwrap_or_default()
 }
 
 /// Summarises what the honest members finally decided.
-pub(super) fn result(act: &Act) -> String {
+pub(super) fn summarise_decisions(act: &Act) -> String {
     let states = act.steps.last().map_or(&[][..], |step| &step.states);
     let mut groups: Vec<(&Vec<String>, Vec<usize>)> = Vec::new();
     for (member, state) in states.iter().enumerate().filter(|(_, state)| state.role != "lies") {
@@ -180,29 +182,29 @@ pub(super) fn result(act: &Act) -> String {
             None => groups.push((decided, vec![member])),
         }
     }
-    let told = groups.iter().map(|(decided, members)| {
+    let clauses = groups.iter().map(|(decided, members)| {
         let decided = if decided.is_empty() { "nothing".to_owned() } else { decided.join(", ") };
         let verb = match (act.protocol == "pow", members.len()) {
             (false, _) => "decided",
             (true, 1) => "has the chain",
             (true, _) => "have the chain",
         };
-        format!("{} {verb} {decided}", named(&act.cast, members))
+        format!("{} {verb} {decided}", list_members(&act.cast, members))
     });
-    let conflict = |one: &Vec<String>, other: &Vec<String>| one.iter().zip(other).any(|(a, b)| a != b);
-    let is_split = groups.iter().any(|(one, _)| groups.iter().any(|(other, _)| conflict(one, other)));
-    format!("{}.{}", told.collect::<Vec<_>>().join("; "), if is_split { " They disagree." } else { "" })
+    let conflict = |left: &Vec<String>, right: &Vec<String>| left.iter().zip(right).any(|(a, b)| a != b);
+    let is_split = groups.iter().any(|(left, _)| groups.iter().any(|(right, _)| conflict(left, right)));
+    format!("{}.{}", clauses.collect::<Vec<_>>().join("; "), if is_split { " They disagree." } else { "" })
 }
 
 /// Names the members that, after the last step, need a timeout to fetch a value.
-pub(super) fn advice(act: &Act) -> Vec<String> {
+pub(super) fn timeout_advice(act: &Act) -> Vec<String> {
     let states = act.steps.last().map_or(&[][..], |step| &step.states);
     let mut advice = Vec::new();
     for (member, state) in states.iter().enumerate() {
         if state.facts.iter().any(|(_, value)| value == MISSING_VALUE) {
             advice.push(format!(
                 "{} knows a value only by its hash, and needs another timeout to fetch it: add `timeout {member}`.",
-                capital(&act.cast[member])
+                capitalise(&act.cast[member])
             ));
         }
     }

@@ -59,7 +59,7 @@ pub struct Member {
     votes: BTreeSet<Signed<Vote>>,
     notices: BTreeSet<Signed<Notice>>,
     decided: Option<Quorum<Notice>>,
-    has_told: bool,
+    has_announced_decision: bool,
 }
 
 impl Member {
@@ -74,7 +74,7 @@ impl Member {
             votes: BTreeSet::new(),
             notices: BTreeSet::new(),
             decided: None,
-            has_told: false,
+            has_announced_decision: false,
         }
     }
 
@@ -102,7 +102,7 @@ impl Member {
     /// broadcasts the signatures that prove its decision once, and then stays silent.
     pub fn speak(&mut self, round: Round) -> Option<(To, Message)> {
         if let Some(decision) = self.decided {
-            let is_news = !std::mem::replace(&mut self.has_told, true);
+            let is_news = !std::mem::replace(&mut self.has_announced_decision, true);
             return is_news.then_some((To::All, Message::Decided(decision)));
         }
         match round.phase {
@@ -165,10 +165,12 @@ impl Member {
                 self.votes.insert(vote);
             }
             Message::Status(certificate) => self.learn(certificate),
-            Message::Propose(proposal) if round.phase == Phase::Propose => self.see(proposal, round),
+            Message::Propose(proposal) if round.phase == Phase::Propose => {
+                self.record_proposal(proposal, round)
+            }
             Message::Vote(vote, proposal) if round.phase == Phase::Vote => {
                 if !mutant!("add-1-votes-tell-nothing") {
-                    self.see(proposal, round);
+                    self.record_proposal(proposal, round);
                 }
                 if vote.what().iteration == round.iteration {
                     self.votes.insert(vote);
@@ -185,7 +187,7 @@ impl Member {
         }
     }
 
-    fn see(&mut self, proposal: Signed<Proposal>, round: Round) {
+    fn record_proposal(&mut self, proposal: Signed<Proposal>, round: Round) {
         if Some(proposal.by()) == round.leader && proposal.what().iteration == round.iteration {
             self.proposals.entry(proposal.what().value).or_insert(proposal);
         }

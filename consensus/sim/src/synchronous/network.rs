@@ -84,7 +84,7 @@ impl Network {
             self.overhear(message);
             let from = Name(index as u8);
             let receivers =
-                (0..self.honest.len() as u8).map(Name).filter(|one| to == To::All || to == To::One(*one));
+                (0..self.honest.len() as u8).map(Name).filter(|name| to == To::All || to == To::One(*name));
             sent.extend(receivers.map(|to| Sent { from, to, message, is_late: false }));
         }
         if self.late == Some(phase) {

@@ -17,7 +17,7 @@ const B: Value = Value(1);
 const ITERATION: [Phase; 4] = [Phase::Status, Phase::Propose, Phase::Vote, Phase::Notify];
 
 /// The rule that is broken, if any.
-fn broken(network: &Network) -> Option<&'static str> {
+fn violated_property(network: &Network) -> Option<&'static str> {
     let decided: BTreeSet<Value> = network.honest().iter().filter_map(Member::decided).collect();
     let inputs: BTreeSet<Value> = network.honest().iter().map(Member::input).collect();
     if decided.len() > 1 {
@@ -75,7 +75,7 @@ fn search(late: Option<Phase>, iterations: usize, is_enough: usize) -> Found {
                     let mut network = network.clone();
                     let sent = network.step(phase, choices);
                     let story = || Rc::new(Story { sent, before: before.clone() });
-                    match broken(&network) {
+                    match violated_property(&network) {
                         Some(rule) => {
                             found.broken.entry(rule).or_insert_with(story);
                         }
@@ -100,7 +100,7 @@ fn is_safe_in_time(iterations: usize) {
 }
 
 /// One late message of this phase breaks exactly these rules. The search ends after `is_enough` of them.
-fn lateness_breaks(late: Phase, rules: &[&str], is_enough: usize) {
+fn assert_late_message_breaks(late: Phase, rules: &[&str], is_enough: usize) {
     let found = search(Some(late), 2, is_enough);
     println!("one late message of {late:?}: {} in 2 iterations", found.size());
     for (rule, story) in &found.broken {
@@ -112,18 +112,18 @@ fn lateness_breaks(late: Phase, rules: &[&str], is_enough: usize) {
 #[test]
 fn add_1_the_protocol_is_safe_with_timely_messages_and_one_late_input_breaks_validity() {
     is_safe_in_time(1);
-    lateness_breaks(Phase::Input, &["validity"], 1);
+    assert_late_message_breaks(Phase::Input, &["validity"], 1);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn add_1_a_late_message_in_each_phase_breaks_only_the_expected_property() {
     is_safe_in_time(3);
-    lateness_breaks(Phase::Input, &["validity"], 2);
-    lateness_breaks(Phase::Status, &[], 2);
-    lateness_breaks(Phase::Propose, &[], 2);
-    lateness_breaks(Phase::Vote, &["agreement"], 2);
-    lateness_breaks(Phase::Notify, &["agreement"], 2);
+    assert_late_message_breaks(Phase::Input, &["validity"], 2);
+    assert_late_message_breaks(Phase::Status, &[], 2);
+    assert_late_message_breaks(Phase::Propose, &[], 2);
+    assert_late_message_breaks(Phase::Vote, &["agreement"], 2);
+    assert_late_message_breaks(Phase::Notify, &["agreement"], 2);
 }
 
 #[test]
@@ -148,7 +148,7 @@ fn add_1_a_decision_takes_ten_rounds_on_average() {
             while network.honest().iter().any(|member| member.decided().is_none()) {
                 network.step(phases.next().expect("a decision in 100 iterations"), choices);
                 rounds += 1;
-                assert_eq!(broken(&network), None, "seed {seed}");
+                assert_eq!(violated_property(&network), None, "seed {seed}");
             }
         }
         let average = rounds as f64 / SEEDS as f64;

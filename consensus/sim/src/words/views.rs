@@ -13,16 +13,16 @@ fn choice(round: &str, choice: Choice, names: &mut Names) -> String {
     format!("{round} {}, slot {}, {}", choice.view, choice.slot, names.payload(choice.digest))
 }
 
-fn placed(choices: impl Iterator<Item = Choice>, names: &mut Names) -> String {
+fn describe_choices(choices: impl Iterator<Item = Choice>, names: &mut Names) -> String {
     few(choices.map(|choice| format!("{} for slot {}", names.payload(choice.digest), choice.slot)))
 }
 
 fn change<C: Carried>(round: &str, verb: &str, change: &ViewChange<C>, names: &mut Names) -> String {
-    format!("{round} {}, {verb} {}", change.view(), placed(change.content.proven(), names))
+    format!("{round} {}, {verb} {}", change.view(), describe_choices(change.content.proven(), names))
 }
 
-fn beginning<P, C>(round: &str, begun: &NewView<P, C>, names: &mut Names) -> String {
-    let proposed = placed(begun.pre_prepares.iter().map(|vote| vote.choice), names);
+fn describe_new_view<P, C>(round: &str, begun: &NewView<P, C>, names: &mut Names) -> String {
+    let proposed = describe_choices(begun.pre_prepares.iter().map(|vote| vote.choice), names);
     format!("{round} {}, proposes {proposed}", begun.view)
 }
 
@@ -51,7 +51,7 @@ impl Spoken for pbft::Message {
                 .because("a quorum stands for this payload: unless too many lie, no other can be prepared"),
             Self::ViewChange(it) => Words::new("VIEW-CHANGE", change("view", "prepared", it, names))
                 .because("a quorum wants a new view; it votes in the old one no more"),
-            Self::NewView(it) => Words::new("NEW-VIEW", beginning("view", it, names))
+            Self::NewView(it) => Words::new("NEW-VIEW", describe_new_view("view", it, names))
                 .because("it has a quorum's VIEW-CHANGEs, and must propose again what they have prepared"),
             Self::Decided(it) => Words::new("DECIDED", decision("view", it, names))
                 .because("the receiver has missed this decision"),
@@ -96,7 +96,7 @@ impl Spoken for bpcon::Message {
                 .because("a quorum has accepted, and their signatures prove it"),
             Self::Promise(it) => Words::new("PROMISE", change("ballot", "accepted", it, names))
                 .because("it gives up the old ballot, and votes in it no more"),
-            Self::NewBallot(it) => Words::new("NEW-BALLOT", beginning("ballot", it, names))
+            Self::NewBallot(it) => Words::new("NEW-BALLOT", describe_new_view("ballot", it, names))
                 .because("it has a quorum's promises, and must propose again what they have accepted"),
             Self::Complaint(ballot) => complaint("ballot", *ballot),
             Self::AskBody { digest } => ask_payload(*digest, names),

@@ -82,7 +82,7 @@ impl<D: Disk> DamagedBlockLog<D> {
         }
         let mut damaged =
             DamagedBlockLog { log, lost, held: BTreeMap::new(), bases: BTreeSet::new(), tip: None };
-        damaged.take_stock()?;
+        damaged.index_intact_blocks()?;
         Ok(damaged)
     }
 
@@ -151,7 +151,7 @@ impl<D: Disk> DamagedBlockLog<D> {
     }
 
     /// Returns the parent of block `tip`, or `None` if `tip` is not stored in an intact frame.
-    pub(super) fn held_below(&self, tip: Tip) -> Option<Tip> {
+    pub(super) fn intact_parent(&self, tip: Tip) -> Option<Tip> {
         let height = Height(tip.height.0.checked_sub(1)?);
         self.held.get(&tip.hash).map(|held| Tip { height, hash: held.parent })
     }
@@ -166,7 +166,7 @@ impl<D: Disk> DamagedBlockLog<D> {
     }
 
     /// Reads the block with this hash, or returns `None` if no intact frame contains it.
-    pub(super) fn held(&self, hash: BlockHash) -> Result<Option<StoredBlock>, BlockLogError> {
+    pub(super) fn intact_block(&self, hash: BlockHash) -> Result<Option<StoredBlock>, BlockLogError> {
         let Some(held) = self.held.get(&hash) else { return Ok(None) };
         let payload = self.log.read(held.frame)?;
         match payload.get(held.at..).and_then(Record::decode) {
@@ -178,7 +178,7 @@ impl<D: Disk> DamagedBlockLog<D> {
     }
 
     /// Indexes the blocks in all intact frames by hash.
-    fn take_stock(&mut self) -> Result<(), BlockLogError> {
+    fn index_intact_blocks(&mut self) -> Result<(), BlockLogError> {
         let span = self.log.span();
         for number in span.start.0..span.end.0 {
             let frame = FrameNumber(number);

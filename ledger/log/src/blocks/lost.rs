@@ -50,7 +50,7 @@ impl<D: Disk> DamagedBlockLog<D> {
     )]
     pub fn first_lost(&self, from: Tip) -> Option<Tip> {
         let mut at = from;
-        while let Some(below) = self.held_below(at) {
+        while let Some(below) = self.intact_parent(at) {
             at = below;
         }
         (!self.is_base(at)).then_some(at)
@@ -121,7 +121,7 @@ impl<D: Disk> DamagedBlockLog<D> {
         let mut at = end;
         while let Some(tip) = at.filter(|tip| !self.is_base(*tip)) {
             chain.push(tip);
-            at = Some(self.below(tip, fetched).ok_or(BlockLogError::StillLost { height: tip.height })?);
+            at = Some(self.parent_of(tip, fetched).ok_or(BlockLogError::StillLost { height: tip.height })?);
         }
         let mut log = BlockLog::create(into, options)?;
         if let Some(base) = at.filter(|base| self.is_snapshot(*base)) {
@@ -164,12 +164,12 @@ impl<D: Disk> DamagedBlockLog<D> {
                 Some(tip) if tip == at => break,
                 None if self.is_base(at) => break,
                 Some(tip) if tip.height >= at.height => {
-                    branch = self.below(tip, fetched);
+                    branch = self.parent_of(tip, fetched);
                     branch
                 }
                 _ => {
                     blocks.push(at);
-                    let below = self.below(at, fetched);
+                    let below = self.parent_of(at, fetched);
                     at = below.unwrap_or(at);
                     below
                 }
@@ -190,17 +190,17 @@ impl<D: Disk> DamagedBlockLog<D> {
     }
 
     /// Returns the parent of block `tip`, if `tip` is in the log or among the `fetched` blocks.
-    fn below(&self, tip: Tip, fetched: &FetchedBlocks) -> Option<Tip> {
+    fn parent_of(&self, tip: Tip, fetched: &FetchedBlocks) -> Option<Tip> {
         let given = || {
             fetched.get(&tip.hash).and_then(|given| {
                 Some(Tip { height: Height(tip.height.0.checked_sub(1)?), hash: given.parent })
             })
         };
-        self.held_below(tip).or_else(given)
+        self.intact_parent(tip).or_else(given)
     }
 
     fn content(&self, tip: Tip, fetched: &FetchedBlocks) -> Result<(BlockHash, Bytes), BlockLogError> {
-        if let Some(stored) = self.held(tip.hash)? {
+        if let Some(stored) = self.intact_block(tip.hash)? {
             return Ok((stored.parent, stored.bytes.into()));
         }
         let given = fetched.get(&tip.hash).ok_or(BlockLogError::StillLost { height: tip.height })?;

@@ -256,8 +256,10 @@ impl<D: Disk> BlockLog<D> {
     /// Reads the block with this hash, even if it is no longer on the chain. Returns `None` if the block is
     /// not found.
     pub fn block_with(&self, hash: BlockHash) -> Result<Option<StoredBlock>, BlockLogError> {
-        let taken =
-            self.older.iter().flat_map(|older| older.taken(Some(hash)).map(|taken| older.read(taken)));
+        let taken = self
+            .older
+            .iter()
+            .flat_map(|older| older.rewound_locations(Some(hash)).map(|taken| older.read(taken)));
         for block in self.view.index().with_hash(hash).map(|place| self.read(place)).chain(taken) {
             let block = block?;
             if block.block.hash == hash {
@@ -290,7 +292,8 @@ impl<D: Disk> BlockLog<D> {
     pub fn off_chain(&self, limit: usize) -> Result<Vec<StoredBlock>, BlockLogError> {
         let places: Vec<BlockPlace> = self.view.index().off_chain().collect();
         let newer = places[places.len().saturating_sub(limit)..].iter().map(|place| self.read(*place));
-        let taken = self.older.iter().flat_map(|older| older.taken(None).map(|taken| older.read(taken)));
+        let taken =
+            self.older.iter().flat_map(|older| older.rewound_locations(None).map(|taken| older.read(taken)));
         taken.take(limit.saturating_sub(places.len())).chain(newer).collect()
     }
 

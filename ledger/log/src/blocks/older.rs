@@ -157,7 +157,7 @@ impl<D: Disk> Older<D> {
     }
 
     /// Returns the summary of the segment that contains the chain's block at `height`.
-    pub(super) fn holding(&self, height: u64) -> Option<Summary> {
+    pub(super) fn summary_containing(&self, height: u64) -> Option<Summary> {
         let (_, segment) =
             self.spans[self.spans.partition_point(|(low, _)| *low <= height).checked_sub(1)?];
         self.sealed.summary(segment).filter(|summary| height < summary.next)
@@ -172,7 +172,7 @@ impl<D: Disk> Older<D> {
     ) -> Result<(), BlockLogError> {
         while !heights.is_empty() {
             let floor = Height(self.first().map_or(heights.end, |first| first.low));
-            let summary = self.holding(heights.start).ok_or(BlockLogError::Trimmed { floor })?;
+            let summary = self.summary_containing(heights.start).ok_or(BlockLogError::Trimmed { floor })?;
             let next = self.spans.get(self.spans.partition_point(|(low, _)| *low <= heights.start));
             let end = next.map_or(u64::MAX, |(low, _)| *low).min(summary.next).min(heights.end);
             let rows = self
@@ -200,7 +200,7 @@ impl<D: Disk> Older<D> {
 
     /// Records that a rewind removed the blocks at `heights` from the chain, so that they remain readable by
     /// hash.
-    pub(super) fn take(&mut self, heights: Range<u64>) {
+    pub(super) fn record_rewound(&mut self, heights: Range<u64>) {
         let mut taken = std::mem::take(&mut self.taken);
         // A read error is harmless: the blocks are fetched from peers if they are needed again.
         let _unread =
@@ -213,7 +213,7 @@ impl<D: Disk> Older<D> {
 
     /// Returns the locations of the blocks in sealed log segments that reorganisations removed from the
     /// chain, oldest first. If `hash` is given, returns only the blocks that match its 8-byte fingerprint.
-    pub(super) fn taken(&self, hash: Option<BlockHash>) -> impl Iterator<Item = &(u32, Row)> {
+    pub(super) fn rewound_locations(&self, hash: Option<BlockHash>) -> impl Iterator<Item = &(u32, Row)> {
         let floor = self.sealed.floor().segment;
         self.taken
             .iter()

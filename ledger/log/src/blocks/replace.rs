@@ -16,8 +16,8 @@ use crate::disk::Folders;
 /// # Errors
 /// Fails on a disk error.
 pub fn begin_copy<F: Folders>(home: &F, log: &str) -> Result<String, BlockLogError> {
-    home.remove_folder(&copy_of(log))?;
-    Ok(copy_of(log))
+    home.remove_folder(&copy_directory_name(log))?;
+    Ok(copy_directory_name(log))
 }
 
 /// Replaces a damaged block log with its repaired copy. Renames the log's directory to `<log>.aside`, and
@@ -26,10 +26,10 @@ pub fn begin_copy<F: Folders>(home: &F, log: &str) -> Result<String, BlockLogErr
 /// # Errors
 /// Fails on a disk error.
 pub fn replace_by_copy<F: Folders>(home: &F, log: &str) -> Result<(), BlockLogError> {
-    home.remove_folder(&aside_of(log))?;
+    home.remove_folder(&replaced_directory_name(log))?;
     home.sync()?;
-    home.move_folder(log, &aside_of(log))?;
-    home.move_folder(&copy_of(log), log)?;
+    home.move_folder(log, &replaced_directory_name(log))?;
+    home.move_folder(&copy_directory_name(log), log)?;
     Ok(home.sync()?)
 }
 
@@ -39,14 +39,14 @@ pub fn replace_by_copy<F: Folders>(home: &F, log: &str) -> Result<(), BlockLogEr
 /// # Errors
 /// Fails on a disk error.
 pub fn finish_replacement<F: Folders>(home: &F, log: &str) -> Result<(), BlockLogError> {
-    if !home.holds(&copy_of(log))? {
+    if !home.holds(&copy_directory_name(log))? {
         return Ok(());
     }
     if home.holds(log)? {
         // The copy may be incomplete. The damaged log is complete, and is repaired again.
-        return Ok(home.remove_folder(&copy_of(log))?);
+        return Ok(home.remove_folder(&copy_directory_name(log))?);
     }
-    home.move_folder(&copy_of(log), log)?;
+    home.move_folder(&copy_directory_name(log), log)?;
     Ok(home.sync()?)
 }
 
@@ -55,7 +55,7 @@ pub fn finish_replacement<F: Folders>(home: &F, log: &str) -> Result<(), BlockLo
 /// # Errors
 /// Fails on a disk error.
 pub fn replaced_log<F: Folders>(home: &F, log: &str) -> Result<Option<String>, BlockLogError> {
-    Ok(home.holds(&aside_of(log))?.then(|| aside_of(log)))
+    Ok(home.holds(&replaced_directory_name(log))?.then(|| replaced_directory_name(log)))
 }
 
 /// Deletes the old log that was replaced by a copy. The caller must first verify that the new log is intact
@@ -64,17 +64,17 @@ pub fn replaced_log<F: Folders>(home: &F, log: &str) -> Result<Option<String>, B
 /// # Errors
 /// Fails on a disk error.
 pub fn forget_replaced<F: Folders>(home: &F, log: &str) -> Result<(), BlockLogError> {
-    if !home.holds(&aside_of(log))? {
+    if !home.holds(&replaced_directory_name(log))? {
         return Ok(());
     }
-    home.remove_folder(&aside_of(log))?;
+    home.remove_folder(&replaced_directory_name(log))?;
     Ok(home.sync()?)
 }
 
-fn copy_of(log: &str) -> String {
+fn copy_directory_name(log: &str) -> String {
     format!("{log}.copy")
 }
 
-fn aside_of(log: &str) -> String {
+fn replaced_directory_name(log: &str) -> String {
     format!("{log}.aside")
 }

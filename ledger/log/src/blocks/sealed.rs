@@ -32,7 +32,7 @@ pub(super) fn replay<D: Disk>(
             lowest = lowest.min(to.height.0 + 1);
         }
     })?;
-    older.into_iter().filter(|_| lowest < first).for_each(|older| older.take(lowest..first));
+    older.into_iter().filter(|_| lowest < first).for_each(|older| older.record_rewound(lowest..first));
     Ok(())
 }
 
@@ -90,7 +90,8 @@ impl<D: Disk> BlockLog<D> {
     /// durable snapshot at or above that height (GEN-13).
     pub fn remove_below(&mut self, height: Height) -> Result<(), BlockLogError> {
         let Some(older) = self.older() else { return Ok(()) };
-        let floor = older.holding(height.0.min(self.view.index().first_height().saturating_sub(1)));
+        let floor =
+            older.summary_containing(height.0.min(self.view.index().first_height().saturating_sub(1)));
         let (Some(floor), sealed) = (floor, Arc::clone(&older.sealed)) else { return Ok(()) };
         Ok(self.frames.remove_below(floor.begin, &sealed)?)
     }

@@ -68,10 +68,13 @@ impl View {
                 let next = next_height(*to)?;
                 let held = next > self.index.first_height() && next <= self.index.next_height();
                 if held && !self.index.is_on_chain(to.height.0, to.hash) {
-                    return Err(disordered(*to, "the rewind leads to a block that is not on the chain"));
+                    return Err(out_of_order_error(
+                        *to,
+                        "the rewind leads to a block that is not on the chain",
+                    ));
                 }
                 if next > self.index.next_height() && self.tip.is_some() {
-                    return Err(disordered(*to, "the rewind leads above the tip"));
+                    return Err(out_of_order_error(*to, "the rewind leads above the tip"));
                 }
                 self.index.rewind_to(next);
             }
@@ -176,9 +179,9 @@ impl Staged {
         is_sealed: bool,
     ) -> Result<(), BlockLogError> {
         let next = next_height(to)?;
-        let Some(tip) = tip else { return Err(disordered(to, "there is nothing to rewind")) };
+        let Some(tip) = tip else { return Err(out_of_order_error(to, "there is nothing to rewind")) };
         if to.height > tip.height {
-            return Err(disordered(to, "the rewind leads above the tip"));
+            return Err(out_of_order_error(to, "the rewind leads above the tip"));
         }
         let in_view = !self.restarted && self.kept_below.is_none_or(|start| to.height.0 < start);
         let known = tip == to || self.above.contains(&to) || (in_view && (is_sealed || view.is_on_chain(to)));
@@ -189,7 +192,7 @@ impl Staged {
         } else if in_view && next < view.index().first_height() {
             Err(BlockLogError::Trimmed { floor: Height(view.index().first_height()) })
         } else {
-            Err(disordered(to, "the rewind leads to a block that is not on the chain"))
+            Err(out_of_order_error(to, "the rewind leads to a block that is not on the chain"))
         }
     }
 }
@@ -197,10 +200,10 @@ impl Staged {
 fn check_follows(tip: Option<Tip>, record: &Record<'_>) -> Result<(), BlockLogError> {
     let (Some(tip), Record::Appended { block, parent, .. }) = (tip, record) else { return Ok(()) };
     if *parent != tip.hash {
-        return Err(disordered(*block, "its parent is not the tip"));
+        return Err(out_of_order_error(*block, "its parent is not the tip"));
     }
     if tip.height.next() != Some(block.height) {
-        return Err(disordered(*block, "its height is not one above the tip"));
+        return Err(out_of_order_error(*block, "its height is not one above the tip"));
     }
     Ok(())
 }
@@ -210,9 +213,9 @@ fn below(block: Tip, parent: BlockHash) -> Option<Tip> {
 }
 
 fn next_height(tip: Tip) -> Result<u64, BlockLogError> {
-    Ok(tip.height.next().ok_or(disordered(tip, "there is no height above it"))?.0)
+    Ok(tip.height.next().ok_or(out_of_order_error(tip, "there is no height above it"))?.0)
 }
 
-fn disordered(tip: Tip, why: &'static str) -> BlockLogError {
+fn out_of_order_error(tip: Tip, why: &'static str) -> BlockLogError {
     BlockLogError::Disordered { height: tip.height, why }
 }

@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::PathBuf;
 
-use super::real::{failed, sync_directory};
+use super::real::{disk_error, sync_directory};
 use super::{Disk, DiskError, Operation, SimDisk};
 
 /// A parent directory whose subdirectories can be renamed and removed.
@@ -35,19 +35,19 @@ pub struct RealFolders(
 impl Folders for RealFolders {
     fn holds(&self, folder: &str) -> Result<bool, DiskError> {
         let path = self.0.join(folder);
-        path.try_exists().map_err(|error| failed(Operation::Open, &path, error))
+        path.try_exists().map_err(|error| disk_error(Operation::Open, &path, error))
     }
 
     fn move_folder(&self, from: &str, to: &str) -> Result<(), DiskError> {
         let path = self.0.join(from);
-        fs::rename(&path, self.0.join(to)).map_err(|error| failed(Operation::Rename, &path, error))
+        fs::rename(&path, self.0.join(to)).map_err(|error| disk_error(Operation::Rename, &path, error))
     }
 
     fn remove_folder(&self, folder: &str) -> Result<(), DiskError> {
         let path = self.0.join(folder);
         match fs::remove_dir_all(&path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                Err(failed(Operation::Remove, &path, error))
+                Err(disk_error(Operation::Remove, &path, error))
             }
             _ => Ok(()),
         }
@@ -55,7 +55,7 @@ impl Folders for RealFolders {
 
     fn sync(&self) -> Result<(), DiskError> {
         let synced = File::open(&self.0).and_then(|folder| sync_directory(&folder));
-        synced.map_err(|error| failed(Operation::Sync, &self.0, error))
+        synced.map_err(|error| disk_error(Operation::Sync, &self.0, error))
     }
 }
 

@@ -30,7 +30,7 @@ impl RealDisk {
     pub fn open(path: &Path) -> Result<Self, DiskError> {
         create_folder(path)?;
         let lock = take_lock(&path.join(LOCK_NAME))?;
-        let folder = File::open(path).map_err(|error| failed(Operation::Open, path, error))?;
+        let folder = File::open(path).map_err(|error| disk_error(Operation::Open, path, error))?;
         Ok(RealDisk { path: path.to_owned(), folder, lock: Some(lock) })
     }
 
@@ -39,7 +39,7 @@ impl RealDisk {
     /// # Errors
     /// Fails if the directory does not exist.
     pub fn open_to_read(path: &Path) -> Result<Self, DiskError> {
-        let folder = File::open(path).map_err(|error| failed(Operation::Open, path, error))?;
+        let folder = File::open(path).map_err(|error| disk_error(Operation::Open, path, error))?;
         Ok(RealDisk { path: path.to_owned(), folder, lock: None })
     }
 
@@ -68,7 +68,7 @@ impl Disk for RealDisk {
     type File = RealFile;
 
     fn list(&self) -> Result<Vec<String>, DiskError> {
-        let list_failed = |error| failed(Operation::List, &self.path, error);
+        let list_failed = |error| disk_error(Operation::List, &self.path, error);
         let mut names = Vec::new();
         for entry in fs::read_dir(&self.path).map_err(list_failed)? {
             // The log only creates UTF-8 names, so other files can be ignored.
@@ -106,7 +106,7 @@ impl Disk for RealDisk {
     }
 
     fn sync_folder(&self) -> Result<(), DiskError> {
-        sync_directory(&self.folder).map_err(|error| failed(Operation::Sync, &self.path, error))
+        sync_directory(&self.folder).map_err(|error| disk_error(Operation::Sync, &self.path, error))
     }
 }
 
@@ -170,13 +170,13 @@ fn create_folder(path: &Path) -> Result<(), DiskError> {
     create_folder(parent)?;
     match fs::create_dir(path) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
-            return Err(failed(Operation::Create, path, error));
+            return Err(disk_error(Operation::Create, path, error));
         }
         _ => {}
     }
     File::open(parent)
         .and_then(|folder| sync_directory(&folder))
-        .map_err(|error| failed(Operation::Sync, parent, error))
+        .map_err(|error| disk_error(Operation::Sync, parent, error))
 }
 
 /// Syncs an open directory. A file system that cannot do so reports `EINVAL`, which does not mean that a write was lost.
@@ -193,15 +193,15 @@ fn take_lock(path: &Path) -> Result<File, DiskError> {
         .create(true)
         .truncate(false)
         .open(path)
-        .map_err(|error| failed(Operation::Open, path, error))?;
+        .map_err(|error| disk_error(Operation::Open, path, error))?;
     match file.try_lock() {
         Ok(()) => Ok(file),
         Err(TryLockError::WouldBlock) => Err(DiskError::Locked { name: path.display().to_string() }),
-        Err(TryLockError::Error(error)) => Err(failed(Operation::Lock, path, error)),
+        Err(TryLockError::Error(error)) => Err(disk_error(Operation::Lock, path, error)),
     }
 }
 
-pub(super) fn failed(operation: Operation, path: &Path, error: io::Error) -> DiskError {
+pub(super) fn disk_error(operation: Operation, path: &Path, error: io::Error) -> DiskError {
     DiskError::from_io(operation, &path.display().to_string(), error)
 }
 

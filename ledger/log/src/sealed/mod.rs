@@ -25,7 +25,7 @@ use crate::frames::read_frame;
 use crate::layout::{FRAME_HEADER, FRAMES_START, FrameHeader, SECTOR, frame_space};
 use crate::marker::Marker;
 use crate::open::rebuilt_marker;
-use crate::place::Place;
+use crate::place::FrameLocation;
 use crate::scan::read_whole;
 use crate::segment::{Listing, open_segment, segment_name};
 use crate::{FrameNumber, LogError, LogOptions};
@@ -265,7 +265,7 @@ impl<D: Disk> SealedSegments<D> {
             Err(DiskError::NotFound { .. }) => {
                 Err(LogError::Damaged { segment, frame, offset: offset as u64 })
             }
-            file => read_frame(&file?, frame, Place { segment, offset }),
+            file => read_frame(&file?, frame, FrameLocation { segment, offset }),
         };
         let payload = Arc::new(read.inspect_err(|_| self.suspect(segment))?);
         *last() = Some((frame, Arc::clone(&payload)));
@@ -276,7 +276,9 @@ impl<D: Disk> SealedSegments<D> {
     pub(crate) fn remove_below(&self, floor: Boundary) -> Result<(), LogError> {
         let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
         known.floor = floor;
-        known.summaries.retain(|one| self.tables.outlive_segments || one.begin.segment >= floor.segment);
+        known
+            .summaries
+            .retain(|summary| self.tables.outlive_segments || summary.begin.segment >= floor.segment);
         drop(known);
         let kinds: &[&str] = if self.tables.outlive_segments { &["seg"] } else { &["seg", "table"] };
         for name in self.disk.list()? {
@@ -343,7 +345,7 @@ fn frame_at(bytes: &[u8], offset: usize, boundary: Boundary) -> Option<(FrameHea
     let header = FrameHeader::decode(bytes.get(offset..)?)?;
     let payload = bytes.get(offset + FRAME_HEADER..)?.get(..header.length as usize)?;
     let follows = header.number == boundary.frame && header.previous == boundary.previous;
-    (follows && header.vouches_for(payload)).then_some((header, payload))
+    (follows && header.matches_payload(payload)).then_some((header, payload))
 }
 
 /// Returns the number and previous hash of a segment's first frame, or `None` if there is no valid first

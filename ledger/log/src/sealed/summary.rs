@@ -95,11 +95,11 @@ impl Summary {
         let sizes = [self.bytes, self.rows].map(u32::to_be_bytes).concat();
         let heights = [self.low, self.next].map(u64::to_be_bytes).concat();
         let chain = [&[u8::from(self.restarts)][..], &self.below.0, &self.top.0].concat();
-        checked([boundary(self.begin), boundary(self.end), sizes, heights, chain].concat(), &[])
+        append_checksum([boundary(self.begin), boundary(self.end), sizes, heights, chain].concat(), &[])
     }
 
     pub(super) fn decode(bytes: &[u8; SUMMARY_BYTES]) -> Option<Self> {
-        let bytes = unchecked(bytes, &[])?;
+        let bytes = strip_checksum(bytes, &[])?;
         let number = |at| u64::from_be_bytes(array(&bytes[at..]));
         let hash = |at| B256::new(array(&bytes[at..]));
         let boundary = |at| Boundary {
@@ -131,11 +131,11 @@ impl Row {
     pub(super) fn encode(&self, summary: &Summary, at: u32) -> Vec<u8> {
         let wide = [self.height, self.frame.0].map(u64::to_be_bytes).concat();
         let narrow = [self.sector, self.at].map(u32::to_be_bytes).concat();
-        checked([&wide[..], &narrow, &self.extra].concat(), &row_context(summary, at))
+        append_checksum([&wide[..], &narrow, &self.extra].concat(), &row_context(summary, at))
     }
 
     pub(super) fn decode(bytes: &[u8], summary: &Summary, at: u32) -> Option<Self> {
-        let (place, extra) = unchecked(bytes, &row_context(summary, at))?.split_at_checked(24)?;
+        let (place, extra) = strip_checksum(bytes, &row_context(summary, at))?.split_at_checked(24)?;
         Some(Self {
             height: u64::from_be_bytes(array(place)),
             frame: FrameNumber(u64::from_be_bytes(array(&place[8..]))),
@@ -153,12 +153,12 @@ fn checksum(bytes: &[u8], context: &[u8]) -> [u8; 4] {
     hasher.finalize().to_be_bytes()
 }
 
-fn checked(mut bytes: Vec<u8>, context: &[u8]) -> Vec<u8> {
+fn append_checksum(mut bytes: Vec<u8>, context: &[u8]) -> Vec<u8> {
     bytes.extend(checksum(&bytes, context));
     bytes
 }
 
-fn unchecked<'a>(bytes: &'a [u8], context: &[u8]) -> Option<&'a [u8]> {
+fn strip_checksum<'a>(bytes: &'a [u8], context: &[u8]) -> Option<&'a [u8]> {
     let (bytes, sum) = bytes.split_last_chunk()?;
     (*sum == checksum(bytes, context)).then_some(bytes)
 }

@@ -90,7 +90,7 @@ fn recover(disk: &SimDisk, model: &mut Model, keeps: usize) -> Result<FrameLog<S
 /// One run: works until the power fails or the process is killed at operation `crash`, loses power twice more during or
 /// after a recovery, recovers, and works on. Returns true if the first part ended before the crash, so that there is no
 /// later crash point. A log that keeps trimmed segments is trimmed more often.
-fn life(seed: u64, crash: u64, cut: PowerCut, killed_first: bool, keeps: usize) -> bool {
+fn run_with_crash(seed: u64, crash: u64, cut: PowerCut, killed_first: bool, keeps: usize) -> bool {
     let disk = SimDisk::new(seed);
     let mut model = Model::default();
     let mut choices = Choices::new(seed);
@@ -127,7 +127,9 @@ fn every_crash_point(seed: u64, keeps: usize) {
         let cuts = [PowerCut::LoseUnsynced, PowerCut::KeepUnsynced, PowerCut::Tear];
         let lives: Vec<bool> = cuts
             .iter()
-            .flat_map(|cut| [false, true].map(|killed_first| life(seed, crash, *cut, killed_first, keeps)))
+            .flat_map(|cut| {
+                [false, true].map(|killed_first| run_with_crash(seed, crash, *cut, killed_first, keeps))
+            })
             .collect();
         lives.iter().all(|survived| *survived)
     };

@@ -153,32 +153,32 @@ fn with_votes(disk: &SimDisk, votes: u64) {
     }
 }
 
-fn refusal(disk: &SimDisk) -> JournalError {
+fn open_error(disk: &SimDisk) -> JournalError {
     Journal::open(disk.clone(), options()).unwrap_err()
 }
 
 #[test]
 fn gen_3_a_missing_journal_is_an_error_instead_of_an_empty_journal() {
     let disk = SimDisk::new(0);
-    assert!(matches!(refusal(&disk), JournalError::Log(LogError::Missing { .. })));
+    assert!(matches!(open_error(&disk), JournalError::Log(LogError::Missing { .. })));
     with_votes(&disk, 20);
     let image = disk.image();
     // Without its marker: nobody knows what was trimmed or lost, and it cannot be made anew over the votes.
     disk.remove("marker").unwrap();
-    assert!(refusal(&disk).is_amnesia());
+    assert!(open_error(&disk).is_amnesia());
     let again = Journal::create(disk.clone(), options(), 2).unwrap_err();
     assert!(matches!(again, JournalError::Log(LogError::Exists { .. })));
     // Without its segments: the marker knows better.
     disk.restore(&image);
     segment_names(&disk).iter().for_each(|name| disk.remove(name).unwrap());
-    assert!(matches!(refusal(&disk), JournalError::RolledBack { .. }));
-    assert!(matches!(refusal(&disk), JournalError::RolledBack { .. }), "asking twice does not help");
+    assert!(matches!(open_error(&disk), JournalError::RolledBack { .. }));
+    assert!(matches!(open_error(&disk), JournalError::RolledBack { .. }), "asking twice does not help");
     // With a damaged marker.
     disk.restore(&image);
     (0..84).for_each(|at| {
         disk.restore(&image);
         assert!(disk.flip("marker", at, 0x10));
-        assert!(refusal(&disk).is_amnesia(), "byte {at}");
+        assert!(open_error(&disk).is_amnesia(), "byte {at}");
     });
 }
 
@@ -197,7 +197,7 @@ fn s_c5_a_journal_restored_from_a_backup_is_rejected() {
     for offset in (8192..16384).step_by(512) {
         disk.forget_sector("0000000000.seg", offset, &backup);
     }
-    let refused = refusal(&disk);
+    let refused = open_error(&disk);
     assert!(matches!(refused, JournalError::RolledBack { .. }) && refused.is_amnesia(), "{refused}");
 }
 
@@ -206,7 +206,7 @@ fn gen_3_a_damaged_vote_is_reported_with_its_segment_and_offset() {
     let disk = SimDisk::new(0);
     with_votes(&disk, 5);
     disk.flip("0000000000.seg", 8192 + 512 + 200, 1);
-    let refused = refusal(&disk);
+    let refused = open_error(&disk);
     assert!(matches!(refused, JournalError::Damaged { segment: 0, offset: 8704, .. }), "{refused}");
     assert!(refused.is_amnesia() && refused.to_string().contains("must rejoin"));
 }

@@ -72,7 +72,7 @@ fn random_appends_rewinds_pruning_and_writes_by_another_release_keep_the_chain_c
                     log.rewind(chain.last().unwrap().block).unwrap();
                     log.commit().unwrap();
                     assert!(
-                        undone.iter().all(|one| log.block_with(one.block.hash).unwrap().is_some()),
+                        undone.iter().all(|fetched| log.block_with(fetched.block.hash).unwrap().is_some()),
                         "seed {seed}"
                     );
                 }
@@ -89,7 +89,7 @@ fn random_appends_rewinds_pruning_and_writes_by_another_release_keep_the_chain_c
         let mut heads = Vec::new();
         log.heads(&mut |head| heads.push(head.to_vec())).unwrap();
         assert!(
-            heads.iter().eq(chain[1..].iter().map(|one| &one.bytes[..80])),
+            heads.iter().eq(chain[1..].iter().map(|fetched| &fetched.bytes[..80])),
             "the headers of removed blocks stay"
         );
         let reading = ReadOnlyBlocks::open(

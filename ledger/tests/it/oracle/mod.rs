@@ -92,7 +92,7 @@ impl Oracle {
             let Transaction::Native(signed) = transaction else { return None };
             done.push(self.charge(&signed.transaction, block)?);
         }
-        let gas_used = done.iter().map(|one| one.gas).sum();
+        let gas_used = done.iter().map(|receipt| receipt.gas).sum();
         self.period_gas += gas_used;
         let reward =
             self.genesis.pow.reward >> ((self.height - 1) / self.genesis.pow.halving_interval).min(127);

@@ -101,7 +101,7 @@ fn cry_4_every_changed_byte_is_refused() {
         for index in 0..bytes.len() {
             let mut changed = bytes.clone();
             changed[index] ^= 1;
-            let verdict = Transaction::from_bytes(&changed).and_then(|one| one.verify(&CHAIN));
+            let verdict = Transaction::from_bytes(&changed).and_then(|decoded| decoded.verify(&CHAIN));
             assert!(verdict.is_err(), "byte {index}");
         }
     }
@@ -114,7 +114,10 @@ fn cry_4_a_changed_envelope_is_malformed_or_of_another_sender() {
             let mut changed = signed.raw().to_vec();
             changed[index] ^= 1;
             let read = EthereumTransaction::from_raw(changed.into());
-            assert!(read.is_err() || read.is_ok_and(|one| one.sender() != signed.sender()), "byte {index}");
+            assert!(
+                read.is_err() || read.is_ok_and(|decoded| decoded.sender() != signed.sender()),
+                "byte {index}"
+            );
         }
         let longer = [signed.raw(), &[0][..]].concat();
         assert!(matches!(EthereumTransaction::from_raw(longer.into()), Err(EthereumError::Malformed { .. })));

@@ -67,7 +67,7 @@ mod x86 {
             let (blocks, odd_block) = blocks.as_chunks();
             for (states, blocks) in states.iter_mut().zip(blocks) {
                 // SAFETY: the CPU has both features.
-                unsafe { in_turns(states, blocks) };
+                unsafe { compress_pair_interleaved(states, blocks) };
             }
             super::one_by_one(odd_state, odd_block);
         }
@@ -77,7 +77,7 @@ mod x86 {
     /// Computes two SHA-256 compressions with SHA-NI, interleaving them to hide the latency of the round
     /// instructions.
     #[target_feature(enable = "sha,sse4.1")]
-    fn in_turns(states: &mut [[u32; 8]; 2], blocks: &[[u8; 64]; 2]) {
+    fn compress_pair_interleaved(states: &mut [[u32; 8]; 2], blocks: &[[u8; 64]; 2]) {
         let vector = |[a, b, c, d]: [u32; 4]| _mm_setr_epi32(a as i32, b as i32, c as i32, d as i32);
         let zero = _mm_setzero_si128();
         let mut abef = [zero; 2];

@@ -223,10 +223,11 @@ mod tests {
         for (count, shortest) in (0..36).flat_map(|count| [0, 55, 56, 119, 240].map(|it| (count, it))) {
             let message = |number: usize| (0..shortest + number * 7).map(|at| (at + number) as u8).collect();
             let messages: Vec<Vec<u8>> = (0..count).map(message).collect();
-            let expected: Vec<_> = messages.iter().map(|one| B256::new(Sha256::digest(one).into())).collect();
-            assert_eq!(sha256_each(&messages, |one, bytes| bytes.extend_from_slice(one)), expected);
-            assert_eq!(side_by_side(&messages, |one, bytes| bytes.extend_from_slice(one)), expected);
-            assert_eq!(messages.iter().map(|one| sha256(&[one])).collect::<Vec<_>>(), expected);
+            let expected: Vec<_> =
+                messages.iter().map(|message| B256::new(Sha256::digest(message).into())).collect();
+            assert_eq!(sha256_each(&messages, |message, bytes| bytes.extend_from_slice(message)), expected);
+            assert_eq!(side_by_side(&messages, |message, bytes| bytes.extend_from_slice(message)), expected);
+            assert_eq!(messages.iter().map(|message| sha256(&[message])).collect::<Vec<_>>(), expected);
         }
     }
 

@@ -28,7 +28,7 @@ pub fn prove<T: Serialize>(values: &[T], indexes: &[u32]) -> Vec<B256> {
 /// Returns `None` if there are no items, or if the arguments are inconsistent.
 pub fn root(length: u32, indexes: &[u32], items: &[Bytes], proof: &[B256]) -> Option<B256> {
     if indexes.len() != items.len()
-        || !indexes.is_sorted_by(|one, next| one < next)
+        || !indexes.is_sorted_by(|index, next| index < next)
         || *indexes.last()? >= length
     {
         return None;

@@ -67,12 +67,12 @@ impl KnownKeys {
         let mut places: Vec<usize> = (0..claims.len()).collect();
         places.sort_unstable_by_key(|place| prefix(&claims[*place].key));
         let mut terms = Vec::with_capacity(claims.len());
-        for places in places.chunk_by(|one, other| claims[*one].key == claims[*other].key) {
+        for places in places.chunk_by(|left, right| claims[*left].key == claims[*right].key) {
             let Some(a) = self.point(&claims[places[0]].key) else { continue };
             terms.extend(places.iter().filter_map(|place| Term::new(*place, &claims[*place], a)));
         }
         let mut verdicts = vec![false; claims.len()];
-        judge(&terms, &mut verdicts, randomness);
+        verify_by_bisection(&terms, &mut verdicts, randomness);
         verdicts
     }
 
@@ -93,14 +93,14 @@ impl KnownKeys {
 
 impl<'a> Term<'a> {
     fn new(place: usize, claim: &'a Claim<'a>, a: EdwardsPoint) -> Option<Self> {
-        let (r, s, k) = parts(claim)?;
+        let (r, s, k) = decode_signature(claim)?;
         Some(Self { place, claim, a, r, s, k })
     }
 }
 
 /// Decodes a signature's R and s, and computes its challenge k. Returns `None` if R is not a curve point, or
 /// if s is not below the group order.
-pub(super) fn parts(claim: &Claim<'_>) -> Option<(EdwardsPoint, Scalar, Scalar)> {
+pub(super) fn decode_signature(claim: &Claim<'_>) -> Option<(EdwardsPoint, Scalar, Scalar)> {
     let r = claim.signature.0.first_chunk::<32>()?;
     let s = claim.signature.0.last_chunk()?;
     let hash = sha512(&[r, &claim.key.0, claim.message]);
@@ -109,24 +109,24 @@ pub(super) fn parts(claim: &Claim<'_>) -> Option<(EdwardsPoint, Scalar, Scalar)>
 }
 
 /// Verifies `terms` as a batch, bisecting on failure, and records each signature's result in `verdicts`.
-fn judge(terms: &[Term<'_>], verdicts: &mut [bool], randomness: &mut dyn CryptoRng) {
+fn verify_by_bisection(terms: &[Term<'_>], verdicts: &mut [bool], randomness: &mut dyn CryptoRng) {
     if terms.len() <= SINGLY {
         terms.iter().for_each(|term| verdicts[term.place] = is_valid(term.claim));
-    } else if holds(terms, randomness) {
+    } else if batch_equation_holds(terms, randomness) {
         terms.iter().for_each(|term| verdicts[term.place] = true);
     } else {
         let (first, second) = terms.split_at(terms.len() / 2);
-        judge(first, verdicts, randomness);
-        judge(second, verdicts, randomness);
+        verify_by_bisection(first, verdicts, randomness);
+        verify_by_bisection(second, verdicts, randomness);
     }
 }
 
-fn holds(terms: &[Term<'_>], randomness: &mut dyn CryptoRng) -> bool {
+fn batch_equation_holds(terms: &[Term<'_>], randomness: &mut dyn CryptoRng) -> bool {
     let most = 2 * terms.len() + 1;
     let mut scalars = Vec::with_capacity(most);
     let mut points = Vec::with_capacity(most);
     let mut of_base = Scalar::ZERO;
-    for of_one_key in terms.chunk_by(|one, other| one.claim.key == other.claim.key) {
+    for of_one_key in terms.chunk_by(|left, right| left.claim.key == right.claim.key) {
         let mut of_key = Scalar::ZERO;
         for term in of_one_key {
             let mut weight = [0; 16];
@@ -178,7 +178,7 @@ mod tests {
     #[test]
     fn the_equation_holds_for_valid_signatures_of_repeated_keys() {
         let claims = claims([1, 1, 1, 2, 3, 3, 1]);
-        assert!(holds(&terms(&claims), &mut ChaCha20Rng::seed_from_u64(1)));
+        assert!(batch_equation_holds(&terms(&claims), &mut ChaCha20Rng::seed_from_u64(1)));
     }
 
     #[test]
@@ -202,7 +202,7 @@ mod tests {
         for key in claims.iter().map(|claim| claim.key).chain([negative]) {
             assert_eq!(known.point(&key), CompressedEdwardsY(key.0).decompress());
         }
-        let kept: Vec<_> = known.0[0].lock().expect("a lock").iter().flatten().map(|one| one.0).collect();
+        let kept: Vec<_> = known.0[0].lock().expect("a lock").iter().flatten().map(|entry| entry.0).collect();
         assert_eq!(kept, [negative, claims[5].key]);
     }
 }

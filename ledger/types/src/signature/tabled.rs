@@ -16,7 +16,7 @@ use curve25519_dalek::edwards::CompressedEdwardsY;
 use curve25519_dalek::traits::{Identity, IsIdentity};
 use curve25519_dalek::{EdwardsPoint, Scalar};
 
-use super::batch::parts;
+use super::batch::decode_signature;
 use super::{Claim, ReadyKey, Signature};
 use crate::keys::PublicKey;
 
@@ -61,7 +61,8 @@ impl TabledKey {
     pub(super) fn verify_by_table(&self, message: &[u8], signature: &Signature) -> bool {
         let make = || CompressedEdwardsY(self.key.0).decompress().map(Multiples::of);
         let Some(table) = self.table.get_or_init(make) else { return false };
-        let Some((r, s, k)) = parts(&Claim { key: self.key, message, signature: *signature }) else {
+        let Some((r, s, k)) = decode_signature(&Claim { key: self.key, message, signature: *signature })
+        else {
             return false;
         };
         (BASE.times(&s) - table.times(&k) - r).mul_by_cofactor().is_identity()

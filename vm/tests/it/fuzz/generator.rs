@@ -71,7 +71,7 @@ impl<'r> Generator<'r> {
             44..=52 => self.call(&mut code),
             53..=55 => self.precompile(&mut code),
             56..=59 => self.create(&mut code),
-            60 if self.random.one_in(3) => self.wild(&mut code),
+            60 if self.random.one_in(3) => self.emit_random_bytes(&mut code),
             _ => self.push_value(&mut code),
         }
         code
@@ -395,7 +395,7 @@ impl<'r> Generator<'r> {
     }
 
     /// Any bytes: undefined instructions, cut push data, jumps to nowhere.
-    fn wild(&mut self, code: &mut Vec<u8>) {
+    fn emit_random_bytes(&mut self, code: &mut Vec<u8>) {
         match self.random.below(4) {
             0 => code.push(self.random.next() as u8),
             1 => {

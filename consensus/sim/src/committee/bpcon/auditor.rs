@@ -33,20 +33,20 @@ pub(super) struct Auditor {
 
 impl Auditor {
     /// Records the signed statements in a verified message, and checks them for conflicts with earlier ones.
-    pub(super) fn hear(&mut self, message: &Message, committee: &Committee) {
+    pub(super) fn record_message(&mut self, message: &Message, committee: &Committee) {
         match message {
             Message::PrePrepare { vote, .. } | Message::Echo(vote) | Message::Accepted(vote) => {
-                self.vote(*vote, committee);
+                self.record_vote(*vote, committee);
             }
-            Message::Prepare(proof) => self.proof(proof, committee),
+            Message::Prepare(proof) => self.record_proof(proof, committee),
             Message::Committed(decision) => {
-                self.votes(Phase::Accept, decision.choice, &decision.commits, committee);
+                self.record_quorum_votes(Phase::Accept, decision.choice, &decision.commits, committee);
             }
-            Message::Attestation(attestation) => self.attestation(*attestation, committee),
-            Message::Promise(promise) => self.promise(promise, committee),
+            Message::Attestation(attestation) => self.record_attestation(*attestation, committee),
+            Message::Promise(promise) => self.record_promise(promise, committee),
             Message::NewBallot(new_ballot) => {
-                new_ballot.view_changes.iter().for_each(|promise| self.promise(promise, committee));
-                new_ballot.pre_prepares.iter().for_each(|vote| self.vote(*vote, committee));
+                new_ballot.view_changes.iter().for_each(|promise| self.record_promise(promise, committee));
+                new_ballot.pre_prepares.iter().for_each(|vote| self.record_vote(*vote, committee));
                 let known = self.beginnings.entry(new_ballot.view).or_insert_with(|| new_ballot.clone());
                 if known.view_changes != new_ballot.view_changes
                     || known.pre_prepares != new_ballot.pre_prepares
@@ -59,20 +59,26 @@ impl Auditor {
         }
     }
 
-    fn proof(&mut self, proof: &Proof, committee: &Committee) {
-        self.vote(proof.pre_prepare, committee);
-        self.votes(Phase::Echo, proof.choice(), &proof.echoes, committee);
+    fn record_proof(&mut self, proof: &Proof, committee: &Committee) {
+        self.record_vote(proof.pre_prepare, committee);
+        self.record_quorum_votes(Phase::Echo, proof.choice(), &proof.echoes, committee);
     }
 
-    fn votes(&mut self, phase: Phase, choice: Choice, signatures: &Signatures, committee: &Committee) {
+    fn record_quorum_votes(
+        &mut self,
+        phase: Phase,
+        choice: Choice,
+        signatures: &Signatures,
+        committee: &Committee,
+    ) {
         let vote = |(member, signature): (MemberIndex, &Signature)| {
             let signature = *signature;
             Vote { phase, choice, member, signature }
         };
-        signatures.iter().map(vote).for_each(|vote| self.vote(vote, committee));
+        signatures.iter().map(vote).for_each(|vote| self.record_vote(vote, committee));
     }
 
-    fn vote(&mut self, vote: Vote, committee: &Committee) {
+    fn record_vote(&mut self, vote: Vote, committee: &Committee) {
         let key = (vote.member, vote.phase, vote.choice.view, vote.choice.slot);
         if let Some(known) = self.votes.get(&key).copied() {
             if known.choice != vote.choice {
@@ -88,7 +94,7 @@ impl Auditor {
         }
     }
 
-    fn attestation(&mut self, attestation: Attestation, committee: &Committee) {
+    fn record_attestation(&mut self, attestation: Attestation, committee: &Committee) {
         let key = (attestation.member, attestation.statement.position.slot);
         let known = *self.attestations.entry(key).or_insert(attestation);
         if known.statement != attestation.statement {
@@ -97,7 +103,7 @@ impl Auditor {
         }
     }
 
-    fn promise(&mut self, promise: &Promise, committee: &Committee) {
+    fn record_promise(&mut self, promise: &Promise, committee: &Committee) {
         let key = (promise.member, promise.view());
         if let Some(known) = self.promises.get(&key) {
             if known.content != promise.content {
@@ -107,8 +113,8 @@ impl Auditor {
             return;
         }
         self.promises.insert(key, promise.clone());
-        promise.content.accepted.iter().for_each(|proof| self.proof(proof, committee));
-        promise.content.echoed.iter().for_each(|vote| self.vote(*vote, committee));
+        promise.content.accepted.iter().for_each(|proof| self.record_proof(proof, committee));
+        promise.content.echoed.iter().for_each(|vote| self.record_vote(*vote, committee));
         let first = Ballot(0);
         let last = Ballot(u64::MAX);
         let accepted = (promise.member, Phase::Accept, first, Slot(0))

@@ -47,29 +47,29 @@ impl Liar {
     }
 
     /// Returns the conflicting proposal that this member uses for the same ballot and slot, if there is one.
-    fn other(&self, choice: Choice) -> Option<Choice> {
+    fn conflicting_choice(&self, choice: Choice) -> Option<Choice> {
         let digest = self.doubles.get(&choice.digest?)?;
         Some(Choice { digest: Some(*digest), ..choice })
     }
 
     /// Returns the conflicting version of a message, for the victims of equivocation. It carries an
     /// alternative payload, or a vote or certificate for that payload.
-    fn double(&mut self, message: Message) -> Option<Message> {
+    fn conflicting_message(&mut self, message: Message) -> Option<Message> {
         Some(match message {
             Message::PrePrepare { vote, body } => {
-                let body = body.map(|body| self.another_than(&body));
-                match self.other(vote.choice) {
+                let body = body.map(|body| self.conflicting_payload(&body));
+                match self.conflicting_choice(vote.choice) {
                     Some(choice) => Message::PrePrepare { vote: self.vote(Phase::PrePrepare, choice), body },
                     None => Message::PrePrepare { vote, body: None },
                 }
             }
-            Message::Echo(vote) => Message::Echo(self.double_vote(vote)),
-            Message::Accepted(vote) => Message::Accepted(self.double_vote(vote)),
-            Message::Prepare(proof) => match self.other(proof.choice()) {
+            Message::Echo(vote) => Message::Echo(self.conflicting_vote(vote)),
+            Message::Accepted(vote) => Message::Accepted(self.conflicting_vote(vote)),
+            Message::Prepare(proof) => match self.conflicting_choice(proof.choice()) {
                 Some(choice) => self.prove(choice)?,
                 None => Message::Prepare(proof),
             },
-            Message::Committed(decision) => match self.other(decision.choice) {
+            Message::Committed(decision) => match self.conflicting_choice(decision.choice) {
                 Some(choice) => self.certify(choice)?,
                 None => Message::Committed(decision),
             },
@@ -82,19 +82,19 @@ impl Liar {
         })
     }
 
-    fn another_than(&mut self, body: &Payload) -> Payload {
+    fn conflicting_payload(&mut self, body: &Payload) -> Payload {
         let other = (self.another)(body);
         self.doubles.insert(body.digest(), other.digest());
         other
     }
 
-    fn double_vote(&self, vote: Vote) -> Vote {
-        self.other(vote.choice).map_or(vote, |choice| self.vote(vote.phase, choice))
+    fn conflicting_vote(&self, vote: Vote) -> Vote {
+        self.conflicting_choice(vote.choice).map_or(vote, |choice| self.vote(vote.phase, choice))
     }
 
     /// Returns a quorum's signatures for a proposal, including this member's own, if enough votes have been
     /// collected.
-    fn signed(&self, phase: Phase, choice: Choice) -> Option<Signatures> {
+    fn quorum_signatures(&self, phase: Phase, choice: Choice) -> Option<Signatures> {
         let mut signed = self.gathered.get(&(phase, choice)).cloned().unwrap_or_default();
         signed.insert(self.signer.index(), self.vote(phase, choice).signature);
         let quorum = self.committee.quorum();
@@ -103,16 +103,16 @@ impl Liar {
 
     fn prove(&self, choice: Choice) -> Option<Message> {
         let pre_prepare = self.vote(Phase::PrePrepare, choice);
-        Some(Message::Prepare(Proof { pre_prepare, echoes: self.signed(Phase::Echo, choice)? }))
+        Some(Message::Prepare(Proof { pre_prepare, echoes: self.quorum_signatures(Phase::Echo, choice)? }))
     }
 
     fn certify(&self, choice: Choice) -> Option<Message> {
-        Some(Message::Committed(Decision { choice, commits: self.signed(Phase::Accept, choice)? }))
+        Some(Message::Committed(Decision { choice, commits: self.quorum_signatures(Phase::Accept, choice)? }))
     }
 
     /// Stores another member's vote. If the vote completes a quorum for one of this Byzantine primary's
     /// conflicting proposals, returns the resulting certificate message.
-    fn gather(&mut self, vote: &Vote) -> Option<Message> {
+    fn collect_vote(&mut self, vote: &Vote) -> Option<Message> {
         if self.gathered.len() >= KEPT {
             self.gathered.pop_first();
         }
@@ -129,7 +129,7 @@ impl Liar {
 
     /// Casts both of BPCon's votes (ECHO and ACCEPTED) for a proposal at once, without waiting for the
     /// required quorum of echoes. Does so only once for each proposal and sender.
-    fn agree(&mut self, with: MemberIndex, choice: Choice) -> Vec<Message> {
+    fn cast_both_votes(&mut self, with: MemberIndex, choice: Choice) -> Vec<Message> {
         if !self.echoed.insert((with, choice)) {
             return Vec::new();
         }
@@ -139,10 +139,10 @@ impl Liar {
 
     /// Corrupts an outgoing message: damages the signatures in a certificate (S-B5), or falsifies the content
     /// of a PROMISE or NEW-BALLOT (BPX-4).
-    fn spoil_certificate(&self, message: Message, random: &mut Random) -> Message {
+    fn corrupt_certificate(&self, message: Message, random: &mut Random) -> Message {
         match message {
-            Message::Promise(promise) => Message::Promise(self.spoil_promise(promise, random)),
-            Message::NewBallot(new_ballot) => Message::NewBallot(self.spoil_beginning(new_ballot, random)),
+            Message::Promise(promise) => Message::Promise(self.corrupt_promise(promise, random)),
+            Message::NewBallot(new_ballot) => Message::NewBallot(self.corrupt_new_ballot(new_ballot, random)),
             Message::Prepare(mut proof) => {
                 proof.echoes = spoil_signatures(&proof.echoes, random);
                 Message::Prepare(proof)
@@ -159,7 +159,7 @@ impl Liar {
         }
     }
 
-    fn spoil_promise(&self, promise: Promise, random: &mut Random) -> Promise {
+    fn corrupt_promise(&self, promise: Promise, random: &mut Random) -> Promise {
         let mut content = promise.content;
         match random.below(4) {
             // Omits the accepted values.
@@ -174,7 +174,7 @@ impl Liar {
         Promise::new(&self.committee, &self.signer, content)
     }
 
-    fn spoil_beginning(&self, new_ballot: NewBallot, random: &mut Random) -> NewBallot {
+    fn corrupt_new_ballot(&self, new_ballot: NewBallot, random: &mut Random) -> NewBallot {
         let NewBallot { view: ballot, view_changes: mut promises, mut pre_prepares, .. } = new_ballot;
         match random.below(4) {
             0 | 1 => {
@@ -276,16 +276,16 @@ impl Lies<Bpcon> for Liar {
             self.stale.push(message.clone());
         }
         let message = message.clone();
-        let said = match self.strategy.lie {
+        let messages = match self.strategy.lie {
             Some(Fault::Silence) if self.strategy.is_on_side(to) => None,
-            Some(Fault::Equivocate) if self.strategy.is_on_side(to) => self.double(message),
+            Some(Fault::Equivocate) if self.strategy.is_on_side(to) => self.conflicting_message(message),
             // Certificates are withheld, too, even from the members whose votes it collects.
             Some(Fault::WithholdBody) => match message {
                 Message::PrePrepare { vote, .. } => Some(Message::PrePrepare { vote, body: None }),
                 Message::Body(_) | Message::Committed(_) | Message::Certified(_) => None,
                 other => Some(other),
             },
-            Some(Fault::BadCertificate) => Some(self.spoil_certificate(message, random)),
+            Some(Fault::BadCertificate) => Some(self.corrupt_certificate(message, random)),
             Some(Fault::Mutation) if random.chance(300_000) => Some(self.mutate(message, random)),
             Some(Fault::Impersonation) => Some(impersonate(message, to)),
             Some(Fault::StaleReplay) if random.chance(200_000) => {
@@ -294,7 +294,7 @@ impl Lies<Bpcon> for Liar {
             }
             _ => Some(message),
         };
-        said.into_iter().collect()
+        messages.into_iter().collect()
     }
 
     /// Votes for every proposal that this Byzantine member receives, in every ballot, and also for the
@@ -305,21 +305,21 @@ impl Lies<Bpcon> for Liar {
         }
         match heard {
             Message::PrePrepare { vote, body } => {
-                let mut said = self.agree(vote.member, vote.choice);
+                let mut messages = self.cast_both_votes(vote.member, vote.choice);
                 if let Some(body) = body {
-                    self.another_than(body);
+                    self.conflicting_payload(body);
                 }
-                if let Some(other) = self.other(vote.choice) {
-                    said.extend(self.agree(vote.member, other));
+                if let Some(other) = self.conflicting_choice(vote.choice) {
+                    messages.extend(self.cast_both_votes(vote.member, other));
                 }
-                said
+                messages
             }
-            Message::Prepare(proof) => self.agree(proof.pre_prepare.member, proof.choice()),
+            Message::Prepare(proof) => self.cast_both_votes(proof.pre_prepare.member, proof.choice()),
             Message::Echo(vote) | Message::Accepted(vote) => {
-                let certificate = self.gather(vote);
-                let mut said = self.agree(vote.member, vote.choice);
-                said.extend(certificate);
-                said
+                let certificate = self.collect_vote(vote);
+                let mut messages = self.cast_both_votes(vote.member, vote.choice);
+                messages.extend(certificate);
+                messages
             }
             _ => Vec::new(),
         }

@@ -47,10 +47,10 @@ impl Simulated for Bpcon {
 
     fn lost_promise(&self, sent: &Sent) -> Option<String> {
         let kept = self.promises();
-        for (verb, said, known) in
+        for (verb, sent_choices, known) in
             [("echoed", &sent.echoed, &kept.echoed), ("accepted", &sent.accepted, &kept.accepted)]
         {
-            for (slot, choice) in said.iter().filter(|(slot, _)| **slot > kept.settled) {
+            for (slot, choice) in sent_choices.iter().filter(|(slot, _)| **slot > kept.settled) {
                 let stands = |known: &Choice| known.view > choice.view || known == choice;
                 if !known.get(slot).is_some_and(stands) {
                     return Some(format!("that it {verb} {choice:?}"));
@@ -103,14 +103,14 @@ impl Judge<Bpcon> for Observed {
         match message {
             Message::PrePrepare { vote, .. } | Message::Echo(vote) => {
                 let broken = check_vote(machine, sent.ballot, vote);
-                raise(&mut sent.echoed, vote.choice);
+                record_if_highest_ballot(&mut sent.echoed, vote.choice);
                 sent.ballot = sent.ballot.max(vote.choice.view);
                 broken
             }
             Message::Accepted(vote) => {
                 let mut broken = check_vote(machine, sent.ballot, vote);
                 let Choice { view: ballot, slot, digest } = vote.choice;
-                raise(&mut sent.accepted, vote.choice);
+                record_if_highest_ballot(&mut sent.accepted, vote.choice);
                 sent.ballot = sent.ballot.max(ballot);
                 if *self.accepted.entry((ballot, slot)).or_insert(digest) != digest {
                     let two = format!("honest members accepted two choices in ballot {ballot}, slot {slot}");
@@ -128,7 +128,7 @@ impl Judge<Bpcon> for Observed {
     }
 
     fn heard(&mut self, message: &Message, committee: &Committee) -> Broken {
-        self.auditor.hear(message, committee);
+        self.auditor.record_message(message, committee);
         if let Message::NewBallot(new_ballot) = message { check_beginning(new_ballot) } else { Vec::new() }
     }
 
@@ -142,8 +142,8 @@ impl Judge<Bpcon> for Observed {
 }
 
 /// Records a proposal for its slot, unless a proposal with a higher ballot is already recorded.
-fn raise(said: &mut BTreeMap<Slot, Choice>, choice: Choice) {
-    let known = said.entry(choice.slot).or_insert(choice);
+fn record_if_highest_ballot(choices: &mut BTreeMap<Slot, Choice>, choice: Choice) {
+    let known = choices.entry(choice.slot).or_insert(choice);
     if choice.view >= known.view {
         *known = choice;
     }

@@ -9,7 +9,7 @@ use synod_consensus_core::bpcon::Bpcon;
 use synod_consensus_core::pbft::Pbft;
 
 /// Ordinary runs with this many members keep all rules, and contain the expected events (A15).
-fn holds_among(members: usize, until: u64, contain: &[&str]) {
+fn assert_invariants_hold(members: usize, until: u64, contain: &[&str]) {
     let options = Options { nodes: Some(members), ..Options::of(Subject::Bpcon, 0) };
     let range = run_without_violation(&options, until);
     assert!(
@@ -25,20 +25,24 @@ fn holds_among(members: usize, until: u64, contain: &[&str]) {
 fn a1_to_a15_hold_under_bpcon_with_four_members() {
     let contain =
         ["view change", "healed", "crash", "partition", "null slot", "blocks fetched", "liar caught"];
-    holds_among(4, seeds(20), &contain);
+    assert_invariants_hold(4, seeds(20), &contain);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn a1_to_a15_hold_under_bpcon_with_seven_members() {
-    holds_among(7, seeds(12), &["view change", "healed", "crash", "blocks fetched", "liar caught"]);
+    assert_invariants_hold(
+        7,
+        seeds(12),
+        &["view change", "healed", "crash", "blocks fetched", "liar caught"],
+    );
 }
 
 #[test]
 fn a11_the_same_seed_gives_the_same_run_under_bpcon() {
-    let tell = |seed| run(&Options::of(Subject::Bpcon, seed));
-    assert_eq!(tell(1), tell(1));
-    assert_ne!(tell(1).trace_hash, tell(2).trace_hash);
+    let run_seed = |seed| run(&Options::of(Subject::Bpcon, seed));
+    assert_eq!(run_seed(1), run_seed(1));
+    assert_ne!(run_seed(1).trace_hash, run_seed(2).trace_hash);
 }
 
 /// Two liars among four members can break agreement. Then evidence names exactly these two.

@@ -18,7 +18,7 @@ pub struct Observed {
     touched: BTreeMap<Id, Footprint>,
     committed: BTreeMap<Id, Value>,
     /// Pairs of instances that interfere, although neither depends on the other.
-    strangers: Vec<(Id, Id)>,
+    independent_conflicts: Vec<(Id, Id)>,
     cuts: BTreeSet<Vector>,
 }
 
@@ -53,7 +53,7 @@ impl Observed {
         for (other, _) in others {
             match id.kind {
                 Kind::Seal => broken.push(("EPX-3", format!("{id} and {other} do not know of each other"))),
-                Kind::Payload if self.meet(id, *other) => self.strangers.push((id, *other)),
+                Kind::Payload if self.interfere(id, *other) => self.independent_conflicts.push((id, *other)),
                 Kind::Payload => {}
             }
         }
@@ -61,7 +61,7 @@ impl Observed {
         broken
     }
 
-    fn meet(&self, one: Id, other: Id) -> bool {
+    fn interfere(&self, one: Id, other: Id) -> bool {
         match (self.touched.get(&one), self.touched.get(&other)) {
             (Some(one), Some(other)) => one.meets(other),
             _ => false,
@@ -71,7 +71,7 @@ impl Observed {
     /// Checks the order of conflicting EPaxos instances of which neither depends on the other. Instances are
     /// executed in agreed groups (cuts), and two such instances must be in different groups, because nothing
     /// else orders them.
-    fn part(&mut self, machine: &EPaxos) -> Broken {
+    fn check_independent_conflicts_are_ordered(&mut self, machine: &EPaxos) -> Broken {
         for cut in machine.cuts() {
             if !self.cuts.contains(&cut.covered) {
                 self.cuts.insert(cut.covered.clone());
@@ -79,12 +79,12 @@ impl Observed {
         }
         let cuts = &self.cuts;
         let mut broken = Vec::new();
-        self.strangers.retain(|(one, other)| {
-            let covers = |cut: &Vector| (cut.covers(one.at), cut.covers(other.at));
+        self.independent_conflicts.retain(|(left, right)| {
+            let covers = |cut: &Vector| (cut.covers(left.at), cut.covers(right.at));
             let is_parted = cuts.iter().any(|cut| matches!(covers(cut), (true, false) | (false, true)));
             let is_joint = cuts.iter().any(|cut| covers(cut) == (true, true));
             if is_joint && !is_parted {
-                broken.push(("EPX-3", format!("{one} and {other} interfere, and no order follows")));
+                broken.push(("EPX-3", format!("{left} and {right} interfere, and no order follows")));
             }
             !is_parted && !is_joint
         });
@@ -101,17 +101,18 @@ impl Judge<EPaxos> for Observed {
         message: &Message,
         _: &Committee,
     ) -> Broken {
-        let mut say = |id: &Id, ballot: Ballot, accepted: Ballot, phase: Phase| {
-            let said = sent.instances.entry(*id).or_default();
-            let is_late =
-                ballot < said.promised && said.phase != Phase::Committed && phase != Phase::Committed;
-            *said = Said {
-                promised: said.promised.max(ballot),
-                accepted: said.accepted.max(accepted),
-                phase: said.phase.max(phase),
+        let mut record_sent = |id: &Id, ballot: Ballot, accepted: Ballot, phase: Phase| {
+            let announced = sent.instances.entry(*id).or_default();
+            let is_late = ballot < announced.promised
+                && announced.phase != Phase::Committed
+                && phase != Phase::Committed;
+            *announced = Said {
+                promised: announced.promised.max(ballot),
+                accepted: announced.accepted.max(accepted),
+                phase: announced.phase.max(phase),
             };
             if is_late {
-                vec![("A10", format!("{id} gets an answer below {}", said.promised))]
+                vec![("A10", format!("{id} gets an answer below {}", announced.promised))]
             } else {
                 Vec::new()
             }
@@ -119,22 +120,22 @@ impl Judge<EPaxos> for Observed {
         let lowest = Ballot::default();
         match message {
             Message::PreAccept { id, .. } => {
-                say(id, lowest, lowest, Phase::PreAccepted);
+                record_sent(id, lowest, lowest, Phase::PreAccepted);
                 self.note_proposal(machine, *id, message)
             }
-            Message::PreAccepted { id, .. } => say(id, lowest, lowest, Phase::PreAccepted),
+            Message::PreAccepted { id, .. } => record_sent(id, lowest, lowest, Phase::PreAccepted),
             Message::Accept { id, ballot, .. } | Message::Accepted { id, ballot } => {
-                say(id, *ballot, *ballot, Phase::Accepted)
+                record_sent(id, *ballot, *ballot, Phase::Accepted)
             }
             Message::Recover { id, ballot } => {
-                say(id, *ballot, lowest, Phase::Unknown);
+                record_sent(id, *ballot, lowest, Phase::Unknown);
                 Vec::new()
             }
-            Message::Report { id, ballot, .. } => say(id, *ballot, lowest, Phase::Unknown),
+            Message::Report { id, ballot, .. } => record_sent(id, *ballot, lowest, Phase::Unknown),
             Message::Commit { id, value } => {
-                say(id, lowest, lowest, Phase::Committed);
+                record_sent(id, lowest, lowest, Phase::Committed);
                 let mut broken = self.note_commit(*id, value);
-                broken.extend(self.part(machine));
+                broken.extend(self.check_independent_conflicts_are_ordered(machine));
                 broken
             }
             Message::Cut(cut) => {
@@ -142,9 +143,9 @@ impl Judge<EPaxos> for Observed {
                 if covered.is_within(&cut.covered) {
                     *covered = cut.covered.clone();
                 }
-                self.part(machine)
+                self.check_independent_conflicts_are_ordered(machine)
             }
-            Message::Attestation(_) => self.part(machine),
+            Message::Attestation(_) => self.check_independent_conflicts_are_ordered(machine),
             _ => Vec::new(),
         }
     }

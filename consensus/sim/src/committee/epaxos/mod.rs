@@ -74,9 +74,10 @@ impl Simulated for EPaxos {
             return Some(format!("the cut {shown:?}"));
         }
         let open = sent.instances.iter().filter(|(id, _)| !self.is_covered(**id));
-        let is_kept = |id: &Id, said: &Said| self.remembered(*id).is_some_and(|state| said.is_kept_by(state));
-        let lost = open.clone().find(|(id, said)| !is_kept(id, said));
-        lost.map(|(id, said)| format!("{said:?} of {id}, which is {:?}", self.remembered(*id)))
+        let is_kept =
+            |id: &Id, announced: &Said| self.remembered(*id).is_some_and(|state| announced.is_kept_by(state));
+        let lost = open.clone().find(|(id, announced)| !is_kept(id, announced));
+        lost.map(|(id, announced)| format!("{announced:?} of {id}, which is {:?}", self.remembered(*id)))
     }
 
     fn is_proof(evidence: &Evidence, committee: &Committee) -> bool {

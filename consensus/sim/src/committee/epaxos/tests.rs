@@ -74,7 +74,7 @@ impl<const OF: u64> Chain for Meeting<OF> {
     }
 }
 
-fn assert_whole(name: &str, range: &RangeReport) {
+fn assert_no_violation(name: &str, range: &RangeReport) {
     println!(
         "{name}: {} runs, {} events, {} short; {:?}",
         range.runs, range.events, range.short_runs, range.coverage
@@ -99,7 +99,7 @@ fn search(nodes: Option<usize>, count: u64, run: &dyn Fn(&Options) -> Report) ->
 fn a1_to_a15_hold_under_epaxos_over_some_seeds() {
     for nodes in [3, 4, 5] {
         let range = search(Some(nodes), seeds(12), &run_on::<ModelChain<EPaxos>>);
-        assert_whole(&format!("n = {nodes}"), &range);
+        assert_no_violation(&format!("n = {nodes}"), &range);
         for name in ["view change", "healed", "crash", "partition", "blocks fetched"] {
             assert!(range.coverage.contains_key(name), "{name} never happened: {:?}", range.coverage);
         }
@@ -135,18 +135,18 @@ fn run_with_broken_links(options: &Options) -> Report {
 /// The simulator's network never reports a broken connection by itself.
 #[test]
 fn a1_to_a15_hold_under_epaxos_when_connections_break() {
-    assert_whole("n = 3", &search(Some(3), seeds(12), &run_with_broken_links));
-    assert_whole("n = 5", &search(Some(5), seeds(6), &run_with_broken_links));
+    assert_no_violation("n = 3", &search(Some(3), seeds(12), &run_with_broken_links));
+    assert_no_violation("n = 5", &search(Some(5), seeds(6), &run_with_broken_links));
 }
 
 /// EPX-35: members agree on all blocks at every rate of interference. The rates here are independent of the
 /// real transfers. So agreement holds even if the footprint function is wrong.
 #[test]
 fn epx_35_members_agree_on_blocks_at_every_conflict_rate_even_with_wrong_footprints() {
-    assert_whole("0", &search(None, seeds(6), &run_on::<Meeting<0>>));
-    assert_whole("1 of 50", &search(None, seeds(6), &run_on::<Meeting<50>>));
-    assert_whole("1 of 3", &search(None, seeds(6), &run_on::<Meeting<3>>));
-    assert_whole("all", &search(None, seeds(6), &run_on::<Meeting<1>>));
+    assert_no_violation("0", &search(None, seeds(6), &run_on::<Meeting<0>>));
+    assert_no_violation("1 of 50", &search(None, seeds(6), &run_on::<Meeting<50>>));
+    assert_no_violation("1 of 3", &search(None, seeds(6), &run_on::<Meeting<3>>));
+    assert_no_violation("all", &search(None, seeds(6), &run_on::<Meeting<1>>));
 }
 
 /// Runs without faults for 200 blocks. Returns the percentage of payloads that committed after one exchange.

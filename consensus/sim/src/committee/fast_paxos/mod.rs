@@ -42,13 +42,13 @@ impl Simulated for FastPaxos {
         if sent.promised > kept.promised {
             return Some(format!("that it promised ballot {}", sent.promised));
         }
-        for (slot, said) in sent.voted.iter().filter(|(slot, _)| **slot > kept.certified) {
+        for (slot, sent_vote) in sent.voted.iter().filter(|(slot, _)| **slot > kept.certified) {
             let known = kept.voted.get(slot);
-            if !known.is_some_and(|known| known.round > said.round || known == said) {
-                return Some(format!("its vote {said:?}"));
+            if !known.is_some_and(|known| known.round > sent_vote.round || known == sent_vote) {
+                return Some(format!("its vote {sent_vote:?}"));
             }
-            if !self.stands_on_body(*said) {
-                return Some(format!("the body of {said:?}"));
+            if !self.stands_on_body(*sent_vote) {
+                return Some(format!("the body of {sent_vote:?}"));
             }
         }
         None
@@ -236,13 +236,13 @@ impl Judge<FastPaxos> for Observed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::committee::figures::undisturbed;
+    use crate::committee::figures::fault_free_world;
 
     /// A vote is durable, but has not left when the power is cut. After the start the member promises a higher ballot,
     /// and then repeats that vote. This breaks no promise, because its response to the ballot reports the vote.
     #[test]
     fn a10_a_vote_from_before_a_power_cut_may_be_sent_after_a_higher_promise() {
-        let mut world = undisturbed::<FastPaxos>(3);
+        let mut world = fault_free_world::<FastPaxos>(3);
         let vote = loop {
             let event = world.scheduler.take().expect("timers never end");
             world.handle(event);

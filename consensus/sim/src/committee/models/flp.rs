@@ -53,7 +53,7 @@ impl<C: Chain> World<C> {
         if self.delayed.is_none() {
             return false;
         }
-        self.follow_leaders();
+        self.delay_current_leader();
         let is_kept = self.could_decide(at, to, envelope);
         if is_kept && let Some(delayed) = &mut self.delayed {
             delayed.kept.push((at, to, Rc::clone(envelope)));
@@ -62,7 +62,7 @@ impl<C: Chain> World<C> {
     }
 
     /// Starts delaying the messages of a new leader, and releases the messages of the oldest delayed leader.
-    fn follow_leaders(&mut self) {
+    fn delay_current_leader(&mut self) {
         let machines = self.processes.iter().filter_map(|process| process.replica.as_ref());
         let begun = machines.filter_map(|replica| replica.protocol().foremost()).max();
         let (Some(delayed), Some((_, leader))) = (&mut self.delayed, begun) else { return };
@@ -72,7 +72,7 @@ impl<C: Chain> World<C> {
         delayed.leaders.push_back(leader);
         if delayed.leaders.len() > LEADERS {
             delayed.leaders.pop_front();
-            self.let_through();
+            self.release_obsolete_messages();
         }
     }
 
@@ -88,7 +88,7 @@ impl<C: Chain> World<C> {
     }
 
     /// Releases the held-back messages that have become obsolete, and so can no longer lead to a decision.
-    fn let_through(&mut self) {
+    fn release_obsolete_messages(&mut self) {
         let Some(delayed) = self.delayed.as_mut() else { return };
         let all = std::mem::take(&mut delayed.kept);
         let (kept, free): (Vec<_>, Vec<_>) =
@@ -107,7 +107,7 @@ impl<C: Chain> World<C> {
         let has_decided = self.processes.iter().any(|process| process.is_honest() && process.has_blocks());
         let Some(steps) = self.delayed.as_ref().map(|delayed| delayed.steps) else { return false };
         if steps < STEPS && !has_decided {
-            self.let_through();
+            self.release_obsolete_messages();
             return true;
         }
         if !has_decided {

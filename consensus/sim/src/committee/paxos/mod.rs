@@ -42,13 +42,13 @@ impl Simulated for Paxos {
             return Some(format!("that it promised ballot {}", sent.promised));
         }
         let open = sent.accepted.iter().filter(|(slot, _)| **slot > kept.certified);
-        for (slot, said) in open {
+        for (slot, sent_vote) in open {
             let known = kept.accepted.get(slot);
-            if !known.is_some_and(|known| known.ballot > said.ballot || known == said) {
-                return Some(format!("its acceptance of {said:?}"));
+            if !known.is_some_and(|known| known.ballot > sent_vote.ballot || known == sent_vote) {
+                return Some(format!("its acceptance of {sent_vote:?}"));
             }
-            if !self.stands_on_body(*said) {
-                return Some(format!("the body of {said:?}"));
+            if !self.stands_on_body(*sent_vote) {
+                return Some(format!("the body of {sent_vote:?}"));
             }
         }
         None

@@ -34,16 +34,16 @@ pub(super) struct Auditor {
 
 impl Auditor {
     /// Records the signed statements in a verified message, and checks them for conflicts with earlier ones.
-    pub(super) fn hear(&mut self, message: &Message, committee: &Committee) {
+    pub(super) fn record_message(&mut self, message: &Message, committee: &Committee) {
         match message {
             Message::PrePrepare { vote, .. } | Message::Prepare(vote) | Message::Commit(vote) => {
-                self.vote(*vote, committee);
+                self.record_vote(*vote, committee);
             }
-            Message::Attestation(attestation) => self.attestation(*attestation, committee),
-            Message::ViewChange(change) => self.change(change, committee),
+            Message::Attestation(attestation) => self.record_attestation(*attestation, committee),
+            Message::ViewChange(change) => self.record_view_change(change, committee),
             Message::NewView(new_view) => {
-                new_view.view_changes.iter().for_each(|change| self.change(change, committee));
-                new_view.pre_prepares.iter().for_each(|vote| self.vote(*vote, committee));
+                new_view.view_changes.iter().for_each(|change| self.record_view_change(change, committee));
+                new_view.pre_prepares.iter().for_each(|vote| self.record_vote(*vote, committee));
                 match self.beginnings.get(&new_view.view) {
                     Some(known) if known != new_view => {
                         let evidence = of_new_views(known, new_view, committee);
@@ -56,14 +56,14 @@ impl Auditor {
             Message::Decided(Decision { choice, commits }) => {
                 for (member, signature) in commits.iter() {
                     let vote = Vote { phase: Phase::Commit, choice: *choice, member, signature: *signature };
-                    self.vote(vote, committee);
+                    self.record_vote(vote, committee);
                 }
             }
             _ => {}
         }
     }
 
-    fn vote(&mut self, vote: Vote, committee: &Committee) {
+    fn record_vote(&mut self, vote: Vote, committee: &Committee) {
         let Choice { view, slot, .. } = vote.choice;
         let key = (vote.member, vote.phase, view, slot);
         match self.votes.get(&key) {
@@ -76,13 +76,13 @@ impl Auditor {
                 self.votes.insert(key, vote);
                 if vote.phase == Phase::Commit {
                     self.commits.entry(vote.member).or_default().push(vote);
-                    self.compare(vote.member, committee);
+                    self.check_view_changes_against_commits(vote.member, committee);
                 }
             }
         }
     }
 
-    fn attestation(&mut self, attestation: Attestation, committee: &Committee) {
+    fn record_attestation(&mut self, attestation: Attestation, committee: &Committee) {
         let key = (attestation.member, attestation.statement.position.slot);
         let known = *self.attestations.entry(key).or_insert(attestation);
         if known.statement != attestation.statement {
@@ -91,13 +91,13 @@ impl Auditor {
         }
     }
 
-    fn change(&mut self, change: &ViewChange, committee: &Committee) {
+    fn record_view_change(&mut self, change: &ViewChange, committee: &Committee) {
         for Prepared { pre_prepare, prepares } in &change.content.prepared {
-            self.vote(*pre_prepare, committee);
+            self.record_vote(*pre_prepare, committee);
             for (member, signature) in prepares.iter() {
                 let phase = Phase::Prepare;
                 let choice = pre_prepare.choice;
-                self.vote(Vote { phase, choice, member, signature: *signature }, committee);
+                self.record_vote(Vote { phase, choice, member, signature: *signature }, committee);
             }
         }
         let key = (change.member, change.view());
@@ -109,13 +109,13 @@ impl Auditor {
             Some(_) => {}
             None => {
                 self.changes.insert(key, change.clone());
-                self.compare(change.member, committee);
+                self.check_view_changes_against_commits(change.member, committee);
             }
         }
     }
 
     /// Checks whether any VIEW-CHANGE of a member omits a proposal for which that member sent COMMIT.
-    fn compare(&mut self, member: MemberIndex, committee: &Committee) {
+    fn check_view_changes_against_commits(&mut self, member: MemberIndex, committee: &Committee) {
         let commits = self.commits.get(&member).into_iter().flatten();
         let found = commits
             .flat_map(|commit| {

@@ -79,13 +79,15 @@ impl Liar {
                 return Vec::new();
             }
             Some(Fault::Silence) if self.strategy.is_on_side(to) => return Vec::new(),
-            Some(Fault::Equivocate) if self.strategy.is_on_side(to) => message = self.double(message),
+            Some(Fault::Equivocate) if self.strategy.is_on_side(to) => {
+                message = self.conflicting_message(message)
+            }
             Some(Fault::WithholdBody) => match &mut message {
                 Message::PrePrepare { body, .. } => *body = None,
                 Message::Body(_) => return Vec::new(),
                 _ => {}
             },
-            Some(Fault::BadCertificate) => message = self.spoil_certificate(message, random),
+            Some(Fault::BadCertificate) => message = self.corrupt_certificate(message, random),
             Some(Fault::Mutation) if random.chance(300_000) => message = self.mutate(message, random),
             Some(Fault::Impersonation) => message = impersonate(message, to),
             Some(Fault::StaleReplay) if random.chance(200_000) => {
@@ -99,7 +101,7 @@ impl Liar {
 
     /// Returns the conflicting version of a message, for the victims of equivocation: an alternative payload
     /// for the same slot, or a vote for that payload.
-    fn double(&mut self, message: Message) -> Message {
+    fn conflicting_message(&mut self, message: Message) -> Message {
         match message {
             Message::PrePrepare { vote, body: Some(body) } => {
                 let other = (self.another)(&body);
@@ -107,8 +109,8 @@ impl Liar {
                 let choice = Choice { digest: Some(other.digest()), ..vote.choice };
                 Message::PrePrepare { vote: self.vote(Phase::PrePrepare, choice), body: Some(other) }
             }
-            Message::Prepare(vote) => Message::Prepare(self.double_vote(vote)),
-            Message::Commit(vote) => Message::Commit(self.double_vote(vote)),
+            Message::Prepare(vote) => Message::Prepare(self.conflicting_vote(vote)),
+            Message::Commit(vote) => Message::Commit(self.conflicting_vote(vote)),
             Message::Attestation(known) => {
                 let mut statement = known.statement;
                 statement.block_hash.0.0[0] ^= 1;
@@ -118,7 +120,7 @@ impl Liar {
         }
     }
 
-    fn double_vote(&self, vote: Vote) -> Vote {
+    fn conflicting_vote(&self, vote: Vote) -> Vote {
         let double = vote.choice.digest.and_then(|digest| self.doubles.get(&digest)).copied();
         match double {
             Some(digest) => self.vote(vote.phase, Choice { digest: Some(digest), ..vote.choice }),
@@ -167,9 +169,9 @@ impl Liar {
 
     /// Corrupts an outgoing message: damages the signatures in a certificate (S-B5), or falsifies the content
     /// of a VIEW-CHANGE or NEW-VIEW (PBFT-8).
-    fn spoil_certificate(&self, message: Message, random: &mut Random) -> Message {
+    fn corrupt_certificate(&self, message: Message, random: &mut Random) -> Message {
         match message {
-            Message::ViewChange(change) => Message::ViewChange(self.spoil_change(change, random)),
+            Message::ViewChange(change) => Message::ViewChange(self.corrupt_view_change(change, random)),
             Message::NewView(new_view) => Message::NewView(self.spoil_new_view(new_view, random)),
             Message::Decided(mut decision) => {
                 decision.commits = spoil_signatures(&decision.commits, random);
@@ -186,7 +188,7 @@ impl Liar {
         }
     }
 
-    fn spoil_change(&self, change: ViewChange, random: &mut Random) -> ViewChange {
+    fn corrupt_view_change(&self, change: ViewChange, random: &mut Random) -> ViewChange {
         let mut content = change.content;
         match random.below(4) {
             // Omits the prepared certificates.

@@ -46,20 +46,20 @@ impl Simulated for Pbft {
 
     fn lost_promise(&self, sent: &Sent) -> Option<String> {
         let kept = self.promises();
-        let stands = |known: Option<&Choice>, said: &Choice| {
-            known.is_some_and(|known| known.view > said.view || known == said)
+        let stands = |known: Option<&Choice>, sent_choice: &Choice| {
+            known.is_some_and(|known| known.view > sent_choice.view || known == sent_choice)
         };
-        for (slot, said) in sent.accepted.iter().filter(|(slot, _)| **slot > kept.settled) {
-            if !stands(kept.accepted.get(slot), said) {
-                return Some(format!("its vote for {said:?}"));
+        for (slot, sent_choice) in sent.accepted.iter().filter(|(slot, _)| **slot > kept.settled) {
+            if !stands(kept.accepted.get(slot), sent_choice) {
+                return Some(format!("its vote for {sent_choice:?}"));
             }
-            if !self.has_body(*said) {
-                return Some(format!("the body of {said:?}"));
+            if !self.has_body(*sent_choice) {
+                return Some(format!("the body of {sent_choice:?}"));
             }
         }
-        for (slot, said) in sent.committed.iter().filter(|(slot, _)| **slot > kept.settled) {
-            if !stands(kept.prepared.get(slot), said) {
-                return Some(format!("its commit to {said:?}"));
+        for (slot, sent_choice) in sent.committed.iter().filter(|(slot, _)| **slot > kept.settled) {
+            if !stands(kept.prepared.get(slot), sent_choice) {
+                return Some(format!("its commit to {sent_choice:?}"));
             }
         }
         (sent.view > kept.view).then(|| format!("that it had gone on to view {}", sent.view))
@@ -152,7 +152,7 @@ impl Judge<Pbft> for Observed {
     }
 
     fn heard(&mut self, message: &Message, committee: &Committee) -> Broken {
-        self.auditor.hear(message, committee);
+        self.auditor.record_message(message, committee);
         if let Message::NewView(new_view) = message { check_beginning(new_view) } else { Vec::new() }
     }
 

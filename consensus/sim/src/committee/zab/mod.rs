@@ -60,12 +60,12 @@ impl Simulated for Zab {
             return None;
         }
         let open = sent.acked.values().filter(|entry| entry.slot > kept.base.slot);
-        for said in open {
-            if !kept.log.contains(said) {
-                return Some(format!("that it acknowledged {said:?}"));
+        for acknowledged in open {
+            if !kept.log.contains(acknowledged) {
+                return Some(format!("that it acknowledged {acknowledged:?}"));
             }
-            if !self.stands_on_body(said) {
-                return Some(format!("the body of {said:?}"));
+            if !self.stands_on_body(acknowledged) {
+                return Some(format!("the body of {acknowledged:?}"));
             }
         }
         None
@@ -165,10 +165,10 @@ impl Observed {
         let earlier = self.committed.iter().filter(|(slot, (of, _))| *of < epoch && **slot > from);
         let lacks = |entry: &Entry| !entries.contains(entry);
         let lost = earlier.map(|(_, (_, entry))| entry).find(|entry| lacks(entry));
-        let told = |entry: &Entry| {
+        let violation = |entry: &Entry| {
             ("A1", format!("the history of epoch {epoch} lacks {entry:?}, which is committed"))
         };
-        lost.map(told).into_iter().collect()
+        lost.map(violation).into_iter().collect()
     }
 }
 

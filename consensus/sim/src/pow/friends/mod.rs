@@ -87,14 +87,14 @@ fn run(seed: u64) -> Findings {
         is_mining: false,
     };
     for meeting in &plan.meetings {
-        world.meet(meeting);
+        world.run_meeting(meeting);
     }
     world.observer.into_findings()
 }
 
 impl World {
     /// Runs one meeting, from the pause before it until the last friend has switched off.
-    fn meet(&mut self, meeting: &Meeting) {
+    fn run_meeting(&mut self, meeting: &Meeting) {
         self.pass_seconds(meeting.pause_seconds);
         self.scheduler.schedule(self.scheduler.now(), Event::Audit);
         self.blocks.large_blocks_left = meeting.large_blocks;
@@ -106,7 +106,7 @@ impl World {
         }
         self.pass_seconds(meeting.seconds);
         if meeting.split_seconds > 0 {
-            self.split(meeting.split_seconds);
+            self.partition_for(meeting.split_seconds);
         }
 
         self.is_mining = false;
@@ -125,10 +125,10 @@ impl World {
     }
 
     /// Divides the friends into two groups that cannot reach each other for a while.
-    fn split(&mut self, seconds: u64) {
+    fn partition_for(&mut self, seconds: u64) {
         let present = self.online();
         let (left, right) = present.split_at(present.len() / 2);
-        let pairs = || left.iter().flat_map(|one| right.iter().map(move |other| (*one, *other)));
+        let pairs = || left.iter().flat_map(|friend| right.iter().map(move |other| (*friend, *other)));
         for (one, other) in pairs() {
             self.disconnect(one, other);
         }

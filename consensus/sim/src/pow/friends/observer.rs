@@ -196,7 +196,7 @@ impl World {
     /// Returns the total size of the blocks up to `tip` that are not on the friend's chain.
     fn missing_bytes(&self, friend: usize, tip: BlockHash) -> u64 {
         let facts = &self.blocks.facts;
-        let fork = facts.common(self.friends[friend].tip(), tip);
+        let fork = facts.common_ancestor(self.friends[friend].tip(), tip);
         let branch = std::iter::successors(Some(tip), |hash| Some(facts.parent(*hash)));
         let blocks = branch.take_while(|hash| *hash != fork).filter_map(|hash| self.blocks.bytes(hash));
         blocks.map(|bytes| bytes.len() as u64).sum()

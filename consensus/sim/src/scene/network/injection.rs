@@ -28,7 +28,7 @@ impl<H: Host> Network<H> {
         if self.flights.len() >= DUPLICATE_LIMIT {
             return Err(format!("no message can be duplicated while {DUPLICATE_LIMIT} or more are waiting"));
         }
-        for index in self.chosen(filter)? {
+        for index in self.selected_flights(filter)? {
             let InFlight { from, to, ref message, .. } = self.flights[index];
             log.note(Kind::Act, from, format!("has a message to {to} duplicated by the network"));
             let copy = self.new_flight(from, to, message.clone(), log);
@@ -38,7 +38,7 @@ impl<H: Host> Network<H> {
     }
 
     pub(super) fn tamper(&mut self, filter: &MessageFilter, log: &mut Log) -> Result<(), String> {
-        for flight in self.take_flights(&self.chosen(filter)?) {
+        for flight in self.take_flights(&self.selected_flights(filter)?) {
             let message = H::tampered(&flight.message, &mut self.names)
                 .ok_or_else(|| format!("{} contains no mined block with a payment", flight.text))?;
             flight.mark(Kind::Lose, log);

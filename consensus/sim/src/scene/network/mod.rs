@@ -158,7 +158,7 @@ impl<H: Host + 'static> Network<H> {
             lost_repeats: Lost::Needless,
         };
         (0..count).for_each(|at| network.start(at, log));
-        network.settle(log)?;
+        network.process_queued_inputs(log)?;
         Ok(Box::new(network))
     }
 }
@@ -204,7 +204,7 @@ impl<H: Host> Network<H> {
 
     /// Processes all queued inputs, and the housekeeping messages that they cause, until the members are
     /// idle.
-    pub(super) fn settle(&mut self, log: &mut Log) -> Result<(), String> {
+    pub(super) fn process_queued_inputs(&mut self, log: &mut Log) -> Result<(), String> {
         for _ in 0..INPUTS {
             log.spend_work(1)?;
             match self.work.pop_front() {
@@ -248,8 +248,8 @@ impl<H: Host> Network<H> {
         let before = replica.status();
         replica.step(input, self.now, wall);
         let after = replica.status();
-        if leads(&before) != leads(&after) {
-            log.note(Kind::Know, at, if leads(&after) { "leads now" } else { "leads no more" });
+        if is_active_leader(&before) != is_active_leader(&after) {
+            log.note(Kind::Know, at, if is_active_leader(&after) { "leads now" } else { "leads no more" });
         }
         self.carry_out(at, log);
         H::TELLS_WAITS && before.waits_for != after.waits_for
@@ -273,9 +273,9 @@ impl<H: Host> Network<H> {
         let effects: Vec<_> = std::iter::from_fn(|| replica.next_effect()).collect();
         for effect in effects {
             match effect {
-                Effect::Send { to, message } => self.say(at, to.0 as usize, message, log),
+                Effect::Send { to, message } => self.send_from_replica(at, to.0 as usize, message, log),
                 Effect::Broadcast(message) => {
-                    (0..self.count()).for_each(|to| self.say(at, to, message.clone(), log));
+                    (0..self.count()).for_each(|to| self.send_from_replica(at, to, message.clone(), log));
                 }
                 Effect::Accuse { peer, fault } => {
                     log.note(Kind::Object, at, format!("accuses {peer}: it {fault}"));
@@ -285,7 +285,7 @@ impl<H: Host> Network<H> {
         }
     }
 
-    fn say(&mut self, from: usize, to: usize, message: MessageOf<H>, log: &mut Log) {
+    fn send_from_replica(&mut self, from: usize, to: usize, message: MessageOf<H>, log: &mut Log) {
         self.host.overhear(&message);
         if !self.host.lies(from) {
             let words = message.words(&mut self.names);
@@ -367,10 +367,11 @@ impl<H: Host> Network<H> {
 
 /// Returns true if the replica reports that it is the leader, and that its view or ballot is established
 /// rather than still being set up.
-fn leads(status: &Status) -> bool {
+fn is_active_leader(status: &Status) -> bool {
     let facts = &status.facts;
-    let says = |names: [&str; 2], value| facts.iter().any(|(name, is)| names.contains(name) && is == value);
-    says(["is_leader", "is_primary"], "true") && !says(["view_active", "ballot_active"], "false")
+    let has_fact =
+        |names: [&str; 2], value| facts.iter().any(|(name, is)| names.contains(name) && is == value);
+    has_fact(["is_leader", "is_primary"], "true") && !has_fact(["view_active", "ballot_active"], "false")
 }
 
 impl<M> InFlight<M> {

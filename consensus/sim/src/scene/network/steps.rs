@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use synod_consensus_core::{Input, Peer};
 
-use super::{Host, INPUTS, InFlight, Lost, Member, MessageOf, Network, Work, leads, possible};
+use super::{Host, INPUTS, InFlight, Lost, Member, MessageOf, Network, Work, is_active_leader, possible};
 use crate::journal::ModelJournal;
 use crate::scene::decisions::HeldDecisions;
 use crate::scene::filter::{MessageFilter, WaitingMessage};
@@ -21,7 +21,7 @@ const WAIT_LIMIT: u64 = 30;
 impl<H: Host> Network<H> {
     /// Returns the indexes of the in-flight messages that a script line selects. Delayed messages are
     /// selected only if the line names them explicitly.
-    pub(super) fn chosen(&self, filter: &MessageFilter) -> Result<Vec<usize>, String> {
+    pub(super) fn selected_flights(&self, filter: &MessageFilter) -> Result<Vec<usize>, String> {
         let chosen = filter.select(&self.waiting());
         if chosen.is_empty() {
             return Err("no such message is on its way".to_owned());
@@ -45,17 +45,17 @@ impl<H: Host> Network<H> {
     ) -> Result<(), String> {
         let receivers: BTreeSet<usize> = flights.iter().map(|flight| flight.to).collect();
         self.work.extend(flights.into_iter().map(Work::Deliver));
-        self.settle(log)?;
+        self.process_queued_inputs(log)?;
         for at in receivers {
             if log.events().iter().all(|event| event.member != at || event.kind == Kind::Receive) {
-                self.tell_wait(at, log);
+                self.log_wait_reason(at, log);
             }
         }
         Ok(())
     }
 
     /// Adds a line to the scenario's output that says what idle validator `at` is waiting for.
-    fn tell_wait(&self, at: usize, log: &mut Log) {
+    fn log_wait_reason(&self, at: usize, log: &mut Log) {
         if let Some(cause) = self.waits_for(at)
             && !self.host.lies(at)
         {
@@ -90,7 +90,7 @@ impl<H: Host> Network<H> {
             };
             self.now = self.now.max(due);
             self.feed(at, Input::Wake);
-            self.settle(log)?;
+            self.process_queued_inputs(log)?;
             self.has_news |= log.events().iter().any(|event| event.kind == Kind::Decide);
             if self.has_news {
                 end = self.now;
@@ -101,7 +101,7 @@ impl<H: Host> Network<H> {
         }
         for at in members.iter().copied() {
             log.note(Kind::Know, at, format!("has nothing new to send, even after {WAIT_LIMIT} seconds"));
-            self.tell_wait(at, log);
+            self.log_wait_reason(at, log);
         }
         Ok(())
     }
@@ -137,14 +137,14 @@ impl<H: Host> Network<H> {
         if self.members[at].running.is_some() {
             self.check_running(&[at])?;
             self.crash(at, log);
-            self.settle(log)?;
+            self.process_queued_inputs(log)?;
         }
         log.note(Kind::Act, at, "loses its disk, and starts again with an empty one");
         self.members[at].journal = ModelJournal::default();
         self.members[at].facts.clear();
         self.host.wipe(at);
         self.start(at, log);
-        self.settle(log)
+        self.process_queued_inputs(log)
     }
 
     fn cut(&mut self, Links { side, others }: &Links, log: &mut Log) {
@@ -160,13 +160,13 @@ impl<H: Host> Network<H> {
     }
 
     fn heal(&mut self, links: Option<&Links>, log: &mut Log) -> Result<(), String> {
-        let is_named = |(one, other): &(usize, usize)| links.is_none_or(|links| links.connect(*one, *other));
+        let is_named = |(from, to): &(usize, usize)| links.is_none_or(|links| links.connect(*from, *to));
         let healed: Vec<(usize, usize)> = self.cuts.iter().copied().filter(is_named).collect();
         if healed.is_empty() {
             return Err("no such link is cut".to_owned());
         }
         self.cuts.retain(|link| !is_named(link));
-        for own_links in healed.chunk_by(|one, next| one.0 == next.0) {
+        for own_links in healed.chunk_by(|link, next| link.0 == next.0) {
             let at = own_links[0].0;
             if links.is_some() {
                 log.note(
@@ -200,19 +200,19 @@ impl<H: Host> Stage for Network<H> {
         self.has_news = false;
         self.lost_repeats = Lost::Needless;
         match action {
-            Move::Deliver(filter) => self.deliver(&self.chosen(filter)?, log)?,
+            Move::Deliver(filter) => self.deliver(&self.selected_flights(filter)?, log)?,
             Move::Run => {
                 let free = (0..self.flights.len()).filter(|at| !self.flights[*at].is_delayed);
                 self.deliver(&free.collect::<Vec<_>>(), log)?;
                 return Ok(self.flights.iter().any(|flight| !flight.is_delayed));
             }
             Move::Drop(filter) => {
-                for flight in self.take_flights(&self.chosen(filter)?) {
+                for flight in self.take_flights(&self.selected_flights(filter)?) {
                     flight.mark(Kind::Lose, log);
                 }
             }
             Move::Delay(filter) => {
-                for at in self.chosen(filter)? {
+                for at in self.selected_flights(filter)? {
                     self.flights[at].is_delayed = true;
                     self.flights[at].mark(Kind::Delay, log);
                 }
@@ -232,7 +232,7 @@ impl<H: Host> Stage for Network<H> {
             Move::Heal(links) => self.heal(links.as_ref(), log)?,
             _ => H::perform(self, action, log)?,
         }
-        self.settle(log).map(|()| false)
+        self.process_queued_inputs(log).map(|()| false)
     }
 
     fn moves(&mut self) -> Vec<Move> {
@@ -278,8 +278,10 @@ impl<H: Host> Stage for Network<H> {
             let mut state = State { facts: facts.collect(), ..State::default() };
             state.facts.extend(self.waits_for(at).map(|cause| ("waits for".to_owned(), cause)));
             state.decided = Some(self.host.decisions(at).iter().map(ToString::to_string).collect());
-            state.role =
-                member.running.as_ref().map_or("down", |it| if leads(&it.0.status()) { "leads" } else { "" });
+            state.role = member
+                .running
+                .as_ref()
+                .map_or("down", |it| if is_active_leader(&it.0.status()) { "leads" } else { "" });
             if self.host.lies(at) {
                 let role = if member.running.is_some() { "lies" } else { "down" };
                 state = State { role, ..State::default() };

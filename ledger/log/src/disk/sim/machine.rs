@@ -112,7 +112,7 @@ impl Machine {
     }
 
     pub(super) fn create(&mut self, name: &str) -> Result<(u64, u64), DiskError> {
-        self.begin()?;
+        self.begin_mutation()?;
         if self.names.contains_key(name) {
             return Err(DiskError::AlreadyExists { name: name.to_owned() });
         }
@@ -124,14 +124,14 @@ impl Machine {
     }
 
     pub(super) fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
-        self.begin()?;
+        self.begin_mutation()?;
         let id = *self.names.get(from).ok_or_else(|| DiskError::NotFound { name: from.to_owned() })?;
         self.change_name(NameChange::Rename { from: from.to_owned(), to: to.to_owned(), id });
         Ok(())
     }
 
     pub(super) fn rename_folder(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
-        self.begin()?;
+        self.begin_mutation()?;
         if !self.names.keys().any(|name| name.starts_with(from)) {
             return Err(DiskError::NotFound { name: from.to_owned() });
         }
@@ -144,7 +144,7 @@ impl Machine {
     }
 
     pub(super) fn remove(&mut self, name: &str) -> Result<(), DiskError> {
-        self.begin()?;
+        self.begin_mutation()?;
         if !self.names.contains_key(name) {
             return Err(DiskError::NotFound { name: name.to_owned() });
         }
@@ -153,7 +153,7 @@ impl Machine {
     }
 
     pub(super) fn sync_folder(&mut self, folder: &str) -> Result<(), DiskError> {
-        self.begin()?;
+        self.begin_mutation()?;
         let (synced, others) = std::mem::take(&mut self.name_changes)
             .into_iter()
             .partition::<Vec<_>, _>(|change| change.folder() == folder);
@@ -185,10 +185,10 @@ impl Machine {
     }
 
     pub(super) fn write(&mut self, id: u64, name: &str, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
-        self.begin()?;
+        self.begin_mutation()?;
         self.writes += 1;
         let failed = self.faults.failing_writes.contains(&self.writes)
-            || self.strikes(self.faults.write_failures_per_million);
+            || self.fault_occurs(self.faults.write_failures_per_million);
         let full = self.faults.short_writes.contains(&self.writes) || !self.fits(id, offset, bytes.len());
         let kept = if failed || full { self.choices.below(bytes.len() as u64) as usize } else { bytes.len() };
         if kept > 0 && (!full || self.fits(id, offset, kept)) {
@@ -204,7 +204,7 @@ impl Machine {
     }
 
     pub(super) fn sync_data(&mut self, id: u64, name: &str) -> Result<(), DiskError> {
-        self.begin()?;
+        self.begin_mutation()?;
         let failed = self.sync_fails();
         let Some(file) = self.files.get_mut(&id) else { return Ok(()) };
         for write in std::mem::take(&mut file.unsynced) {
@@ -277,7 +277,7 @@ impl Machine {
 
     /// Counts an operation that modifies the disk, and cuts the power if the configured crash point has been
     /// reached.
-    fn begin(&mut self) -> Result<(), DiskError> {
+    fn begin_mutation(&mut self) -> Result<(), DiskError> {
         if self.faults.power_off_after.is_some_and(|last| self.operations >= last) {
             self.powered = false;
         }
@@ -288,10 +288,11 @@ impl Machine {
 
     fn sync_fails(&mut self) -> bool {
         self.syncs += 1;
-        self.faults.failing_syncs.contains(&self.syncs) || self.strikes(self.faults.sync_failures_per_million)
+        self.faults.failing_syncs.contains(&self.syncs)
+            || self.fault_occurs(self.faults.sync_failures_per_million)
     }
 
-    fn strikes(&mut self, per_million: u64) -> bool {
+    fn fault_occurs(&mut self, per_million: u64) -> bool {
         // A disabled fault draws no random number, so that it does not affect the random sequence of other
         // faults.
         per_million > 0 && self.choices.below(1_000_000) < per_million

@@ -92,13 +92,14 @@ pub trait Workload {
 /// Cuts the power at every operation of a workload, which must have more than `operations`.
 pub fn crash_everywhere<W: Workload>(seed: u64, operations: u64) {
     let cuts = [PowerCut::LoseUnsynced, PowerCut::KeepUnsynced, PowerCut::Tear];
-    let points = (0..).find(|crash| cuts.map(|cut| life::<W>(seed, *crash, cut)) == [true; 3]).unwrap();
+    let points =
+        (0..).find(|crash| cuts.map(|cut| run_with_crash::<W>(seed, *crash, cut)) == [true; 3]).unwrap();
     assert!(points > operations, "the workload is too small to mean anything: {points} operations");
 }
 
 /// Works until the power fails at operation `crash`, dies again somewhere in the recovery, recovers, works on.
 /// True when the work survived, so that there is no later crash point.
-fn life<W: Workload>(seed: u64, crash: u64, cut: PowerCut) -> bool {
+fn run_with_crash<W: Workload>(seed: u64, crash: u64, cut: PowerCut) -> bool {
     let disk = SimDisk::new(seed);
     let mut world = W::new(disk.clone());
     let mut choices = Choices::new(seed);
