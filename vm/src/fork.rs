@@ -120,7 +120,10 @@ impl Fork {
     /// delegation.
     #[inline]
     pub fn delegate(&self, code: &[u8]) -> Option<Address> {
-        let address = code.strip_prefix(&DELEGATION_PREFIX).filter(|_| self.has_delegation)?;
+        if !self.has_delegation {
+            return None;
+        }
+        let address = code.strip_prefix(&DELEGATION_PREFIX)?;
         Address::try_from(address).ok()
     }
 }

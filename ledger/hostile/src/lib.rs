@@ -248,9 +248,10 @@ impl Decoder {
         let mut accepted = 0_u64;
         let mut slowest = Duration::ZERO;
         for number in 0..inputs {
-            let input = match self.is_text {
-                true => mutator.text(&self.samples).into_bytes(),
-                false => mutator.bytes(&self.samples),
+            let input = if self.is_text {
+                mutator.text(&self.samples).into_bytes()
+            } else {
+                mutator.bytes(&self.samples)
             };
             let (written, taken) = self.timed_round_trip(&input);
             slowest = slowest.max(taken);

@@ -199,13 +199,15 @@ impl<D: Disk> FrameLog<D> {
     pub fn repair(&mut self, number: FrameNumber, payload: &[u8]) -> Result<(), LogError> {
         self.check_running()?;
         let place = find(&self.index, number, self.durable())?;
-        let previous = match number == self.floor() {
-            true => self.marker.floor_previous,
-            false => self.header_of(FrameNumber(number.0 - 1))?.hash,
+        let previous = if number == self.floor() {
+            self.marker.floor_previous
+        } else {
+            self.header_of(FrameNumber(number.0 - 1))?.hash
         };
-        let expected = match number == self.durable().through {
-            true => self.previous,
-            false => self.header_of(number.next())?.previous,
+        let expected = if number == self.durable().through {
+            self.previous
+        } else {
+            self.header_of(number.next())?.previous
         };
         let segment = open_segment(&self.disk, place.segment)?;
         let header = FrameHeader::new(number, segment.header.salt, previous, payload);

@@ -98,7 +98,10 @@ fn contract_transaction(
         let known = contracts.len() as u64;
         (known > 0).then(|| contracts[(random.next_u64() % known) as usize])
     };
-    let called = pick(random).filter(|_| !random.next_u64().is_multiple_of(3));
+    let mut called = pick(random);
+    if called.is_some() && random.next_u64().is_multiple_of(3) {
+        called = None;
+    }
     let data: Bytes = match called {
         None if random.next_u64().is_multiple_of(8) => Bytes::from_static(&[0x5b, 0xfe, 0x00]),
         None => deploying(&programs::ALL[random.next_u64() as usize % programs::ALL.len()].code()),

@@ -425,8 +425,10 @@ impl SignedChange {
         let mut least = 0;
         for (index, approval) in self.approvals.iter().enumerate() {
             let place = usize::from(approval.member);
-            let member = current.members.get(place).filter(|_| place >= least);
-            let member = member.ok_or(ChangeError::Approval(index))?;
+            if place < least {
+                return Err(ChangeError::Approval(index));
+            }
+            let member = current.members.get(place).ok_or(ChangeError::Approval(index))?;
             if !signature::verify(&member.key, &signed, &approval.signature) {
                 return Err(ChangeError::BadSignature(approval.member));
             }
@@ -454,10 +456,8 @@ impl SignedChange {
         let is_newer = self.change.epoch == current.epoch
             && *ordering != current.ordering
             && !Ordering::is_of_first_release(ordering);
-        self.validate(current, genesis, base).map_err(|error| match is_newer {
-            true => ChangeError::Ordering(ordering.clone()),
-            false => error,
-        })
+        self.validate(current, genesis, base)
+            .map_err(|error| if is_newer { ChangeError::Ordering(ordering.clone()) } else { error })
     }
 
     /// Detects a quorum-approved change that names a consensus protocol or chain rule unknown to this

@@ -49,7 +49,9 @@ impl Tracer for TransferTracer {
     }
 
     fn leave(&mut self, end: &CallEnd<'_>) {
-        if let Some(start) = self.starts.pop().filter(|_| end.status != Status::Success) {
+        if let Some(start) = self.starts.pop()
+            && end.status != Status::Success
+        {
             self.logs.truncate(start);
         }
     }

@@ -32,7 +32,11 @@ pub(super) fn replay<D: Disk>(
             lowest = lowest.min(to.height.0 + 1);
         }
     })?;
-    older.into_iter().filter(|_| lowest < first).for_each(|older| older.record_rewound(lowest..first));
+    if let Some(older) = older
+        && lowest < first
+    {
+        older.record_rewound(lowest..first);
+    }
     Ok(())
 }
 
@@ -141,7 +145,8 @@ impl<D: Disk> BlockLog<D> {
     /// Returns the reader of the sealed log segments if the block at `height` is too old to be in the
     /// in-memory index. Otherwise returns `None`.
     pub(super) fn older_for(&self, height: Height) -> Option<&Older<D>> {
-        self.older().filter(|_| height.0 < self.view.index().first_height())
+        let older = self.older()?;
+        if height.0 < self.view.index().first_height() { Some(older) } else { None }
     }
 }
 
@@ -202,7 +207,7 @@ impl<D: Disk> ReadOnlyBlocks<D> {
     /// Returns the range of heights whose blocks are stored.
     pub fn heights(&self) -> std::ops::Range<Height> {
         let index = self.view.index();
-        let older = self.older.first().filter(|_| self.view.restarted().is_none());
+        let older = if self.view.restarted().is_none() { self.older.first() } else { None };
         Height(older.map_or(u64::MAX, |first| first.low).min(index.first_height()))
             ..Height(index.next_height())
     }

@@ -124,6 +124,9 @@ pub(super) mod allocation {
     /// empty string as 0.
     fn wei(text: &str) -> Option<U256> {
         let has_digit = text.bytes().any(|byte| byte.is_ascii_digit());
-        U256::from_str_radix(text, 10).ok().filter(|_| has_digit)
+        if !has_digit {
+            return None;
+        }
+        U256::from_str_radix(text, 10).ok()
     }
 }

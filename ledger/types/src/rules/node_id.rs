@@ -31,7 +31,10 @@ impl FromStr for NodeId {
     fn from_str(text: &str) -> Result<Self, NodeIdError> {
         let mut bytes = [0; 38];
         let is_whole = text.len() == 52 && bs58::decode(text).onto(&mut bytes) == Ok(38);
-        let key = bytes.strip_prefix(&PREFIX).filter(|_| is_whole);
+        if !is_whole {
+            return Err(NodeIdError);
+        }
+        let key = bytes.strip_prefix(&PREFIX);
         key.and_then(|key| key.try_into().ok()).map(Self).ok_or(NodeIdError)
     }
 }

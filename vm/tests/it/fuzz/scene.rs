@@ -92,7 +92,7 @@ impl Scene {
             chain_id: 1_337,
             blob_base_fee: U256::from(1),
             fork: self.fork,
-            transaction_gas_cap: Some(10_025_000).filter(|_| self.fork == ForkName::Osaka),
+            transaction_gas_cap: if self.fork == ForkName::Osaka { Some(10_025_000) } else { None },
             free: false,
             code_bytes: None,
         }

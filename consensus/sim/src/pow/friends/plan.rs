@@ -79,9 +79,10 @@ impl Plan {
         let difficulty = founder * u64::from(SPACING_SECONDS) / 1_000;
         let bits = bits_of(difficulty);
         let is_new_network = random.chance(500_000);
-        let defaults = match is_new_network {
-            true => Parameters::of_new_network(Ordering::Pow, bits),
-            false => Parameters { monotonic_time: true, ..Parameters::testnet(bits) },
+        let defaults = if is_new_network {
+            Parameters::of_new_network(Ordering::Pow, bits)
+        } else {
+            Parameters { monotonic_time: true, ..Parameters::testnet(bits) }
         };
         let parameters = Parameters {
             limit_bits: bits_of((difficulty / 1_024).max(2)),
@@ -115,9 +116,10 @@ impl Machine {
 
 impl Meeting {
     fn draw(friends: usize, random: &mut Random) -> Self {
-        let pause_seconds = match random.chance(500_000) {
-            true => random.between(9 * HOUR, 20 * HOUR),
-            false => random.between(WEEK, 3 * WEEK),
+        let pause_seconds = if random.chance(500_000) {
+            random.between(9 * HOUR, 20 * HOUR)
+        } else {
+            random.between(WEEK, 3 * WEEK)
         };
         let mut absent: Vec<usize> = (0..friends).collect();
         let mut arrivals = Vec::new();
