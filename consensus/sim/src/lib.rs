@@ -31,9 +31,9 @@
 //! A run is flagged as too short to be meaningful unless it has enough blocks and a reorganisation or, under
 //! a committee, a leader change.
 
+mod adjust_options;
 pub mod choices;
 pub mod committee;
-mod fitting;
 pub mod generals;
 pub mod journal;
 pub mod ledger;

@@ -14,7 +14,9 @@
 #![allow(clippy::print_stdout, reason = "tests read the figures")]
 
 #[doc(hidden)]
-pub mod apart;
+pub mod victim_process;
+#[doc(hidden)]
+pub use victim_process as apart;
 
 use std::io::Write;
 use std::time::{Duration, Instant};

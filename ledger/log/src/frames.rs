@@ -10,9 +10,9 @@ use std::sync::Arc;
 use synod_types::B256;
 
 use super::error::LogError;
+use super::frame_index::{Found, FrameIndex, FrameLocation};
 use super::layout::{FRAME_HEADER, FRAMES_START, FrameHeader, frame_space};
 use super::marker::Marker;
-use super::place::{Found, FrameIndex, FrameLocation};
 use super::sealed::{Boundary, SealedSegments};
 use super::segment::{Preparation, Segment, new_segment_bytes, open_segment, segment_name};
 use super::{Durable, FrameNumber, LogOptions};

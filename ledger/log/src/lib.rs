@@ -27,8 +27,9 @@ pub mod bench;
 pub mod blocks;
 mod deprecated;
 pub mod disk;
-mod divide;
 mod error;
+mod frame_boundaries;
+mod frame_index;
 mod frames;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
@@ -37,7 +38,6 @@ pub mod journal;
 mod layout;
 mod marker;
 mod open;
-mod place;
 mod reading;
 mod repair;
 mod scan;

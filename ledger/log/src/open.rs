@@ -10,10 +10,10 @@
 //! - It removes any preallocated segment without frames, because the file's name may not be durable.
 
 use super::error::LogError;
+use super::frame_index::FrameLocation;
 use super::frames::{FrameLog, fill_frame, read_frame, remove_segments};
 use super::layout::{FRAMES_START, FrameHeader, SegmentHeader};
 use super::marker::Marker;
-use super::place::FrameLocation;
 use super::repair::DamagedLog;
 use super::scan::{Report, Scan, SegmentRepair, TornTail, scan};
 use super::sealed::Boundary;
@@ -54,7 +54,7 @@ pub fn create<D: Disk>(disk: D, options: LogOptions, incarnation: u64) -> Result
     let first = make_segment(&disk, 0, &options)?;
     let marker = Marker::new(incarnation);
     marker.write(&disk, options.kind)?;
-    let index = super::place::FrameIndex::new(marker.floor);
+    let index = super::frame_index::FrameIndex::new(marker.floor);
     Ok(FrameLog::assemble(disk, options, marker, index, (first, FRAMES_START), marker.floor_previous))
 }
 

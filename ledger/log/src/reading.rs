@@ -4,10 +4,10 @@
 //! and damaged frames are skipped.
 
 use super::error::LogError;
+use super::frame_index::FrameIndex;
 use super::frames::{find, read_frame};
 use super::marker::Marker;
 use super::open::rebuilt_marker;
-use super::place::FrameIndex;
 use super::scan::scan;
 use super::sealed::Boundary;
 use super::segment::{Listing, segment_name};

@@ -6,11 +6,11 @@
 //! replacement need not be trusted.
 
 use super::error::LogError;
+use super::frame_index::FrameLocation;
 use super::frames::{fill_frame, find, read_frame};
 use super::layout::{FRAMES_START, FrameHeader, frame_space};
 use super::marker::Marker;
 use super::open::{Opened, open};
-use super::place::FrameLocation;
 use super::scan::{Report, Scan};
 use super::segment::{Listing, Segment, make_segment, open_segment, segment_name};
 use super::{Durable, FrameNumber, LogOptions};

@@ -12,12 +12,12 @@
 use synod_types::B256;
 
 use super::error::LogError;
+use super::frame_index::{FrameIndex, FrameLocation};
 use super::layout::{
     FRAME_HEADER, FRAMES_START, FrameHeader, SECTOR, SEGMENT_BYTES, SEGMENT_HEADER, SEGMENT_HEADERS,
     SegmentHeader, VERSION, frame_space, segment_salt,
 };
 use super::marker::Marker;
-use super::place::{FrameIndex, FrameLocation};
 use super::repair::Damage;
 use super::segment::segment_name;
 use super::{FrameNumber, LogOptions};

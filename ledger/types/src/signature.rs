@@ -5,7 +5,7 @@
 //! disagree on crafted signatures, and a disagreement between nodes would split the chain.
 
 mod batch;
-mod tabled;
+mod precomputed;
 
 use std::fmt;
 
@@ -13,7 +13,7 @@ use ed25519_zebra::{VerificationKey, VerificationKeyBytes};
 use serde::{Deserialize, Serialize};
 
 pub use self::batch::KnownKeys;
-pub use self::tabled::TabledKey;
+pub use self::precomputed::TabledKey;
 use crate::codec::fixed;
 #[allow(deprecated)]
 pub use crate::deprecated::verify_batch;

@@ -10,7 +10,6 @@
 //! committee tolerates, the members may disagree, but the auditor must then identify f + 1 Byzantine members.
 
 pub mod application;
-mod books;
 mod bpcon;
 mod chaos;
 mod drive;
@@ -27,11 +26,12 @@ pub mod ordering;
 pub(crate) mod paxos;
 pub(crate) mod pbft;
 mod process;
+mod reference_ledger;
 pub mod regions;
 mod round_trips;
-#[cfg(feature = "mutants")]
-pub mod strain;
 mod strategy;
+#[cfg(feature = "mutants")]
+pub mod stress;
 mod switching;
 mod sync;
 pub mod twins;
@@ -71,7 +71,7 @@ use self::observer::Observer;
 use self::ordering::{Lies, Simulated};
 use self::process::Process;
 use self::twins::Script;
-use super::fitting::{Ending, stretched};
+use super::adjust_options::{Ending, stretched};
 use super::network::Network;
 use super::report::{Options, Report, Subject, Timing, Violation};
 use super::scheduler::Scheduler;

@@ -11,9 +11,9 @@ use alloy_primitives::{B256, Bytes};
 use synod_types::{BlockHash, Epoch, PublicKey, UnixMillis};
 
 use super::application::{Chain, Node, Waiting, Wanted};
-use super::books::Books;
 use super::ledger::{ACCOUNTS, ModelLedger, ModelValidity, TRANSFER, Transfer, payload, transfers};
 use super::ordering::Simulated;
+use super::reference_ledger::Books;
 use crate::journal::ModelJournal;
 use crate::ledger::Complaint;
 use synod_consensus_core::committee::{Certificate, Committee, History, MemberIndex, Payload, Validity};

@@ -19,7 +19,7 @@ use synod_types::{BlockHash, Height};
 use super::application::{Chain, Node};
 use super::ordering::{Broken, Judge, Simulated};
 use super::{AFTER_MS, AUDIT_MS, DELTA_MS, Event, MessageOf, SAFETY_MS, TIMEOUT_CAP_MS, World};
-use crate::fitting::stretched;
+use crate::adjust_options::stretched;
 use crate::ledger::Complaint;
 use crate::report::Timing;
 use synod_consensus_core::committee::{

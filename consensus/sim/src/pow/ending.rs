@@ -13,9 +13,9 @@
 
 use synod_types::BlockHash;
 
-use super::facts::target;
+use super::mined_blocks::target;
 use super::{GENESIS_BITS, World};
-use crate::fitting::stretched;
+use crate::adjust_options::stretched;
 use crate::ledger::Ledger;
 use synod_consensus_core::time::Time;
 

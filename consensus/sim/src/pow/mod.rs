@@ -7,16 +7,16 @@
 mod attacker;
 mod audit;
 mod chaos;
+mod corrupt_frames;
 mod disks;
 mod drive;
 mod ending;
-mod facts;
+pub(crate) mod fault_model_cells;
 #[cfg(test)]
 mod friends;
-mod garble;
+mod mined_blocks;
 mod node;
 mod setting;
-pub(crate) mod trial;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -30,11 +30,11 @@ use self::attacker::Attacker;
 #[cfg(feature = "mutants")]
 pub(crate) use self::audit::light_branches_are_forgotten;
 use self::ending::Stage;
-use self::facts::Facts;
+use self::fault_model_cells::Trial;
+use self::mined_blocks::Facts;
 use self::node::{Node, NodeInput};
 pub use self::setting::{Setting, genesis, parameters};
-use self::trial::Trial;
-use super::fitting::{Ending, stretched};
+use super::adjust_options::{Ending, stretched};
 use super::ledger::Ledger;
 use super::network::Network;
 use super::report::{Options, Report, Violation};

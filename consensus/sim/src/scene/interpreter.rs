@@ -10,7 +10,7 @@ use super::script::{Line, Refusal};
 use super::stage::Stage;
 use super::story::{Act, Log, Step, Story};
 use super::vocabulary::Vocabulary;
-use super::{protocols, teller};
+use super::{narration, protocols};
 
 /// The maximum number of steps in a scene. A step is a group of events that are shown together.
 const STEPS: usize = 500;
@@ -178,7 +178,7 @@ impl Interpreter {
         act.steps.push(Step {
             line: line.number,
             note: std::mem::take(&mut self.note).join(" "),
-            told: teller::narrate(&act.cast, &events, self.log.is_all()),
+            told: narration::narrate(&act.cast, &events, self.log.is_all()),
             events,
             states: stage.states(),
             graph: stage.graph(),
@@ -233,8 +233,8 @@ impl Interpreter {
         self.note.push(self.story.shows);
         self.story.shows = self.note.join(" ").trim().to_owned();
         for act in &mut self.story.acts {
-            act.result = teller::summarise_decisions(act);
-            act.advice = teller::timeout_advice(act);
+            act.result = narration::summarise_decisions(act);
+            act.advice = narration::timeout_advice(act);
         }
         self.story
     }

@@ -8,7 +8,7 @@
 //! - `script`, `moves`, `filter`, `condition`: parse the lines of a script.
 //! - `vocabulary`, `decisions`: what a condition can name, and the decisions against which it is checked.
 //! - `interpreter`: executes the lines on a `stage`, which is one of the `protocols`.
-//! - `story`: the record of what happened. `teller` turns the record into sentences.
+//! - `story`: the record of what happened. `narration` turns the record into sentences.
 //! - `position`, `offers`: what can happen next, for the playground.
 //! - `puzzle`, `referee`, `budget`: scenes with goals and a limit on faults.
 //! - `network`: replicas and the messages between them, hosted by `committee` or `miners`.
@@ -34,6 +34,7 @@ mod generals;
 mod interpreter;
 mod miners;
 mod moves;
+mod narration;
 mod network;
 mod offers;
 mod position;
@@ -48,7 +49,6 @@ mod run;
 mod script;
 mod stage;
 mod story;
-mod teller;
 #[cfg(test)]
 mod tests;
 mod traitors;

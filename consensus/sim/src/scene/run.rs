@@ -3,8 +3,8 @@
 
 use synod_consensus_core::Time;
 
+use super::narration;
 use super::story::{Act, Kind, Log, State, Step, Story};
-use super::teller;
 use crate::report::Report;
 use crate::trace::{TraceEvent, TraceKind};
 use crate::words::is_housekeeping;
@@ -104,7 +104,7 @@ impl Story {
                 }
             }
             let events = log.take();
-            let paragraphs = teller::narrate(&cast, &events, false);
+            let paragraphs = narration::narrate(&cast, &events, false);
             steps.push(Step {
                 line,
                 note,

@@ -1,7 +1,7 @@
 //! Connects BPCon to the simulator: checks the votes in its messages, and provides its Byzantine members.
 
 mod auditor;
-mod liar;
+mod byzantine;
 #[cfg(feature = "mutants")]
 pub mod mutants;
 #[cfg(test)]
@@ -13,7 +13,7 @@ use alloy_primitives::B256;
 use synod_types::Slot;
 
 use self::auditor::Auditor;
-use self::liar::Liar;
+use self::byzantine::Liar;
 use super::ordering::{Broken, Judge, Simulated};
 use crate::report::Subject;
 use synod_consensus_core::bpcon::messages::{Choice, NewBallot, Vote};

@@ -1,6 +1,6 @@
 //! Lists the mutants (deliberate bugs) of EPaxos, of the shared committee code, and of the replica around it.
 
-use crate::committee::strain;
+use crate::committee::stress;
 use crate::mutants::{Caught, Mutant, caught_by, running};
 use synod_consensus_core::drills::epaxos;
 
@@ -64,6 +64,6 @@ pub const MUTANTS: &[Mutant] = &[
         "epx-36-without-quorum",
         "a member without a quorum begins instances",
         "EPX-36",
-        strain::one_member_with_a_quorum_is_enough
+        stress::one_member_with_a_quorum_is_enough
     ),
 ];

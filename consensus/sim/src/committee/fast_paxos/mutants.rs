@@ -1,7 +1,7 @@
 //! Lists the mutants (deliberate bugs) of Fast Paxos, of the shared committee code, and of the replica around
 //! it.
 
-use crate::committee::strain;
+use crate::committee::stress;
 use crate::mutants::{Caught, Mutant, caught_by, running};
 use synod_consensus_core::drills::fast_paxos;
 
@@ -15,7 +15,7 @@ pub const MUTANTS: &[Mutant] = &[
         "gen-15-one-fast-payload",
         "a lone proposer waits for its payload in the fast round",
         "GEN-15",
-        strain::small_payloads_overlap::<synod_consensus_core::fast_paxos::FastPaxos>
+        stress::small_payloads_are_pipelined::<synod_consensus_core::fast_paxos::FastPaxos>
     ),
     caught_by!(
         "fpx-1-majority",
@@ -64,6 +64,6 @@ pub const MUTANTS: &[Mutant] = &[
         "fpx-13-stays-open",
         "without a fast quorum, every slot waits for a timer",
         "FPX-13",
-        strain::without_a_fast_quorum_rounds_are_classic
+        stress::without_a_fast_quorum_rounds_are_classic
     ),
 ];

@@ -6,7 +6,7 @@
 //! ever settle different blocks at the same height. A Byzantine minority can still be lucky, but the
 //! probability falls with every block on top.
 //!
-//! `consensus/sim/src/pow/trial.rs` runs the cells.
+//! `consensus/sim/src/pow/fault_model_cells.rs` runs the cells.
 
 use super::{Cell, Entry, Row, Trial, Verdict};
 use crate::pow;
@@ -50,5 +50,5 @@ pub(super) fn predicted(cell: &Cell) -> Verdict {
 }
 
 fn run(options: &Options, trial: Trial) -> (Report, Option<String>) {
-    pow::trial::run(options, trial.stopped)
+    pow::fault_model_cells::run(options, trial.stopped)
 }

@@ -1,7 +1,7 @@
 //! Lists the mutants (deliberate bugs) of Multi-Paxos, of the shared committee code, and of the replica
 //! around it.
 
-use crate::committee::strain;
+use crate::committee::stress;
 use crate::mutants::{Caught, Mutant, caught_by, running};
 use synod_consensus_core::drills::paxos;
 use synod_consensus_core::paxos::Paxos;
@@ -101,42 +101,42 @@ pub const MUTANTS: &[Mutant] = &[
         "gen-15-whole-batches",
         "payloads are not sized by what the links have carried",
         "GEN-15",
-        strain::narrow_links_carry_each_payload_once::<Paxos>
+        stress::low_bandwidth_links_carry_each_payload_once::<Paxos>
     ),
     caught_by!(
         "gen-17-no-heartbeat",
         "an idle chain makes no block for its heartbeat",
         "GEN-17",
-        strain::an_idle_chain_has_its_heartbeat::<Paxos>
+        stress::an_idle_chain_produces_one_empty_block_per_interval::<Paxos>
     ),
     caught_by!(
         "gen-17-any-interval",
         "the time between proposals may exceed the timeout",
         "GEN-17",
-        strain::the_block_interval_is_capped::<Paxos>
+        stress::the_block_interval_is_capped::<Paxos>
     ),
     caught_by!(
         "gen-17-never-alone",
         "a lone member caps its interval for members that do not exist",
         "GEN-17",
-        strain::a_lone_member_keeps_its_interval::<Paxos>
+        stress::a_single_member_committee_keeps_a_long_block_interval::<Paxos>
     ),
     caught_by!(
         "gen-18-alive-is-enough",
         "a leader that sends heartbeats need not make progress",
         "GEN-18",
-        strain::a_leader_that_proposes_nothing_is_replaced::<Paxos>
+        stress::a_leader_that_proposes_nothing_is_replaced::<Paxos>
     ),
     caught_by!(
         "gen-19-stuck-leads-on",
         "a leader whose ledger hangs keeps sending heartbeats",
         "GEN-19",
-        strain::a_leader_whose_disk_hangs_makes_way::<Paxos>
+        stress::a_leader_whose_disk_hangs_steps_down::<Paxos>
     ),
     caught_by!(
         "gen-19-heavy-is-stuck",
         "a ledger counts as stuck while all members execute a heavy block",
         "GEN-19",
-        strain::heavy_blocks_depose_nobody::<Paxos>
+        stress::slowly_executing_blocks_cause_no_leader_change::<Paxos>
     ),
 ];

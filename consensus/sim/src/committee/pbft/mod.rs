@@ -1,7 +1,7 @@
 //! Connects PBFT to the simulator: checks the votes in its messages, and provides its Byzantine members.
 
 mod auditor;
-mod liar;
+mod byzantine;
 #[cfg(feature = "mutants")]
 pub mod mutants;
 
@@ -11,7 +11,7 @@ use alloy_primitives::{B256, Bytes};
 use synod_types::Slot;
 
 use self::auditor::Auditor;
-use self::liar::Liar;
+use self::byzantine::Liar;
 use super::ordering::{Broken, Judge, Lies, Simulated};
 use crate::report::Subject;
 use crate::swarm::{Fault, Swarm};

@@ -3,7 +3,7 @@
 //! Random simulations detect many of them. Mutants that only slow a simulation down, or that need a rare
 //! sequence of events, are detected by drills (fixed scenarios).
 
-use crate::committee::strain;
+use crate::committee::stress;
 use crate::mutants::{Caught, Mutant, caught_by, running};
 use synod_consensus_core::drills::pace;
 use synod_consensus_core::drills::pbft;
@@ -221,13 +221,13 @@ pub const MUTANTS: &[Mutant] = &[
         "gen-14-fixed-timeout",
         "the timeout ignores links and disks",
         "GEN-14",
-        strain::far_members_keep_their_leader::<Pbft>
+        stress::high_latency_causes_no_leader_change::<Pbft>
     ),
     caught_by!(
         "gen-14-timers-run-on",
         "timers run while the ledger executes a heavy block",
         "GEN-14",
-        strain::heavy_blocks_depose_nobody::<Pbft>
+        stress::slowly_executing_blocks_cause_no_leader_change::<Pbft>
     ),
     caught_by!(
         "gen-14-slowest-member",
@@ -257,7 +257,7 @@ pub const MUTANTS: &[Mutant] = &[
         "gen-15-one-small-payload",
         "a small payload waits for the instance before it",
         "GEN-15",
-        strain::small_payloads_overlap::<Pbft>
+        stress::small_payloads_are_pipelined::<Pbft>
     ),
     caught_by!(
         "gen-15-no-linger",
@@ -275,7 +275,7 @@ pub const MUTANTS: &[Mutant] = &[
         "gen-16-no-urge",
         "the primary is deposed for a transaction that it does not have",
         "GEN-16",
-        strain::the_leader_is_urged::<Pbft>
+        stress::followers_forward_an_overdue_transaction_to_the_leader::<Pbft>
     ),
     caught_by!(
         "pbft-22-restart-skips",
@@ -287,13 +287,13 @@ pub const MUTANTS: &[Mutant] = &[
         "pbft-25-leaves-alone",
         "a member leaves its view without a quorum's complaints",
         "PBFT-25",
-        strain::a_member_that_was_cut_off_stays::<Pbft>
+        stress::a_briefly_isolated_member_stays_in_its_view::<Pbft>
     ),
     caught_by!(
         "pbft-25-never-forgets",
         "old complaints add up to a quorum",
         "PBFT-25",
-        strain::a_member_that_was_cut_off_stays::<Pbft>
+        stress::a_briefly_isolated_member_stays_in_its_view::<Pbft>
     ),
     caught_by!(
         "pbft-25-join-off",
@@ -311,19 +311,19 @@ pub const MUTANTS: &[Mutant] = &[
         "pbft-26-endless-turn",
         "a primary that serves one transaction at a time stays for ever",
         "PBFT-26",
-        strain::a_turn_ends::<Pbft>
+        stress::a_primary_that_throttles_the_chain_is_replaced_after_its_turn::<Pbft>
     ),
     caught_by!(
         "gen-18-no-heartbeat-owed",
         "the dead leader of an idle chain is not replaced",
         "GEN-18",
-        strain::the_heartbeat_outlives_its_leader::<Pbft>
+        stress::heartbeat_blocks_continue_after_the_leader_fails::<Pbft>
     ),
     caught_by!(
         "gen-18-answers-ignored",
         "an overdue heartbeat counts against a leader that answers",
         "GEN-18",
-        strain::a_leader_may_have_no_heartbeat::<Pbft>
+        stress::a_leader_without_heartbeat_blocks_configured_is_not_replaced::<Pbft>
     ),
     caught_by!(
         "gen-8-no-fetch-back-off",

@@ -1,6 +1,6 @@
 //! Lists the mutants (deliberate bugs) of Zab, of the shared committee code, and of the replica around it.
 
-use crate::committee::strain;
+use crate::committee::stress;
 use crate::mutants::{Caught, Mutant, caught_by, running};
 use crate::report::{Options, Subject};
 use synod_consensus_core::drills::zab;
@@ -187,13 +187,13 @@ pub const MUTANTS: &[Mutant] = &[
         "gen-8-all-requests-at-once",
         "a follower requests more payloads at once than the leader's send queue holds",
         "GEN-8",
-        strain::a_returning_member_restores_the_quorum::<Zab>
+        stress::a_returning_member_restores_the_quorum::<Zab>
     ),
     caught_by!(
         "gen-8-history-is-evicted",
         "the payloads of a long history evict each other, so that it is never complete",
         "GEN-8",
-        strain::a_returning_member_adopts_a_long_uncertified_history::<Zab>
+        stress::a_returning_member_adopts_a_long_uncertified_history::<Zab>
     ),
     caught_by!(
         "gen-15-silence-is-loss",
@@ -205,13 +205,13 @@ pub const MUTANTS: &[Mutant] = &[
         "gen-15-election-ends-download",
         "a payload that takes longer than the leader timeout is discarded",
         "GEN-15",
-        strain::a_slow_link_carries_missed_payloads_once
+        stress::a_slow_link_carries_missed_payloads_once
     ),
     caught_by!(
         "gen-15-fetch-beside-download",
         "a follower on a slow link fetches the blocks of the payloads that are on their way",
         "GEN-15",
-        strain::a_slow_link_carries_missed_payloads_once
+        stress::a_slow_link_carries_missed_payloads_once
     ),
     caught_by!(
         "gen-9-log-never-trimmed",
@@ -223,13 +223,13 @@ pub const MUTANTS: &[Mutant] = &[
         "gen-18-alive-is-enough",
         "a leader that sends heartbeats need not make progress",
         "GEN-18",
-        strain::a_leader_that_proposes_nothing_is_replaced::<Zab>
+        stress::a_leader_that_proposes_nothing_is_replaced::<Zab>
     ),
     caught_by!(
         "gen-19-stuck-stands",
         "a member whose ledger hangs stands for election",
         "GEN-19",
-        strain::a_leader_whose_disk_hangs_makes_way::<Zab>
+        stress::a_leader_whose_disk_hangs_steps_down::<Zab>
     ),
 ];
 

@@ -9,7 +9,7 @@ use synod_types::block::{FORMAT_VERSION, HEADER_VERSION, transactions_root};
 use synod_types::transaction::NativeTransaction;
 use synod_types::{Block, BlockHash, Commitment, Gas, Header, Height, SecretKey, Transaction, UnixMillis};
 
-use crate::pow::facts::Facts;
+use crate::pow::mined_blocks::Facts;
 use crate::pow::recipient;
 
 /// A large block has this many transactions of [`TRANSACTION_BYTES`] each, which nearly fills its 4 MiB.

@@ -1,7 +1,7 @@
 //! Plays the moves that add a message which no replica has sent: a duplicate, an altered block, or a traitor's
 //! message.
 
-use super::possible::DUPLICATE_LIMIT;
+use super::possible_moves::DUPLICATE_LIMIT;
 use super::{Host, InFlight, MessageOf, Network};
 use crate::scene::filter::{MessageFilter, WaitingMessage};
 use crate::scene::story::{Kind, Log};

@@ -6,7 +6,7 @@
 //! they are redundant, or during a `timeout` step. The asynchronous model allows all of this.
 
 mod injection;
-mod possible;
+mod possible_moves;
 mod reasons;
 mod steps;
 

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 
 use synod_consensus_core::{Input, Peer};
 
-use super::{Host, INPUTS, InFlight, Lost, Member, MessageOf, Network, Work, is_active_leader, possible};
+use super::{
+    Host, INPUTS, InFlight, Lost, Member, MessageOf, Network, Work, is_active_leader, possible_moves,
+};
 use crate::journal::ModelJournal;
 use crate::scene::decisions::HeldDecisions;
 use crate::scene::filter::{MessageFilter, WaitingMessage};
@@ -237,7 +239,7 @@ impl<H: Host> Stage for Network<H> {
 
     fn moves(&mut self) -> Vec<Move> {
         let waiting = self.waiting();
-        let mut moves = possible::message_moves(&waiting);
+        let mut moves = possible_moves::message_moves(&waiting);
         for (flight, message) in self.flights.iter().zip(&waiting) {
             let tamper = Move::Tamper(MessageFilter::exactly(message));
             if H::tampered(&flight.message, &mut self.names).is_some() && !moves.contains(&tamper) {
@@ -256,9 +258,9 @@ impl<H: Host> Stage for Network<H> {
             if is_running {
                 moves.extend(self.host.moves(at));
             }
-            moves.extend(possible::member_moves(at, is_running));
+            moves.extend(possible_moves::member_moves(at, is_running));
         }
-        moves.extend(possible::link_moves(self.count(), &self.cuts));
+        moves.extend(possible_moves::link_moves(self.count(), &self.cuts));
         moves
     }
 

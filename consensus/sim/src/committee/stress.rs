@@ -218,13 +218,13 @@ impl<P: Simulated> Scene<P> {
 }
 
 /// Checks that a message delay of 250 ms between members causes no leader change (GEN-14).
-pub fn far_members_keep_their_leader<P: Simulated>() -> bool {
+pub fn high_latency_causes_no_leader_change<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 250, Limits::default());
     scene.pay_in_turn(6) < 4_000 && scene.is_steady()
 }
 
 /// Checks that disk syncs of 250 ms on all members cause no leader change (GEN-14).
-pub fn slow_disks_depose_nobody<P: Simulated>() -> bool {
+pub fn slow_disks_cause_no_leader_change<P: Simulated>() -> bool {
     let slow = |world: &mut World<_>| world.processes.iter_mut().for_each(|it| it.sync_us = 250_000);
     let mut scene = Scene::<P>::with(4, 1, Limits::default(), slow);
     scene.pay_in_turn(6) < 4_000 && scene.is_steady()
@@ -232,7 +232,7 @@ pub fn slow_disks_depose_nobody<P: Simulated>() -> bool {
 
 /// Checks that the leader is not replaced when each transaction fills a block and takes 4 s to execute
 /// (GEN-14, PBFT-18).
-pub fn heavy_blocks_depose_nobody<P: Simulated>() -> bool {
+pub fn slowly_executing_blocks_cause_no_leader_change<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 30, Limits { batch_transactions: 1, ..Limits::default() });
     scene.world.execution_us = 4_000_000;
     let transfers: Vec<Transfer> = (0..6)
@@ -247,7 +247,7 @@ pub fn heavy_blocks_depose_nobody<P: Simulated>() -> bool {
 
 /// Checks that a burst of 8 MiB over 10 Mbit/s links causes no leader change, is sent only once to each
 /// member, and takes less than twice the raw transfer time (GEN-15). One simulated byte represents one KiB.
-pub fn narrow_links_carry_each_payload_once<P: Simulated>() -> bool {
+pub fn low_bandwidth_links_carry_each_payload_once<P: Simulated>() -> bool {
     const BYTES: usize = 8_192;
     const US_PER_BYTE: u64 = 820;
     let limits = Limits { batch_bytes: 2_048, least_batch_bytes: 132, eager_bytes: 256, ..Limits::default() };
@@ -306,7 +306,7 @@ pub(super) fn a_returning_member_adopts_a_long_uncertified_history<P: Simulated>
 
 /// Checks that on a high-latency network, a payment does not wait for the previous consensus instance
 /// (GEN-15).
-pub fn small_payloads_overlap<P: Simulated>() -> bool {
+pub fn small_payloads_are_pipelined<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 100, Limits::default());
     let lone_ms = scene.pay_in_turn(1);
     scene.submit(2, 0);
@@ -317,7 +317,7 @@ pub fn small_payloads_overlap<P: Simulated>() -> bool {
 
 /// Checks that a transaction known only to the followers is forwarded to the leader, without a leader change
 /// (GEN-16).
-pub fn the_leader_is_urged<P: Simulated>() -> bool {
+pub fn followers_forward_an_overdue_transaction_to_the_leader<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 1, Limits::default());
     let transfer = scene.world.chain.pay(1, 0, 0);
     let leader = scene.world.leader();
@@ -329,7 +329,7 @@ pub fn the_leader_is_urged<P: Simulated>() -> bool {
 
 /// Checks that an idle chain produces one empty block per heartbeat interval, and no blocks if no interval is
 /// configured (GEN-17).
-pub fn an_idle_chain_has_its_heartbeat<P: Simulated>() -> bool {
+pub fn an_idle_chain_produces_one_empty_block_per_interval<P: Simulated>() -> bool {
     let blocks = |idle_block_ms| {
         let mut scene = Scene::<P>::new(4, 1, Limits { idle_block_ms, ..Limits::default() });
         let before = scene.world.processes[1].node.length();
@@ -353,7 +353,7 @@ pub fn the_block_interval_is_capped<P: Simulated>() -> bool {
 }
 
 /// Checks that in a single-member committee, only the member's own timeout caps the block interval (GEN-17).
-pub fn a_lone_member_keeps_its_interval<P: Simulated>() -> bool {
+pub fn a_single_member_committee_keeps_a_long_block_interval<P: Simulated>() -> bool {
     let limits = Limits { base_timeout_ms: 2_000, block_interval_ms: 1_000, ..Limits::default() };
     let mut scene = Scene::<P>::new(1, 1, limits);
     let mut pay = || {
@@ -375,7 +375,7 @@ pub fn a_leader_that_proposes_nothing_is_replaced<P: Simulated>() -> bool {
 
 /// Checks that an idle chain keeps producing heartbeat blocks after its leader crashes or the leader's ledger
 /// hangs (GEN-18).
-pub fn the_heartbeat_outlives_its_leader<P: Simulated>() -> bool {
+pub fn heartbeat_blocks_continue_after_the_leader_fails<P: Simulated>() -> bool {
     [true, false].into_iter().all(|dies| {
         let mut scene = Scene::<P>::new(4, 1, Limits { idle_block_ms: Some(3_000), ..Limits::default() });
         if dies {
@@ -389,7 +389,7 @@ pub fn the_heartbeat_outlives_its_leader<P: Simulated>() -> bool {
 
 /// Checks that a leader that is not configured to produce empty heartbeat blocks is not replaced on an idle
 /// chain, even if all other members are configured to produce them (GEN-18).
-pub fn a_leader_may_have_no_heartbeat<P: Simulated>() -> bool {
+pub fn a_leader_without_heartbeat_blocks_configured_is_not_replaced<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 1, Limits::default());
     let leader = scene.leader();
     scene.world.limits.idle_block_ms = Some(1_000);
@@ -403,7 +403,7 @@ pub fn a_leader_may_have_no_heartbeat<P: Simulated>() -> bool {
 
 /// Checks that a leader whose disk hangs in a sync steps down long before its followers time out, and can
 /// vote again once the disk recovers (GEN-19).
-pub fn a_leader_whose_disk_hangs_makes_way<P: Simulated>() -> bool {
+pub fn a_leader_whose_disk_hangs_steps_down<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 1, Limits::default());
     scene.submit(2, 0);
     let hung = scene.hang_in_next_sync();
@@ -419,7 +419,7 @@ pub fn a_leader_whose_disk_hangs_makes_way<P: Simulated>() -> bool {
 
 /// Checks that a primary that produces only empty blocks while a transaction is pending is replaced after a
 /// timeout (PBFT-18).
-pub fn empty_blocks_are_no_progress<P: Simulated>() -> bool {
+pub fn a_primary_that_produces_only_empty_blocks_is_replaced<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::with_liar(Fault::Stuffing);
     let transfer = scene.submit(1, 1);
     (1_600..4_000).contains(&scene.wait_for(&[transfer])) && scene.world.processes[1].node.length() > 3
@@ -427,7 +427,7 @@ pub fn empty_blocks_are_no_progress<P: Simulated>() -> bool {
 
 /// Checks that a Byzantine primary is replaced after `turn_ms` if it throttles the chain, by including single
 /// transactions just often enough to avoid the shorter timeouts (PBFT-26).
-pub fn a_turn_ends<P: Simulated>() -> bool {
+pub fn a_primary_that_throttles_the_chain_is_replaced_after_its_turn<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::with_liar(Fault::SlowPrimary);
     let transfers: Vec<Transfer> = (0..130).map(|_| scene.submit(1, 1)).collect();
     (30_000..32_000).contains(&scene.wait_for(&transfers[129..]))
@@ -435,7 +435,7 @@ pub fn a_turn_ends<P: Simulated>() -> bool {
 
 /// Checks that no member leaves the view when each backup in turn is isolated for 3 s with a pending payment
 /// (PBFT-25).
-pub fn a_member_that_was_cut_off_stays<P: Simulated>() -> bool {
+pub fn a_briefly_isolated_member_stays_in_its_view<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 1, Limits::default());
     let view = scene.world.processes[0].replica.as_ref().and_then(|replica| replica.protocol().leadership());
     for alone in 1..4 {
@@ -496,23 +496,23 @@ mod tests {
     }
 
     hold! {
-        far_members_keep_their_leader: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
-        slow_disks_depose_nobody: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
-        heavy_blocks_depose_nobody: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
-        narrow_links_carry_each_payload_once: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        high_latency_causes_no_leader_change: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        slow_disks_cause_no_leader_change: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        slowly_executing_blocks_cause_no_leader_change: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        low_bandwidth_links_carry_each_payload_once: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
         a_returning_member_restores_the_quorum: Paxos FastPaxos Zab EPaxos;
         a_returning_member_adopts_a_long_uncertified_history: Paxos FastPaxos Zab;
-        small_payloads_overlap: Pbft Bpcon Paxos FastPaxos Zab;
-        the_leader_is_urged: Pbft Bpcon Paxos Zab;
-        an_idle_chain_has_its_heartbeat: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        small_payloads_are_pipelined: Pbft Bpcon Paxos FastPaxos Zab;
+        followers_forward_an_overdue_transaction_to_the_leader: Pbft Bpcon Paxos Zab;
+        an_idle_chain_produces_one_empty_block_per_interval: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
         the_block_interval_is_capped: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
-        a_lone_member_keeps_its_interval: Paxos FastPaxos Zab EPaxos;
+        a_single_member_committee_keeps_a_long_block_interval: Paxos FastPaxos Zab EPaxos;
         a_leader_that_proposes_nothing_is_replaced: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
-        the_heartbeat_outlives_its_leader: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
-        a_leader_may_have_no_heartbeat: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
-        a_leader_whose_disk_hangs_makes_way: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
-        empty_blocks_are_no_progress: Pbft Bpcon;
-        a_turn_ends: Bpcon;
-        a_member_that_was_cut_off_stays: Pbft Bpcon;
+        heartbeat_blocks_continue_after_the_leader_fails: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        a_leader_without_heartbeat_blocks_configured_is_not_replaced: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        a_leader_whose_disk_hangs_steps_down: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        a_primary_that_produces_only_empty_blocks_is_replaced: Pbft Bpcon;
+        a_primary_that_throttles_the_chain_is_replaced_after_its_turn: Bpcon;
+        a_briefly_isolated_member_stays_in_its_view: Pbft Bpcon;
     }
 }

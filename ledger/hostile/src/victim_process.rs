@@ -110,10 +110,10 @@ pub fn announce(at: &str) {
 /// An empty test. The test below starts it as a child process that exits without printing an address.
 #[test]
 #[ignore = "a test starts it itself, in a process of its own"]
-fn mute() {}
+fn child_that_exits_without_printing_an_address() {}
 
 #[test]
 #[should_panic(expected = "the victim does not start: exit status: 0")]
 fn start_panics_with_the_exit_status_if_the_child_exits_before_it_is_ready() {
-    Apart::start("apart::mute");
+    Apart::start("victim_process::child_that_exits_without_printing_an_address");
 }
