@@ -92,15 +92,6 @@ fn add_cases(fork: ForkName, name: &str, test: &Test, cases: &mut Vec<Case>) -> 
     Ok(())
 }
 
-/// Runs every Cancun test case in a fixture file.
-///
-/// # Errors
-///
-/// Fails if the file cannot be parsed (see [`cases`]).
-pub fn run_file(vm: &mut Vm, text: &str) -> Result<Vec<CaseReport>, FixtureError> {
-    run_fork(vm, ForkName::Cancun, text)
-}
-
 /// Runs every test case for `fork` in a fixture file.
 ///
 /// # Errors
