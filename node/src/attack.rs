@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_has_a_name_of_its_own() {
+    fn every_attack_is_parsed_from_its_name() {
         for attack in Attack::ALL {
             assert_eq!(Attack::from_name(attack.name()), Some(attack));
         }
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_lies_on_a_test_network_only() {
+    fn attacks_are_allowed_only_on_a_testnet_with_a_committee() {
         assert_eq!(Attack::check(&Config::default(), &genesis()), Ok(()));
         let real = Genesis { testnet: false, ..genesis() };
         assert_eq!(Attack::check(&Config::default(), &real), Err(AttackRefused::NoTestNetwork));
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_lies_on_this_machine_only() {
+    fn attacks_are_allowed_only_with_loopback_listeners_and_peers() {
         let open: SocketAddr = "0.0.0.0:7".parse().unwrap();
         type Change = fn(&mut Config, SocketAddr);
         let changes: [(&str, Change); 4] = [

@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_polled_value_holds_while_a_measurement_hangs() {
+    async fn a_poller_keeps_its_last_value_while_a_measurement_hangs() {
         let (results, next_result) = bounded(1);
         let (begin, begun) = bounded(2);
         results.send(1).unwrap();

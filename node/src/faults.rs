@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_test_network_on_loopback_can_have_faults() {
+    fn faults_can_be_injected_only_on_a_testnet_on_loopback() {
         let genesis = |testnet| Genesis { testnet, ..synod_ledger::testing::genesis() };
         let config = Config::default();
         assert!(are_possible(&config, &genesis(true)));
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn switches_are_read_as_they_were_written_and_nonsense_is_not() {
+    fn switches_round_trip_and_a_malformed_file_is_ignored() {
         let folder = tempfile::tempdir().expect("a folder");
         assert!(!has_switches(folder.path()));
         let switches = Switches { clock_ms: -3_600_000, reorder: 20, ..Switches::default() };

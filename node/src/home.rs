@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn the_holder_of_the_lock_leaves_no_pid_file_but_its_own() {
+    fn opening_removes_the_pid_file_of_another_process() {
         let folder = folder_with_genesis();
         for (pid, stays) in [(std::process::id(), true), (std::process::id() + 1, false)] {
             std::fs::write(folder.path().join(PID_FILE), format!("{pid}\n")).expect("written");
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_process_is_told_to_wait() {
+    fn a_locked_data_directory_cannot_be_opened_until_it_is_released() {
         let folder = folder_with_genesis();
         let first = Home::open(folder.path()).expect("free");
         assert!(is_locked(folder.path()));
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn a_genesis_is_read_however_it_was_saved_and_another_kind_is_named() {
+    fn a_genesis_with_a_bom_is_read_and_an_ethereum_genesis_gets_its_own_error() {
         let folder = folder_with_genesis();
         let path = folder.path().join(GENESIS_FILE);
         let genesis = read_genesis(folder.path()).expect("as written");

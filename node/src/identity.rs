@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn a_test_networks_identity_is_made_once_and_kept() {
+    fn a_testnet_node_key_is_generated_once_and_reused() {
         let folder = tempfile::tempdir().unwrap();
         let first = open(folder.path(), true, &[1; 32], None).unwrap().public();
         assert_eq!(open(folder.path(), true, &[2; 32], None).unwrap().public(), first);
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn a_real_networks_identity_opens_with_its_password_alone() {
+    fn an_encrypted_node_key_opens_only_with_its_password() {
         let folder = tempfile::tempdir().unwrap();
         let open = |password: Option<&Password>| open(folder.path(), false, &[9; 32], password);
         assert!(matches!(open(None), Err(IdentityError::Missing(_))), "a missing key is not replaced");
@@ -367,7 +367,7 @@ mod tests {
 
     /// A power cut can preserve any state of the file that a concurrent reader can see.
     #[test]
-    fn a_plain_key_is_never_seen_without_its_contents() {
+    fn a_plain_key_file_is_written_atomically() {
         let folder = tempfile::tempdir().unwrap();
         for number in 0..20 {
             let path = folder.path().join(format!("{number}.key"));
@@ -381,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn an_exposed_key_is_refused() {
+    fn a_world_readable_key_file_is_rejected() {
         let folder = tempfile::tempdir().unwrap();
         open(folder.path(), true, &[1; 32], None).unwrap();
         let path = folder.path().join(NODE_KEY_FILE);

@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_large_genesis_has_its_hash_and_its_block_without_its_accounts() {
+    fn a_large_genesis_keeps_its_hash_and_block_after_its_accounts_are_dropped() {
         let folder = tempfile::tempdir().unwrap();
         let alloc =
             (0..30_000_u32).map(|number| (Address::left_padding_from(&number.to_be_bytes()), U256::ONE));

@@ -488,7 +488,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn idle_connections_give_way_to_a_monitor_and_do_not_hold_a_stop_up() {
+    async fn idle_connections_are_evicted_for_a_new_request_and_do_not_delay_shutdown() {
         let server = start(Arc::new(ReadyView::default)).await;
         let address = server.address();
         let mut held = Vec::new();
@@ -520,7 +520,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_shown_can_change() {
+    async fn the_served_metrics_and_readiness_can_be_replaced_at_runtime() {
         let server = start(Arc::new(|| ReadyView::not_yet("starting: reading the block log"))).await;
         assert!(fetch(server.address(), "/ready").await.contains("reading the block log"));
         server.show(Arc::default(), Arc::new(ReadyView::default));
@@ -529,7 +529,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_taken_address_is_told_with_what_to_do() {
+    async fn an_address_in_use_is_reported_with_a_hint() {
         let server = start(Arc::new(ReadyView::default)).await;
         let taken = WebServer::start(
             server.address(),

@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn times_reach_the_ordering_and_only_chosen_ones_are_written() {
+    fn configured_timeouts_reach_consensus_and_defaults_are_not_serialised() {
         assert!(!Config::default().to_toml().contains("committee"));
         let config = read("heartbeat = 30").unwrap();
         assert!(config.to_toml().contains("[committee]\nheartbeat = \"30s\"\n\n"), "{}", config.to_toml());
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_that_cannot_work_is_refused_with_the_reason() {
+    fn an_invalid_timeout_or_interval_is_rejected_with_the_reason() {
         for (line, told) in [
             ("timeout = 400", "is 400s, and must be from 100ms to 10s"),
             ("timeout = 'soon'", "write a time such as"),

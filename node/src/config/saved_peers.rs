@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn new_peers_are_added_once_and_comments_stay() {
+    fn new_peers_are_added_once_and_comments_are_preserved() {
         let peers = ["new".to_owned(), "old".to_owned()];
         for text in
             ["[p2p]\npeers = [\n\"old\", # mine\n]", "p2p.peers = [] # mine", "[p2p] # mine", "# mine"]

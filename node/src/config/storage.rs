@@ -248,7 +248,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_past_is_read_as_people_write_it_or_refused() {
+    fn retention_settings_are_parsed_and_ambiguous_ones_are_rejected() {
         let days = |days: u64| Keep::Time(Span::from_ms(days * DAY_MS));
         let good = [
             (" Everything ", Keep::Everything),
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn a_size_has_a_unit() {
+    fn sizes_are_parsed_with_or_without_a_unit_and_round_trip() {
         for (text, bytes) in
             [("512 MiB", 512 << 20), ("2gb", 2_000_000_000), ("1G", 1 << 30), ("70000", 70_000)]
         {

@@ -21,7 +21,7 @@ fn load(text: &str, variables: &[(&str, &str)]) -> Result<Config, String> {
 }
 
 #[test]
-fn an_empty_file_is_a_quiet_node_on_loopback() {
+fn an_empty_file_defaults_to_loopback_listeners_and_no_mining() {
     let config = load("", &[]).expect("valid");
     assert_eq!(config.rpc.listen, loopback(8545));
     assert!(config.rpc.listen.ip().is_loopback() && config.web.listen.ip().is_loopback());
@@ -38,7 +38,7 @@ fn the_environment_wins_over_the_file() {
 }
 
 #[test]
-fn flags_win_over_both_and_leave_what_they_do_not_name() {
+fn flags_override_file_and_environment_and_keep_other_settings() {
     let text = "name = \"one\"\n[rpc]\nlisten = \"127.0.0.1:1\"\n[mining]\nthreads = 3";
     let mut config = load(text, &[("SYNOD_RPC_LISTEN", "127.0.0.1:2")]).expect("valid");
     let before = config.clone();
@@ -56,7 +56,7 @@ fn flags_win_over_both_and_leave_what_they_do_not_name() {
 }
 
 #[test]
-fn p2p_11_few_peers_are_warned_of_on_real_networks_alone() {
+fn p2p_11_too_few_peers_cause_a_warning_except_on_testnets() {
     let mut genesis = synod_types::Genesis { testnet: false, ..synod_ledger::testing::genesis() };
     let mut config = load("[p2p]\npeers = [\"a\", \"b\"]", &[]).expect("valid");
     assert!(config.warnings(&genesis).is_empty(), "a miner finds more peers");
@@ -81,7 +81,7 @@ fn trusting_every_address_as_a_proxy_causes_a_warning() {
 }
 
 #[test]
-fn an_address_that_nobody_can_reach_is_not_announced() {
+fn an_unreachable_announce_address_is_rejected() {
     let announcing = |place: &str| load(&format!("[p2p]\nannounce = [{place:?}]"), &[]);
     for place in ["203.0.113.5:30300", "paris.example:30300", "[2001:db8::7]:30300"] {
         assert!(announcing(place).is_ok(), "{place}");
@@ -95,7 +95,7 @@ fn an_address_that_nobody_can_reach_is_not_announced() {
 }
 
 #[test]
-fn nobody_mines_where_a_committee_orders() {
+fn mining_and_getwork_are_rejected_on_a_committee_network() {
     let mut genesis = synod_ledger::testing::genesis();
     genesis.ordering = synod_types::genesis::Ordering::Pbft;
     let mut config = load("", &[]).expect("valid");
@@ -128,7 +128,7 @@ fn the_mining_priority_is_idle_unless_the_file_or_the_environment_changes_it() {
 }
 
 #[test]
-fn what_is_written_is_read_back() {
+fn a_config_round_trips_through_toml() {
     let mut config = load("", &[]).expect("valid");
     config.mining = MiningConfig {
         enabled: true,
@@ -143,7 +143,7 @@ fn what_is_written_is_read_back() {
 
 /// For a misspelt key, serde's error lists all valid keys. The table must have the same ones.
 #[test]
-fn the_table_has_every_key() {
+fn the_key_table_lists_every_config_key() {
     let offered = |section: &str| -> Vec<String> {
         let error = toml::from_str::<Config>(&format!("{section}\nmisspelt = 0")).expect_err("misspelt");
         let (_, expected) = error.message().split_once("expected").expect("an offer");
@@ -166,7 +166,7 @@ fn the_table_has_every_key() {
 }
 
 #[test]
-fn the_table_has_every_variable_and_default() {
+fn the_key_table_lists_every_environment_variable_and_default() {
     let asked = RefCell::new(BTreeSet::new());
     let find = |name: &str| {
         asked.borrow_mut().insert(name.to_owned());
@@ -183,7 +183,7 @@ fn the_table_has_every_variable_and_default() {
 }
 
 #[test]
-fn mistakes_are_named() {
+fn the_error_for_an_invalid_setting_names_its_key() {
     let cases = [
         ("nam = \"x\"", "nam"),
         ("[rpc]\nlisten = 5", "listen"),
@@ -210,7 +210,7 @@ fn mistakes_are_named() {
 }
 
 #[test]
-fn origins_are_read_as_browsers_send_them_or_refused() {
+fn cors_origins_are_normalised_and_invalid_ones_are_rejected() {
     let cors = |typed: &str| {
         load(&format!("[rpc]\ncors = [{typed:?}]"), &[]).map(|config| config.rpc.cors.join(" "))
     };
@@ -243,7 +243,7 @@ fn origins_are_read_as_browsers_send_them_or_refused() {
 }
 
 #[test]
-fn lists_and_texts_are_tidied_in_the_file_and_in_flags() {
+fn lists_and_strings_are_trimmed_split_and_deduplicated_in_file_and_flags() {
     let text = "name = \" one \"\n[rpc]\nhosts = [\"a:8545, b\", \"b\"]\n[p2p]\nannounce = [\" a:1,b:2 \"]\n\
                 listen = [\"127.0.0.1:1\", \"127.0.0.1:1\"]\n\
                 [mining]\nreward_to = \" 0x0101010101010101010101010101010101010101 \"";
@@ -265,7 +265,7 @@ fn lists_and_texts_are_tidied_in_the_file_and_in_flags() {
 
 /// Earlier releases refuse keys that they do not know.
 #[test]
-fn limits_take_effect_and_are_written_only_if_they_were_chosen() {
+fn configured_limits_take_effect_and_defaults_are_not_serialised() {
     let written = Config::default().to_toml();
     assert!(!["max_", "per_second", "[pool]"].iter().any(|key| written.contains(key)), "{written}");
     let text = "[rpc]\nmax_batch = 5\nmax_calls = 6\nmax_subscriptions = 7\nmax_filter_values = 8\ncalls_per_second = 9\n\
@@ -277,7 +277,7 @@ fn limits_take_effect_and_are_written_only_if_they_were_chosen() {
 }
 
 #[test]
-fn a_file_is_read_however_it_was_saved() {
+fn a_file_with_a_bom_crlf_or_utf_16_is_read() {
     let text = "\u{FEFF}name = \"Zürich\"\r\n[rpc]\r\nhosts = [\"node1\"]\r\n";
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("node.toml");
@@ -290,13 +290,13 @@ fn a_file_is_read_however_it_was_saved() {
 }
 
 #[test]
-fn spaces_from_a_web_page_are_spaces() {
+fn non_breaking_and_zero_width_spaces_are_accepted_as_whitespace() {
     let config = load("[log]\n\u{a0}\u{a0}level\u{a0}= \"debug\"\u{200b}", &[]).expect("valid");
     assert_eq!(config.log.level, "debug");
 }
 
 #[test]
-fn a_wrong_file_costs_nothing_and_is_told_shortly() {
+fn a_huge_or_garbled_file_is_rejected_with_a_short_escaped_error() {
     // `/dev/zero` never ends.
     let refused = Config::read_with(std::path::Path::new("/dev/zero"), |_| None).expect_err("no text");
     assert!(refused.to_string().contains("larger than"), "{refused}");
@@ -308,7 +308,7 @@ fn a_wrong_file_costs_nothing_and_is_told_shortly() {
 }
 
 #[test]
-fn variables_are_read_without_what_surrounds_them() {
+fn environment_variables_are_trimmed_and_empty_ones_are_ignored() {
     let variables =
         [("SYNOD_RPC_LISTEN", " 127.0.0.1:2\n"), ("SYNOD_LOG", " Warning "), ("SYNOD_WEB_LISTEN", "")];
     let config = load("[log]\nlevel = \"debug\"", &variables).expect("valid");
@@ -320,7 +320,7 @@ fn variables_are_read_without_what_surrounds_them() {
 }
 
 #[test]
-fn an_address_that_somebody_has_is_named() {
+fn the_error_for_an_address_in_use_names_its_setting() {
     let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
     let free: SocketAddr = "127.0.0.1:0".parse().expect("an address");
     let mut config = Config::default();
@@ -334,7 +334,7 @@ fn an_address_that_somebody_has_is_named() {
 }
 
 #[test]
-fn two_settings_with_one_port_are_told_and_two_protocols_share_one() {
+fn two_listeners_on_one_port_are_rejected_unless_one_is_ipv4_and_one_ipv6() {
     let any: SocketAddr = "127.0.0.1:0".parse().expect("an address");
     let free = crate::ports::unused().expect("a free port");
     let mut config = Config::default();

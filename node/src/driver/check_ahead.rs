@@ -67,7 +67,7 @@ mod tests {
     use crate::mempool::verify::Verifier;
 
     #[test]
-    fn a_forged_signature_gets_no_verdict_and_an_early_end_stops_the_thread() {
+    fn a_forged_signature_is_not_marked_verified_and_an_early_return_stops_the_thread() {
         let rules = Rules::from(&genesis());
         let mut block = genesis_block(&genesis());
         let payment = unsigned(&rules, key(1).public(), 0, Address::ZERO, 1).sign(rules.genesis, &key(1));

@@ -421,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn gen_1_what_promises_nothing_does_not_wait_for_the_disk() {
+    fn gen_1_only_votes_wait_for_the_journal_sync() {
         let (story, told) = crossbeam_channel::bounded(8);
         let (inputs, inbox) = queues::<Voter>();
         let journal = MemoryJournal(FrameNumber(0), story.clone());

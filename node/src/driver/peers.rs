@@ -148,7 +148,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_height_outlives_its_connection() {
+    fn a_peers_height_is_forgotten_when_it_disconnects() {
         let table = PeerTable::default();
         let name = PeerName::from_bytes([1; 32]);
         table.connected(name);
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_that_comes_back_is_another_connection() {
+    fn a_reconnecting_peer_gets_a_new_connection_number() {
         let table = PeerTable::default();
         let name = PeerName::from_bytes([1; 32]);
         let (first, replaced) = table.connected(name);

@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_that_is_lost_twice_is_listed_once_and_the_newest_come_first() {
+    fn a_block_reverted_twice_is_listed_once_and_the_newest_come_first() {
         let block = |height: u8| BlockSummary {
             hash: BlockHash([height; 32].into()),
             height: Height(height.into()),

@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn the_worst_block_does_not_block_consensus_but_an_endless_one_does() {
+    fn a_slow_block_is_not_reported_as_blocking_consensus_but_an_endless_one_is() {
         let detector = StallDetector::default();
         with_stuck_thread(EXECUTION_THREAD, Activity::Execution, |thread| {
             detector.sample(&[thread], Duration::from_secs(590));

@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_first_reason_stands() {
+    async fn the_first_stop_reason_is_kept() {
         let stop = StopHandle::new();
         assert!(!stop.is_stopping());
         stop.fail("the disk".to_owned());

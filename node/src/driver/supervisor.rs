@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn so_does_a_thread_or_task_that_just_ends() {
+    async fn a_thread_or_task_that_exits_unexpectedly_stops_the_node() {
         let stop = StopHandle::new();
         let mut supervisor = Supervisor::default();
         supervisor.add_threads([thread("wire", || ())]);
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_panics_while_the_node_ends_is_told() {
+    async fn a_panic_during_shutdown_is_reported() {
         let stop = StopHandle::new();
         let mut supervisor = Supervisor::default();
         let waiting = waits(&stop);

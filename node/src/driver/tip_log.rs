@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_busy_hour_has_a_line_a_minute_and_a_quiet_chain_one_for_each_tip() {
+    fn tips_are_logged_once_a_minute_on_a_busy_chain_and_each_on_a_quiet_one() {
         let lines = |pause: Duration, tips: u32| {
             let mut log = TipLog::default();
             let start = Instant::now();

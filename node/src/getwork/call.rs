@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn requests_are_read_as_miners_write_them() {
+    fn requests_in_the_formats_of_real_miners_are_parsed() {
         let ask = b"{\"method\": \"getwork\", \"params\": [], \"id\":0}\r\n";
         assert_eq!(read(ask), (json!(0), Ok(Call::Work)));
         assert_eq!(read(b"{\"method\":\"getwork\"}"), (Value::Null, Ok(Call::Work)));
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_has_a_number_of_its_own() {
+    fn each_kind_of_malformed_request_gets_its_json_rpc_error_code() {
         let fault = |body: &[u8]| read(body).1.expect_err("a fault");
         for body in [&b""[..], b"{", b"\xff\xfe", b"{\"method\": \"getwork\"} x", b"GET / HTTP/1.1"] {
             assert_eq!(fault(body), PARSE_ERROR);

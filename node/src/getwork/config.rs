@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn weak_and_impossible_credentials_are_named() {
+    fn the_error_for_weak_or_invalid_credentials_names_the_setting() {
         let problem = |user: &str, password: &str, testnet| {
             config(user, password).problem(testnet).map_or("", |(key, _)| key)
         };

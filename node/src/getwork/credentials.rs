@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn the_user_is_paid_where_the_configuration_says_and_an_address_itself() {
+    fn the_configured_user_mines_for_the_reward_address_and_an_address_user_for_itself() {
         let reward = Address::repeat_byte(7);
         let credentials = credentials(Some(reward));
         // miner:a:b
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_workers_name_may_follow() {
+    fn a_worker_suffix_after_the_user_name_is_accepted() {
         let reward = Address::repeat_byte(7);
         let credentials = credentials(Some(reward));
         // miner.rig1:a:b
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_else_is_denied() {
+    fn wrong_credentials_or_a_missing_reward_address_are_denied() {
         let credentials = credentials(Some(Address::repeat_byte(7)));
         let wrong: [Option<&[u8]>; 8] = [
             None,

@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_header_comes_back_with_or_without_its_padding() {
+    fn a_header_is_decoded_with_or_without_padding() {
         let whole = data(&genesis());
         assert_eq!(header(&whole), Some(genesis()));
         assert_eq!(header(&whole[..160]), Some(genesis()));
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_miner_that_hashes_the_words_finds_the_digest() {
+    fn hashing_the_work_data_like_a_miner_gives_the_headers_sha256() {
         // A miner reads the hex as little-endian words, and hashes them as SHA-256's words.
         let bytes = alloy_primitives::hex::decode(data(&genesis())).unwrap();
         let mut state = INITIAL_STATE;

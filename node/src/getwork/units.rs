@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn every_unit_is_another_header_and_its_solution_names_its_template() {
+    fn each_work_unit_has_a_distinct_header_that_maps_back_to_its_template() {
         let mut units = Units::new(u64::MAX);
         let work_template = work_template("a");
         let first = units.issue(&work_template);
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_taken_is_a_duplicate_and_what_was_changed_is_told_apart() {
+    fn duplicate_altered_and_unknown_solutions_are_distinguished() {
         let mut units = Units::new(5);
         let work_template = work_template("a");
         let header = units.issue(&work_template).header;

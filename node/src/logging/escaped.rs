@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_adds_no_line_and_no_escape_code() {
+    fn newlines_and_escape_codes_in_logged_values_are_escaped() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let open = || std::fs::File::options().append(true).open(file.path()).unwrap();
         let text = Subscriber::builder().with_ansi(false).fmt_fields(Fields).with_writer(open());

@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_file_is_put_aside_and_the_oldest_forgotten() {
+    fn a_full_log_file_is_rotated_and_the_oldest_is_deleted() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("node.log");
         let mut file = RotatingFile::open(&path).unwrap();
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_could_not_be_begun_is_begun_later() {
+    fn a_failed_rotation_is_retried_at_the_next_write() {
         let folder = tempfile::tempdir().unwrap();
         let logs = folder.path().join("logs");
         let path = logs.join("node.log");

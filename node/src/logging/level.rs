@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_level_is_read_as_it_was_meant() {
+    fn level_names_are_normalised_for_case_spaces_and_aliases() {
         for (written, read) in [
             ("info", "info"),
             ("Warning", "warn"),
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_word_that_would_silence_the_node_is_refused_with_those_that_there_are() {
+    fn an_unknown_level_is_rejected_with_the_list_of_valid_levels() {
         for wrong in
             ["debgu", "verbose", "info synod=debug", "info;synod=debug", "synod=loud", "6", "=info", "synod="]
         {

@@ -166,7 +166,7 @@ mod tests {
     /// Logging must not block when its output stalls, as with a terminal after Ctrl-S or a pager on its first
     /// page.
     #[test]
-    fn nobody_waits_for_a_reader_that_stands_still() {
+    fn logging_does_not_block_when_the_output_stalls() {
         struct Stuck(Receiver<()>);
         impl Write for Stuck {
             fn write(&mut self, line: &[u8]) -> io::Result<usize> {

@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn every_present_path_is_a_module() {
+    fn every_new_path_in_the_table_is_an_existing_module() {
         for (_, new) in moved() {
             let (package, module) = new.split_once("::").unwrap_or((&new, "lib"));
             let folder = package.strip_prefix("synod_").filter(|name| *name != "node").unwrap_or(".");

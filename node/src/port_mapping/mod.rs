@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn the_own_address_tells_a_router_from_carrier_grade_nat() {
+    fn the_local_address_distinguishes_a_home_router_from_carrier_grade_nat() {
         assert_eq!(nat_of(Ipv4Addr::new(192, 168, 1, 7)), Some(NatView::BehindRouter));
         assert!(matches!(nat_of(Ipv4Addr::new(100, 72, 0, 9)), Some(NatView::NoPublicAddress { .. })));
         assert_eq!(nat_of(Ipv4Addr::new(203, 0, 113, 5)), None);

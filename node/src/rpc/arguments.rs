@@ -187,7 +187,7 @@ mod tests {
     const FOUR: &[Parameter] = &[A_NUMBER, A_NUMBER, A_NUMBER, A_NUMBER];
 
     #[test]
-    fn parameters_are_read_by_position_and_none_is_too_many() {
+    fn parameters_are_read_by_position_and_surplus_ones_are_rejected() {
         let params = Params::new(Some("[5, null, \"0x5aaeb6053f3e94c9b9a09f33669435e7ef1beaed\"]"));
         let mut arguments = Arguments::of(&params, FOUR).unwrap();
         assert_eq!(arguments.exact_number().unwrap(), 5);
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_list_is_empty_with_spaces_in_it_too() {
+    fn whitespace_in_a_parameter_list_is_ignored() {
         for text in [None, Some("[]"), Some("[ ]"), Some(" [\n\t] ")] {
             let params = Params::new(text);
             let arguments = || Arguments::of(&params, FOUR).unwrap();
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn counts_keep_to_their_bounds() {
+    fn a_count_outside_its_range_is_rejected() {
         const OPTIONAL: &[Parameter] = &[Parameter::count("limit", 1_000, Some(50))];
         const REQUIRED: &[Parameter] = &[Parameter::count("count", 2_000, None)];
         let count = |text, parameters| Arguments::of(&Params::new(Some(text)), parameters).unwrap().count();
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn rpc_6_what_was_sent_is_never_repeated() {
+    fn rpc_6_errors_never_echo_the_parameters() {
         for text in ["[\"hunter2\"]", "[{\"hunter2\": 1}]", "{\"a\": \"hunter2\"}", "[]", "[[\"hunter2\"", ""]
         {
             let params = Params::new(Some(text));

@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_block_or_a_wrong_height_is_too_old() {
+    fn a_cursor_with_an_unknown_block_or_wrong_height_is_rejected_as_too_old() {
         let mut tree = tree(&[0, 1]);
         tree.tip = hash(2);
         for cursor in [

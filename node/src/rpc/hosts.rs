@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn listed_names_are_ours_however_they_are_written() {
+    fn listed_hosts_are_accepted_regardless_of_case_port_and_trailing_dot() {
         let config = config(&["node1", "Node.Example:8545", "rpc.example."]);
         for host in ["node1", "NODE1:8545", "node1.", "node.example", "node.example.:80", "rpc.example"] {
             assert!(config.is_our_host(host), "{host}");
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_of_a_listed_host_may_call_that_host_and_no_other() {
+    fn the_origin_of_a_listed_host_is_allowed_only_for_that_host() {
         let config = config(&["node.example"]);
         for (origin, host, allowed) in [
             ("https://node.example", "node.example", true),
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_name_is_explained() {
+    fn an_invalid_host_name_is_rejected_with_an_explanation() {
         for host in ["node1", "node.example:8545", "my_node", "2001:db8::1", "[::1]"] {
             assert_eq!(problem(host), None, "{host}");
         }

@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn only_a_large_message_leaves_the_thread() {
+    async fn only_a_large_message_is_handled_on_another_thread() {
         let here = std::thread::current().id();
         let is_here = move || async move { std::thread::current().id() == here };
         assert_eq!((run(100, is_here()).await, run(LARGE_BYTES, is_here()).await), (Some(true), Some(false)));

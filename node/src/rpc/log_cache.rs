@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_blocks_make_room() {
+    fn a_full_cache_evicts_the_oldest_blocks() {
         let cache = LogCache::default();
         let third = MAX_BYTES / 3;
         for number in [1, 2, 2, 3, 4] {

@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn asking_takes_nothing() {
+    fn checking_for_a_token_does_not_consume_it() {
         let never_refilled = Rate { per_second: 0, burst: 3 };
         let rates = Rates::new(never_refilled, never_refilled);
         assert!((0..10).all(|_| rates.has(stranger(1))));
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn loopback_is_generous_but_bounded() {
+    fn loopback_has_a_higher_but_finite_limit() {
         let rates = rates();
         let now = Instant::now();
         let home: IpAddr = "127.0.0.1".parse().unwrap();
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn one_caller_uses_up_nothing_of_another() {
+    fn each_named_caller_has_its_own_bucket() {
         let rates = rates();
         let now = Instant::now();
         for name in ["alice", "bob"] {
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_is_bounded_and_strangers_beyond_share() {
+    fn the_table_is_bounded_and_further_addresses_share_a_bucket() {
         let rates = rates();
         let now = Instant::now();
         for number in 0..ADDRESSES as u32 {

@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn rpc_2_who_takes_nothing_is_not_heard_and_then_closed() {
+    async fn rpc_2_a_client_that_reads_no_responses_is_not_read_from_and_times_out() {
         let all = Budget::new(150);
         let (mut client, server) = duplex(16);
         let stream = GuardedStream::new(server, outbox(&all), Duration::from_millis(20));
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_takes_what_is_sent_is_heard_again() {
+    async fn reading_from_a_client_resumes_once_it_reads_its_responses() {
         let all = Budget::new(150);
         let (mut client, server) = duplex(16);
         let stream = GuardedStream::new(server, outbox(&all), Duration::from_secs(3600));

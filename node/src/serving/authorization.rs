@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_comes_as_bearer_or_as_basic() {
+    fn a_token_is_parsed_from_bearer_or_basic_authorization() {
         // The last three are al:t0k, :t0k and t0k:.
         for value in ["Bearer t0k", "bearer  t0k ", "Basic YWw6dDBr", "BASIC OnQwaw==", "Basic dDBrOg"] {
             assert_eq!(token(value.as_bytes()).as_deref(), Some(&b"t0k"[..]), "{value}");

@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_greedy_caller_leaves_half_of_what_it_found() {
+    fn each_client_can_claim_at_most_half_of_the_remaining_budget() {
         let budget = Budget::new(64);
         let claims = ["a", "b", "c"].map(|name| {
             let client = Client::Named(name.into());

@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_ipv6_customer_is_one_address() {
+    fn addresses_in_one_ipv6_prefix_count_as_one_client() {
         let client = |text: &str| Client::from(text.parse::<IpAddr>().unwrap());
         assert_eq!(client("2001:db8::1"), client("2001:db8::ffff:1"));
         assert_eq!(client("::ffff:10.0.0.1"), client("10.0.0.1"));

@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn connections_follow_the_limit_and_leave_the_ledger_its_files() {
+    fn connection_limits_fit_the_open_file_limit_and_reserve_files_for_the_ledger() {
         let peers = NetworkLimits::default();
         for getwork in [false, true] {
             let largest = Shares::full(2_048, 4_096, getwork);

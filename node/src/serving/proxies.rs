@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_entries_that_trusted_proxies_wrote_are_believed() {
+    fn only_forwarded_addresses_added_by_trusted_proxies_are_used() {
         let proxies = TrustedProxies::parse(&["10.0.0.0/24".to_owned(), "2001:db8::1".to_owned()]).unwrap();
         let cases: [(&str, &[&str], &str); 9] = [
             ("10.0.1.5", &["192.0.2.1"], "10.0.1.5"),

@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_histogram_below_zero_has_neither_sum_nor_count_and_others_keep_theirs() {
+    fn only_histograms_with_negative_buckets_lose_their_sum_and_count() {
         let mut registry = Registry::default();
         for (name, buckets) in [("score", [-10.0, 0.0, 10.0]), ("delay", [0.0, 1.0, 2.0])] {
             let histogram = Histogram::new(buckets);

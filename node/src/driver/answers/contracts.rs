@@ -394,7 +394,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rpc_3_a_question_ends_by_gas_memory_and_time() {
+    fn rpc_3_a_simulated_call_is_limited_in_gas_memory_and_time() {
         let endless = |bounds: &Bounds<'_>| -> Result<(), CallError> {
             assert_eq!((bounds.gas, bounds.memory_bytes), (7, 64 << 20));
             while !(bounds.is_time_up)() {
@@ -411,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn rpc_3_cursors_are_ours_or_malformed() {
+    fn rpc_3_a_valid_log_cursor_is_parsed_and_others_are_malformed() {
         let place = LogPlace { height: Height(7), index: 3 };
         assert_eq!(parse_cursor("7.3").ok(), Some(place));
         for other in

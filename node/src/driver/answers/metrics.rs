@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn an_orderings_figures_are_metrics_and_its_texts_are_not() {
+    fn numeric_consensus_facts_are_exported_as_metrics_and_free_text_is_not() {
         let facts = [("zab_epoch", "7"), ("zxid", "7:12"), ("is_leader", "true"), ("phase", "broadcast")];
         let facts = facts.into_iter().map(|(name, text)| (name.to_owned(), text.to_owned())).collect();
         let mut registry = Registry::default();

@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn pow_15_an_archive_must_agree_on_its_pauses_wherever_it_begins() {
+    fn pow_15_difficulty_after_a_pause_is_verified_wherever_the_archive_begins() {
         for skipped in 0..=2 {
             assert_eq!(check(skipped, mine(5, 21_006, 1_204)), Ok(()));
             for counted_time in [1_203, 1_205, 21_004] {

@@ -334,7 +334,7 @@ mod tests {
     /// When the last payload of a batch fills the write buffer, the buffer is flushed at once, so the usual
     /// flush at the end of the batch finds nothing to write. Clients must still get their responses.
     #[test]
-    fn clients_hear_of_what_fills_a_frame_at_a_groups_end() {
+    fn clients_get_responses_when_the_last_payload_of_a_group_fills_a_frame() {
         let mut member = Member::of(FaultModel::Crash);
         let clients: Vec<_> = (0..3).map(|_| member.append(LONG_PAYLOAD)).collect();
         assert_eq!(member.executed(), [1, 2, 3], "the third filled the frame");
@@ -345,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn a_proposer_that_waits_for_its_block_waits_for_no_timer() {
+    fn without_delayed_syncs_a_payload_is_executed_at_the_end_of_its_group() {
         let mut member = Member::of(FaultModel::Crash);
         member.appender = member.appender.without_delayed_syncs();
         let mut client = member.append(PAYLOAD_BYTES);
@@ -356,7 +356,7 @@ mod tests {
     /// Before a lagging node skips ahead in the log, it writes the payloads that it has already decided and
     /// responds to their clients.
     #[test]
-    fn clients_hear_of_what_is_decided_before_a_skip() {
+    fn clients_get_responses_for_payloads_decided_before_a_skip() {
         let mut member = Member::of(FaultModel::Crash);
         let mut client = member.append(PAYLOAD_BYTES);
         let certificate = Four::new(1).certificate(9, BlockHash(B256::repeat_byte(9)));
@@ -369,7 +369,7 @@ mod tests {
     /// With a crash-fault-tolerant protocol, clients get their responses before the log is synced to disk.
     /// The consensus thread is notified only after the sync.
     #[test]
-    fn crash_members_sync_behind_their_clients() {
+    fn under_crash_faults_clients_get_responses_before_the_disk_sync() {
         let mut member = Member::of(FaultModel::Crash);
         for slot in 1..=MOST_SLOTS as u64 {
             assert_eq!(member.executed(), [0_u64; 0], "slot {slot}");
@@ -390,7 +390,7 @@ mod tests {
     /// Under a Byzantine fault model, every batch is synced, and clients get no response before the
     /// certificate.
     #[test]
-    fn among_liars_clients_wait_for_the_certificate() {
+    fn under_byzantine_faults_clients_get_responses_only_after_the_certificate() {
         let mut member = Member::of(FaultModel::Byzantine);
         let mut client = member.append(PAYLOAD_BYTES);
         member.appender.end_group().unwrap();
@@ -402,7 +402,7 @@ mod tests {
 
     /// The appended payloads are read back, and the skipped slots are counted.
     #[test]
-    fn the_log_is_read_as_it_was_written() {
+    fn appended_payloads_and_skipped_slots_are_read_back() {
         let mut member = Member::of(FaultModel::Crash);
         member.append(PAYLOAD_BYTES);
         let certificate = Four::new(1).certificate(4, BlockHash(B256::repeat_byte(4)));

@@ -132,7 +132,7 @@ mod tests {
     /// The benchmark's RPC server must not rate-limit its client. On a fast machine, three validators can
     /// handle more requests per second than the default limit per IP address allows.
     #[test]
-    fn rpc_1_the_load_of_a_bench_is_never_too_fast() {
+    fn rpc_1_a_benchmark_client_on_loopback_is_never_rate_limited() {
         let limits = rpc_limits();
         let rates = Rates::new(limits.rate, limits.loopback_rate);
         assert!((0..2_000_000).all(|_| rates.take(IpAddr::V4(Ipv4Addr::LOCALHOST))));

@@ -97,18 +97,18 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_makes_progress_may_lack_six_blocks() {
+    fn an_advancing_node_is_behind_only_if_it_lacks_more_than_six_blocks() {
         assert_eq!(first_alarm(|second| (second / 14, second / 14 + 6, false)), None);
         assert_eq!(first_alarm(|second| (second, second + 7, true)), Some(0));
     }
 
     #[test]
-    fn an_idle_node_may_lack_a_block_for_fifteen_seconds() {
+    fn an_idle_node_is_behind_after_lacking_a_block_for_fifteen_seconds() {
         assert_eq!(first_alarm(|_| (5, 6, false)), Some(15));
     }
 
     #[test]
-    fn a_node_that_executes_the_worst_block_is_not_behind() {
+    fn a_node_that_is_executing_a_slow_block_is_not_behind() {
         assert_eq!(first_alarm(|_| (5, 6, true)), None);
     }
 

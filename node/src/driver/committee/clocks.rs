@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_offset_needs_two_readings_and_ends_with_one() {
+    fn a_clock_offset_is_reported_after_two_readings_and_cleared_by_one() {
         let clocks = MemberClocks::default();
         let member = PeerName::from_bytes([1; 32]);
         let reported = [-600, 0, 600, 601, 0].map(|seconds| {

@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn one_missing_block_is_enough() {
+    fn a_member_stuck_one_block_behind_is_lagging() {
         assert_eq!(alarms(|_| 8, |_| Some(7)), Vec::from_iter(29..200));
     }
 

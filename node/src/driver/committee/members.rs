@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn p2p_12_a_peer_speaks_for_a_member_only_by_that_members_signature_over_it() {
+    fn p2p_12_a_peer_is_registered_as_a_member_only_with_that_members_signature_over_its_id() {
         let four = Four::new(1);
         let members = MemberPeers::new(four.committee.clone());
         let own = Introduction::new(&four.committee, &four.signers[2], peer(7));
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn p2p_12_two_connections_for_one_member_are_an_alarm_until_the_first_is_gone() {
+    fn p2p_12_a_second_connection_of_a_member_is_rejected_until_the_first_closes() {
         let four = Four::new(1);
         let members = MemberPeers::new(four.committee.clone());
         let say = |name| Introduction::new(&four.committee, &four.signers[0], name);

@@ -264,7 +264,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn after_a_panic_readers_are_refused_and_the_next_one_is_served() {
+    fn a_panic_fails_the_waiting_reads_and_resets_the_queue() {
         let (reader, mut verdict) = oneshot::channel();
         let queue = Mutex::new(ReadQueue { waiting: [reader].into(), is_served: true });
         let panicked = std::panic::catch_unwind(|| {

@@ -83,7 +83,7 @@ fn at_twice_the_capacity_blocks_stay_full_and_the_rest_is_refused() {
 }
 
 #[test]
-fn a_lone_payment_passes_a_flood() {
+fn a_lone_payment_is_admitted_at_once_during_a_flood() {
     let mut node = Node::flooded(300);
     node.submit([FLOODER, FLOODER]);
     node.submit([FLOODER, LONE]);
@@ -103,7 +103,7 @@ fn a_flood_of_new_accounts_is_limited_too_and_starves_no_regular_sender() {
 }
 
 #[test]
-fn a_committee_that_stands_still_refuses_nothing() {
+fn backpressure_rejects_nothing_while_the_committee_is_stalled() {
     let mut node = Node::new();
     for _ in 0..100 {
         node.submit([FLOODER; 200]);
@@ -128,7 +128,7 @@ fn slow_execution_keeps_backpressure_on_for_a_bounded_time() {
 }
 
 #[test]
-fn earlier_execution_does_not_excuse_a_stall() {
+fn execution_time_before_the_last_block_does_not_delay_stall_detection() {
     let mut node = Node::flooded(300);
     node.backlog.note_execution_time(LONGEST_EXCUSE);
     node.block(300);
@@ -148,7 +148,7 @@ fn a_lone_payment_is_admitted_at_once_while_a_leader_censors_with_heavy_blocks()
 }
 
 #[test]
-fn heavy_blocks_keep_no_lone_payment_out_although_a_flood_holds_the_reserve() {
+fn a_lone_payment_is_admitted_during_heavy_blocks_although_a_flood_holds_the_reserve() {
     let mut node = Node::new();
     node.submit([FLOODER; 3_000]);
     node.submit([LONE]);
@@ -162,7 +162,7 @@ fn heavy_blocks_keep_no_lone_payment_out_although_a_flood_holds_the_reserve() {
 }
 
 #[test]
-fn only_a_crowd_is_collected() {
+fn submissions_are_delayed_for_batching_only_under_load() {
     let mut node = Node::flooded(300);
     node.backlog.note_admission(Duration::from_micros(400));
     assert!(node.backlog.linger(node.now) < Duration::from_millis(3), "slow blocks alone cause no wait");

@@ -142,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lone_transaction_leaves_at_once_and_those_behind_it_together() {
+    fn the_first_transaction_is_sent_at_once_and_later_ones_in_batches() {
         let (submit, outgoing) = bounded(8);
         let (send, sent) = bounded(8);
         let long = Duration::from_secs(3_600);

@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn all_that_waits_is_gossiped_when_the_proposer_changes() {
+    fn all_held_transactions_are_gossiped_when_the_proposer_changes() {
         let now = Instant::now();
         for next in [None, Some(CurrentProposer::ThisNode)] {
             let mut direct = holding(now);
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_makes_no_more_blocks_is_not_the_proposer() {
+    fn the_route_to_a_proposer_expires_when_it_stops_making_blocks() {
         let route = ProposerRoute::default();
         let before = Instant::now();
         route.set(LEADER);
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_proposer_is_not_relied_on_for_a_while() {
+    fn a_slow_proposer_gets_no_direct_batches_for_a_while() {
         let now = Instant::now();
         let mut direct = holding(now);
         assert_eq!(direct.next_due(LEADER, now + HOLD, executed(4)), Some(batch(4..10)));
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn heavy_blocks_do_not_postpone_gossip_and_excuse_the_proposer_for_a_bounded_time() {
+    fn heavy_blocks_do_not_postpone_gossip_and_give_the_proposer_a_bounded_grace_period() {
         let begun = Instant::now();
         let mut now = begun;
         let mut direct = DirectBatches::new(now);
@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_that_is_included_in_time_renews_the_excuse() {
+    fn a_batch_included_in_time_renews_the_proposers_grace_period() {
         let mut now = Instant::now();
         let mut direct = DirectBatches::new(now);
         for included in [0, 0, 0, 10].repeat(10) {

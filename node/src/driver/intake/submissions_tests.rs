@@ -102,7 +102,7 @@ async fn a_submission_that_stays_in_the_queue_is_refused_when_the_thread_ends() 
 }
 
 #[tokio::test]
-async fn the_last_answer_of_the_thread_counts() {
+async fn a_response_sent_before_the_thread_ends_is_delivered() {
     let (reply, answer) = oneshot::channel();
     let (_, running) = watch::channel(());
     assert!(reply.send(Err(SubmitError::Overloaded)).is_ok());

@@ -255,7 +255,7 @@ impl Stage {
 }
 
 #[test]
-fn the_honest_members_survive_every_lie_and_prove_those_that_leave_proof() {
+fn pbft_survives_every_attack_and_records_evidence_of_provable_ones() {
     // Whether it is proven, whether its messages are refused, and whether it is replaced as the leader.
     let expected = [
         (Attack::Equivocate, true, true, false),
@@ -275,7 +275,7 @@ fn the_honest_members_survive_every_lie_and_prove_those_that_leave_proof() {
 }
 
 #[test]
-fn the_same_holds_under_bpcon() {
+fn bpcon_survives_every_attack_and_records_evidence_of_equivocation() {
     for attack in Attack::ALL {
         let stage = Stage::run("bpcon", attack);
         assert!(attack != Attack::Equivocate || !stage.proven.is_empty(), "two proposals are proof");
@@ -283,13 +283,13 @@ fn the_same_holds_under_bpcon() {
 }
 
 #[test]
-fn a_slow_leader_is_as_late_as_it_can_be() {
+fn a_slow_leader_delays_every_block_until_shortly_before_the_timeout() {
     let stage = Stage::run("pbft", Attack::Slow);
     assert!(stage.now.0 / 1_000 >= GOAL as u64 * 300, "{} blocks were ready at {}", GOAL, stage.now);
 }
 
 #[test]
-fn wrong_blocks_go_only_to_those_that_a_lying_member_serves() {
+fn sync_responses_are_falsified_only_by_the_lying_sync_attack() {
     let answer = SyncResponse::Here(vec![7; 9].into());
     for attack in [None, Some(Attack::Silent)] {
         assert_eq!(falsified(attack)(answer.clone()), answer);
@@ -330,7 +330,7 @@ fn start(folder: &std::path::Path, incarnation: u32) -> OpenedSeat {
 }
 
 #[test]
-fn gen_3_a_member_that_has_lied_votes_only_after_it_rejoined() {
+fn gen_3_a_member_that_ran_an_attack_votes_only_after_a_rejoin() {
     let folder = tempfile::tempdir().unwrap();
     let node = folder.path();
     let first = Four::new(1).committee.record().clone();
@@ -355,7 +355,7 @@ fn gen_3_a_member_that_has_lied_votes_only_after_it_rejoined() {
 }
 
 #[test]
-fn under_paxos_one_false_proposal_is_valid() {
+fn under_paxos_an_equivocating_leader_sends_different_valid_proposals() {
     let mut record = Four::new(1).committee.record().clone();
     record.ordering = "paxos".to_owned();
     record.model = synod_consensus_core::committee::FaultModel::Crash;

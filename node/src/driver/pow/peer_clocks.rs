@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_most_peers_put_the_clock_behind_and_their_time_outlasts_a_restart() {
+    async fn only_a_majority_of_peers_marks_the_clock_as_behind_and_their_time_survives_a_restart() {
         let folder = tempfile::tempdir().unwrap();
         let open = || Arc::new(PeerClocks::open(folder.path(), Clock::start()));
         // The limit is far above any delay of the test.

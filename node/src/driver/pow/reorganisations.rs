@@ -168,7 +168,7 @@ mod tests {
     use crate::testing::unsolved;
 
     #[test]
-    fn a_deep_reorganisation_outlasts_many_small_ones_but_not_a_day() {
+    fn a_deep_reorganisation_is_reported_for_a_day_despite_many_small_ones() {
         let folder = tempfile::tempdir().unwrap();
         let log = ReorganisationLog::open(folder.path());
         let mut block = unsolved();

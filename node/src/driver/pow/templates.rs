@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn pow_11_solutions_are_checked_in_order_and_one_is_taken_on_each_tip() {
+    fn pow_11_solutions_are_checked_in_order_and_only_one_is_accepted_per_tip() {
         let mut templates = IssuedTemplates::default();
         let block = unsolved();
         let parent = block.header.parent;
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn a_solution_that_found_no_way_in_may_come_again() {
+    fn an_undone_solution_can_be_submitted_again() {
         let mut templates = IssuedTemplates::default();
         let block = unsolved();
         let parent = block.header.parent;

@@ -257,7 +257,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn blocks_far_easier_than_the_tip_are_not_passed_on() {
+    fn blocks_far_easier_than_the_tip_are_not_relayed() {
         let tip = TipBits::default();
         assert!(!tip.is_worth_relaying(0x1d00_ffff), "no block is passed on before there is a tip");
         tip.set(0x1d00_ffff);

@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn any_flipped_bit_in_a_length_is_damage() {
+    fn any_flipped_bit_in_a_length_is_reported_as_corruption() {
         let (bytes, offsets) = sample();
         for offset in offsets {
             for bit in 0..32 {

@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_job_shows_once_it_has_failed_for_a_minute_and_until_it_succeeds() {
+    fn a_job_is_reported_after_failing_for_a_minute_until_it_succeeds() {
         let jobs = JobTracker::default();
         let begun = Instant::now();
         jobs.run(BackgroundJob::PRUNING, || Err("the disk".into()));

@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_miner_waits_for_its_old_height_but_not_for_ever() {
+    fn after_losing_blocks_mining_pauses_until_the_old_height_or_a_timeout() {
         let folder = tempfile::tempdir().unwrap();
         let begun = Instant::now();
         for had in [9, 5] {
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_loss_counts_until_the_chain_is_later_than_it() {
+    fn signed_blocks_may_be_missing_until_the_tip_is_newer_than_the_loss() {
         let folder = tempfile::tempdir().unwrap();
         let lacks = |tip_ms| may_lack_signed(folder.path(), UnixMillis(tip_ms), true).unwrap();
         assert!(!lacks(0));

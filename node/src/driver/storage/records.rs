@@ -176,7 +176,7 @@ mod tests {
     /// Compacting the journal at startup must work when the surviving records are too large for one write
     /// (frame). If no record is obsolete, the journal is not rewritten.
     #[test]
-    fn a_start_keeps_more_records_than_one_frame_holds() {
+    fn startup_compaction_keeps_records_that_span_several_frames() {
         let long = |number: u64| vec![number as u8; 3_000];
         let start = |disk: &SimDisk, live: fn(Vec<Vec<u8>>) -> Vec<Vec<u8>>| {
             DiskRecords::open(disk.clone(), options(), live).unwrap()

@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn blocks_of_another_branch_get_no_time() {
+    fn progress_stored_for_blocks_of_another_branch_is_dropped() {
         let folder = tempfile::tempdir().unwrap();
         let mut headers = chain(4);
         let stored = store(folder.path(), &headers);
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_number_voids_the_file() {
+    fn a_file_with_a_corrupted_number_is_ignored() {
         let folder = tempfile::tempdir().unwrap();
         let headers = chain(4);
         store(folder.path(), &headers);

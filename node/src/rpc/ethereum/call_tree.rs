@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn a_creation_has_its_code_as_output_or_no_address() {
+    fn a_successful_creation_outputs_its_code_and_a_failed_one_has_no_address() {
         let creation = |end: u8| {
             // Its init code returns one zero, or reverts with it.
             let code = [0x63, 0x60, 1, 0x5f, end, 0x5f, 0x52, 0x60, 4, 0x60, 28, 0x5f, 0xf0];
@@ -293,7 +293,7 @@ mod tests {
     /// A trace with too much call data must fail with an error, because silently omitting a call's output
     /// would give a wrong trace.
     #[test]
-    fn too_much_data_is_refused() {
+    fn a_trace_with_too_much_call_data_is_rejected() {
         // Five calls, each of which returns a megabyte.
         let calls = [0x5f, 0x5f, 0x5f, 0x5f, 0x5f, 0x60, 0xb0, 0x5a, 0xf1, 0x50].repeat(5);
         let megabyte = [0x62, 0x10, 0, 0, 0x5f, 0xf3];

@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn filters_are_bounded_and_forgotten() {
+    fn the_number_of_filters_is_bounded_and_unpolled_ones_expire() {
         const FILTERS: usize = 16;
         const FILTERS_OF_ONE: usize = 4;
         let filters = Filters::new(&RpcLimits { filters: FILTERS, ..RpcLimits::default() });

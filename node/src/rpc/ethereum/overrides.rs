@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn overrides_are_read_as_tools_write_them() {
+    fn state_and_block_overrides_are_parsed_and_unsupported_ones_are_rejected() {
         let who = Address::repeat_byte(1);
         let slot = B256::with_last_byte(2);
         let all = format!(

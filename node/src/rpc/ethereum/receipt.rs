@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn gas_and_events_are_counted_from_the_blocks_first_transaction_on() {
+    fn cumulative_gas_and_log_indexes_count_from_the_start_of_the_block() {
         let (block, receipts) = block();
         let all = of_block(&block, Some(block.hash()), receipts.clone(), STYLE);
         let gas: Vec<u64> = all.iter().map(|one| one.cumulative_gas_used.to()).collect();

@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tags_numbers_hashes_and_objects_name_blocks() {
+    fn block_references_are_parsed_from_tags_numbers_hashes_and_objects() {
         let read = |json: &str| serde_json::from_str::<Reference>(json).map_err(|error| error.to_string());
         let hash = B256::repeat_byte(0xab);
         let of_hash = Reference::Block(BlockReference::Hash(BlockHash(hash)));

@@ -350,7 +350,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_call_is_read_as_tools_write_it() {
+    fn a_call_object_in_the_format_of_ethereum_tools_is_parsed() {
         let text = r#"{"from": "0x2222222222222222222222222222222222222222", "gasPrice": "0x3b9aca00", "gas": "0x5208",
                        "input": "0x01", "data": "0x01", "value": "0x0", "chainId": "0x7a69", "type": "0x0"}"#;
         let read = |text: &str| serde_json::from_str::<Unsigned>(text).unwrap().read();
@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn members_that_are_filled_with_nothing_are_not_set() {
+    fn zero_or_empty_call_fields_count_as_unset() {
         let text =
             r#"{"gas": "0x0", "input": "0x", "data": "0x01", "maxFeePerGas": "0x0", "gasPrice": "0x5"}"#;
         let call = serde_json::from_str::<Unsigned>(text).unwrap().read().unwrap();
@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn a_filter_names_one_or_many_contracts_and_topics() {
+    fn a_log_filter_accepts_single_or_multiple_addresses_and_topics() {
         let address = Address::repeat_byte(0x22);
         let topic = B256::repeat_byte(7);
         let read = |filter| serde_json::from_value::<Filter>(filter).unwrap().read(2);

@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn steps_have_the_members_that_tools_read() {
+    fn steps_have_the_json_fields_that_ethereum_tools_expect() {
         let mut world = World::default();
         // Writes 7 into slot 1, keeps 7 in memory, and runs into an undefined instruction.
         let code = Bytes::from_static(&[0x60, 7, 0x60, 1, 0x55, 0x60, 7, 0x5f, 0x52, 0x5b, 0x0c]);

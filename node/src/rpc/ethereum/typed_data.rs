@@ -180,7 +180,7 @@ mod tests {
 
     /// Checks the hash against the example in EIP-712.
     #[test]
-    fn the_hash_is_the_eips_for_an_object_and_for_its_text() {
+    fn the_hash_matches_the_eip_712_example_as_an_object_and_as_a_string() {
         let member = |name: &str, of: &str| json!({ "name": name, "type": of });
         let person = |name: &str, wallet: &str| json!({ "name": name, "wallet": wallet });
         let data = json!({
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn the_domain_goes_by_its_type_and_a_type_may_hold_itself() {
+    fn the_domain_is_hashed_by_its_declared_type_and_recursive_types_work() {
         let data = json!({
             "types": {
                 "EIP712Domain": [{ "name": "chainId", "type": "uint8" }, { "name": "name", "type": "string" }],
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn the_hash_is_the_librarys_where_that_has_one() {
+    fn the_hash_matches_alloys_for_the_types_that_alloy_supports() {
         for (of, value) in [
             ("int16[2][]", json!([[-1, "2"], [3, "0x4"]])),
             ("bytes3", json!("0x010203")),

@@ -28,7 +28,7 @@ async fn rpc_1_a_body_of_ten_megabytes_is_refused_before_it_is_read() {
 }
 
 #[tokio::test]
-async fn rpc_1_a_chunked_body_ends_at_its_limit() {
+async fn rpc_1_a_chunked_body_above_the_size_limit_is_rejected() {
     let (_server, _, address) = serve_limited(|limits| limits.drain_timeout = Duration::MAX).await;
     let mut http = Http::connect(address).await;
     let chunk = vec![b' '; 64 * 1024];
@@ -48,7 +48,7 @@ async fn rpc_1_a_chunked_body_ends_at_its_limit() {
 /// The server reads the rest of a refused body, within bounds. So a client that writes everything before it reads gets
 /// the refusal, not a reset connection.
 #[tokio::test]
-async fn rpc_1_who_writes_a_refused_body_reads_why() {
+async fn rpc_1_a_client_that_sends_a_whole_oversized_body_still_receives_the_error() {
     let (_server, _, address) = serve_limited(|limits| limits.drain_timeout = Duration::MAX).await;
     let body = vec![b' '; 20_000_000];
     for _ in 0..scale() {
@@ -58,7 +58,7 @@ async fn rpc_1_who_writes_a_refused_body_reads_why() {
 }
 
 #[tokio::test]
-async fn rpc_1_reading_refused_bodies_ends_by_bytes_time_and_places() {
+async fn rpc_1_draining_rejected_bodies_is_limited_in_bytes_time_and_connections() {
     let chunk = [b"10000\r\n", &[b' '; 65_536][..], b"\r\n"].concat();
     let head = "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n";
     // The limit of bytes: an endless body ends with a closed connection.
@@ -94,7 +94,7 @@ async fn rpc_1_reading_refused_bodies_ends_by_bytes_time_and_places() {
 }
 
 #[tokio::test]
-async fn rpc_1_a_batch_has_so_many_calls() {
+async fn rpc_1_a_batch_with_too_many_calls_is_rejected() {
     let (_server, _, address) = serve_limited(|limits| limits.batch = 100).await;
     let mut http = Http::connect(address).await;
     let call = request("synod_fees", json!([])).to_string();
@@ -131,7 +131,7 @@ async fn rpc_1_deep_json_is_refused_over_http_and_websocket() {
 }
 
 #[tokio::test]
-async fn rpc_2_slow_heads_and_bodies_are_given_up() {
+async fn rpc_2_slow_headers_and_bodies_time_out() {
     let (_server, _, address) = serve_limited(|limits| limits.body_timeout = Duration::from_millis(50)).await;
     let mut body = Http::connect(address).await;
     let head = "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 100\r\n\r\n{";
@@ -146,7 +146,7 @@ async fn rpc_2_slow_heads_and_bodies_are_given_up() {
 }
 
 #[tokio::test]
-async fn r17_bytes_that_are_no_utf_8_and_bodies_that_are_no_json_get_an_answer() {
+async fn r17_invalid_utf_8_and_invalid_json_get_an_error_response() {
     let (_server, _, address) = serve().await;
     let mut http = Http::connect(address).await;
     let bodies: [&[u8]; 6] =
@@ -168,7 +168,7 @@ async fn r17_bytes_that_are_no_utf_8_and_bodies_that_are_no_json_get_an_answer()
 
 /// Idle connections of a proxy or a leaking service on this machine take every slot. Other callers still get answers.
 #[tokio::test]
-async fn rpc_1_idle_connections_give_way_to_callers() {
+async fn rpc_1_idle_connections_are_evicted_for_new_callers() {
     let (server, _, address) = serve_limited(|limits| limits.connections = 8).await;
     let mut held = Vec::new();
     for _ in 0..8 {
@@ -184,7 +184,7 @@ async fn rpc_1_idle_connections_give_way_to_callers() {
 }
 
 #[tokio::test]
-async fn rpc_1_a_websocket_and_a_call_under_way_keep_their_places() {
+async fn rpc_1_websockets_and_running_calls_are_not_evicted() {
     let (release, hold) = std::sync::mpsc::sync_channel::<()>(0);
     let (server, _, address) = serve_with(Mock::holding(hold), |config| {
         config.limits.connections = 3;
@@ -223,7 +223,7 @@ async fn a_call_that_never_ends_does_not_keep_the_server_from_stopping() {
 }
 
 #[tokio::test]
-async fn rpc_1_websockets_are_capped_and_places_are_given_back() {
+async fn rpc_1_websockets_are_capped_and_closing_one_frees_its_slot() {
     let (_server, _, address) = serve_limited(|limits| limits.websockets = 2).await;
     let first = Socket::connect(address).await;
     let _second = Socket::connect(address).await;
@@ -233,7 +233,7 @@ async fn rpc_1_websockets_are_capped_and_places_are_given_back() {
 }
 
 #[tokio::test]
-async fn rpc_1_an_address_has_a_rate_over_http_and_websocket() {
+async fn rpc_1_http_and_websocket_calls_share_the_rate_limit_of_an_address() {
     let rate = Rate { per_second: 0, burst: 5 };
     let (_server, _, address) = serve_limited(|limits| limits.loopback_rate = rate).await;
     let mut socket = Socket::connect(address).await;
@@ -249,7 +249,7 @@ async fn rpc_1_an_address_has_a_rate_over_http_and_websocket() {
 }
 
 #[tokio::test]
-async fn rpc_2_foreign_names_and_pages_are_refused() {
+async fn rpc_2_unknown_hosts_and_origins_are_rejected() {
     let mock = Mock::new();
     let (_server, _, address) = serve_with(mock, |config| {
         config.cors = vec!["https://wallet.example".to_owned()];
@@ -293,7 +293,7 @@ async fn rpc_2_foreign_names_and_pages_are_refused() {
 }
 
 #[tokio::test]
-async fn only_posts_of_json_are_calls() {
+async fn requests_other_than_json_posts_are_rejected() {
     let (_server, _, address) = serve().await;
     let mut http = Http::connect(address).await;
     http.send(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").await.unwrap();
@@ -310,7 +310,7 @@ async fn only_posts_of_json_are_calls() {
 /// A client asks for large answers and does not read them. Calls beyond the bound wait, so the server holds only
 /// a bounded number of answers, and all are answered once the client reads.
 #[tokio::test]
-async fn rpc_1_answers_that_nobody_reads_are_bounded() {
+async fn rpc_1_unread_responses_delay_further_calls_until_the_client_reads() {
     let mock = Mock::padded(200_000);
     let (_server, _, address) = serve_with(mock, |config| config.limits.output_of_one = 1_000_000).await;
     let mut socket = Socket::connect(address).await;
@@ -393,7 +393,7 @@ async fn r17_requests_that_could_be_smuggled_are_refused() {
 /// Many clients ask for large answers at once and do not read them. Calls beyond the bound on answers are refused,
 /// although there was room when they came in.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn rpc_1_calls_that_come_together_are_bounded_together() {
+async fn rpc_1_concurrent_calls_beyond_the_response_memory_limit_are_rejected_as_busy() {
     // More than the sockets' own buffers take.
     const ANSWER: usize = 12_000_000;
     let (_server, _, address) = serve_with(Mock::padded(ANSWER), |config| {

@@ -47,7 +47,7 @@ async fn rpc_1_a_batch_above_the_rate_is_slowed_and_not_refused() {
 }
 
 #[tokio::test]
-async fn rpc_1_a_batch_ends_by_bytes_and_by_time_and_keeps_its_answers() {
+async fn rpc_1_a_batch_is_cut_off_at_its_size_or_time_limit_and_keeps_earlier_responses() {
     let (_server, _, address) = serve_with(Mock::padded(100_000), |config| {
         // A batch's own answers are not those that its client failed to read.
         config.limits.response_bytes = 1_000_000;
@@ -64,7 +64,7 @@ async fn rpc_1_a_batch_ends_by_bytes_and_by_time_and_keeps_its_answers() {
 }
 
 #[tokio::test]
-async fn rpc_1_a_short_call_is_taken_when_there_is_no_room_for_large_bodies() {
+async fn rpc_1_a_small_request_is_accepted_when_the_memory_for_large_bodies_is_full() {
     let (_server, _, address) = serve_limited(|limits| limits.bodies_bytes = 0).await;
     let large = Http::connect(address).await.post(&batch(1_000, "eth_chainId", json!([]))).await.unwrap();
     assert_eq!(refusal(&large.json()).code, ErrorCode::Busy);

@@ -31,7 +31,7 @@ fn told(event: &Value) -> (String, bool) {
 
 /// Each method accepts all parameters of its row in the table, and refuses one more.
 #[tokio::test]
-async fn every_method_takes_the_parameters_of_its_row() {
+async fn every_method_accepts_its_declared_parameters_and_rejects_one_more() {
     let (_server, _, address) = serve().await;
     let mut socket = Socket::connect(address).await;
     let name = socket.call("eth_newFilter", json!([{}])).await["result"].clone();
@@ -85,7 +85,7 @@ async fn every_method_takes_the_parameters_of_its_row() {
 }
 
 #[tokio::test]
-async fn pow_9_subscribers_hear_of_events_that_a_reorganisation_takes_back() {
+async fn pow_9_subscribers_get_removed_logs_after_a_reorganisation() {
     let (_server, mock, address) = serve().await;
     let mut events = Socket::connect(address).await;
     let mut heads = Socket::connect(address).await;
@@ -124,7 +124,7 @@ async fn filters_and_subscriptions_end_if_reverted_events_are_unavailable() {
 }
 
 #[tokio::test]
-async fn filters_give_what_happened_since_the_last_question() {
+async fn filters_return_the_changes_since_the_last_poll() {
     let (_server, mock, address) = serve().await;
     let mut http = Http::connect(address).await;
     let events = http.result("eth_newFilter", json!([{ "address": [Address::repeat_byte(1)] }])).await;
@@ -214,7 +214,7 @@ fn raw_with(change: impl FnOnce(&mut EthereumRequest)) -> String {
 }
 
 #[tokio::test]
-async fn pending_transactions_are_told_by_id_or_whole() {
+async fn pending_transaction_subscriptions_deliver_ids_or_full_transactions() {
     let (_server, _, address) = serve().await;
     let mut ids = Socket::connect(address).await;
     let mut whole = Socket::connect(address).await;
@@ -236,7 +236,7 @@ async fn pending_transactions_are_told_by_id_or_whole() {
 }
 
 #[tokio::test]
-async fn what_the_node_cannot_do_is_refused_by_name() {
+async fn the_error_for_an_unsupported_feature_names_it() {
     let (_server, _, address) = serve().await;
     let mut http = Http::connect(address).await;
     let unprotected = raw_with(|request| {

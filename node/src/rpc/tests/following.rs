@@ -38,7 +38,7 @@ async fn follow(socket: &mut Socket, view: &mut Vec<BlockHash>, count: usize) ->
 }
 
 #[tokio::test]
-async fn a_subscriber_is_told_of_a_reorg_block_by_block() {
+async fn a_subscriber_is_notified_of_a_reorg_block_by_block() {
     let (_server, mock, address) = serve().await;
     let mut socket = Socket::connect(address).await;
     subscribe(&mut socket, json!(["blocks"])).await;
@@ -68,7 +68,7 @@ async fn a_cursor_resumes_on_another_connection_without_a_gap() {
 }
 
 #[tokio::test]
-async fn an_unknown_cursor_is_refused_with_what_to_do() {
+async fn an_unknown_cursor_is_rejected_with_a_hint() {
     let (_server, _, address) = serve().await;
     let mut socket = Socket::connect(address).await;
     let cursor = format!("7:{}", BlockHash::default());
@@ -83,7 +83,7 @@ async fn an_unknown_cursor_is_refused_with_what_to_do() {
 }
 
 #[tokio::test]
-async fn pow_14_a_reversed_settled_block_is_told_as_such() {
+async fn pow_14_reverting_a_settled_block_sends_a_settled_reversed_event() {
     let (_server, mock, address) = serve().await;
     let mut socket = Socket::connect(address).await;
     subscribe(&mut socket, json!(["settled"])).await;
@@ -101,7 +101,7 @@ async fn pow_14_a_reversed_settled_block_is_told_as_such() {
 }
 
 #[tokio::test]
-async fn the_topic_of_transactions_tells_of_the_accounts_asked_for() {
+async fn the_transactions_topic_delivers_only_those_of_the_requested_accounts() {
     let (_server, mock, address) = serve().await;
     let mut socket = Socket::connect(address).await;
     let who = format_address(&Address::repeat_byte(2));
@@ -132,7 +132,7 @@ async fn a_slow_subscriber_catches_up() {
 }
 
 #[tokio::test]
-async fn rpc_1_a_connection_has_so_many_subscriptions_and_gets_them_back() {
+async fn rpc_1_subscriptions_per_connection_are_capped_and_unsubscribing_frees_one() {
     let (_server, mock, address) = serve_limited(|limits| limits.subscriptions = 3).await;
     let mut socket = Socket::connect(address).await;
     let mut ids = Vec::new();

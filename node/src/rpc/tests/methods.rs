@@ -26,7 +26,7 @@ fn read<T: serde::Serialize + serde::de::DeserializeOwned>(result: Value) -> T {
 }
 
 #[tokio::test]
-async fn every_method_answers_with_its_struct() {
+async fn every_method_returns_its_declared_result_type() {
     let (server, mock, address) = serve().await;
     mock.extend(0, 3, 0, &[]);
     let mut http = Http::connect(address).await;
@@ -55,7 +55,7 @@ async fn every_method_answers_with_its_struct() {
 
 /// Each method reads what its row in the table says: all parameters are taken, and one more is too many.
 #[tokio::test]
-async fn every_method_takes_the_parameters_of_its_row() {
+async fn every_method_accepts_its_declared_parameters_and_rejects_one_more() {
     let (_server, _, address) = serve().await;
     let mut socket = Socket::connect(address).await;
     let id = format!("0x{}", "77".repeat(32));
@@ -179,7 +179,7 @@ async fn wrong_parameters_are_refused_by_name_for_every_method() {
 }
 
 #[tokio::test]
-async fn rpc_6_a_fault_of_the_node_is_told_without_its_words() {
+async fn rpc_6_an_internal_error_is_returned_without_its_details() {
     let (_server, _, address) = serve().await;
     let mut http = Http::connect(address).await;
     let response = http.call("synod_proof", json!([WHO])).await;
@@ -189,7 +189,7 @@ async fn rpc_6_a_fault_of_the_node_is_told_without_its_words() {
 }
 
 #[tokio::test]
-async fn a_miner_waits_for_another_template_without_holding_others_up() {
+async fn a_template_long_poll_returns_at_the_next_block_without_blocking_other_calls() {
     let (_server, mock, address) = serve_limited(|limits| limits.long_polls = 1).await;
     let mut miner = Http::connect(address).await;
     let mut other = Http::connect(address).await;
@@ -245,7 +245,7 @@ async fn batches_answer_in_order_and_mix_with_notifications() {
 }
 
 #[test]
-fn the_ids_of_the_wire_are_those_of_the_types() {
+fn a_transaction_id_serialises_as_its_display_string() {
     let id = TransactionId(B256::repeat_byte(3));
     assert_eq!(json!(id), json!(id.to_string()));
 }
@@ -253,7 +253,7 @@ fn the_ids_of_the_wire_are_those_of_the_types() {
 /// Calls of contracts and estimates have few threads of their own and a short queue: beyond it they are refused, and
 /// other reads are answered meanwhile (RPC-3).
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn rpc_3_calls_and_estimates_are_tried_on_a_bounded_pool_of_their_own() {
+async fn rpc_3_calls_and_estimates_run_on_their_own_bounded_thread_pool() {
     let (release, hold) = std::sync::mpsc::sync_channel(1);
     let (_server, _, address) = serve_with(Mock::holding(hold), |config| {
         config.limits.executors = 1;

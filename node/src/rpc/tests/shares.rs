@@ -43,7 +43,7 @@ async fn unread_responses_use_up_only_their_callers_share() {
 }
 
 #[tokio::test]
-async fn a_miner_that_may_not_wait_gets_work_without_waiting() {
+async fn a_miner_without_long_poll_capacity_gets_work_immediately() {
     let (_server, _, address) = serve_limited(|limits| limits.long_polls = 0).await;
     let mut miner = Http::connect(address).await;
     let rejected = miner.call("synod_template", json!([Address::ZERO, "earlier"])).await;

@@ -12,7 +12,7 @@ const WHO: &str = "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed";
 
 /// So many read histories that the next one is refused; balances and payments are answered all the same (RPC-3).
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn rpc_3_readers_of_history_keep_no_balance_waiting() {
+async fn rpc_3_history_queries_do_not_block_balance_queries() {
     let (release, hold) = std::sync::mpsc::sync_channel(1);
     let (_server, _, address) = serve_with(Mock::holding(hold), |config| {
         config.limits.readers = 1;

@@ -164,7 +164,7 @@ async fn without_tokens_each_caller_behind_a_trusted_proxy_has_its_own_limits() 
 }
 
 #[tokio::test]
-async fn a_pass_stays_revoked_when_its_token_returns() {
+async fn an_authenticated_session_stays_revoked_when_its_token_is_restored() {
     let saved = tempfile::NamedTempFile::new().unwrap();
     let mut file = TokensFile::default();
     let mut headers = HeaderMap::new();

@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_keep_the_other_lines() {
+    fn adding_or_withdrawing_a_token_preserves_the_other_lines() {
         let mut file = TokensFile::parse(format!("# ours\nal sha256:{ABC}"));
         let token = file.add("alice").unwrap();
         assert!(!file.text().contains(&token[PREFIX.len()..]) && !is_name(&token));

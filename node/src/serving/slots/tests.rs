@@ -24,7 +24,7 @@ fn leaves(slot: &Slot) -> bool {
 }
 
 #[test]
-fn the_longest_idle_connection_of_the_address_that_holds_most_gives_way() {
+fn the_longest_idle_connection_of_the_address_with_most_connections_is_evicted() {
     let slots = without_grace(5, 5);
     let single = slots.take(remote_address(1)).unwrap();
     let proxy: Vec<Slot> = (0..4).map(|_| slots.take(home()).unwrap()).collect();
@@ -38,7 +38,7 @@ fn the_longest_idle_connection_of_the_address_that_holds_most_gives_way() {
 }
 
 #[tokio::test]
-async fn requests_long_polls_and_websockets_stay_and_then_newcomers_are_refused() {
+async fn busy_connections_are_not_evicted_and_new_ones_are_then_rejected() {
     let slots = without_grace(3, 3);
     let poll = slots.take(home()).unwrap();
     let socket = slots.take(home()).unwrap();
@@ -71,7 +71,7 @@ async fn connections_without_a_password_are_evicted_first() {
 }
 
 #[test]
-fn one_address_cannot_take_every_place() {
+fn one_address_cannot_take_every_slot() {
     let slots = without_grace(10, 2);
     let held: Vec<Slot> = (0..5).map(|_| slots.take(remote_address(1)).unwrap()).collect();
     assert_eq!(held.iter().filter(|slot| !leaves(slot)).count(), 2);
@@ -131,7 +131,7 @@ fn a_caller_at_its_limit_waits_in_its_share_of_the_queue_without_blocking_the_pr
 }
 
 #[test]
-fn an_answer_that_is_being_sent_keeps_its_connection() {
+fn a_connection_with_an_unsent_response_is_not_evicted() {
     let slots = without_grace(1, 1);
     let reading = slots.take(home()).unwrap();
     let unsent = Arc::new(AtomicUsize::new(5));

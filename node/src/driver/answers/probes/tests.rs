@@ -41,7 +41,7 @@ fn committee(size: u8, quorum: u32) -> (CommitteeView, Presences) {
 }
 
 #[test]
-fn only_members_that_respond_vote_and_have_caught_up_count() {
+fn only_responsive_voting_synced_members_count_towards_the_quorum() {
     let table = [
         (Presence::Voting(Height(94)), None),
         (Presence::Voting(Height(u64::MAX)), None),
@@ -62,7 +62,7 @@ fn only_members_that_respond_vote_and_have_caught_up_count() {
 }
 
 #[test]
-fn a_committee_that_tolerates_no_fault_can_spare_no_member() {
+fn stopping_a_member_of_a_committee_without_fault_tolerance_loses_the_quorum() {
     for size in [1, 2] {
         let (view, presences) = committee(size, size.into());
         assert!(missing_quorum(&view, &presences, TIP).is_some());
@@ -92,7 +92,7 @@ fn one_claimed_height_does_not_make_a_member_syncing() {
 }
 
 #[test]
-fn a_member_without_its_key_is_told_apart_from_a_follower() {
+fn a_member_without_its_key_is_distinguished_from_a_follower() {
     let (mut view, _) = committee(4, 3);
     view.members[0].this_node = false;
     view.members[0].connected = false;

@@ -516,7 +516,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stop_ends_the_wait_for_blocks_that_the_ledger_has_not_taken_up() {
+    fn shutdown_interrupts_the_wait_for_the_ledger_to_install_blocks() {
         let (commands, queue) = bounded(1);
         let (tell, ended) = bounded(1);
         let stop = StopHandle::new();
@@ -531,7 +531,7 @@ mod tests {
     }
 
     #[test]
-    fn headers_lead_down_from_the_certified_hash_or_count_for_nothing() {
+    fn headers_are_accepted_only_if_they_link_to_the_certified_hash() {
         let blocks = chain(5);
         let top = blocks[4].hash();
         let bytes = headers_of(&blocks);
@@ -549,7 +549,7 @@ mod tests {
     }
 
     #[test]
-    fn blocks_are_those_expected_whole_and_in_order() {
+    fn blocks_are_accepted_only_if_intact_and_in_the_expected_order() {
         let blocks = chain(4);
         let hashes: Vec<BlockHash> = blocks.iter().map(Block::hash).collect();
         let answer = |blocks: &[Block]| {
@@ -571,7 +571,7 @@ mod tests {
     }
 
     #[test]
-    fn questions_are_bounded() {
+    fn a_sync_request_with_trailing_or_garbage_bytes_is_rejected() {
         let query = SyncRequest::Headers { end: Height(7), count: 3 };
         let bytes = codec::encode(&query);
         assert_eq!(SyncRequest::from_bytes(&bytes), Some(query));

@@ -398,7 +398,7 @@ mod tests {
 
     /// S-B9: one honest peer is enough, whatever the other peers serve, and only faulty peers are penalised.
     #[test]
-    fn one_honest_server_is_enough_and_each_lie_is_found_where_it_is_told() {
+    fn one_honest_peer_is_enough_and_only_faulty_peers_are_penalised() {
         let world = world();
         let fetched = world.taken(vec![nobody(), silent(), world.honest()], 1);
         assert_eq!(
@@ -460,7 +460,7 @@ mod tests {
     }
 
     #[test]
-    fn chunks_come_from_whoever_has_them() {
+    fn the_download_continues_with_other_peers_after_a_bad_or_missing_chunk() {
         let world = world();
         // A chunk with the wrong index: its sender is penalised, and the download continues with other peers.
         let shifted = [&world.chunks[1..], &world.chunks[..1]].concat();
@@ -485,7 +485,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_led_down_or_over_an_unknown_committee() {
+    fn a_snapshot_below_the_tip_or_from_an_unknown_committee_is_rejected() {
         let world = world();
         let fetched = world.taken(vec![world.honest()], HEIGHT + 1);
         assert_eq!((fetched.is_whole, fetched.blamed), (false, vec![]), "it would save too few blocks");

@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_false_header_or_body_blames_its_sender() {
+    fn a_false_header_or_body_is_attributed_to_its_sender() {
         let blocks = chain(3);
         let hashes: Vec<_> = blocks.iter().map(Block::hash).collect();
         for number in 0..3 {

@@ -87,7 +87,7 @@ fn tell(node: &Node, signed: &SignedContact) {
 }
 
 #[test]
-fn a_member_learns_of_the_others_through_the_one_that_it_knows() {
+fn a_member_learns_all_addresses_through_one_known_member() {
     let [late, known, third] =
         [(1, "/ip4/192.0.2.1/tcp/1"), (2, "/ip4/192.0.2.2/tcp/1"), (3, "/dns4/rome.example/tcp/1")]
             .map(|(seed, address)| Node::new(seed, address));
@@ -101,7 +101,7 @@ fn a_member_learns_of_the_others_through_the_one_that_it_knows() {
 }
 
 #[test]
-fn only_what_a_member_signed_for_this_network_counts() {
+fn only_the_newest_contact_signed_by_a_member_for_this_network_is_stored() {
     let node = Node::new(1, "/ip4/192.0.2.1/tcp/1");
     tell(&node, &SignedContact::new(contact(9, 5, 1), &key(9), GENESIS));
     assert_eq!(node.knows(9), None, "not a member");
@@ -121,7 +121,7 @@ fn only_what_a_member_signed_for_this_network_counts() {
 }
 
 #[test]
-fn a_loopback_address_counts_only_where_it_came_over_loopback_all_the_way() {
+fn a_loopback_address_is_used_only_if_it_was_relayed_entirely_over_loopback() {
     let [here, beside, far] =
         [(1, "/ip4/127.0.1.2/tcp/1"), (2, "/ip4/127.0.1.3/tcp/1"), (3, "/ip4/192.0.2.3/tcp/1")]
             .map(|(seed, address)| Node::new(seed, address));
@@ -135,7 +135,7 @@ fn a_loopback_address_counts_only_where_it_came_over_loopback_all_the_way() {
 }
 
 #[test]
-fn a_member_whose_disk_was_lost_goes_on_above_what_it_said_before() {
+fn a_member_that_lost_its_disk_continues_above_its_previous_contact_counter() {
     let [old, other] =
         [(1, "/ip4/192.0.2.1/tcp/1"), (2, "/ip4/192.0.2.2/tcp/1")].map(|(s, a)| Node::new(s, a));
     old.contacts.update(&record(), false, NOBODY, 9_000);
@@ -153,7 +153,7 @@ fn a_member_whose_disk_was_lost_goes_on_above_what_it_said_before() {
 }
 
 #[test]
-fn what_was_learnt_survives_a_restart_and_a_damaged_file_costs_nothing_else() {
+fn contacts_survive_a_restart_and_are_learnt_again_after_file_damage() {
     let folder = tempfile::tempdir().unwrap();
     let other = Node::new(2, "/ip4/192.0.2.2/tcp/1");
     let learn = || {
@@ -180,7 +180,7 @@ fn what_was_learnt_survives_a_restart_and_a_damaged_file_costs_nothing_else() {
 }
 
 #[test]
-fn a_follower_keeps_a_connection_to_all_members_and_one_behind_proxies_to_none() {
+fn a_follower_dials_all_members_unless_it_is_behind_proxies() {
     let folder = tempfile::tempdir().unwrap();
     let members = [1, 2, 3, 4].map(|seed| Node::new(seed, "/ip4/192.0.2.1/tcp/1"));
     let hear = |contacts: &Contacts| {
@@ -196,7 +196,7 @@ fn a_follower_keeps_a_connection_to_all_members_and_one_behind_proxies_to_none()
 }
 
 #[test]
-fn garbage_is_refused() {
+fn malformed_or_oversized_contact_messages_are_rejected() {
     let node = Node::new(1, "/ip4/192.0.2.1/tcp/1");
     assert!(node.contacts.answer(&[1, 2, 3], false).is_none());
     assert!(node.contacts.merge_response(&[255; 40], false, &record()).is_err());
@@ -205,7 +205,7 @@ fn garbage_is_refused() {
 }
 
 #[test]
-fn connections_are_said_of_one_epoch() {
+fn a_list_of_connected_members_is_valid_only_in_its_epoch() {
     let links =
         ConnectedMembers::new(Epoch(3), [MemberIndex(0), MemberIndex(5), MemberIndex(63)].into_iter());
     assert_eq!(links.in_epoch(Epoch(3)), Some(vec![0, 5, 63]));
@@ -214,7 +214,7 @@ fn connections_are_said_of_one_epoch() {
 
 /// The signed bytes must not change. Another order or width would make releases disagree.
 #[test]
-fn the_signed_bytes_are_as_they_were() {
+fn the_signed_bytes_of_a_contact_keep_their_encoding() {
     let signed = SignedContact::new(contact(2, 5, 1), &key(2), GENESIS);
     assert!(signed.is_valid(GENESIS));
     let bytes = synod_types::codec::encode(&signed.contact);

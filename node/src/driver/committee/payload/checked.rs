@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_payloads_are_kept_within_both_bounds() {
+    fn the_cache_keeps_the_newest_payloads_within_its_count_and_byte_limits() {
         assert_eq!(kept(40, 8), (8..40).rev().collect::<Vec<_>>());
         assert_eq!(kept(4, 3 << 20), [3, 2]);
     }

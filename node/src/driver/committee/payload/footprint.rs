@@ -131,7 +131,7 @@ mod tests {
 
     /// A transfer with more than the intrinsic gas may run contract code.
     #[test]
-    fn epx_10_what_may_run_code_touches_everything() {
+    fn epx_10_a_transaction_that_may_run_code_touches_everything() {
         let plain = Terms::default();
         for terms in [Terms { gas: 21_001, ..plain.clone() }, Terms { gas: 60_000, data: 4, ..plain.clone() }]
         {

@@ -445,7 +445,7 @@ mod tests {
     }
 
     #[test]
-    fn certificates_outlive_the_process_and_vouch_for_the_blocks_below_them() {
+    fn certificates_survive_a_restart_and_cover_the_blocks_below_them() {
         let disk = SimDisk::new(0);
         written(&disk, &[1, 2, 5]);
         written(&disk, &[9]);
@@ -463,7 +463,7 @@ mod tests {
 
     /// Each frame is synced before the next one is written, whichever thread writes it.
     #[test]
-    fn securing_a_certificate_waits_for_the_writer() {
+    fn concurrent_durable_and_background_stores_do_not_fail_the_writer() {
         let roomy = LogOptions { segment_bytes: 1 << 20, step_bytes: 1 << 20, ..options() };
         let (store, waiting) = CertificateStore::open(SimDisk::new(0), roomy).unwrap();
         let stop = StopHandle::new();

@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn a9_what_is_kept_can_be_checked_by_whoever_reads_it() {
+    fn a9_stored_evidence_is_read_back_complete() {
         let four = Four::new(1);
         let folder = tempfile::tempdir().unwrap();
         let evidence_folder = EvidenceFolder::of(folder.path());
@@ -262,7 +262,7 @@ mod tests {
 
     /// A node keeps the evidence from earlier epochs, whichever consensus protocol they used.
     #[test]
-    fn evidence_of_each_ordering_is_recognised_told_and_kept_after_a_switch() {
+    fn evidence_of_each_protocol_is_recognised_described_and_kept_after_a_switch() {
         let four = Four::new(1);
         let folder = tempfile::tempdir().unwrap();
         let evidence_folder = EvidenceFolder::of(folder.path());
@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn a7_a_member_that_contradicts_itself_without_end_fills_no_disk() {
+    fn a7_stored_evidence_is_bounded_per_member() {
         let four = Four::new(1);
         let folder = tempfile::tempdir().unwrap();
         let evidence_folder = EvidenceFolder::of(folder.path());
@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_file_hides_no_other() {
+    fn a_damaged_evidence_file_does_not_hide_the_valid_ones() {
         let four = Four::new(1);
         let folder = tempfile::tempdir().unwrap();
         let evidence_folder = EvidenceFolder::of(folder.path());

@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_member_that_has_not_responded_holds_the_ordering_and_only_within_the_budget() {
+    fn consensus_waits_only_for_unresponsive_members_and_within_a_time_budget() {
         let [honest, silent] =
             [1, 2].map(|seed| PeerName::from_bytes(SecretKey::from_seed(&[seed; 32]).public().0));
         let members = LateMembers::default();

@@ -42,7 +42,7 @@ fn as_of_release_3(machine: &mut Machine) {
 }
 
 #[test]
-fn gen_3_an_own_signature_beyond_the_folder_ends_the_vote_even_if_it_arrives_late() {
+fn gen_3_an_own_signature_newer_than_the_data_directory_stops_voting_even_if_it_arrives_late() {
     for (epoch, height) in [(2, 11), (3, 1)] {
         let (mut machine, key) = member();
         machine.hear(&with(key, 0, 2), &[signed(&machine, epoch, height)]).unwrap();
@@ -52,7 +52,7 @@ fn gen_3_an_own_signature_beyond_the_folder_ends_the_vote_even_if_it_arrives_lat
 }
 
 #[test]
-fn gen_3_a_liar_that_replays_or_forges_signatures_silences_nobody() {
+fn gen_3_replayed_or_forged_signatures_do_not_stop_a_member_from_voting() {
     let (mut machine, key) = member();
     let mut raised = signed(&machine, 2, 10);
     let mut moved = signed(&machine, 1, 11);
@@ -66,7 +66,7 @@ fn gen_3_a_liar_that_replays_or_forges_signatures_silences_nobody() {
 }
 
 #[test]
-fn a_member_that_lost_only_its_blocks_votes_again_in_the_epoch_of_its_promises() {
+fn a_member_that_lost_only_its_blocks_votes_again_on_reaching_its_journals_epoch() {
     let (mut machine, key) = member();
     machine.start(&with(key, 0, 1), &[signed(&machine, 2, 11)]).unwrap();
     assert_eq!(machine.no_vote(), Some(NoVote::Behind));
@@ -90,7 +90,7 @@ fn a_next_key_of_release_3_works_only_beside_a_journal_from_before_its_first_epo
 }
 
 #[test]
-fn gen_3_a_journal_that_release_3_made_for_a_rejoin_serves_no_earlier_seat() {
+fn gen_3_a_rejoin_journal_of_release_3_is_not_used_for_an_earlier_key_or_incarnation() {
     let (mut machine, key) = member();
     let next = machine.next_key().unwrap();
     machine.lose_votes();
@@ -104,7 +104,7 @@ fn gen_3_a_journal_that_release_3_made_for_a_rejoin_serves_no_earlier_seat() {
 }
 
 #[test]
-fn gen_3_answers_are_judged_again_when_the_epoch_of_a_rejoin_begins() {
+fn gen_3_peer_responses_are_checked_again_when_the_epoch_of_a_rejoin_begins() {
     for (signed_in, no_vote) in [(2, None), (3, Some(NoVote::Outdated))] {
         let (mut machine, key) = member();
         machine.stop();
@@ -130,7 +130,7 @@ fn rejoin_finds_the_key_that_release_3_put_aside() {
 }
 
 #[test]
-fn gen_3_a_note_without_its_journal_and_a_damaged_note_give_no_vote_until_a_rejoin() {
+fn gen_3_a_missing_journal_or_damaged_seat_note_prevents_voting_until_a_rejoin() {
     for is_note_whole in [true, false] {
         let (mut machine, key) = member();
         let path = machine.folder().join(VOTES).join(SEAT_NOTE);
@@ -150,7 +150,7 @@ fn gen_3_a_note_without_its_journal_and_a_damaged_note_give_no_vote_until_a_rejo
 }
 
 #[test]
-fn gen_3_a_followers_journal_of_release_3_serves_no_key_that_is_copied_beside_it_later() {
+fn gen_3_a_key_copied_beside_a_followers_journal_of_release_3_does_not_vote() {
     let mut machine = Machine::new();
     let without = committee(0, members(None));
     as_of_release_3(&mut machine);
@@ -176,7 +176,7 @@ fn an_intact_journal_that_returns_while_the_node_runs_is_not_put_aside() {
 }
 
 #[test]
-fn gen_3_a_signature_on_a_fetched_block_still_counts_in_a_later_epoch() {
+fn gen_3_an_own_signature_on_a_fetched_block_stops_voting_even_in_a_later_epoch() {
     let (mut machine, key) = member();
     machine.start(&with(key, 0, 2), &[]).unwrap();
     machine.fetch(Height(12));
@@ -201,7 +201,7 @@ fn a_journal_of_release_4_names_its_genesis_after_the_first_start() {
 }
 
 #[test]
-fn stored_blocks_that_an_intact_member_attests_in_a_new_epoch_do_not_silence_it() {
+fn attesting_stored_blocks_in_a_new_epoch_does_not_mark_the_journal_outdated() {
     let (mut machine, key) = member();
     let committee = with(key, 0, 3);
     machine.start(&committee, &[]).unwrap();

@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_while_a_large_memory_is_written_again_loses_no_promise() {
+    fn a_crash_while_a_large_journal_is_rewritten_loses_no_record() {
         let folder = tempfile::tempdir().unwrap();
         let open = || StoredJournal::open(folder.path(), false).unwrap();
         let payload = Payload::new(vec![7; 3_500_000].into()).unwrap();

@@ -51,7 +51,7 @@ fn fetch(here: &mut Pool, there: &Pool, after: u64) -> SyncStepResult {
 }
 
 #[test]
-fn all_that_waits_comes_in_pieces_and_what_is_known_does_not_come_again() {
+fn sync_fetches_all_missing_transactions_in_pieces_and_skips_known_ones() {
     // 9 MB of large transactions, then more small ones than one listing holds.
     for (count, data) in [(100, 90_000), (LISTED as u64 / 3 + 300, 0)] {
         let there = full(count, data);
@@ -76,7 +76,7 @@ fn all_that_waits_comes_in_pieces_and_what_is_known_does_not_come_again() {
 }
 
 #[test]
-fn what_one_peer_was_asked_for_is_asked_of_no_other_meanwhile() {
+fn a_transaction_is_requested_from_one_peer_at_a_time() {
     let there = full(5, 0);
     let under_way = RequestedIds::default();
     let lacking = list(&there, 0, LATER, LISTED).entries;
@@ -123,7 +123,7 @@ fn a_node_with_a_long_download_lists_its_mempool_in_short_pages() {
 }
 
 #[test]
-fn gossip_has_its_time_before_a_transaction_is_listed() {
+fn a_new_transaction_is_listed_only_after_the_gossip_delay() {
     let there = full(1, 0);
     assert_eq!(list(&there, 0, NOW, LISTED).entries, []);
     assert_eq!(list(&there, 0, LATER, LISTED).entries.len(), 1);
@@ -132,7 +132,7 @@ fn gossip_has_its_time_before_a_transaction_is_listed() {
 }
 
 #[test]
-fn answers_that_do_not_fit_the_question_are_found_out() {
+fn a_response_that_does_not_match_the_request_is_rejected() {
     let there = full(3, 0);
     let listing = list(&there, 0, LATER, LISTED);
     let lacking = &listing.entries[1..];
@@ -150,7 +150,7 @@ fn answers_that_do_not_fit_the_question_are_found_out() {
 /// A peer that runs Synod's first release cannot request transactions. Locally submitted ones are
 /// therefore pushed to it in arrival order, at most `PIECE_BYTES` at a time.
 #[test]
-fn peers_of_the_first_release_are_told_in_pieces() {
+fn local_transactions_are_pushed_in_pieces_to_peers_of_the_first_release() {
     let here = full(60, 50_000);
     let mut after = 0;
     let mut sent = 0;
@@ -175,7 +175,7 @@ fn peers_of_the_first_release_are_told_in_pieces() {
 }
 
 #[test]
-fn a_pool_is_gone_through_again_ever_more_seldom_while_that_brings_nothing() {
+fn sync_backs_off_while_a_peer_has_no_new_transactions() {
     let start = Instant::now();
     let mut sync = PeerSync::new(Duration::ZERO, start);
     let through = |admitted| SyncStepResult { cursor: 7, fetched: admitted, admitted, reached_end: true };

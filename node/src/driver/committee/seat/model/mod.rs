@@ -392,7 +392,7 @@ fn run(seed: u64) -> Result<(), String> {
 }
 
 #[test]
-fn gen_3_no_operator_makes_a_member_vote_without_its_memory() {
+fn gen_3_no_sequence_of_operator_actions_lets_a_member_vote_without_its_journal() {
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
     let all = synod_hostile::seed_range(number("SYNOD_OPERATOR_SEEDS").unwrap_or(16));
     for seed in number("SYNOD_OPERATOR_SEED").map_or(all, |seed| seed..seed + 1) {
