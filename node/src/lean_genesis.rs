@@ -13,7 +13,7 @@ use crate::home::{GENESIS_FILE, HomeError, read_genesis};
 const LARGE_BYTES: u64 = 1 << 20;
 
 /// The cache entry for the large genesis that this process read most recently.
-struct Known {
+struct CachedGenesis {
     /// The SHA-256 hash of the genesis file.
     file: B256,
     lean: Genesis,
@@ -22,8 +22,8 @@ struct Known {
     whole: Option<Arc<Genesis>>,
 }
 
-fn known() -> MutexGuard<'static, Option<Known>> {
-    static KNOWN: Mutex<Option<Known>> = Mutex::new(None);
+fn known() -> MutexGuard<'static, Option<CachedGenesis>> {
+    static KNOWN: Mutex<Option<CachedGenesis>> = Mutex::new(None);
     KNOWN.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -49,7 +49,7 @@ pub fn read(folder: &Path) -> Result<Genesis, HomeError> {
         let read = || read_genesis(&folder).ok().filter(|genesis| genesis.hash() == hash).map(Arc::new);
         kept.or_else(read).expect("genesis.json was changed or removed while the node runs")
     }));
-    *known() = Some(Known { file, lean: lean.clone(), whole: Some(whole) });
+    *known() = Some(CachedGenesis { file, lean: lean.clone(), whole: Some(whole) });
     Ok(lean)
 }
 

@@ -115,7 +115,7 @@ mod tests {
 
     #[test]
     fn an_invalid_timeout_or_interval_is_rejected_with_the_reason() {
-        for (line, told) in [
+        for (line, expected) in [
             ("timeout = 400", "is 400s, and must be from 100ms to 10s"),
             ("timeout = 'soon'", "write a time such as"),
             ("heartbeat = '5ms'", "at least 100ms"),
@@ -123,7 +123,7 @@ mod tests {
             ("block_interval = '1s'", "at most half of committee.timeout, which is 400ms"),
         ] {
             let error = read(line).unwrap_err();
-            assert!(error.contains(told), "{line}: {error}");
+            assert!(error.contains(expected), "{line}: {error}");
         }
     }
 }

@@ -208,14 +208,14 @@ fn explain(error: &toml::de::Error, text: &str) -> String {
     }
     let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
     let line = before.matches('\n').count() + 1;
-    let column = before.chars().rev().take_while(|one| *one != '\n').count() + 1;
+    let column = before.chars().rev().take_while(|character| *character != '\n').count() + 1;
     let message: String = error.message().chars().take(LONGEST_QUOTE).collect();
     visible(&format!("line {line}, column {column}: {message}"))
 }
 
 /// Replaces control characters, so that text quoted from a file cannot send escape sequences to the terminal.
 fn visible(text: &str) -> String {
-    let shown = |one: char| if one.is_control() && !matches!(one, '\n' | '\t') { '\u{FFFD}' } else { one };
+    let shown = |character: char| if character.is_control() && !matches!(character, '\n' | '\t') { '\u{FFFD}' } else { character };
     text.chars().map(shown).collect()
 }
 

@@ -124,7 +124,8 @@ impl FromStr for Keep {
             "y" | "year" | "years" => days(366),
             // "m" could mean minutes, months or millions, and a wrong guess would delete blocks.
             "m" => None,
-            _ => text.parse().ok().filter(|_| !text.contains(['.', ','])).map(Self::Time),
+            _ if text.contains(['.', ',']) => None,
+_ => text.parse().ok().map(Self::Time),
         };
         let keep = keep.filter(|keep| ![Self::Blocks(0), Self::Time(Span::default())].contains(keep));
         keep.ok_or_else(|| {
@@ -202,7 +203,7 @@ impl fmt::Display for Size {
 fn number_and_unit(text: &str) -> (Option<u64>, String) {
     let text = text.trim();
     let (number, unit) =
-        text.split_at(text.find(|one: char| !one.is_ascii_digit() && one != '_').unwrap_or(text.len()));
+        text.split_at(text.find(|character: char| !character.is_ascii_digit() && character != '_').unwrap_or(text.len()));
     (number.replace('_', "").parse().ok(), unit.trim().to_lowercase())
 }
 

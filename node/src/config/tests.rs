@@ -226,7 +226,7 @@ fn cors_origins_are_normalised_and_invalid_ones_are_rejected() {
     ] {
         assert_eq!(cors(typed).as_deref(), Ok(read), "{typed}");
     }
-    for (typed, told) in [
+    for (typed, expected) in [
         ("localhost:3000", "must begin with http://"),
         ("https://a.example/app", "https://a.example allows all of its pages"),
         ("https://*.example", "patterns"),
@@ -238,7 +238,7 @@ fn cors_origins_are_normalised_and_invalid_ones_are_rejected() {
         ("https://münchen.example", "xn--"),
     ] {
         let refused = cors(typed).expect_err(typed);
-        assert!(refused.contains("rpc.cors") && refused.contains(told), "{refused}");
+        assert!(refused.contains("rpc.cors") && refused.contains(expected), "{refused}");
     }
 }
 

@@ -78,7 +78,7 @@ mod tests {
         block.transactions[1] = forged.clone();
         let verifier = Verifier::start(1, rules.chain_for_signatures()).expect("a thread starts");
         let ask = |checked: &dyn AlreadyVerified| {
-            [&payment, &forged, &forged, &payment].map(|one| checked.verified(one).is_some())
+            [&payment, &forged, &forged, &payment].map(|transaction| checked.verified(transaction).is_some())
         };
         assert_eq!(
             check_ahead(

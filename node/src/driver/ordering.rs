@@ -391,9 +391,9 @@ mod tests {
         }
     }
 
-    type Story = Sender<&'static str>;
+    type EventLog = Sender<&'static str>;
 
-    struct MemoryJournal(FrameNumber, Story);
+    struct MemoryJournal(FrameNumber, EventLog);
 
     impl Journal for MemoryJournal {
         fn durable_through(&self) -> FrameNumber {
@@ -409,9 +409,9 @@ mod tests {
         }
     }
 
-    struct Mouth(Story);
+    struct RecordingOutlet(EventLog);
 
-    impl Outlet<Voter> for Mouth {
+    impl Outlet<Voter> for RecordingOutlet {
         fn carry_out(&mut self, effect: Effect<Voter>) -> Result<(), Box<Effect<Voter>>> {
             self.0
                 .send(if matches!(effect, Effect::Broadcast(Word::Hint)) { "a hint" } else { "a vote" })
@@ -422,7 +422,7 @@ mod tests {
 
     #[test]
     fn gen_1_only_votes_wait_for_the_journal_sync() {
-        let (story, told) = crossbeam_channel::bounded(8);
+        let (story, recorded) = crossbeam_channel::bounded(8);
         let (inputs, inbox) = queues::<Voter>();
         let journal = MemoryJournal(FrameNumber(0), story.clone());
         let proof = Durable::proven_by(&journal);
@@ -432,7 +432,7 @@ mod tests {
         let thread = OrderingThread {
             replica,
             journal: Some(journal),
-            outlet: Mouth(story),
+            outlet: RecordingOutlet(story),
             inbox,
             clock: Clock::start(),
             status,
@@ -441,7 +441,7 @@ mod tests {
         };
         let thread = thread.spawn().unwrap();
         inputs.answers.send(Input::Wake).unwrap();
-        let story: Vec<_> = (0..3).map(|_| told.recv_timeout(crate::testing::DEADLINE).unwrap()).collect();
+        let story: Vec<_> = (0..3).map(|_| recorded.recv_timeout(crate::testing::DEADLINE).unwrap()).collect();
         assert_eq!(story, ["a hint", "a sync", "a vote"]);
         stop.request();
         thread.join().unwrap();

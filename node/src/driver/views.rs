@@ -39,7 +39,7 @@ pub(super) fn transaction(transaction: &Transaction, id: TransactionId) -> Trans
 
 /// Returns the IDs of a block's transactions.
 pub(super) fn ids(block: &Block, genesis: synod_types::B256) -> Vec<TransactionId> {
-    block.transactions.iter().map(|one| one.id(genesis)).collect()
+    block.transactions.iter().map(|transaction| transaction.id(genesis)).collect()
 }
 
 /// Returns the outcome of each of a block's transactions. A reverted block has no receipts, so its

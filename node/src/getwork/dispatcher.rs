@@ -15,7 +15,7 @@ use synod_types::{Address, BlockHash, U256};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::units::{Solution, Unfit, Unit, Units, WorkTemplate};
+use super::units::{Solution, SolutionError, Unit, Units, WorkTemplate};
 use crate::rpc::types::{ErrorCode, Refusal, SolveOutcome};
 use crate::rpc::{Backend, TemplateBase};
 
@@ -79,7 +79,7 @@ pub(super) struct Dispatcher<B> {
     base: watch::Receiver<Option<TemplateBase>>,
     stocks: tokio::sync::Mutex<HashMap<Address, Cached>>,
     units: Mutex<Units>,
-    given: Mutex<HashMap<Miner, Given>>,
+    given: Mutex<HashMap<Miner, IssuedJob>>,
     pub(super) counts: Counts,
 }
 
@@ -94,7 +94,7 @@ struct Cached {
 
 /// A summary of the work that was most recently issued to a miner.
 #[derive(Debug, Clone, Copy)]
-struct Given {
+struct IssuedJob {
     parent: BlockHash,
     contents: (u32, U256),
     at: Instant,
@@ -158,13 +158,13 @@ impl<B: Backend> Dispatcher<B> {
         let mut given = self.given(miner);
         loop {
             let parent = base.borrow_and_update().as_ref().map(|base| base.parent);
-            let undisturbed = given.filter(|had| Some(had.parent) == parent).map(Given::undisturbed_until);
+            let undisturbed = given.filter(|had| Some(had.parent) == parent).map(IssuedJob::undisturbed_until);
             let wake = match undisturbed.filter(|until| *until > Instant::now()) {
                 // No template is built while no miner would get work from it.
                 Some(until) => until,
                 None => match self.work_template(miner.1).await {
                     Ok(work_template) => {
-                        let had = *given.get_or_insert_with(|| Given::now(&work_template));
+                        let had = *given.get_or_insert_with(|| IssuedJob::now(&work_template));
                         match had.good_until(&work_template) {
                             Some(until) if until > Instant::now() => until,
                             _ => return Ok(self.hand_out(miner, &work_template)),
@@ -188,9 +188,9 @@ impl<B: Backend> Dispatcher<B> {
         let found = self.units().find(header);
         let verdict = match found {
             Ok(solution) => self.solve(header, solution).await?,
-            Err(Unfit::Unknown) => Verdict::Unknown,
-            Err(Unfit::Duplicate) => Verdict::Duplicate,
-            Err(Unfit::Altered) => Verdict::Wrong("altered header"),
+            Err(SolutionError::Unknown) => Verdict::Unknown,
+            Err(SolutionError::Duplicate) => Verdict::Duplicate,
+            Err(SolutionError::Altered) => Verdict::Wrong("altered header"),
         };
         self.counts.add(verdict);
         Ok(verdict)
@@ -239,13 +239,13 @@ impl<B: Backend> Dispatcher<B> {
             // A miner that is forgotten waits for the next change, like a new one.
             given.clear();
         }
-        given.insert(miner, Given::now(work_template));
+        given.insert(miner, IssuedJob::now(work_template));
         drop(given);
         self.counts.units.fetch_add(1, Ordering::Relaxed);
         self.units().issue(work_template)
     }
 
-    fn given(&self, miner: Miner) -> Option<Given> {
+    fn given(&self, miner: Miner) -> Option<IssuedJob> {
         self.given.lock().unwrap_or_else(PoisonError::into_inner).get(&miner).copied()
     }
 
@@ -264,7 +264,7 @@ impl Cached {
     }
 }
 
-impl Given {
+impl IssuedJob {
     fn now(work_template: &WorkTemplate) -> Self {
         Self { parent: work_template.parent, contents: work_template.contents, at: Instant::now() }
     }

@@ -220,10 +220,12 @@ async fn serve<B: Backend>(
         _ = &mut connection => return,
         // The connection was idle when it was chosen for eviction. Still respond to a request that has
         // arrived since.
-        () = slot.evicted() => match slot.is_busy() {
-            true => LAST_ANSWER_TIMEOUT,
-            false => return,
-        },
+        () = slot.evicted() => {
+            if !slot.is_busy() {
+                return;
+            }
+            LAST_ANSWER_TIMEOUT
+        }
         () = stopping(&mut stopped) => Duration::from_secs(1),
         () = tokio::time::sleep(CONNECTION_TIMEOUT) => LAST_ANSWER_TIMEOUT,
     };

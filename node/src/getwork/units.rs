@@ -61,7 +61,7 @@ pub(super) struct Solution {
 
 /// The reason why a submitted header is rejected before its proof of work is checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Unfit {
+pub(super) enum SolutionError {
     /// The submitted header matches no known mining job. The job was never issued, or has expired.
     Unknown,
     /// The solution was already submitted.
@@ -136,18 +136,18 @@ impl Units {
 
     /// Matches a submitted header to its work unit. Fails if the unit is unknown, the header was altered, or
     /// the nonce was already submitted.
-    pub(super) fn find(&self, header: &[u8; HEADER_LENGTH]) -> Result<Solution, Unfit> {
-        let issued = self.issued.get(&commitment(header)).ok_or(Unfit::Unknown)?;
+    pub(super) fn find(&self, header: &[u8; HEADER_LENGTH]) -> Result<Solution, SolutionError> {
+        let issued = self.issued.get(&commitment(header)).ok_or(SolutionError::Unknown)?;
         let time = little_endian(header, 68);
         let nonce = little_endian(header, 76);
         // Version, parent, time and bits.
         if header[..36] != issued.work_template.header[..36]
             || header[68..76] != issued.work_template.header[68..76]
         {
-            return Err(Unfit::Altered);
+            return Err(SolutionError::Altered);
         }
         if issued.solved.contains(&nonce) {
-            return Err(Unfit::Duplicate);
+            return Err(SolutionError::Duplicate);
         }
         let template_id = issued.work_template.template_id.clone();
         let extra_nonce = issued.extra_nonce;
@@ -222,16 +222,16 @@ mod tests {
         let work_template = work_template("a");
         let header = units.issue(&work_template).header;
         units.solved(&header);
-        assert_eq!(units.find(&header), Err(Unfit::Duplicate));
+        assert_eq!(units.find(&header), Err(SolutionError::Duplicate));
         for at in [0, 4, 35, 68, 71, 72, 75] {
             let mut altered = header;
             altered[at] ^= 1;
-            assert_eq!(units.find(&altered), Err(Unfit::Altered), "byte {at}");
+            assert_eq!(units.find(&altered), Err(SolutionError::Altered), "byte {at}");
         }
         for at in [36, 67] {
             let mut invented = header;
             invented[at] ^= 1;
-            assert_eq!(units.find(&invented), Err(Unfit::Unknown), "byte {at}");
+            assert_eq!(units.find(&invented), Err(SolutionError::Unknown), "byte {at}");
         }
     }
 
@@ -244,7 +244,7 @@ mod tests {
         for _ in 1..REMEMBERED {
             units.issue(&work_template);
         }
-        assert_eq!(units.find(&first), Err(Unfit::Unknown));
+        assert_eq!(units.find(&first), Err(SolutionError::Unknown));
         assert!(units.find(&second).is_ok());
         assert_eq!((units.issued.len(), units.order.len()), (REMEMBERED, REMEMBERED));
         for nonce in 0..100u32 {

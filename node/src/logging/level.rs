@@ -59,7 +59,7 @@ fn directive(part: &str) -> Result<String, String> {
         };
     };
     let target = target.trim();
-    if target.is_empty() || !target.chars().all(|one| one.is_ascii_alphanumeric() || "_:-.".contains(one)) {
+    if target.is_empty() || !target.chars().all(|character| character.is_ascii_alphanumeric() || "_:-.".contains(character)) {
         return Err(format!("{target:?} is not the name of a module"));
     }
     let level = level(given.trim()).ok_or_else(|| no_level(given.trim()))?;
@@ -81,7 +81,7 @@ fn level(word: &str) -> Option<String> {
 }
 
 fn is_module(word: &str) -> bool {
-    let is_name = word.chars().all(|one| one.is_ascii_alphanumeric() || "_:-".contains(one));
+    let is_name = word.chars().all(|character| character.is_ascii_alphanumeric() || "_:-".contains(character));
     is_name && (word.contains('_') || word.contains("::") || LIBRARIES.contains(&word))
 }
 

@@ -49,8 +49,8 @@ impl Lines {
 
     /// Waits until all queued lines are written or the timeout expires.
     pub(super) fn flush(&self, time_limit: Duration) {
-        let (tell, written) = bounded(1);
-        if self.entries.send_timeout(Entry::Flush(tell), time_limit).is_ok() {
+        let (flushed, written) = bounded(1);
+        if self.entries.send_timeout(Entry::Flush(flushed), time_limit).is_ok() {
             // The process is about to end, whether this was in time or not.
             let _ = written.recv_timeout(time_limit);
         }
@@ -70,9 +70,9 @@ fn write(queued: &Receiver<Entry>, counts: &Counts, mut target: impl Write) {
     for entry in queued {
         let line = match entry {
             Entry::Line(line) => line,
-            Entry::Flush(tell) => {
+            Entry::Flush(flushed) => {
                 // The caller may have stopped waiting.
-                let _ = tell.try_send(());
+                let _ = flushed.try_send(());
                 continue;
             }
         };
@@ -148,17 +148,17 @@ mod tests {
     fn a_line_that_cannot_be_written_is_lost_and_counted() {
         let disk = Disk::default();
         let lines = Lines::start(disk.clone()).unwrap();
-        let said = |text: &str| {
+        let log_line = |text: &str| {
             lines.push(text.as_bytes());
             lines.flush(DEADLINE);
         };
-        said("one\n");
+        log_line("one\n");
         disk.0.lock().unwrap().0 = true;
-        said("two\n");
-        said("three\n");
+        log_line("two\n");
+        log_line("three\n");
         assert_eq!(lines.counts.lost.load(Ordering::Relaxed), 2);
         disk.0.lock().unwrap().0 = false;
-        said("four\n");
+        log_line("four\n");
         assert_eq!(disk.0.lock().unwrap().1, b"one\nfour\n");
         assert_eq!(lines.counts.lost.load(Ordering::Relaxed), 0, "the log reported them");
     }

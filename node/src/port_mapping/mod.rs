@@ -168,8 +168,8 @@ impl Mapper {
     }
 
     async fn publish(&self, view: Option<NatView>) {
-        let lost_port =
-            self.forwarding.lost_port().await.filter(|_| matches!(view, Some(NatView::Mapped { .. })));
+        let lost_port = self.forwarding.lost_port().await;
+let lost_port = if matches!(view, Some(NatView::Mapped { .. })) { lost_port } else { None };
         let status = Status { view: view.clone(), lost_port };
         if self.status.0.send_replace(status.clone()) == status {
             return;

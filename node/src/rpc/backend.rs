@@ -463,7 +463,7 @@ pub trait Backend: Send + Sync + 'static {
         tracer: impl Fn() -> T,
         mut each: impl FnMut(TransactionId, Execution, T) -> bool,
     ) -> Result<(), Refusal> {
-        for id in block.transactions.iter().map(|one| one.id(self.chain().genesis)) {
+        for id in block.transactions.iter().map(|transaction| transaction.id(self.chain().genesis)) {
             let (execution, tracer) = self.watch(&Traced::Transaction(id), tracer())?;
             if !each(id, execution, tracer) {
                 break;

@@ -103,7 +103,7 @@ impl Caller {
     /// call in a batch fails immediately, because the budget may be held by the batch's own responses, which
     /// are not sent until the batch ends.
     pub(super) async fn room(&self) -> Result<(), Refusal> {
-        let time_limit = self.socket.as_ref().filter(|_| !self.is_in_batch).map(|socket| socket.time_limit);
+        let time_limit = if self.is_in_batch { None } else { self.socket.as_ref().map(|socket| socket.time_limit) };
         let begun = Instant::now();
         while !self.has_room() {
             if time_limit.is_none_or(|time_limit| begun.elapsed() >= time_limit) {

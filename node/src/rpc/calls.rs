@@ -116,8 +116,7 @@ impl Calls {
                     if batch.admission.is_ok() { self.pace(&caller).await } else { batch.admission.clone() };
                 // Never drop the response to a submission, because the client must learn whether it was
                 // accepted.
-                let id = if let Entry::Call(call) = &entry {
-                    Some(call.id.clone()).filter(|_| !submits)
+                let id = if let Entry::Call(call) = &entry && !submits { Some(call.id.clone())
                 } else {
                     None
                 };
@@ -159,8 +158,8 @@ impl Calls {
     async fn call(&self, request: Request<'_>, caller: &Arc<Caller>) -> Result<Option<String>, Refusal> {
         let Request { id, method, params } = request;
         let is_offered = self.only.as_ref().is_none_or(|names| names.contains(&method.as_str()));
-        let callback =
-            self.methods.method(&method).filter(|_| is_offered).ok_or_else(|| no_method(&method))?;
+        if !is_offered { return Err(no_method(&method)); }
+let callback = self.methods.method(&method).ok_or_else(|| no_method(&method))?;
         let _permit = self.admit(params.unwrap_or_default(), caller).await?;
         // A response's size is known only afterwards, so run the call if a small response would fit. If the
         // response is large and exceeds the caller's budget, drop it and repeat the call once there is
@@ -262,7 +261,7 @@ impl Batch {
         self.left -= 1;
         let Some(mut answer) = answer else { return };
         let fits = self.text.len() + answer.len() + self.left * REFUSAL_BYTES < most;
-        if let Some(id) = id.filter(|_| !fits && answer.len() > REFUSAL_BYTES) {
+        if let Some(id) = id && !fits && answer.len() > REFUSAL_BYTES {
             let refusal = cut_short("response too large");
             answer = message::error(id, refusal.clone());
             self.admission = Err(refusal);

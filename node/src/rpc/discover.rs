@@ -70,9 +70,9 @@ mod tests {
         assert_eq!(names.len(), count);
         for method in methods {
             let params = method["params"].as_array().unwrap();
-            let required: Vec<bool> = params.iter().map(|one| one["required"].as_bool().unwrap()).collect();
+            let required: Vec<bool> = params.iter().map(|param| param["required"].as_bool().unwrap()).collect();
             assert!(required.is_sorted_by(|before, after| before >= after), "{method}");
-            let mut names: Vec<&str> = params.iter().map(|one| one["name"].as_str().unwrap()).collect();
+            let mut names: Vec<&str> = params.iter().map(|param| param["name"].as_str().unwrap()).collect();
             names.sort_unstable();
             assert!(names.windows(2).all(|pair| pair[0] != pair[1]), "{method}");
         }

@@ -95,7 +95,7 @@ pub(crate) fn origin(text: &str) -> Result<String, String> {
     if let Some(problem) = problem(host) {
         return Err(problem.to_owned());
     }
-    let (name, port) = host.rsplit_once(':').filter(|_| !host.ends_with(']')).unwrap_or((host, ""));
+    let (name, port) = if host.ends_with(']') { (host, "") } else { host.rsplit_once(':').unwrap_or((host, "")) };
     let name =
         match name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).map(str::parse::<Ipv6Addr>) {
             Some(Ok(address)) => format!("[{address}]"),
@@ -130,7 +130,7 @@ pub(crate) fn problem(host: &str) -> Option<&'static str> {
     if !name.is_ascii() {
         return Some("must be written as browsers send it: in ASCII, such as xn--mnchen-3ya.example");
     }
-    let fits = |one: char| one.is_ascii_alphanumeric() || "-_.:".contains(one);
+    let fits = |character: char| character.is_ascii_alphanumeric() || "-_.:".contains(character);
     let is_name = (1..=253).contains(&name.len()) && name.chars().all(fits);
     (!is_name).then_some("must be a host name, such as node.example")
 }

@@ -47,7 +47,7 @@ impl LogCache {
 
 /// Returns the memory that a block's logs occupy.
 pub(crate) fn size(logs: &[FoundLog]) -> usize {
-    logs.iter().map(|one| size_of::<FoundLog>() + 32 * one.log.topics.len() + one.log.data.len()).sum()
+    logs.iter().map(|found| size_of::<FoundLog>() + 32 * found.log.topics.len() + found.log.data.len()).sum()
 }
 
 #[cfg(test)]
@@ -77,6 +77,6 @@ mod tests {
         let kept = |number| cache.get(block(number, 0).0).is_some();
         assert_eq!([1, 2, 3, 4].map(kept), [false, false, true, true]);
         let kept = cache.lock();
-        assert_eq!(kept.bytes, kept.blocks.iter().map(|(_, one)| size(one)).sum::<usize>());
+        assert_eq!(kept.bytes, kept.blocks.iter().map(|(_, logs)| size(logs)).sum::<usize>());
     }
 }

@@ -105,7 +105,8 @@ impl<'a> Entry<'a> {
             id => id.map(|id| id.parse().map_or_else(|_| Id::Str(id.to_owned().into()), Id::Number)),
         };
         let text = |member: Option<&RawValue>| serde_json::from_str::<String>(member?.get()).ok();
-        let method = text(members.method).filter(|_| text(members.jsonrpc).as_deref() == Some("2.0"));
+        let is_version_2 = text(members.jsonrpc).as_deref() == Some("2.0");
+let method = if is_version_2 { text(members.method) } else { None };
         match (method, id) {
             (Some(method), Some(id)) => {
                 Self::Call(Request { id, method, params: members.params.map(RawValue::get) })

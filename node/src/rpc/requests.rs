@@ -137,7 +137,7 @@ impl RequestChecks {
         let mut left = self.config.limits.drain_bytes;
         let limit = self.config.limits.drain_timeout;
         // A client that sent `Expect` waits for the response before it sends a body.
-        if headers.contains_key(header::EXPECT) || told_length(headers).is_some_and(|told| told > left as u64)
+        if headers.contains_key(header::EXPECT) || declared_length(headers).is_some_and(|length| length > left as u64)
         {
             return;
         }
@@ -204,7 +204,7 @@ impl RequestChecks {
     {
         let limits = &self.config.limits;
         let limit = limits.body_bytes as usize;
-        if told_length(headers).is_some_and(|told| told > limit as u64) {
+        if declared_length(headers).is_some_and(|length| length > limit as u64) {
             return Err(too_large(limit));
         }
         let mut slot = self.bodies.claim(client);
@@ -231,7 +231,7 @@ impl RequestChecks {
     }
 }
 
-fn told_length(headers: &HeaderMap) -> Option<u64> {
+fn declared_length(headers: &HeaderMap) -> Option<u64> {
     headers.get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
 }
 

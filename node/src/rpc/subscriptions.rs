@@ -136,7 +136,7 @@ impl Subscription {
             Topic::Transactions => {
                 let asked = |address: &Address| self.accounts.contains(address);
                 let transactions = event.transactions.as_mut()?;
-                transactions.retain(|one| asked(&one.sender) || one.to.as_ref().is_some_and(asked));
+                transactions.retain(|outcome| asked(&outcome.sender) || outcome.to.as_ref().is_some_and(asked));
                 if transactions.is_empty() {
                     return None;
                 }

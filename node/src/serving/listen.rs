@@ -19,7 +19,7 @@ pub(crate) struct Listener {
     name: &'static str,
     inner: tokio::net::TcpListener,
     address: SocketAddr,
-    told_at: Option<Instant>,
+    logged_at: Option<Instant>,
 }
 
 impl Listener {
@@ -31,7 +31,7 @@ impl Listener {
         let listener = bind(address)?;
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
-        Ok(Self { name, inner: tokio::net::TcpListener::from_std(listener)?, address, told_at: None })
+        Ok(Self { name, inner: tokio::net::TcpListener::from_std(listener)?, address, logged_at: None })
     }
 
     /// Returns the address to which the listener is bound.
@@ -45,8 +45,8 @@ impl Listener {
             match self.inner.accept().await {
                 Ok((socket, peer)) => return (socket, peer.ip().to_canonical()),
                 Err(error) => {
-                    if self.told_at.is_none_or(|at| at.elapsed() >= LOG_PAUSE) {
-                        self.told_at = Some(Instant::now());
+                    if self.logged_at.is_none_or(|at| at.elapsed() >= LOG_PAUSE) {
+                        self.logged_at = Some(Instant::now());
                         tracing::warn!(listener = self.name, %error, "a connection could not be accepted");
                     }
                     tokio::time::sleep(PAUSE).await;

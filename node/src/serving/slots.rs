@@ -154,7 +154,8 @@ impl Slots {
     pub(super) fn take(self: &Arc<Self>, address: IpAddr) -> Result<Slot, Full> {
         let client = Client::from(address);
         let mut connections = self.connections();
-        self.make_room(&mut connections, Some(&client).filter(|_| !self.proxies.contains(address)))?;
+        let limited_client = if self.proxies.contains(address) { None } else { Some(&client) };
+self.make_room(&mut connections, limited_client)?;
         let number = connections.next;
         let leave = Arc::new(Notify::new());
         connections.next += 1;
@@ -335,7 +336,7 @@ impl Slot {
             return true;
         }
         let has_room = self.slots.make_room_for_one(&mut connections, client).is_some();
-        if let Some(connection) = connections.open.get_mut(&self.number).filter(|_| has_room) {
+        if has_room && let Some(connection) = connections.open.get_mut(&self.number) {
             connection.client = client.clone();
             connection.trusted = matches!(client, Client::Named(_));
             self.slots.changed.notify_one();

@@ -168,7 +168,7 @@ impl Page {
         let sends = testnet && (config.web.listen.ip().is_loopback() || config.rpc.unlock_test_accounts);
         let hosts = config.rpc.hosts.clone().into();
         // Offer no RPC URL if tokens are required, because the explorer cannot pass its token to a wallet.
-        let rpc = local_rpc(config.rpc.listen).filter(|_| config.rpc.tokens_file.is_none());
+        let rpc = if config.rpc.tokens_file.is_none() { local_rpc(config.rpc.listen) } else { None };
         let names = config.folder.join("..").join(NAMES_FILE);
         let page =
             Self { hosts, sends, rpc, names, names_reader: ThreadLimit::new(1), calls: Arc::default() };
@@ -228,10 +228,7 @@ fn local_rpc(listen: SocketAddr) -> Option<String> {
 
 /// Redirects an EIP-3091 URL to the corresponding explorer view.
 fn explore(view: &str, what: &str) -> Response {
-    match !what.is_empty() && what.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
-        true => Redirect::temporary(&format!("/#/{view}/{what}")).into_response(),
-        false => StatusCode::NOT_FOUND.into_response(),
-    }
+    if !what.is_empty() && what.bytes().all(|byte| byte.is_ascii_alphanumeric()) { Redirect::temporary(&format!("/#/{view}/{what}")).into_response() } else { StatusCode::NOT_FOUND.into_response() }
 }
 
 /// Responds to `/` when the explorer is disabled.
@@ -274,7 +271,7 @@ async fn standard_declarations() -> impl IntoResponse {
 }
 
 async fn settings(State(page): State<Page>, headers: HeaderMap) -> impl IntoResponse {
-    let rpc = page.rpc.as_ref().filter(|_| hosts::is_loopback(host(&headers)));
+    let rpc = if hosts::is_loopback(host(&headers)) { page.rpc.as_ref() } else { None };
     let text = serde_json::json!({ "sends": page.may_send(&headers), "rpc": rpc }).to_string();
     ([(header::CONTENT_TYPE, "application/json")], text)
 }

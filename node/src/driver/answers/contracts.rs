@@ -229,16 +229,16 @@ impl NodeBackend {
             Some(kept) => Cow::Borrowed(&kept.receipts[..]),
             None => Cow::Owned(self.receipts_of_joined(block)?),
         };
-        let mut told = Vec::new();
+        let mut items = Vec::new();
         let mut bytes = 0;
         for found in each_matching(&asked, height, hash, block.time(), &receipts) {
-            if told.len() == EVENT_LOGS || bytes > EVENT_BYTES {
-                return Ok(Some((told, true)));
+            if items.len() == EVENT_LOGS || bytes > EVENT_BYTES {
+                return Ok(Some((items, true)));
             }
             bytes += found.log.data.len();
-            told.push(item(found));
+            items.push(item(found));
         }
-        Ok((!told.is_empty()).then_some((told, false)))
+        Ok((!items.is_empty()).then_some((items, false)))
     }
 
     /// Returns an account's code at the given block.

@@ -94,7 +94,7 @@ fn members(
         voters.len() as u64,
     )?;
     let each = view.members.iter();
-    let each = each.map(|one| ([("member", one.name.as_str())], voters.contains(&one.index).into()));
+    let each = each.map(|member| ([("member", member.name.as_str())], voters.contains(&member.index).into()));
     gauges(
         encoder,
         "synod_member_voting",

@@ -103,7 +103,7 @@ impl NodeBackend {
         let hash = block.hash();
         let time = block.time();
         *reads +=
-            block.transactions.len() + receipts.iter().flatten().map(|one| one.logs.len()).sum::<usize>();
+            block.transactions.len() + receipts.iter().flatten().map(|receipt| receipt.logs.len()).sum::<usize>();
         let with_receipts = by_transaction()
             .zip(&receipts)
             .flat_map(|(some, receipt)| some.iter().map(move |movement| (movement, receipt.as_ref())));

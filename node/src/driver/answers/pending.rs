@@ -38,8 +38,8 @@ impl NodeBackend {
     pub(super) fn call_context(&self, trial: &Trial) -> Next {
         let call = &trial.call;
         let as_latest = trial.at.is_some();
-        let is_before = |one: &VerifiedTransaction| {
-            Some(one.sender()) != call.from || call.nonce.is_none_or(|nonce| one.body().nonce < nonce)
+        let is_before = |pending: &VerifiedTransaction| {
+            Some(pending.sender()) != call.from || call.nonce.is_none_or(|nonce| pending.body().nonce < nonce)
         };
         let pending_sender = if as_latest { None } else { call.from };
         let waiting = pending_sender.map(|from| {

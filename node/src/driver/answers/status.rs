@@ -222,7 +222,7 @@ impl NodeBackend {
         if let Some(mut branch) = diagnosis::of_branch(facts) {
             // The usual hint blames the clock, which may have been corrected since.
             if branch.code == codes::PRIVATE_BRANCH
-                && concerns.iter().any(|one| one.code == codes::CHAIN_TIME)
+                && concerns.iter().any(|concern| concern.code == codes::CHAIN_TIME)
             {
                 "peers defer blocks that are dated in the future; the warning about that says what to do"
                     .clone_into(&mut branch.hint);

@@ -77,7 +77,7 @@ impl NodeBackend {
             let depth = tip_height.0.saturating_sub(located.height.0) + 1;
             answer.status = TransactionStatus::Included;
             answer.transaction =
-                block.transactions.get(located.index as usize).map(|one| views::transaction(one, id));
+                block.transactions.get(located.index as usize).map(|transaction| views::transaction(transaction, id));
             answer.receipt = Some((&located.receipt).into());
             answer.block_hash = Some(block.hash());
             answer.height = Some(located.height);
@@ -141,9 +141,9 @@ impl NodeBackend {
     /// Lists up to `limit` pending transactions, each with whether it follows its sender's nonce without a gap.
     pub(super) fn list_pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, Refusal> {
         let pool = self.intake.pool.lock();
-        let listed = |one: Listed<'_>| {
-            let waiting = pool.waiting(one.transaction.id(), 0);
-            (one.transaction.clone(), !matches!(waiting, Some(Waiting::Gap { .. })))
+        let listed = |entry: Listed<'_>| {
+            let waiting = pool.waiting(entry.transaction.id(), 0);
+            (entry.transaction.clone(), !matches!(waiting, Some(Waiting::Gap { .. })))
         };
         Ok(match sender {
             Some(sender) => {

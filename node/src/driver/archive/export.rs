@@ -358,11 +358,11 @@ struct CertificateReader {
 impl CertificateReader {
     fn read(folder: &Path) -> Result<Self, ArchiveError> {
         let (sealed, tail, _) = read_certificates(folder)?;
-        let read: BTreeMap<_, _> = tail.into_iter().map(|one| (one.statement.height, one)).collect();
+        let read: BTreeMap<_, _> = tail.into_iter().map(|certificate| (certificate.statement.height, certificate)).collect();
         let mut ahead = sealed.summaries(<[Summary]>::to_vec);
         ahead.sort_by_key(|summary| std::cmp::Reverse(summary.low));
         let newest =
-            ahead.iter().map(|one| one.next - 1).chain(read.keys().map(|height| height.0)).max().unwrap_or(0);
+            ahead.iter().map(|summary| summary.next - 1).chain(read.keys().map(|height| height.0)).max().unwrap_or(0);
         Ok(Self { sealed, ahead, read, newest })
     }
 
@@ -370,7 +370,7 @@ impl CertificateReader {
         while let Some(summary) = self.ahead.pop_if(|summary| summary.low <= height.0) {
             let all = (summary.next > height.0).then(|| all_in(&self.sealed, &summary)).into_iter().flatten();
             self.read.extend(
-                all.filter(|one| one.statement.height >= height).map(|one| (one.statement.height, one)),
+                all.filter(|certificate| certificate.statement.height >= height).map(|certificate| (certificate.statement.height, certificate)),
             );
         }
         self.read.remove(&height)

@@ -310,14 +310,14 @@ mod tests {
 
         /// Submits a payload of this length, and decides it in the next slot.
         fn append(&mut self, length: usize) -> oneshot::Receiver<Height> {
-            let told = self.appender.calls.submit(vec![7; length].into()).unwrap();
+            let response = self.appender.calls.submit(vec![7; length].into()).unwrap();
             let payload = self.appender.calls.assemble(length + 8, usize::MAX).unwrap();
             self.slot += 1;
             let position = Position { epoch: Epoch(0), slot: Slot(self.slot) };
             let body = payload.bytes().clone();
             let digest = payload.digest();
             self.appender.carry_out(LogTask::Append { position, body, digest }).unwrap();
-            told
+            response
         }
 
         /// Returns the slots reported as executed since the last call.

@@ -106,7 +106,7 @@ impl BenchMember {
         let threads = self.threads;
         // A thread that panicked has printed the reason.
         let _ =
-            tokio::task::spawn_blocking(move || threads.into_iter().for_each(|one| drop(one.join()))).await;
+            tokio::task::spawn_blocking(move || threads.into_iter().for_each(|thread| drop(thread.join()))).await;
         self.home.remove_pid();
         reason
     }
@@ -115,7 +115,7 @@ impl BenchMember {
 /// Fails unless the member is on a test network and listens only on loopback addresses.
 fn check_is_local(config: &Config, genesis: &Genesis) -> Result<(), NodeError> {
     let mut listeners = config.p2p.listen.iter().chain([&config.rpc.listen]);
-    if genesis.testnet && listeners.all(|one| one.ip().is_loopback()) {
+    if genesis.testnet && listeners.all(|listener| listener.ip().is_loopback()) {
         return Ok(());
     }
     let problem = "opaque bytes are ordered only on a test network that listens on loopback alone".to_owned();

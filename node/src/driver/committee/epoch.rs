@@ -189,7 +189,7 @@ impl StoredEpochs {
 
     /// Returns the certificate for exactly this height, if there is one.
     pub(in crate::driver) fn certificate_at(&self, height: Height) -> Option<Certificate> {
-        let kept = self.certificates.covering(height).filter(|one| one.statement.height == height);
+        let kept = self.certificates.covering(height).filter(|certificate| certificate.statement.height == height);
         kept.or_else(|| self.inherited(|next| next.base == height).map(|end| end.certificate))
     }
 

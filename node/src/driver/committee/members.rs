@@ -221,13 +221,13 @@ mod tests {
     fn p2p_12_a_second_connection_of_a_member_is_rejected_until_the_first_closes() {
         let four = Four::new(1);
         let members = MemberPeers::new(four.committee.clone());
-        let say = |name| Introduction::new(&four.committee, &four.signers[0], name);
-        assert_eq!(members.register_introduction(peer(1), &say(peer(1))), Ok(Some(MemberIndex(0))));
-        assert_eq!(members.register_introduction(peer(1), &say(peer(1))), Ok(None));
-        assert_eq!(members.register_introduction(peer(2), &say(peer(2))), Err(IntroductionError::Twin));
+        let introduction = |name| Introduction::new(&four.committee, &four.signers[0], name);
+        assert_eq!(members.register_introduction(peer(1), &introduction(peer(1))), Ok(Some(MemberIndex(0))));
+        assert_eq!(members.register_introduction(peer(1), &introduction(peer(1))), Ok(None));
+        assert_eq!(members.register_introduction(peer(2), &introduction(peer(2))), Err(IntroductionError::Twin));
         assert_eq!(members.disconnected(peer(2)), None);
         assert_eq!(members.disconnected(peer(1)), Some(MemberIndex(0)));
-        assert_eq!(members.register_introduction(peer(2), &say(peer(2))), Ok(Some(MemberIndex(0))));
+        assert_eq!(members.register_introduction(peer(2), &introduction(peer(2))), Ok(Some(MemberIndex(0))));
         assert_eq!(members.peers(), [peer(2)]);
     }
 }

@@ -63,7 +63,7 @@ pub fn check_folder(folder: &Path, reached: &dyn Fn(&str, usize, usize)) -> Resu
             let ends = stored_ends(folder, &genesis);
             let is_certified = |height: Height| {
                 ends.iter().any(|end| end.next.base == height)
-                    || tail.iter().any(|one| one.statement.height == height)
+                    || tail.iter().any(|certificate| certificate.statement.height == height)
                     || sealed_certificates::lowest(&sealed, height, height.0 + 1).is_some()
             };
             let lost = epoch_ends(&blocks, last).filter(|end| !is_certified(*end));

@@ -147,8 +147,8 @@ impl<T> Backlog<T> {
             self.period = now;
         }
         let (quiet, busy) = self.next_group(now);
-        let quiet = self.quiet.drain(..quiet).map(|(_, one)| (SenderActivity::Quiet, one));
-        quiet.chain(self.busy.drain(..busy).map(|(_, one)| (SenderActivity::Busy, one))).collect()
+        let quiet = self.quiet.drain(..quiet).map(|(_, submission)| (SenderActivity::Quiet, submission));
+        quiet.chain(self.busy.drain(..busy).map(|(_, submission)| (SenderActivity::Busy, submission))).collect()
     }
 
     /// Counts released submissions towards the limit while their signatures are verified.
@@ -216,7 +216,7 @@ impl<T> Backlog<T> {
         }
         let overdue = [&mut self.quiet, &mut self.busy]
             .map(|held| held.drain(..held.partition_point(|(at, _)| *at + HOLD <= now)));
-        overdue.into_iter().flatten().map(|(_, one)| one).collect()
+        overdue.into_iter().flatten().map(|(_, submission)| submission).collect()
     }
 
     /// Records that a client's transaction has entered the mempool, and marks its sender as recently active,

@@ -314,7 +314,7 @@ impl SharedPool {
         if self.arrivals.receiver_count() == 0 {
             return;
         }
-        let added = inserted.iter().flatten().filter(|(_, one)| matches!(one, Insertion::Added { .. }));
+        let added = inserted.iter().flatten().filter(|(_, insertion)| matches!(insertion, Insertion::Added { .. }));
         for (verified, _) in added {
             // The last listener may have left just before.
             let _ = self.arrivals.send(verified.id());

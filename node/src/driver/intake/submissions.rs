@@ -95,7 +95,7 @@ impl Intake {
     pub(in crate::driver) fn restore(&self, transactions: Vec<Transaction>) -> usize {
         let inserted = self.signatures.take_logged(transactions);
         let restored = inserted.into_iter().flatten();
-        let restored: Vec<OutgoingTransaction> = restored.map(|(one, _)| encoded(&one)).collect();
+        let restored: Vec<OutgoingTransaction> = restored.map(|(verified, _)| encoded(&verified)).collect();
         self.gossip(&restored);
         restored.len()
     }
@@ -254,7 +254,7 @@ impl SubmissionThread {
         let idle_threads = verifier.threads().saturating_sub(self.pipeline.len());
         let batch_count = idle_threads.clamp(1, group.len().div_ceil(SPLIT_ABOVE));
         let batch_size = group.len().div_ceil(batch_count);
-        let mut rest = group.into_iter().map(|(client, one)| (client, one.transaction, one.reply));
+        let mut rest = group.into_iter().map(|(client, submission)| (client, submission.transaction, submission.reply));
         for _ in 0..batch_count {
             let (clients, transactions, replies) = rest.by_ref().take(batch_size).collect();
             let batch = SubmissionBatch { lane, released_at: Instant::now(), clients, replies };
@@ -333,7 +333,7 @@ impl SubmissionThread {
         let live = || {
             // The log calls this between the append and a compaction.
             stall::note_progress();
-            pool.lock().local().map(|one| one.transaction().clone()).collect()
+            pool.lock().local().map(|verified| verified.transaction().clone()).collect()
         };
         stall::during(Activity::Disk, || self.log.record(transactions, live_bytes, live))
     }

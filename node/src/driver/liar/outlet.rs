@@ -49,8 +49,8 @@ impl LyingOutlet {
         let now_ms = u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX);
         let others = forger.committee.indexes().filter(|member| *member != signer.index());
         for member in others.filter(|member| to.is_none_or(|to| to == member.peer())) {
-            for said in self.liar.outgoing_messages(&forger, member, message, now_ms) {
-                self.send(member.peer(), said);
+            for outgoing in self.liar.outgoing_messages(&forger, member, message, now_ms) {
+                self.send(member.peer(), outgoing);
             }
         }
     }

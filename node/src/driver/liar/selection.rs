@@ -42,7 +42,7 @@ impl FalseSelection {
                     tracing::warn!(sender = %first.sender(), "this member censors a sender");
                     first.sender()
                 });
-                selected.retain(|one| one.sender() != sender);
+                selected.retain(|transaction| transaction.sender() != sender);
             }
             Self::Stuffing(executed, count) => {
                 let executed = executed.get_or_insert_with(|| first.clone());

@@ -239,9 +239,9 @@ impl Stage {
     fn send(&mut self, from: usize, to: usize, message: &Message) {
         let receiver = MemberIndex(to as u8);
         let now_ms = self.now.0 / 1_000;
-        let said =
+        let falsified =
             self.with_liar(from, |liar, forger| liar.outgoing_messages(forger, receiver, message, now_ms));
-        for message in said.unwrap_or_else(|| vec![message.clone()]) {
+        for message in falsified.unwrap_or_else(|| vec![message.clone()]) {
             self.post(from, to, message);
         }
     }
@@ -369,12 +369,12 @@ fn under_paxos_an_equivocating_leader_sends_different_valid_proposals() {
         synod_consensus_core::paxos::messages::Vote { ballot, slot: Slot(1), digest: Some(body.digest()) };
     let message = Message::Paxos(synod_consensus_core::paxos::Message::Accept { vote, body: Some(body) });
     let mut liar = ByzantineSender::new(Attack::Equivocate);
-    let mut said = |to| liar.outgoing_messages(&forger, MemberIndex(to), &message, 0);
-    let [one, other] = [said(1), said(2)];
+    let mut sent_to = |to| liar.outgoing_messages(&forger, MemberIndex(to), &message, 0);
+    let [one, other] = [sent_to(1), sent_to(2)];
     assert_eq!((one.len(), other.len()), (1, 1));
     assert_ne!(one, other);
     let receiver = Member::new(&committee, key(2), None);
-    for said in [one, other].into_iter().flatten() {
-        assert!(Agreement::check(&receiver.config, Peer(0), said).is_ok());
+    for proposal in [one, other].into_iter().flatten() {
+        assert!(Agreement::check(&receiver.config, Peer(0), proposal).is_ok());
     }
 }

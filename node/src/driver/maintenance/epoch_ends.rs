@@ -70,11 +70,11 @@ impl FinalityProofs {
         let epoch = committee.epoch();
         let hash = block.hash();
         let is_its_own =
-            move |one: &Certificate| (one.statement.height, one.statement.block_hash) == (height, hash);
+            move |certificate: &Certificate| (certificate.statement.height, certificate.statement.block_hash) == (height, hash);
         let ask = |peer| {
             let query = wire::query_for_end(epoch, self.chain.reader().head().height());
             let sent = peers.exchange(peer, query, move |data| wire::certificate_in(data).filter(is_its_own));
-            sent.filter(|one| one.verify(committee).is_ok())
+            sent.filter(|certificate| certificate.verify(committee).is_ok())
         };
         let certificate = self.epochs.certificate_at(height).filter(is_its_own).or_else(|| peers.by_speed().find_map(ask)).ok_or_else(|| {
             format!("the certificate of block {height}, which ends an epoch, is lost, and no connected peer has sent it")

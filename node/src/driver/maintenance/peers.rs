@@ -97,7 +97,7 @@ impl RepairClient {
         let query = Message::AskHeaders { locator: vec![parent] }.to_bytes();
         self.exchange(peer, query, move |data| match Message::from_bytes(data) {
             Ok(Message::Headers { headers }) if headers.first()?.parent() == parent => {
-                Some(headers.iter().map(|one| *one.header()).collect())
+                Some(headers.iter().map(|hashed| *hashed.header()).collect())
             }
             _ => None,
         })

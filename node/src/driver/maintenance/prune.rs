@@ -93,7 +93,7 @@ impl SnapshotMaker {
         let blocks = self.chain.blocks();
         let before = self.log_base();
         let lows = blocks.sealed().map(|sealed| {
-            sealed.summaries(|all| all.iter().map(|one| one.low).filter(|low| *low <= kept.0).max())
+            sealed.summaries(|all| all.iter().map(|summary| summary.low).filter(|low| *low <= kept.0).max())
         });
         if let Some(first) = lows.flatten().filter(|first| *first > before.0 + 1) {
             // Proof of work needs every header, so save the headers before their blocks are removed.

@@ -88,7 +88,7 @@ impl SnapshotMaker {
             });
             // A damaged snapshot may need free space, so pruning does not wait for its repair.
             let is_tried = |height| self.verified.contains(&height) || self.unrepaired.contains(&height);
-            let is_checked = self.snapshots.manifests().iter().all(|one| is_tried(one.height()));
+            let is_checked = self.snapshots.manifests().iter().all(|manifest| is_tried(manifest.height()));
             if is_checked {
                 chain.jobs.run(BackgroundJob::PRUNING, || self.prune());
             }

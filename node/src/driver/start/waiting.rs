@@ -45,15 +45,15 @@ pub(in crate::driver) async fn repair_before_start(
 ) -> Result<(), NodeError> {
     let StartupContext { config, home, genesis, web, .. } = opening;
     home.write_pid()?;
-    let (sentence, said) =
+    let (sentence, status_text) =
         watch::channel("the block log is damaged, and is being repaired from peers".to_owned());
     let mut registry = Registry::default();
     let table = PeerTable::default();
     let (network, events) = network::start(settings, &mut registry).await?;
     crate::tasks::spawn(route_repair_responses(events, network.clone(), table.clone()));
-    let backend = RepairBackend::new(config, genesis, network.name(), Some(network.clone()), said.clone());
+    let backend = RepairBackend::new(config, genesis, network.name(), Some(network.clone()), status_text.clone());
     let rpc = RpcServer::start(opening.rpc(), Arc::new(AnyBackend::Waiting(Box::new(backend)))).await?;
-    web.show(Arc::new(registry), Arc::new(move || ReadyView::not_yet(said.borrow().clone())));
+    web.show(Arc::new(registry), Arc::new(move || ReadyView::not_yet(status_text.borrow().clone())));
     loop {
         let attempt = Arc::clone(&attempt);
         let peers = RepairClient::new(&network, &table, &StopHandle::new());
@@ -136,16 +136,16 @@ async fn serve_while_disk_full(
     let key: SecretKey = KeyPaths::of(config).open_node(genesis.testnet, &random()?, password)?;
     let concern = diagnosis::of_full_disk(&config.name, reason);
     tracing::error!("{}; {}", concern.sentence, concern.hint);
-    let said = watch::channel(concern.sentence.clone()).1;
+    let status_text = watch::channel(concern.sentence.clone()).1;
     let readiness: Readiness = {
-        let said = said.clone();
-        Arc::new(move || ReadyView::not_yet(said.borrow().clone()))
+        let status_text = status_text.clone();
+        Arc::new(move || ReadyView::not_yet(status_text.borrow().clone()))
     };
     let shares = config.connection_shares();
     let web = WebServer::of_node(config, genesis.testnet, shares, home.begin_instance(), readiness)?;
     let opening = StartupContext { config, home: &home, genesis, key: &key, web: &web, shares };
     let peer = PeerName::from_bytes(key.public().0);
-    let backend = RepairBackend::new(config, genesis, peer, None, said)
+    let backend = RepairBackend::new(config, genesis, peer, None, status_text)
         .with_concern(concern)
         .with_head(last_stored_block(&config.folder));
     let rpc = RpcServer::start(opening.rpc(), Arc::new(AnyBackend::Waiting(Box::new(backend)))).await?;

@@ -55,10 +55,7 @@ pub(in crate::driver) struct NodeFile {
 /// Fails with `NoSpace` while a test network simulates a full disk. Only creating and growing files is
 /// checked, because a real full disk still allows overwriting.
 fn refuse_growth(operation: Operation, name: &str) -> Result<(), DiskError> {
-    match faults::is_disk_full() {
-        true => Err(DiskError::NoSpace { operation, name: name.to_owned() }),
-        false => Ok(()),
-    }
+    if faults::is_disk_full() { Err(DiskError::NoSpace { operation, name: name.to_owned() }) } else { Ok(()) }
 }
 
 impl NodeFile {

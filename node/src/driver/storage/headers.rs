@@ -61,7 +61,7 @@ pub(in crate::driver) fn read(
 /// Writes `headers` to the file after its first `skipped` headers, and syncs the file.
 pub(in crate::driver) fn write(folder: &Path, skipped: u64, headers: &[Header]) -> Result<(), NodeError> {
     let path = folder.join(HEADERS);
-    let bytes = headers.iter().flat_map(|one| one.to_bytes()).collect::<Vec<_>>();
+    let bytes = headers.iter().flat_map(|header| header.to_bytes()).collect::<Vec<_>>();
     let write = || {
         let file = File::options().write(true).create(true).truncate(false).open(&path)?;
         file.write_all_at(&bytes, skipped * HEADER_LENGTH as u64)?;

@@ -127,7 +127,7 @@ impl JobTracker {
     pub(in crate::driver) fn failing_seconds(&self) -> [(&'static str, u64); 7] {
         let failures = self.failures();
         BackgroundJob::ALL
-            .map(|job| (job.name, failures.get(&job).map_or(0, |one| one.since.elapsed().as_secs() + 1)))
+            .map(|job| (job.name, failures.get(&job).map_or(0, |failure| failure.since.elapsed().as_secs() + 1)))
     }
 }
 

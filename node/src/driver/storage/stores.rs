@@ -171,10 +171,10 @@ fn begin_at_snapshot(
         return Ok(());
     }
     let mut all = snapshots.manifests();
-    all.retain(|one| one.height() > tip && (one.height() <= floor || config.storage.prunes()));
+    all.retain(|manifest| manifest.height() > tip && (manifest.height() <= floor || config.storage.prunes()));
     // Prefer snapshots at or below the floor, and among those the closest.
-    all.sort_by_key(|one| (one.height() > floor, one.height().0.abs_diff(floor.0)));
-    if let Some(begun) = all.iter().find(|one| snapshots.verify(one.height()).is_ok()) {
+    all.sort_by_key(|manifest| (manifest.height() > floor, manifest.height().0.abs_diff(floor.0)));
+    if let Some(begun) = all.iter().find(|manifest| snapshots.verify(manifest.height()).is_ok()) {
         log.restart(Tip { height: begun.height(), hash: begun.hash() })?;
         log.commit()?;
         tracing::info!(height = %begun.height(), block = %begun.hash(), "this node's chain begins at a snapshot");

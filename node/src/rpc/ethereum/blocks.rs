@@ -15,7 +15,7 @@ use super::block::BlockAnswer;
 use super::receipt::ReceiptAnswer;
 use super::reference::Reference;
 use super::submit::receipt_within;
-use super::transaction::{Place, Style, TransactionAnswer, raw};
+use super::transaction::{Inclusion, Style, TransactionAnswer, raw};
 use super::{if_found, receipt};
 use crate::rpc::backend::Backend;
 use crate::rpc::caller::Lane;
@@ -85,20 +85,20 @@ fn of_hash(hash: B256) -> Reference {
     Reference::Block(BlockReference::Hash(BlockHash(hash)))
 }
 
-/// Looks up the block `at`, and responds with the value that the callback `tell` derives from it, or with
-/// `null` if the block does not exist. The pending block is built on demand, and is passed to `tell` without
+/// Looks up the block `at`, and responds with the value that the callback `describe` derives from it, or with
+/// `null` if the block does not exist. The pending block is built on demand, and is passed to `describe` without
 /// a hash.
 async fn about<B: Backend, T: Serialize>(
     call: Call<'_, B>,
     at: Reference,
-    tell: impl FnOnce(&Block, Option<BlockHash>, Style) -> T + Send + 'static,
+    describe: impl FnOnce(&Block, Option<BlockHash>, Style) -> T + Send + 'static,
 ) -> Answer {
     let style = Style::of(call.backend());
     let Some(at) = at.made(call.backend()) else {
-        return call.execute(move |backend| Ok(tell(&backend.pending_block()?.0, None, style))).await;
+        return call.execute(move |backend| Ok(describe(&backend.pending_block()?.0, None, style))).await;
     };
     call.read(move |backend| {
-        Ok(if_found(backend.whole_block(at))?.map(|block| tell(&block, Some(block.hash()), style)))
+        Ok(if_found(backend.whole_block(at))?.map(|block| describe(&block, Some(block.hash()), style)))
     })
     .await
 }
@@ -119,7 +119,7 @@ pub(super) fn known_transaction<B: Backend>(
     id: TransactionId,
 ) -> Result<Option<TransactionAnswer>, Refusal> {
     let found = backend.transaction(id)?;
-    Ok(decoded(&found)?.map(|one| TransactionAnswer::new(&one, id, place_of(&found), Style::of(backend))))
+    Ok(decoded(&found)?.map(|transaction| TransactionAnswer::new(&transaction, id, inclusion_of(&found), Style::of(backend))))
 }
 
 fn decoded(found: &TransactionStatusView) -> Result<Option<Transaction>, Refusal> {
@@ -127,9 +127,9 @@ fn decoded(found: &TransactionStatusView) -> Result<Option<Transaction>, Refusal
     transaction.transpose().map_err(|_| Refusal::internal())
 }
 
-fn place_of(found: &TransactionStatusView) -> Option<Place> {
+fn inclusion_of(found: &TransactionStatusView) -> Option<Inclusion> {
     let price = found.receipt.as_ref()?.effective_fee;
-    Some(Place {
+    Some(Inclusion {
         block: Some(found.block_hash?),
         height: found.height?,
         seconds: found.block_time?.seconds(),
@@ -169,7 +169,7 @@ pub(super) fn receipt_of<B: Backend>(
     backend: &B,
     id: TransactionId,
 ) -> Result<Option<ReceiptAnswer>, Refusal> {
-    let Some(Place { height, index, .. }) = place_of(&backend.transaction(id)?) else { return Ok(None) };
+    let Some(Inclusion { height, index, .. }) = inclusion_of(&backend.transaction(id)?) else { return Ok(None) };
     let Some((block, receipts)) = executed(backend, BlockReference::Height(height))? else { return Ok(None) };
     // After a reorganisation, another transaction may be there.
     let is_there = receipts.get(index as usize).is_some_and(|receipt| receipt.transaction == id);

@@ -101,14 +101,14 @@ pub(super) fn write(
             object.gas_used = U64::from(execution.gas_used);
         }
         if options.with_log && !failed {
-            let logs = record.logs.iter().zip(&record.log_order).map(|(one, order)| CallLog {
-                log: log(one),
+            let logs = record.logs.iter().zip(&record.log_order).map(|(emitted, order)| CallLog {
+                log: log(emitted),
                 index: U64::from(first_log + order.logs_before),
                 position: U64::from(order.calls_before),
             });
             object.logs = logs.collect();
         }
-        let destroyed = record.self_destruct.filter(|_| !options.only_top_call);
+        let destroyed = if options.only_top_call { None } else { record.self_destruct };
         let heir = destroyed.map(|(to, value)| CallObject::of_self_destruct(record.address, to, value));
         tree.begin(&object, Open { has_calls: false, failed, heir });
     }

@@ -79,7 +79,7 @@ impl Tracer for Creator {
     }
 
     fn leave(&mut self, end: &CallEnd<'_>) {
-        if let Some(before) = self.before_calls.pop().filter(|_| end.status != Status::Success) {
+        if let Some(before) = self.before_calls.pop() && end.status != Status::Success {
             self.found = before;
         }
     }

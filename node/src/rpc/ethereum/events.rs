@@ -42,11 +42,11 @@ impl RecentEvents {
         };
         let matches =
             LogFilter { addresses: filter.addresses.clone(), topics: filter.topics.clone() }.matcher();
-        let mut places = Vec::from_iter((0..events.len()).filter(|at| matches(&events[*at].log)));
+        let mut indexes = Vec::from_iter((0..events.len()).filter(|at| matches(&events[*at].log)));
         if !joins {
-            places.reverse();
+            indexes.reverse();
         }
-        let answers = places.into_iter().skip(skipped).map(move |at| LogAnswer::from(&events[at]));
+        let answers = indexes.into_iter().skip(skipped).map(move |at| LogAnswer::from(&events[at]));
         Ok(answers.map(move |answer| if joins { answer } else { answer.removed() }))
     }
 

@@ -42,7 +42,7 @@ pub(super) async fn history<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let count: U64 = call.arguments.required()?;
     let newest: Reference = call.arguments.required()?;
     let percentiles: Option<Vec<f64>> = call.arguments.optional()?;
-    let is_sorted = |list: &Vec<f64>| list.is_sorted() && list.iter().all(|one| (0.0..=100.0).contains(one));
+    let is_sorted = |list: &Vec<f64>| list.is_sorted() && list.iter().all(|percentile| (0.0..=100.0).contains(percentile));
     if percentiles.as_ref().is_some_and(|list| list.len() > MOST_PERCENTILES || !is_sorted(list)) {
         let sentence = "percentiles must be at most 100 numbers from 0 to 100, in ascending order";
         return Err(Refusal::new(ErrorCode::Malformed, sentence));
@@ -99,7 +99,7 @@ fn read<B: Backend>(
 /// Returns the tip paid at each percentile of a block's transactions, weighted by gas used.
 fn tips(block: &Block, receipts: &[Receipt], percentiles: &[f64]) -> Vec<U128> {
     let base_fee = block.commitment.base_fee;
-    let tip = |one: &Receipt| (one.effective_fee.saturating_sub(base_fee), one.gas_used.0);
+    let tip = |receipt: &Receipt| (receipt.effective_fee.saturating_sub(base_fee), receipt.gas_used.0);
     let mut paid: Vec<(u128, u64)> = receipts.iter().map(tip).collect();
     paid.sort_unstable();
     let all = block.commitment.gas_used.0 as f64;

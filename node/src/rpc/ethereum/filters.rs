@@ -54,14 +54,14 @@ struct Filter {
 
 #[derive(Debug)]
 enum Follows {
-    Blocks(Seen),
-    Events(Search, Seen),
+    Blocks(DeliveryCursor),
+    Events(Search, DeliveryCursor),
     Arrivals(broadcast::Receiver<TransactionId>),
 }
 
 /// The position in the chain up to which a filter has delivered its results.
 #[derive(Debug, Clone, PartialEq)]
-struct Seen {
+struct DeliveryCursor {
     cursor: Cursor,
     /// The number of abandoned branches that the filter has passed, or that are older than the filter.
     visited_branches: u64,
@@ -69,22 +69,22 @@ struct Seen {
     unfinished: Option<(Box<Event>, usize)>,
 }
 
-impl From<Cursor> for Seen {
+impl From<Cursor> for DeliveryCursor {
     fn from(cursor: Cursor) -> Self {
         Self { cursor, visited_branches: 0, unfinished: None }
     }
 }
 
 /// A copy of a filter's kind and position, from which a poll continues.
-enum Place {
-    Blocks(Seen),
-    Events(Search, Seen),
+enum FilterPosition {
+    Blocks(DeliveryCursor),
+    Events(Search, DeliveryCursor),
     Arrivals,
 }
 
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
-enum News {
+enum FilterChanges {
     Blocks(Vec<B256>),
     Events(Vec<LogAnswer>),
     Arrivals(Vec<TransactionId>),
@@ -103,7 +103,7 @@ pub(super) async fn of_events<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let search = filter.read(call.limits().filter_values)?;
     add(call, |backend| {
         let head = backend.tips().borrow().head;
-        Follows::Events(search, Seen { visited_branches: backend.abandoned_branches(), ..head.into() })
+        Follows::Events(search, DeliveryCursor { visited_branches: backend.abandoned_branches(), ..head.into() })
     })
 }
 
@@ -125,7 +125,7 @@ pub(super) async fn remove<B: Backend>(mut call: Call<'_, B>) -> Answer {
 /// earlier polls.
 pub(super) async fn all_events<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let name: String = call.arguments.required()?;
-    let Place::Events(filter, _) = call.followers().filters.place(&name)? else {
+    let FilterPosition::Events(filter, _) = call.followers().filters.position(&name)? else {
         return Err(Refusal::new(ErrorCode::Malformed, "this filter is not a log filter"));
     };
     call.read(move |backend| logs::find(backend, &filter)).await
@@ -139,12 +139,12 @@ pub(super) async fn changes<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let available_bytes = steps.available_bytes();
     let read = move |backend: &B| {
         let most = available_bytes();
-        let news = match followers.filters.place(&name)? {
-            Place::Arrivals => {
-                Ok(News::Arrivals(followers.filters.take_arrivals(&name, most / HASH_JSON_BYTES)))
+        let news = match followers.filters.position(&name)? {
+            FilterPosition::Arrivals => {
+                Ok(FilterChanges::Arrivals(followers.filters.take_arrivals(&name, most / HASH_JSON_BYTES)))
             }
-            Place::Blocks(from) => followers.news(backend, &name, &from, None, most),
-            Place::Events(filter, from) => followers.news(backend, &name, &from, Some(&filter), most),
+            FilterPosition::Blocks(from) => followers.news(backend, &name, &from, None, most),
+            FilterPosition::Events(filter, from) => followers.news(backend, &name, &from, Some(&filter), most),
         };
         match news {
             // The filter cannot continue without a gap. Clients recognise its end by this code and prefix.
@@ -167,10 +167,10 @@ impl Followers {
         &self,
         backend: &B,
         name: &str,
-        from: &Seen,
+        from: &DeliveryCursor,
         search: Option<&Search>,
         answer_bytes: usize,
-    ) -> Result<News, Refusal> {
+    ) -> Result<FilterChanges, Refusal> {
         // An event's JSON has less than four times its size.
         let begun = Instant::now();
         let mut seen = from.clone();
@@ -213,13 +213,13 @@ impl Followers {
             }
         }
         self.filters.go_on(name, from, seen);
-        Ok(if search.is_some() { News::Events(events) } else { News::Blocks(blocks) })
+        Ok(if search.is_some() { FilterChanges::Events(events) } else { FilterChanges::Blocks(blocks) })
     }
 }
 
 fn steps_after<B: Backend>(
     backend: &B,
-    seen: &mut Seen,
+    seen: &mut DeliveryCursor,
     search: Option<&Search>,
 ) -> Result<Vec<Event>, Refusal> {
     // Read fewer blocks at a time for a log filter, because each step carries its block's logs.
@@ -266,15 +266,15 @@ impl Filters {
     }
 
     /// Returns the position from which a filter's next poll continues, and resets the filter's expiry timer.
-    fn place(&self, name: &str) -> Result<Place, Refusal> {
+    fn position(&self, name: &str) -> Result<FilterPosition, Refusal> {
         let mut table = self.table();
         let filter =
             table.get_mut(name).filter(|kept| kept.asked_at.elapsed() < KEPT).ok_or_else(not_found)?;
         filter.asked_at = Instant::now();
         Ok(match &filter.follows {
-            Follows::Blocks(cursor) => Place::Blocks(cursor.clone()),
-            Follows::Events(filter, cursor) => Place::Events(filter.clone(), cursor.clone()),
-            Follows::Arrivals(_) => Place::Arrivals,
+            Follows::Blocks(cursor) => FilterPosition::Blocks(cursor.clone()),
+            Follows::Events(filter, cursor) => FilterPosition::Events(filter.clone(), cursor.clone()),
+            Follows::Arrivals(_) => FilterPosition::Arrivals,
         })
     }
 
@@ -295,7 +295,7 @@ impl Filters {
     }
 
     /// Advances a filter from `from` to `to`, unless a concurrent poll has already moved it.
-    fn go_on(&self, name: &str, from: &Seen, to: Seen) {
+    fn go_on(&self, name: &str, from: &DeliveryCursor, to: DeliveryCursor) {
         if let Some(Filter { follows: Follows::Blocks(cursor) | Follows::Events(_, cursor), .. }) =
             self.table().get_mut(name)
             && cursor == from
@@ -350,11 +350,11 @@ mod tests {
         assert_eq!(add([10, 0, 0, 7], now).unwrap_err().code, ErrorCode::LimitExceeded);
         assert!((FILTERS_OF_ONE..FILTERS).all(|_| add([127, 0, 0, 1], now).is_ok()));
         assert_eq!(add([127, 0, 0, 1], now).unwrap_err().code, ErrorCode::LimitExceeded);
-        assert!(filters.place(&first).is_ok());
+        assert!(filters.position(&first).is_ok());
         // Later, only the filter with a recent request and the new one are left.
         filters.table().get_mut(&first).unwrap().asked_at = now + KEPT;
         add([127, 0, 0, 1], now + KEPT).unwrap();
         assert_eq!(filters.table().len(), 2);
-        assert!(filters.place("0x1").is_err());
+        assert!(filters.position("0x1").is_err());
     }
 }

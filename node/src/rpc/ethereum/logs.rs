@@ -48,7 +48,7 @@ pub(super) fn find<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAn
     let filter =
         LogFilter { addresses: search.events.addresses.clone(), topics: search.events.topics.clone() };
     let expected = each_matching(&filter, next.height(), BlockHash::default(), next.time(), &receipts);
-    found.extend(expected.take(MOST + 1).map(|one| LogAnswer::from(&one)));
+    found.extend(expected.take(MOST + 1).map(|log| LogAnswer::from(&log)));
     check_size(found.len(), found.iter().map(LogAnswer::size).sum()).map(|()| found)
 }
 

@@ -24,7 +24,7 @@ pub(super) struct AccountObject {
     /// Replaces individual storage slots of the account.
     state_diff: Option<BTreeMap<B256, B256>>,
     #[serde(flatten)]
-    others: Others,
+    others: UnsupportedFields,
 }
 
 /// The block overrides of a simulated call.
@@ -42,14 +42,14 @@ pub(super) struct BlockObject {
     base_fee_per_gas: Option<U256>,
     blob_base_fee: Option<U256>,
     #[serde(flatten)]
-    others: Others,
+    others: UnsupportedFields,
 }
 
 /// The override fields that this node does not support, such as `withdrawals` and `movePrecompileToAddress`.
 #[derive(Debug, Default, Deserialize)]
-struct Others(BTreeMap<String, Value>);
+struct UnsupportedFields(BTreeMap<String, Value>);
 
-impl Others {
+impl UnsupportedFields {
     /// Fails if an unsupported field has a value other than `null` or an empty list. The error echoes the key
     /// only if it looks like a field name, since other text might be a secret (rule RPC-6).
     fn refuse(&self) -> Result<(), Refusal> {

@@ -36,13 +36,13 @@ pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn content<B: Backend>(call: Call<'_, B>) -> Answer {
-    call.read(|backend| by_sender(backend, |one| whole(backend, one))).await
+    call.read(|backend| by_sender(backend, |verified| whole(backend, verified))).await
 }
 
 pub(super) async fn content_from<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let sender: Address = call.arguments.required()?;
     call.read(move |backend| {
-        let all = by_sender_of(backend, Some(sender), |one| whole(backend, one))?;
+        let all = by_sender_of(backend, Some(sender), |verified| whole(backend, verified))?;
         let own = |mut table: Table<Table<TransactionAnswer>>| table.pop_first().map(|(_, own)| own);
         Ok(Sorted {
             pending: own(all.pending).unwrap_or_default(),
@@ -56,13 +56,13 @@ pub(super) async fn inspect<B: Backend>(call: Call<'_, B>) -> Answer {
     call.read(|backend| by_sender(backend, summary)).await
 }
 
-fn whole<B: Backend>(backend: &B, one: &VerifiedTransaction) -> TransactionAnswer {
-    TransactionAnswer::new(one.transaction(), one.id(), None, Style::of(backend))
+fn whole<B: Backend>(backend: &B, verified: &VerifiedTransaction) -> TransactionAnswer {
+    TransactionAnswer::new(verified.transaction(), verified.id(), None, Style::of(backend))
 }
 
 /// Returns a one-line summary of a transaction, in the format of geth's `txpool_inspect`.
-fn summary(one: &VerifiedTransaction) -> String {
-    let body = one.body();
+fn summary(verified: &VerifiedTransaction) -> String {
+    let body = verified.body();
     let to = body.to.map_or_else(|| "contract creation".to_owned(), |to| format_address(&to));
     format!("{to}: {} wei + {} gas × {} wei", body.value, body.gas_limit, body.max_fee)
 }
@@ -80,17 +80,17 @@ fn by_sender_of<B: Backend, T>(
     show: impl Fn(&VerifiedTransaction) -> T,
 ) -> Result<Sorted<Table<Table<T>>>, Refusal> {
     let found = backend.pending(sender, MOST)?;
-    let bytes: usize = found.listed.iter().map(|(one, _)| one.transaction().encoded_length()).sum();
+    let bytes: usize = found.listed.iter().map(|(verified, _)| verified.transaction().encoded_length()).sum();
     if found.all > MOST || bytes > MOST_BYTES {
         let sentence = format!("{} transactions are pending, too many for one response", found.all);
         return Err(Refusal::new(ErrorCode::LimitExceeded, sentence)
             .hint("txpool_status counts them, txpool_contentFrom gives those of one account"));
     }
     let mut sorted = Sorted { pending: Table::new(), queued: Table::new() };
-    for (one, follows) in &found.listed {
+    for (verified, follows) in &found.listed {
         let table = if *follows { &mut sorted.pending } else { &mut sorted.queued };
-        let own: &mut Table<T> = table.entry(format_address(&one.sender())).or_default();
-        own.insert(one.body().nonce.to_string(), show(one));
+        let own: &mut Table<T> = table.entry(format_address(&verified.sender())).or_default();
+        own.insert(verified.body().nonce.to_string(), show(verified));
     }
     Ok(sorted)
 }

@@ -109,6 +109,7 @@ impl PrestateOptions {
     }
 
     fn storage(self, slots: impl Iterator<Item = (U256, U256)>) -> BTreeMap<B256, B256> {
-        slots.filter(|_| !self.disable_storage).map(|(slot, value)| (slot.into(), value.into())).collect()
+        if self.disable_storage { return BTreeMap::new(); }
+slots.map(|(slot, value)| (slot.into(), value.into())).collect()
     }
 }

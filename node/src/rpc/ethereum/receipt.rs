@@ -137,7 +137,7 @@ pub(super) fn of_block(
     receipts: Vec<Receipt>,
     style: Style,
 ) -> Vec<ReceiptAnswer> {
-    places(receipts).filter_map(|place| answer(block, hash.unwrap_or_default(), place, style)).collect()
+    index_receipts(receipts).filter_map(|indexed| answer(block, hash.unwrap_or_default(), indexed, style)).collect()
 }
 
 /// Returns the receipt of a block's transaction at `index`, in the Ethereum RPC format.
@@ -147,30 +147,30 @@ pub(super) fn of_transaction(
     index: u32,
     style: Style,
 ) -> Option<ReceiptAnswer> {
-    answer(block, block.hash(), places(receipts).nth(index as usize)?, style)
+    answer(block, block.hash(), index_receipts(receipts).nth(index as usize)?, style)
 }
 
 /// A receipt with its index, and the gas used and logs emitted before it in its block.
-struct Place {
+struct IndexedReceipt {
     receipt: Receipt,
     index: u32,
     gas_before: u64,
     logs_before: u32,
 }
 
-fn places(receipts: Vec<Receipt>) -> impl Iterator<Item = Place> {
+fn index_receipts(receipts: Vec<Receipt>) -> impl Iterator<Item = IndexedReceipt> {
     let mut gas_before = 0;
     let mut logs_before = 0;
     (0..).zip(receipts).map(move |(index, receipt)| {
-        let place = Place { receipt, index, gas_before, logs_before };
-        gas_before += place.receipt.gas_used.0;
-        logs_before += place.receipt.logs.len() as u32;
-        place
+        let indexed = IndexedReceipt { receipt, index, gas_before, logs_before };
+        gas_before += indexed.receipt.gas_used.0;
+        logs_before += indexed.receipt.logs.len() as u32;
+        indexed
     })
 }
 
-fn answer(block: &Block, block_hash: BlockHash, place: Place, style: Style) -> Option<ReceiptAnswer> {
-    let Place { receipt, index, gas_before, logs_before } = place;
+fn answer(block: &Block, block_hash: BlockHash, indexed: IndexedReceipt, style: Style) -> Option<ReceiptAnswer> {
+    let IndexedReceipt { receipt, index, gas_before, logs_before } = indexed;
     let transaction = block.transactions.get(index as usize)?;
     let first = LogAnswer {
         address: Address::ZERO,
@@ -243,14 +243,14 @@ mod tests {
     fn cumulative_gas_and_log_indexes_count_from_the_start_of_the_block() {
         let (block, receipts) = block();
         let all = of_block(&block, Some(block.hash()), receipts.clone(), STYLE);
-        let gas: Vec<u64> = all.iter().map(|one| one.cumulative_gas_used.to()).collect();
+        let gas: Vec<u64> = all.iter().map(|receipt| receipt.cumulative_gas_used.to()).collect();
         assert_eq!(gas, [21_000, 42_001, 63_003]);
-        let logs = all.iter().flat_map(|one| one.logs.iter());
+        let logs = all.iter().flat_map(|receipt| receipt.logs.iter());
         let numbers: Vec<(u64, u64)> =
             logs.map(|log| (log.transaction_index.to(), log.log_index.to())).collect();
         assert_eq!(numbers, [(1, 0), (2, 1), (2, 2)]);
-        for (index, one) in (0..).zip(&all) {
-            assert_eq!(of_transaction(&block, receipts.clone(), index, STYLE).as_ref(), Some(one));
+        for (index, receipt) in (0..).zip(&all) {
+            assert_eq!(of_transaction(&block, receipts.clone(), index, STYLE).as_ref(), Some(receipt));
         }
         assert_eq!(of_transaction(&block, receipts, 3, STYLE), None);
     }

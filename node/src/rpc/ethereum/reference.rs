@@ -91,8 +91,8 @@ fn of_hex(text: &str) -> Option<BlockReference> {
     if digits.len() == 64 {
         return text.parse().ok().map(|hash| BlockReference::Hash(BlockHash(hash)));
     }
-    let is_hex = digits.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let height = u64::from_str_radix(digits, 16).ok().filter(|_| is_hex)?;
+    if !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) { return None; }
+let height = u64::from_str_radix(digits, 16).ok()?;
     Some(BlockReference::Height(Height(height)))
 }
 

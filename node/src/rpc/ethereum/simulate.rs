@@ -15,7 +15,7 @@ use super::overrides::{BlockObject, StateObject, overrides};
 use super::receipt::LogAnswer;
 use super::reference::Reference;
 use super::request::Unsigned;
-use super::transaction::{Place, TransactionAnswer};
+use super::transaction::{Inclusion, TransactionAnswer};
 use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{ErrorCode, Refusal, revert_reason};
@@ -74,7 +74,7 @@ pub(super) async fn simulate<B: Backend>(mut call: Call<'_, B>) -> Answer {
     }
     let chain_id = call.backend().chain().id;
     let mut calls = request.block_state_calls.iter().flat_map(|block| block.calls.iter().flatten());
-    calls.try_for_each(|one| one.check_chain(chain_id))?;
+    calls.try_for_each(|request| request.check_chain(chain_id))?;
     let plan = Plan {
         blocks: request.block_state_calls.into_iter().map(planned).collect::<Result<_, _>>()?,
         validates: request.validation.unwrap_or(false),
@@ -111,33 +111,33 @@ fn block_result(simulated: &SimulatedBlock, full: bool) -> BlockResult {
     let mut calls = Vec::new();
     let mut whole = Vec::new();
     let mut log_indexes = 0..;
-    for (index, one) in (0..).zip(&simulated.calls) {
+    for (index, executed) in (0..).zip(&simulated.calls) {
         let log = |(log, log_index): (&alloy_primitives::Log, u32)| {
             LogAnswer::from(&FoundLog {
                 place: LogPlace { height, index: log_index },
                 block_hash,
                 time: UnixMillis(seconds.saturating_mul(1000)),
-                transaction: TransactionId(one.hash),
+                transaction: TransactionId(executed.hash),
                 transaction_index: index,
                 log: Log { address: log.address, topics: log.topics().to_vec(), data: log.data.data.clone() },
             })
         };
         calls.push(call_result(
-            &one.execution,
-            one.execution.logs.iter().zip(&mut log_indexes).map(log).collect(),
+            &executed.execution,
+            executed.execution.logs.iter().zip(&mut log_indexes).map(log).collect(),
         ));
         if full {
             let price = synod_vm::gas::effective_price(
                 block.base_fee,
-                one.call.max_tip_per_gas,
-                one.call.max_fee_per_gas,
+                executed.call.max_tip_per_gas,
+                executed.call.max_fee_per_gas,
             );
-            let place =
-                Place { block: Some(block_hash), height, seconds, index, price: price.saturating_to() };
-            whole.push(TransactionAnswer::simulated(&one.call, one.hash, place, block.chain_id));
+            let inclusion =
+                Inclusion { block: Some(block_hash), height, seconds, index, price: price.saturating_to() };
+            whole.push(TransactionAnswer::simulated(&executed.call, executed.hash, inclusion, block.chain_id));
         }
     }
-    let hashes = || Transactions::Hashes(simulated.calls.iter().map(|one| TransactionId(one.hash)).collect());
+    let hashes = || Transactions::Hashes(simulated.calls.iter().map(|executed| TransactionId(executed.hash)).collect());
     BlockResult {
         block: BlockAnswer::simulated(simulated, if full { Transactions::Whole(whole) } else { hashes() }),
         calls,

@@ -56,7 +56,7 @@ enum Detail {
 
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
-enum News {
+enum Notification {
     Head(Box<BlockAnswer>),
     Event(LogAnswer),
     Id(TransactionId),
@@ -139,7 +139,7 @@ fn step<B: Backend>(
     after: Cursor,
     filter: Option<&LogsFilter>,
     progress: &mut LogProgress,
-) -> Steps<News> {
+) -> Steps<Notification> {
     let LogProgress { unfinished, visited_branches } = progress;
     let query = ChangesQuery {
         boundary: Boundary::Head,
@@ -156,13 +156,13 @@ fn step<B: Backend>(
         *unfinished = steps.pop().map(|step| (step, 0));
     }
     let Some((step, sent)) = unfinished else { return Ok(None) };
-    let news: Vec<News> = match filter {
+    let news: Vec<Notification> = match filter {
         Some(filter) => {
-            followers.events.told(backend, step, filter, *sent)?.take(PART).map(News::Event).collect()
+            followers.events.told(backend, step, filter, *sent)?.take(PART).map(Notification::Event).collect()
         }
         None if step.kind == EventKind::Block => {
             let block = backend.whole_block(BlockReference::Hash(step.block.hash))?;
-            vec![News::Head(Box::new(BlockAnswer::head(&block)))]
+            vec![Notification::Head(Box::new(BlockAnswer::head(&block)))]
         }
         None => Vec::new(),
     };
@@ -187,11 +187,11 @@ async fn follow_pool<B: Backend>(
             },
         };
         if !whole {
-            subscriber.send(&News::Id(id)).await;
+            subscriber.send(&Notification::Id(id)).await;
             continue;
         }
         // Skip a transaction that has already left the mempool, or that the node is too busy to look up.
-        let news = |transaction| ((), vec![News::Transaction(Box::new(transaction))]);
+        let news = |transaction| ((), vec![Notification::Transaction(Box::new(transaction))]);
         match subscriber.pass_on(move |backend| Ok(known_transaction(backend, id)?.map(news))).await {
             Err(refusal) if refusal.code != ErrorCode::Busy => return Err(refusal),
             _ => {}

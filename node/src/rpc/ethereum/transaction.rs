@@ -23,7 +23,7 @@ const NATIVE_TYPE: u8 = 0x53;
 
 /// A transaction's position in its block, and the gas price that it paid.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Place {
+pub(super) struct Inclusion {
     /// The block's hash, or `None` for the pending block.
     pub(super) block: Option<BlockHash>,
     pub(super) height: Height,
@@ -113,16 +113,16 @@ impl TransactionAnswer {
     pub(super) fn in_block(block: &Block, hash: Option<BlockHash>, index: u32, style: Style) -> Option<Self> {
         let transaction = block.transactions.get(index as usize)?;
         let price = synod_vm::gas::price_of(&transaction.body(), block.commitment.base_fee);
-        let place =
-            Place { block: hash, height: block.height(), seconds: block.time().seconds(), index, price };
-        Some(Self::new(transaction, transaction.id(style.chain.genesis), Some(place), style))
+        let inclusion =
+            Inclusion { block: hash, height: block.height(), seconds: block.time().seconds(), index, price };
+        Some(Self::new(transaction, transaction.id(style.chain.genesis), Some(inclusion), style))
     }
 
-    /// Converts a transaction to its RPC form. `place` is `None` for a transaction in the mempool.
+    /// Converts a transaction to its RPC form. `inclusion` is `None` for a transaction in the mempool.
     pub(super) fn new(
         transaction: &Transaction,
         hash: TransactionId,
-        place: Option<Place>,
+        inclusion: Option<Inclusion>,
         style: Style,
     ) -> Self {
         let body = transaction.body();
@@ -136,13 +136,13 @@ impl TransactionAnswer {
             gas: U64::from(body.gas_limit.0),
             value: body.value,
             input: body.data.clone(),
-            gas_price: U128::from(place.map_or(body.max_fee, |place| place.price)),
+            gas_price: U128::from(inclusion.map_or(body.max_fee, |inclusion| inclusion.price)),
             max_fee_per_gas: Some(U128::from(body.max_fee)),
             max_priority_fee_per_gas: Some(U128::from(body.max_tip)),
             chain_id: Some(U64::from(style.chain.id)),
             access_list: Some(body.access_list.iter().map(access).collect()),
             authorization_list: body.authorizations.to_vec(),
-            ..Self::at(hash, place)
+            ..Self::at(hash, inclusion)
         };
         let Transaction::Ethereum(signed) = transaction else {
             let y_parity = style.native_as_type_2.then_some(U64::ZERO);
@@ -156,10 +156,10 @@ impl TransactionAnswer {
         // A legacy transaction has the chain's id in its `v` (EIP-155), if it names one.
         let v = if is_typed { parity } else { request.chain_id.map_or(27, |id| id * 2 + 35) + parity };
         Self {
-            max_fee_per_gas: unsigned.max_fee_per_gas.filter(|_| has_tip),
-            max_priority_fee_per_gas: unsigned.max_priority_fee_per_gas.filter(|_| has_tip),
+            max_fee_per_gas: if has_tip { unsigned.max_fee_per_gas } else { None },
+            max_priority_fee_per_gas: if has_tip { unsigned.max_priority_fee_per_gas } else { None },
             chain_id: request.chain_id.map(U64::from),
-            access_list: unsigned.access_list.filter(|_| is_typed),
+            access_list: if is_typed { unsigned.access_list } else { None },
             y_parity: is_typed.then_some(U64::from(parity)),
             v: U64::from(v),
             r: signature.r.into(),
@@ -169,7 +169,7 @@ impl TransactionAnswer {
     }
 
     /// Converts a call in a simulated block into an unsigned transaction object.
-    pub(super) fn simulated(call: &synod_vm::Transaction, hash: B256, place: Place, chain_id: u64) -> Self {
+    pub(super) fn simulated(call: &synod_vm::Transaction, hash: B256, inclusion: Inclusion, chain_id: u64) -> Self {
         let kind =
             if call.authorizations.is_some() { EthereumKind::SetCode } else { EthereumKind::DynamicFee };
         let access = |(address, slots): &(Address, Vec<U256>)| AccessAnswer {
@@ -184,25 +184,25 @@ impl TransactionAnswer {
             gas: U64::from(call.gas_limit),
             value: call.value,
             input: call.data.clone(),
-            gas_price: U128::from(place.price),
+            gas_price: U128::from(inclusion.price),
             max_fee_per_gas: Some(call.max_fee_per_gas.saturating_to()),
             max_priority_fee_per_gas: Some(call.max_tip_per_gas.saturating_to()),
             chain_id: Some(U64::from(chain_id)),
             access_list: Some(call.access_list.iter().map(access).collect()),
             authorization_list: call.authorizations.clone().unwrap_or_default(),
             y_parity: Some(U64::ZERO),
-            ..Self::at(TransactionId(hash), Some(place))
+            ..Self::at(TransactionId(hash), Some(inclusion))
         }
     }
 
     /// Creates a transaction object with only the hash and the block position filled in.
-    fn at(hash: TransactionId, place: Option<Place>) -> Self {
+    fn at(hash: TransactionId, inclusion: Option<Inclusion>) -> Self {
         Self {
             hash,
-            block_hash: place.and_then(|place| place.block).map(|block| block.0),
-            block_number: place.map(|place| U64::from(place.height.0)),
-            block_timestamp: place.map(|place| U64::from(place.seconds)),
-            transaction_index: place.map(|place| U64::from(place.index)),
+            block_hash: inclusion.and_then(|inclusion| inclusion.block).map(|block| block.0),
+            block_number: inclusion.map(|inclusion| U64::from(inclusion.height.0)),
+            block_timestamp: inclusion.map(|inclusion| U64::from(inclusion.seconds)),
+            transaction_index: inclusion.map(|inclusion| U64::from(inclusion.index)),
             ..Self::default()
         }
     }

@@ -105,7 +105,7 @@ impl<'a> Hasher<'a> {
         if let Some((item, length)) = of.strip_suffix(']').and_then(|of| of.rsplit_once('[')) {
             let items =
                 value.as_array().filter(|items| length.is_empty() || length.parse() == Ok(items.len()))?;
-            return Some(hash_of(&items.iter().map(|one| self.word(item, one)).collect::<Option<Vec<_>>>()?));
+            return Some(hash_of(&items.iter().map(|element| self.word(item, element)).collect::<Option<Vec<_>>>()?));
         }
         if self.types.contains_key(of) {
             // As in MetaMask, `null` ends a recursive struct.

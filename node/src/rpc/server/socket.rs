@@ -140,10 +140,7 @@ async fn read(
             if !caller.pass.holds().await {
                 return;
             }
-            let answer = match is_too_large {
-                true => ticket.run(async { Some(too_large(calls.limits.message_bytes)) }).await,
-                false => calls.answer(message.into(), caller, paced, ticket).await,
-            };
+            let answer = if is_too_large { ticket.run(async { Some(too_large(calls.limits.message_bytes)) }).await } else { calls.answer(message.into(), caller, paced, ticket).await };
             if let Some(answer) = answer {
                 // The client may have left.
                 let _ = answers.send(answer).await;

@@ -378,13 +378,13 @@ async fn r17_requests_that_could_be_smuggled_are_refused() {
         // One parser could read the `0` as the end of the first request, and `inner` as a second request.
         http.send(format!("{head}0\r\n\r\n{inner}").as_bytes()).await.unwrap();
         http.finish().await.unwrap();
-        let said = String::from_utf8_lossy(&http.rest().await).into_owned();
-        let answers = said.matches("\"base_fee\"").count();
+        let received = String::from_utf8_lossy(&http.rest().await).into_owned();
+        let answers = received.matches("\"base_fee\"").count();
         if headers == both {
-            assert!(said.matches("HTTP/1.1 ").count() <= 2 && answers <= 1, "{headers:?}: {said}");
+            assert!(received.matches("HTTP/1.1 ").count() <= 2 && answers <= 1, "{headers:?}: {received}");
         } else {
-            assert!(said.is_empty() || said.starts_with("HTTP/1.1 4"), "{headers:?}: {said}");
-            assert_eq!(answers, 0, "{headers:?}: {said}");
+            assert!(received.is_empty() || received.starts_with("HTTP/1.1 4"), "{headers:?}: {received}");
+            assert_eq!(answers, 0, "{headers:?}: {received}");
         }
     }
     Http::connect(address).await.result("synod_status", json!([])).await;

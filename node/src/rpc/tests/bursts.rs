@@ -24,8 +24,8 @@ fn batch(count: usize, method: &str, params: Value) -> Vec<u8> {
 /// How many calls of a batch have a result. The others must follow them, refused under their ids for this reason.
 fn answered(answers: &Value, count: usize, reason: &str) -> usize {
     let answers = answers.as_array().unwrap();
-    assert!(answers.iter().map(|one| one["id"].as_u64().unwrap()).eq(0..count as u64));
-    let results = answers.iter().take_while(|one| one.get("result").is_some()).count();
+    assert!(answers.iter().map(|response| response["id"].as_u64().unwrap()).eq(0..count as u64));
+    let results = answers.iter().take_while(|response| response.get("result").is_some()).count();
     for refused in answers[results..].iter().map(refusal) {
         assert_eq!((refused.code, refused.message.as_str()), (ErrorCode::LimitExceeded, reason));
     }

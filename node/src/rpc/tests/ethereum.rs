@@ -25,7 +25,7 @@ async fn subscribe(socket: &mut Socket, params: Value) {
 }
 
 /// The number of an event's block, and whether a reorganisation removed the event.
-fn told(event: &Value) -> (String, bool) {
+fn height_and_removed(event: &Value) -> (String, bool) {
     (event["blockNumber"].as_str().unwrap().to_owned(), event["removed"].as_bool().unwrap())
 }
 
@@ -93,12 +93,12 @@ async fn pow_9_subscribers_get_removed_logs_after_a_reorganisation() {
     subscribe(&mut heads, json!(["newHeads"])).await;
     mock.extend(0, 3, 1, &[outcome(1, 2), outcome(3, 4)]);
     for height in 1..=3 {
-        assert_eq!(told(&events.event().await), (number(height), false));
+        assert_eq!(height_and_removed(&events.event().await), (number(height), false));
         assert_eq!(heads.event().await["number"], number(height));
     }
     mock.extend(1, 3, 2, &[outcome(1, 2)]);
     for (height, removed) in [(3, true), (2, true), (2, false), (3, false), (4, false)] {
-        assert_eq!(told(&events.event().await), (number(height), removed));
+        assert_eq!(height_and_removed(&events.event().await), (number(height), removed));
     }
     for height in 2..=4 {
         assert_eq!(heads.event().await["number"], number(height));
@@ -135,11 +135,11 @@ async fn filters_return_the_changes_since_the_last_poll() {
     let found = http.result("eth_getFilterChanges", json!([events])).await;
     assert_eq!(found.as_array().unwrap().len(), 200);
     let found = http.result("eth_getFilterChanges", json!([some])).await;
-    let heights: Vec<_> = found.as_array().unwrap().iter().map(|event| told(event).0).collect();
+    let heights: Vec<_> = found.as_array().unwrap().iter().map(|event| height_and_removed(event).0).collect();
     assert_eq!(heights, [3, 3, 4, 4, 5, 5].map(number), "its range bounds it");
     mock.extend(198, 1, 2, &[outcome(1, 2)]);
     let found = http.result("eth_getFilterChanges", json!([events])).await;
-    let found: Vec<_> = found.as_array().unwrap().iter().map(told).collect();
+    let found: Vec<_> = found.as_array().unwrap().iter().map(height_and_removed).collect();
     assert_eq!(found, [(200, true), (199, true), (199, false)].map(|(at, removed)| (number(at), removed)));
     let hashes = http.result("eth_getFilterChanges", json!([blocks])).await;
     let best: Vec<_> = mock.best()[1..].iter().map(|hash| json!(hash.0)).collect();

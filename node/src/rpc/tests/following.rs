@@ -108,9 +108,9 @@ async fn the_transactions_topic_delivers_only_those_of_the_requested_accounts() 
     subscribe(&mut socket, json!(["transactions", { "accounts": [who] }])).await;
     mock.extend(0, 1, 1, &[outcome(1, 3)]);
     mock.extend(1, 1, 1, &[outcome(1, 2), outcome(3, 3), outcome(2, 3)]);
-    let told = event(&mut socket).await;
-    assert_eq!(told.cursor.height.0, 2);
-    assert_eq!(told.transactions.unwrap(), [outcome(1, 2), outcome(2, 3)]);
+    let notification = event(&mut socket).await;
+    assert_eq!(notification.cursor.height.0, 2);
+    assert_eq!(notification.transactions.unwrap(), [outcome(1, 2), outcome(2, 3)]);
     let many: Vec<String> = vec![format_address(&Address::ZERO); 1_001];
     let response = socket.call("synod_subscribe", json!(["transactions", { "accounts": many }])).await;
     assert_eq!(refusal(&response).code, ErrorCode::LimitExceeded);

@@ -290,13 +290,13 @@ impl Backend for Mock {
 
     fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, Refusal> {
         let pool = self.pool.lock().unwrap();
-        let found = pool.find(id).map(|one| one.transaction.clone());
+        let found = pool.find(id).map(|entry| entry.transaction.clone());
         let status = if found.is_some() { TransactionStatus::Pending } else { TransactionStatus::Unknown };
         Ok(TransactionStatusView {
             block_time: None,
             id,
             status,
-            transaction: found.map(|one| TransactionView::new(one.transaction(), one.id(), one.sender())),
+            transaction: found.map(|verified| TransactionView::new(verified.transaction(), verified.id(), verified.sender())),
             receipt: None,
             block_hash: None,
             height: None,
@@ -351,14 +351,14 @@ impl Backend for Mock {
             return Err(not_found("block"));
         }
         let data = Bytes::copy_from_slice(&[block.height().0 as u8]);
-        let receipt = |one: &TransactionOutcome| Receipt {
-            transaction: one.id,
+        let receipt = |outcome: &TransactionOutcome| Receipt {
+            transaction: outcome.id,
             succeeded: true,
             gas_used: Gas(0),
             effective_fee: 0,
             created: None,
             output: Bytes::new(),
-            logs: vec![Log { address: one.sender, topics: Vec::new(), data: data.clone() }],
+            logs: vec![Log { address: outcome.sender, topics: Vec::new(), data: data.clone() }],
         };
         Ok(chain.blocks[&hash].1.iter().map(receipt).collect())
     }
@@ -380,18 +380,18 @@ impl Backend for Mock {
 
     fn pool(&self, sender: Option<Address>) -> Result<PoolView, Refusal> {
         let pool = self.pool.lock().unwrap();
-        let listed = |one: crate::mempool::Listed<'_>| PoolEntry {
-            id: one.transaction.id(),
-            sender: one.transaction.sender(),
-            nonce: one.transaction.body().nonce,
-            to: one.transaction.body().to,
-            value: one.transaction.body().value,
-            max_fee: one.transaction.body().max_fee,
-            max_tip: one.transaction.body().max_tip,
-            gas_limit: one.transaction.body().gas_limit.0,
-            size: one.bytes as u32,
+        let listed = |entry: crate::mempool::Listed<'_>| PoolEntry {
+            id: entry.transaction.id(),
+            sender: entry.transaction.sender(),
+            nonce: entry.transaction.body().nonce,
+            to: entry.transaction.body().to,
+            value: entry.transaction.body().value,
+            max_fee: entry.transaction.body().max_fee,
+            max_tip: entry.transaction.body().max_tip,
+            gas_limit: entry.transaction.body().gas_limit.0,
+            size: entry.bytes as u32,
             waiting_ms: 0,
-            local: one.origin == Origin::Local,
+            local: entry.origin == Origin::Local,
             reason: None,
         };
         let wanted = |entry: &PoolEntry| sender.is_none_or(|sender| entry.sender == sender);
@@ -408,9 +408,9 @@ impl Backend for Mock {
 
     fn pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, Refusal> {
         let pool = self.pool.lock().unwrap();
-        let wanted = pool.all().filter(|one| sender.is_none_or(|sender| one.transaction.sender() == sender));
+        let wanted = pool.all().filter(|entry| sender.is_none_or(|sender| entry.transaction.sender() == sender));
         let listed =
-            wanted.take(limit).map(|one| (one.transaction.clone(), one.transaction.body().nonce == 0));
+            wanted.take(limit).map(|entry| (entry.transaction.clone(), entry.transaction.body().nonce == 0));
         Ok(Pending { all: pool.len(), unbroken: pool.unbroken(), listed: listed.collect() })
     }
 

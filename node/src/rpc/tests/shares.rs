@@ -43,7 +43,7 @@ async fn unread_responses_use_up_only_their_callers_share() {
 }
 
 #[tokio::test]
-async fn a_miner_without_long_poll_capacity_gets_work_immediately() {
+async fn without_long_poll_capacity_a_long_poll_is_rejected_but_a_plain_template_request_works() {
     let (_server, _, address) = serve_limited(|limits| limits.long_polls = 0).await;
     let mut miner = Http::connect(address).await;
     let rejected = miner.call("synod_template", json!([Address::ZERO, "earlier"])).await;

@@ -102,10 +102,7 @@ impl TokensFile {
     /// Returns the caller whose token has this hash. Every entry is compared in constant time, to avoid
     /// timing leaks.
     pub(super) fn caller_of(&self, given: &B256) -> Option<Arc<str>> {
-        let found = self.callers.iter().fold(None, |found, (name, own)| match same(own, given) {
-            true => Some(name),
-            false => found,
-        });
+        let found = self.callers.iter().fold(None, |found, (name, own)| if same(own, given) { Some(name) } else { found });
         found.cloned()
     }
 }

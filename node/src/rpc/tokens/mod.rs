@@ -125,7 +125,7 @@ impl Tokens {
             if next.file != last.file {
                 tracing::info!(tokens = next.file.names().count(), "the file of tokens has changed");
             }
-            if let Some(warning) = next.warning.as_ref().filter(|_| next.warning != last.warning) {
+            if let Some(warning) = &next.warning && next.warning != last.warning {
                 tracing::warn!("{warning}");
             }
             *last = next;

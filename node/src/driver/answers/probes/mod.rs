@@ -142,7 +142,7 @@ fn poorly_connected(voters: &[&MemberView], quorum: usize) -> Option<usize> {
     if voters.len() < quorum {
         return None;
     }
-    voters.iter().position(|one| voters.iter().filter(|other| are_linked(one, other)).count() < quorum)
+    voters.iter().position(|voter| voters.iter().filter(|other| are_linked(voter, other)).count() < quorum)
 }
 
 /// Returns false only if both members report that they are not connected. The reports lag by a few seconds,

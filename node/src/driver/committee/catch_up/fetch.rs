@@ -186,8 +186,8 @@ impl BlockFetcher {
     /// distance relies on the heights that peers announce. A false height is harmless, because it can only
     /// cause an unnecessary snapshot request.
     fn is_far_behind(&self, from: Height, goal: Height) -> bool {
-        let told = self.network.peers().into_iter().filter_map(|peer| self.heights.height(peer.name)).max();
-        let ahead = told.unwrap_or(goal).max(goal).0.saturating_sub(from.0);
+        let highest_reported = self.network.peers().into_iter().filter_map(|peer| self.heights.height(peer.name)).max();
+        let ahead = highest_reported.unwrap_or(goal).max(goal).0.saturating_sub(from.0);
         // The node may have re-decided the first slots since startup. Nobody certifies those any more, so it
         // still counts as empty.
         let has_certified =
@@ -518,10 +518,10 @@ mod tests {
     #[test]
     fn shutdown_interrupts_the_wait_for_the_ledger_to_install_blocks() {
         let (commands, queue) = bounded(1);
-        let (tell, ended) = bounded(1);
+        let (result_sender, ended) = bounded(1);
         let stop = StopHandle::new();
         let seen = stop.clone();
-        std::thread::spawn(move || tell.send(install(chain(1), &commands, &seen, || Ok(()))));
+        std::thread::spawn(move || result_sender.send(install(chain(1), &commands, &seen, || Ok(()))));
         let mut arrival = crossbeam_channel::Select::new();
         arrival.recv(&queue);
         arrival.ready();

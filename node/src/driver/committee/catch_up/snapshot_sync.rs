@@ -318,7 +318,7 @@ mod tests {
             let disk = SimDisk::new(1);
             let (snapshots, _) = Snapshots::open(disk.clone(), &self.genesis).unwrap();
             let peers = (1..).map(|number| PeerName::from_bytes([number; 32])).zip(peers).collect();
-            let crowd = Crowd { peers, blamed: RefCell::default(), asked: RefCell::default() };
+            let crowd = MockPeers { peers, blamed: RefCell::default(), asked: RefCell::default() };
             let taken = fetch_snapshot(&crowd, &snapshots, &self.genesis, Height(lowest)).unwrap();
             let is_whole = taken.is_some();
             if is_whole {
@@ -338,7 +338,7 @@ mod tests {
 
     type Server = Box<dyn Fn(SyncRequest) -> Option<SyncResponse>>;
 
-    struct Crowd {
+    struct MockPeers {
         peers: BTreeMap<PeerName, Server>,
         blamed: RefCell<Vec<u8>>,
         asked: RefCell<Vec<(u8, SyncRequest)>>,
@@ -363,7 +363,7 @@ mod tests {
         }
     }
 
-    impl SnapshotPeers for Crowd {
+    impl SnapshotPeers for MockPeers {
         fn peers(&self) -> Vec<PeerName> {
             self.peers.keys().copied().collect()
         }
@@ -485,7 +485,7 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_below_the_tip_or_from_an_unknown_committee_is_rejected() {
+    fn a_snapshot_that_is_too_low_or_of_another_network_is_rejected() {
         let world = world();
         let fetched = world.taken(vec![world.honest()], HEIGHT + 1);
         assert_eq!((fetched.is_whole, fetched.blamed), (false, vec![]), "it would save too few blocks");

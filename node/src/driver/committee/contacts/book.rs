@@ -146,8 +146,8 @@ impl Contacts {
             has.get(&known.signed.contact.member).is_none_or(|there| *there < here)
         };
         let state = self.state();
-        let told: Vec<&Known> = state.known.values().filter(lacks).collect();
-        Some(codec::encode(&told))
+        let missing: Vec<&Known> = state.known.values().filter(lacks).collect();
+        Some(codec::encode(&missing))
     }
 
     /// Stores the contact records in a peer's response. Records that are not valid for the current committee
@@ -161,36 +161,36 @@ impl Contacts {
         over_loopback: bool,
         record: &EpochRecord,
     ) -> Result<(), MalformedContacts> {
-        let told = codec::decode::<Vec<Known>, ANSWER_LIMIT>(answer).map_err(|_| MalformedContacts)?;
-        if told.len() > MEMBERS_LIMIT {
+        let received = codec::decode::<Vec<Known>, ANSWER_LIMIT>(answer).map_err(|_| MalformedContacts)?;
+        if received.len() > MEMBERS_LIMIT {
             return Err(MalformedContacts);
         }
         let rule = ContactVerifier { genesis: self.0.genesis, record };
-        for mut known in told {
+        for mut known in received {
             known.is_near &= over_loopback;
             self.merge_record(known, rule);
         }
         Ok(())
     }
 
-    fn merge_record(&self, told: Known, rule: ContactVerifier<'_>) {
-        let member = told.signed.contact.member;
+    fn merge_record(&self, received: Known, rule: ContactVerifier<'_>) {
+        let member = received.signed.contact.member;
         let is_news = |here: Option<&Known>| match here {
             None => true,
-            Some(here) if here.signed == told.signed => told.is_near && !here.is_near,
-            Some(here) => here.signed.contact.counter < told.signed.contact.counter,
+            Some(here) if here.signed == received.signed => received.is_near && !here.is_near,
+            Some(here) => here.signed.contact.counter < received.signed.contact.counter,
         };
         // Verify the signature only for new records, and without holding the lock.
-        if !is_news(self.state().known.get(&member)) || !rule.admits(&told.signed) {
+        if !is_news(self.state().known.get(&member)) || !rule.admits(&received.signed) {
             return;
         }
         let mut state = self.state();
         let here = state.known.get(&member);
         if is_news(here) {
             let is_moved =
-                here.is_none_or(|here| !here.signed.contact.has_same_location(&told.signed.contact));
+                here.is_none_or(|here| !here.signed.contact.has_same_location(&received.signed.contact));
             state.is_unsaved |= is_moved;
-            state.known.insert(member, told);
+            state.known.insert(member, received);
         }
     }
 

@@ -45,7 +45,7 @@ impl ContactExchange {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut asked = BTreeMap::new();
         let mut answers = JoinSet::new();
-        let mut told = Vec::new();
+        let mut dialled = Vec::new();
         let mut saving = JoinSet::new();
         while !self.stop.is_stopping() {
             tokio::select! {
@@ -55,7 +55,7 @@ impl ContactExchange {
                 },
                 _ = self.stop.stopped() => return,
             }
-            self.connect(&mut told);
+            self.connect(&mut dialled);
             self.save(&mut saving);
         }
     }
@@ -117,18 +117,18 @@ impl ContactExchange {
     }
 
     /// Updates the set of members that the network stays connected to.
-    fn connect(&self, told: &mut Vec<LearntPeer>) {
+    fn connect(&self, dialled: &mut Vec<LearntPeer>) {
         let current = self.shared_epoch.current();
         let record = current.committee().record();
         self.network.allow_discovery(!self.contacts.is_member(record));
         let peers = self.contacts.peers();
-        if peers != *told {
-            for peer in peers.iter().filter(|peer| !told.iter().any(|known| known.name == peer.name)) {
+        if peers != *dialled {
+            for peer in peers.iter().filter(|peer| !dialled.iter().any(|known| known.name == peer.name)) {
                 let addresses: Vec<String> = peer.endpoints.iter().map(ToString::to_string).collect();
                 tracing::info!(peer = %peer.name, addresses = %addresses.join(","), "learned a member's address");
             }
             self.network.learn(peers.clone());
-            *told = peers;
+            *dialled = peers;
         }
     }
 }

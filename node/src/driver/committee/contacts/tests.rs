@@ -81,7 +81,7 @@ fn contact(seed: u8, counter: u64, addresses: usize) -> Contact {
 }
 
 /// Gives a node one contact, as a peer would.
-fn tell(node: &Node, signed: &SignedContact) {
+fn receive_contact(node: &Node, signed: &SignedContact) {
     let answer = synod_types::codec::encode(&vec![(signed.clone(), false)]);
     node.contacts.merge_response(&answer, false, &record()).unwrap();
 }
@@ -103,15 +103,15 @@ fn a_member_learns_all_addresses_through_one_known_member() {
 #[test]
 fn only_the_newest_contact_signed_by_a_member_for_this_network_is_stored() {
     let node = Node::new(1, "/ip4/192.0.2.1/tcp/1");
-    tell(&node, &SignedContact::new(contact(9, 5, 1), &key(9), GENESIS));
+    receive_contact(&node, &SignedContact::new(contact(9, 5, 1), &key(9), GENESIS));
     assert_eq!(node.knows(9), None, "not a member");
-    tell(&node, &SignedContact::new(contact(2, 5, 1), &key(3), GENESIS));
-    tell(&node, &SignedContact::new(contact(2, 5, 1), &key(2), B256::repeat_byte(7)));
-    tell(&node, &SignedContact::new(contact(2, 5, 5), &key(2), GENESIS));
+    receive_contact(&node, &SignedContact::new(contact(2, 5, 1), &key(3), GENESIS));
+    receive_contact(&node, &SignedContact::new(contact(2, 5, 1), &key(2), B256::repeat_byte(7)));
+    receive_contact(&node, &SignedContact::new(contact(2, 5, 5), &key(2), GENESIS));
     assert_eq!(node.knows(2), None, "forged, from another network, or with five addresses");
-    tell(&node, &SignedContact::new(contact(2, 5, 4), &key(2), GENESIS));
+    receive_contact(&node, &SignedContact::new(contact(2, 5, 4), &key(2), GENESIS));
     assert_eq!(node.knows(2).unwrap().counter, 5);
-    tell(&node, &SignedContact::new(contact(2, 4, 1), &key(2), GENESIS));
+    receive_contact(&node, &SignedContact::new(contact(2, 4, 1), &key(2), GENESIS));
     assert_eq!(node.knows(2).unwrap().counter, 5, "an older contact does not replace a newer one");
 
     let mut smaller = record();

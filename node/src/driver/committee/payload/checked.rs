@@ -42,12 +42,12 @@ impl CheckedPayloads {
     pub(in crate::driver) fn keep(&self, payload: &Payload, content: Proposal) {
         let digest = payload.digest();
         let mut all = self.all();
-        if all.iter().all(|one| one.digest != digest) {
+        if all.iter().all(|cached| cached.digest != digest) {
             self.prefetcher.hint(&content.transactions);
         }
-        all.retain(|one| one.digest != digest);
+        all.retain(|cached| cached.digest != digest);
         all.push_back(CachedPayload { digest, bytes: payload.bytes().len(), content });
-        while all.len() > PAYLOADS || all.iter().map(|one| one.bytes).sum::<usize>() > BYTES {
+        while all.len() > PAYLOADS || all.iter().map(|cached| cached.bytes).sum::<usize>() > BYTES {
             all.pop_front();
         }
     }
@@ -55,8 +55,8 @@ impl CheckedPayloads {
     /// Removes and returns the cached content of the payload with this digest.
     pub(in crate::driver) fn take(&self, digest: B256) -> Option<Proposal> {
         let mut all = self.all();
-        let at = all.iter().position(|one| one.digest == digest)?;
-        all.remove(at).map(|one| one.content)
+        let at = all.iter().position(|cached| cached.digest == digest)?;
+        all.remove(at).map(|cached| cached.content)
     }
 
     fn all(&self) -> MutexGuard<'_, VecDeque<CachedPayload>> {

@@ -160,7 +160,7 @@ mod tests {
             time: UnixMillis(7),
             proposer: Address::repeat_byte(1),
             fee_recipient: Address::repeat_byte(2),
-            transactions: selected.iter().map(|one| one.transaction().clone()).collect(),
+            transactions: selected.iter().map(|verified| verified.transaction().clone()).collect(),
         };
         let built = payload_of(expected.time, expected.proposer, expected.fee_recipient, &selected);
         assert_eq!(built.expect("the payload is small").bytes().to_vec(), codec::encode(&expected));

@@ -226,7 +226,7 @@ where
         // Always keep the last sealed segment, because startup may need to read it.
         let first = self
             .sealed
-            .summaries(|all| all.iter().find(|one| one.next > height.0).or(all.last()).map(|one| one.begin));
+            .summaries(|all| all.iter().find(|summary| summary.next > height.0).or(all.last()).map(|summary| summary.begin));
         first.map_or(Ok(()), |floor| self.lock().log.remove_below(floor, &self.sealed))
     }
 
@@ -239,7 +239,7 @@ where
     pub(in crate::driver) fn newest_of_each_signer(&self) -> Vec<Certificate> {
         let latest = self.latest();
         let distinct: BTreeMap<Height, &Certificate> =
-            latest.by_signer.values().map(|one| (one.statement.height, &**one)).collect();
+            latest.by_signer.values().map(|certificate| (certificate.statement.height, &**certificate)).collect();
         distinct.into_values().cloned().collect()
     }
 
@@ -268,16 +268,16 @@ where
     /// Returns the lowest certificate at or above `height`, ignoring sealed log segments.
     fn covering_in_memory(&self, height: Height) -> Option<Certificate> {
         let latest = self.latest();
-        let known = latest.recent.iter().filter(|one| one.statement.height >= height);
-        let recent = known.min_by_key(|one| one.statement.height).cloned();
+        let known = latest.recent.iter().filter(|certificate| certificate.statement.height >= height);
+        let recent = known.min_by_key(|certificate| certificate.statement.height).cloned();
         drop(latest);
         let store = self.lock();
         let Some((at, frame)) = store.frames.range(height..).next() else { return recent };
-        if recent.as_ref().is_some_and(|one| one.statement.height <= *at) {
+        if recent.as_ref().is_some_and(|certificate| certificate.statement.height <= *at) {
             return recent;
         }
         let stored = read(&store.log, *frame).unwrap_or_default();
-        stored.into_iter().find(|one| one.statement.height == *at).or(recent)
+        stored.into_iter().find(|certificate| certificate.statement.height == *at).or(recent)
     }
 
     fn latest(&self) -> MutexGuard<'_, LatestCertificates> {
@@ -386,7 +386,7 @@ fn append<D: Disk>(
         // A new log counts as fully created only after its end has been recorded once.
         store.log.note_end()?;
     }
-    store.frames.extend(group.iter().map(|one| (one.statement.height, number)));
+    store.frames.extend(group.iter().map(|certificate| (certificate.statement.height, number)));
     Ok(())
 }
 

@@ -283,18 +283,18 @@ mod tests {
                 "sent two ACCEPTED",
             ),
         ];
-        for (evidence, committee, other, told) in &cases {
+        for (evidence, committee, other, expected_prefix) in &cases {
             let found = proves(evidence, committee).unwrap();
-            assert!(found.starts_with(told), "{found}");
+            assert!(found.starts_with(expected_prefix), "{found}");
             assert_eq!(proves(evidence, other), None, "it was signed in another epoch");
             evidence_folder.store_contradiction(evidence, found, committee, Height(0)).unwrap();
         }
         let mut caught = EvidenceFolder::of(folder.path()).proofs();
         caught.sort_by_key(|caught| caught.epoch);
-        let told: Vec<_> =
+        let stored: Vec<_> =
             caught.into_iter().map(|MisbehaviourProof { epoch, evidence }| (epoch, evidence)).collect();
         let expected = cases.map(|(evidence, committee, ..)| (committee.epoch(), evidence));
-        assert_eq!(told, expected);
+        assert_eq!(stored, expected);
     }
 
     fn two_votes<P: Phase>(four: &Four, committee: &Committee, member: usize, phase: P) -> Evidence {

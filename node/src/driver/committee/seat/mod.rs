@@ -178,19 +178,19 @@ impl OwnSeat {
     ) -> Result<bool, NodeError> {
         let mut unexplained: Vec<&Certificate> = certificates
             .iter()
-            .filter(|one| !lock(&self.0.attested).contains(attestation_position(one)))
+            .filter(|attestation| !lock(&self.0.attested).contains(attestation_position(attestation)))
             .collect();
         // The consensus thread calls this for each block, and must not read files then.
         if unexplained.is_empty() {
             return Ok(false);
         }
         let Some(facts) = self.facts(&lock(&self.0.state)) else { return Ok(false) };
-        unexplained.retain(|one| {
-            let (epoch, height) = attestation_position(one);
+        unexplained.retain(|attestation| {
+            let (epoch, height) = attestation_position(attestation);
             facts.is_beyond_baseline(epoch, height, Some(Epoch(0)))
         });
         let latest = |key: &SecretKey| {
-            let own = unexplained.iter().copied().filter(|one| one.is_signed_by(&key.public(), genesis));
+            let own = unexplained.iter().copied().filter(|attestation| attestation.is_signed_by(&key.public(), genesis));
             Some((address_of(&key.public()), own.map(attestation_position).max()?))
         };
         let own: Vec<_> = self.0.keys.loaded().iter().filter_map(latest).collect();

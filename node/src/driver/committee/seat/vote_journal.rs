@@ -101,12 +101,12 @@ impl StoredJournal {
 
     /// Resumes the journal's current epoch, and returns the voting records of that epoch.
     pub(in crate::driver) fn resume(self, header: JournalHeader) -> (VoteJournal, Vec<Record>) {
-        let said = |kept| match kept {
+        let voting_record = |kept| match kept {
             JournalEntry::Said(record) => Some(record),
             JournalEntry::Owner(_) | JournalEntry::Copy(_) | JournalEntry::Copied(..) => None,
         };
         let journal = VoteJournal { log: self.log, header, syncs: SyncTimes::default() };
-        (journal, self.records.into_iter().filter_map(said).collect())
+        (journal, self.records.into_iter().filter_map(voting_record).collect())
     }
 
     /// Resets the journal by writing a new `JournalHeader`, which discards all earlier records.

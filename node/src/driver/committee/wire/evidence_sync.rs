@@ -69,7 +69,7 @@ impl EvidenceSync {
             let network = self.network.clone();
             answers.spawn(async move { readiness::request_readiness(&network, peer.name).await });
         }
-        answers.join_all().await.into_iter().flatten().flat_map(|told| told.caught).collect()
+        answers.join_all().await.into_iter().flatten().flat_map(|response| response.caught).collect()
     }
 
     /// Verifies proofs of misbehaviour, stores the valid proofs, and returns the IDs of all that were

@@ -489,10 +489,7 @@ impl CommitteeWriter {
         let class = class(&message);
         let bytes = Bytes::from(codec::encode(&DirectMessage::Ordering { epoch, message }));
         for peer in peers {
-            match needs_new_release {
-                true => self.network.send_new(*peer, bytes.clone()),
-                false => self.network.send(*peer, class, bytes.clone()),
-            };
+            if needs_new_release { self.network.send_new(*peer, bytes.clone()); } else { self.network.send(*peer, class, bytes.clone()); }
         }
     }
 

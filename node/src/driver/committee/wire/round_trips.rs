@@ -49,13 +49,13 @@ impl RoundTripProbe {
         }
     }
 
-    fn measure(&self, tells_members: bool) {
+    fn measure(&self, broadcasts_claims: bool) {
         let current = self.writer.shared_epoch.current();
         let links = self.writer.network.links();
         let members: Vec<Reach> = links.iter().filter_map(|link| reach(&current, link)).collect();
         let sync_ms = self.syncs.usual_ms();
         let reaches = members.len() as u64 + 1;
-        if tells_members && current.config.me().is_some() {
+        if broadcasts_claims && current.config.me().is_some() {
             let has_others = links.iter().filter(|link| link.connected).count() > members.len();
             self.writer.broadcast_claims(MemberClaims {
                 timeout_ms: self.timeout_ms,
@@ -75,7 +75,7 @@ impl RoundTripProbe {
 /// proposes. All such nodes prefer the same member, so that their transactions do not collide.
 fn delegate(current: &EpochState, connected: &[Reach]) -> Option<PeerName> {
     let ordering = &current.committee().record().ordering;
-    let all_propose = [Ordering::FastPaxos, Ordering::EPaxos].iter().any(|one| one.name() == ordering);
+    let all_propose = [Ordering::FastPaxos, Ordering::EPaxos].iter().any(|protocol| protocol.name() == ordering);
     if !all_propose || current.config.me().is_some() {
         return None;
     }

@@ -143,7 +143,7 @@ impl PoolSync {
     fn resend(&self) {
         let pool = &self.intake.pool;
         let due = pool.lock().take_resends(pool.clock.wall(), PIECE_BYTES);
-        let mut due = due.iter().map(|one| Bytes::from(one.transaction().to_bytes())).peekable();
+        let mut due = due.iter().map(|verified| Bytes::from(verified.transaction().to_bytes())).peekable();
         // Proof of work has no leader timeout, so normal polling is fast enough there.
         while self.has_committee
             && let Some(first) = due.next()

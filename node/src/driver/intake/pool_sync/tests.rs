@@ -41,7 +41,7 @@ fn fetch(here: &mut Pool, there: &Pool, after: u64) -> SyncStepResult {
     }
     let ids = lacking.iter().take(ASKED).map(|(_, id)| *id).collect();
     let piece: TransactionPiece = asked(there, &MempoolRequest::Give(ids));
-    assert!(piece.transactions.iter().map(|one| one.len()).sum::<usize>() <= PIECE_BYTES);
+    assert!(piece.transactions.iter().map(|encoded| encoded.len()).sum::<usize>() <= PIECE_BYTES);
     for bytes in &piece.transactions {
         let one = Transaction::from_bytes(bytes).unwrap().verify(&CHAIN).unwrap();
         here.insert(one, Origin::Network, LATER, &Accounts::rich()).unwrap();
@@ -158,7 +158,7 @@ fn local_transactions_are_pushed_in_pieces_to_peers_of_the_first_release() {
         let batches = batches(&here, after, LATER, 120_000);
         let Some((last, _)) = batches.last() else { break };
         let bytes: Vec<usize> =
-            batches.iter().map(|(_, batch)| batch.iter().map(|one| one.len()).sum()).collect();
+            batches.iter().map(|(_, batch)| batch.iter().map(|encoded| encoded.len()).sum()).collect();
         assert!(bytes.iter().sum::<usize>() <= PIECE_BYTES && bytes.iter().all(|bytes| *bytes <= 120_000));
         sent += batches.iter().map(|(_, batch)| batch.len()).sum::<usize>();
         assert!(*last > after);

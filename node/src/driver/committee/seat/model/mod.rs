@@ -385,7 +385,7 @@ fn run(seed: u64) -> Result<(), String> {
             Err(Failed::Node(error)) => error.to_string(),
             Err(Failed::Violation(violation)) => violation,
         };
-        let replay = format!("SYNOD_OPERATOR_SEED={seed} cargo test -p synod-node --lib no_operator");
+        let replay = format!("SYNOD_OPERATOR_SEED={seed} cargo test -p synod-node --lib operator_actions");
         return Err(format!("{problem}\nafter: {}\nreplay: {replay}", story.join(" ")));
     }
     Ok(())
