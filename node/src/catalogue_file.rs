@@ -86,7 +86,7 @@ impl CatalogueFile {
             Err(problem) if problem.is_missing() && !self.is_configured => {
                 loaded.replace(Catalogue::default(), None);
             }
-            Err(problem) => loaded.record(problem, version),
+            Err(problem) => loaded.record_problem(problem, version),
         }
         loaded
     }
@@ -123,7 +123,7 @@ impl LoadedCatalogue {
         self.problem = None;
     }
 
-    fn record(&mut self, problem: LoadProblem, version: Option<FileVersion>) {
+    fn record_problem(&mut self, problem: LoadProblem, version: Option<FileVersion>) {
         if self.problem.as_ref() != Some(&problem) {
             tracing::warn!("{}", problem.warning);
         }

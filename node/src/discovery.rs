@@ -73,7 +73,7 @@ pub(crate) fn task(
     })
 }
 
-pub(crate) fn reach(config: &P2pConfig, network: &Network, nat: &NatStatus) -> ReachView {
+pub(crate) fn reachability_view(config: &P2pConfig, network: &Network, nat: &NatStatus) -> ReachView {
     ReachView {
         listen: network.listening().to_vec(),
         announce: nat

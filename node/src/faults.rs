@@ -46,7 +46,8 @@ pub struct Switches {
 /// Returns true if fault injection is allowed, which requires a test network and loopback-only listeners.
 pub fn are_possible(config: &Config, genesis: &Genesis) -> bool {
     let listeners = [&config.rpc.listen, &config.web.listen, &config.getwork.listen];
-    genesis.testnet && listeners.into_iter().chain(&config.p2p.listen).all(|listener| listener.ip().is_loopback())
+    genesis.testnet
+        && listeners.into_iter().chain(&config.p2p.listen).all(|listener| listener.ip().is_loopback())
 }
 
 /// Returns true if the data directory contains a fault injection file.
@@ -56,7 +57,12 @@ pub(crate) fn has_switches(folder: &Path) -> bool {
 
 /// Reads the fault injection file and applies it. An unreadable file leaves the current faults unchanged.
 pub(crate) fn refresh(folder: &Path) {
-    let switches = if has_switches(folder) { let Some(switches) = read(folder) else { return }; switches } else { Switches::default() };
+    let switches = if has_switches(folder) {
+        let Some(switches) = read(folder) else { return };
+        switches
+    } else {
+        Switches::default()
+    };
     CLOCK_MS.store(switches.clock_ms, Ordering::Relaxed);
     full_disk::set(switches.full_disk);
     disorder::set(switches.duplicate, switches.reorder);

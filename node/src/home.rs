@@ -177,7 +177,13 @@ pub fn read_genesis_file(path: &Path) -> Result<Genesis, HomeError> {
         error => HomeError::Text(error),
     })?;
     let text = files::json(&text);
-    Genesis::from_json(&text).map_err(|source| if is_ethereum(&text) { HomeError::Ethereum(path.to_owned()) } else { HomeError::Genesis { path: path.to_owned(), source } })
+    Genesis::from_json(&text).map_err(|source| {
+        if is_ethereum(&text) {
+            HomeError::Ethereum(path.to_owned())
+        } else {
+            HomeError::Genesis { path: path.to_owned(), source }
+        }
+    })
 }
 
 /// Returns true if the JSON looks like the genesis of geth or another Ethereum client, which has a `config`
@@ -287,7 +293,11 @@ mod tests {
             let target = folder.path().join("precious");
             let lock = folder.path().join(LOCK_FILE);
             std::fs::write(&target, "precious").expect("written");
-            let linked = if is_symbolic { std::os::unix::fs::symlink(&target, lock) } else { std::fs::hard_link(&target, lock) };
+            let linked = if is_symbolic {
+                std::os::unix::fs::symlink(&target, lock)
+            } else {
+                std::fs::hard_link(&target, lock)
+            };
             linked.expect("linked");
             assert_eq!(Home::open(folder.path()).expect("free").begin_instance(), None);
             assert_eq!(std::fs::read_to_string(&target).expect("read"), "precious");

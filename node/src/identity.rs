@@ -185,13 +185,13 @@ impl KeyPaths {
     pub fn exposure_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         for path in self.all() {
-            if is_open_to(&path, OTHERS) && !can_be_made_private(&path) {
+            if has_permission_bits(&path, OTHERS) && !can_be_made_private(&path) {
                 warnings.push(format!(
                     "other users of this machine can read {}, and its mode cannot be changed, so only the password \
                      protects the key; prefer a file system with Unix permissions",
                     path.display()
                 ));
-            } else if is_open_to(&path, GROUP) {
+            } else if has_permission_bits(&path, GROUP) {
                 warnings.push(format!(
                     "the group of {} has access to it, so only the password protects the key from that group; run \
                      `chmod 600` on the file unless the node needs the group's access",
@@ -259,7 +259,7 @@ pub fn write_plain(path: &Path, seed: &[u8; 32]) -> Result<(), IdentityError> {
         .map_err(|source| IdentityError::File { path: path.to_owned(), source })
 }
 
-fn is_open_to(path: &Path, users: u32) -> bool {
+fn has_permission_bits(path: &Path, users: u32) -> bool {
     path.metadata().is_ok_and(|file| file.permissions().mode() & users != 0)
 }
 
@@ -271,7 +271,7 @@ fn is_open_to(path: &Path, users: u32) -> bool {
 fn can_be_made_private(path: &Path) -> bool {
     let Ok(before) = path.metadata() else { return false };
     if std::fs::set_permissions(path, Permissions::from_mode(0o600)).is_err()
-        || is_open_to(path, GROUP | OTHERS)
+        || has_permission_bits(path, GROUP | OTHERS)
     {
         return false;
     }
@@ -292,9 +292,9 @@ fn read(path: &Path) -> Result<Option<Stored>, IdentityError> {
     let is_sealed = text.trim_start().starts_with('{');
     // Kubernetes gives the pod's group access to a volume at every mount, so `chmod` would not last.
     let is_refused = if is_sealed {
-        is_open_to(path, OTHERS) && can_be_made_private(path)
+        has_permission_bits(path, OTHERS) && can_be_made_private(path)
     } else {
-        is_open_to(path, GROUP | OTHERS)
+        has_permission_bits(path, GROUP | OTHERS)
     };
     if is_refused {
         return Err(IdentityError::Mode(path.to_owned()));

@@ -22,7 +22,7 @@ struct CachedGenesis {
     whole: Option<Arc<Genesis>>,
 }
 
-fn known() -> MutexGuard<'static, Option<CachedGenesis>> {
+fn lock_cache() -> MutexGuard<'static, Option<CachedGenesis>> {
     static KNOWN: Mutex<Option<CachedGenesis>> = Mutex::new(None);
     KNOWN.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -38,24 +38,25 @@ pub fn read(folder: &Path) -> Result<Genesis, HomeError> {
     else {
         return read_genesis(folder);
     };
-    if let Some(known) = known().as_ref().filter(|known| known.file == file) {
+    if let Some(known) = lock_cache().as_ref().filter(|known| known.file == file) {
         return Ok(known.lean.clone());
     }
     let whole = Arc::new(read_genesis(folder)?);
     let folder = folder.to_owned();
     let hash = whole.hash();
     let lean = whole.lean(Arc::new(move || {
-        let kept = known().as_ref().filter(|known| known.file == file).and_then(|known| known.whole.clone());
+        let kept =
+            lock_cache().as_ref().filter(|known| known.file == file).and_then(|known| known.whole.clone());
         let read = || read_genesis(&folder).ok().filter(|genesis| genesis.hash() == hash).map(Arc::new);
         kept.or_else(read).expect("genesis.json was changed or removed while the node runs")
     }));
-    *known() = Some(CachedGenesis { file, lean: lean.clone(), whole: Some(whole) });
+    *lock_cache() = Some(CachedGenesis { file, lean: lean.clone(), whole: Some(whole) });
     Ok(lean)
 }
 
 /// Frees the cached complete genesis, once the node has started.
 pub(crate) fn release() {
-    known().iter_mut().for_each(|known| known.whole = None);
+    lock_cache().iter_mut().for_each(|known| known.whole = None);
 }
 
 #[cfg(test)]

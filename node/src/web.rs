@@ -243,7 +243,7 @@ impl WebServer {
             .with_state(pages.subscribe())
             .merge(match page.clone() {
                 Some(page) => page.routes(),
-                None => Router::new().route("/", get(page::off)),
+                None => Router::new().route("/", get(page::explorer_disabled)),
             });
         let accepting =
             crate::tasks::spawn(accept(listener, router, tokens.clone(), slots, stopped)).abort_handle();
@@ -294,7 +294,7 @@ fn unauthorized() -> Response {
     let advice =
         "this node demands a valid token: in a browser, give it as the password, with any user name\n";
     let mut response = (StatusCode::UNAUTHORIZED, advice).into_response();
-    tokens::challenge(response.headers_mut());
+    tokens::add_challenge_headers(response.headers_mut());
     response
 }
 
@@ -310,7 +310,7 @@ async fn metrics(
     let mut text = String::new();
     match encode_registry(&mut text, &vitals).and_then(|()| encode(&mut text, &registry)) {
         Ok(()) => {
-            let text = openmetrics::without_senseless_sums(&text);
+            let text = openmetrics::strip_sums_of_negative_histograms(&text);
             (StatusCode::OK, [(header::CONTENT_TYPE, OPEN_METRICS)], text).into_response()
         }
         Err(error) => {
@@ -355,7 +355,7 @@ async fn accept(
     loop {
         let (socket, address, slot) = tokio::select! {
             accepted = admission.accept() => accepted,
-            () = stopping(&mut stopped) => return,
+            () = wait_for_stop(&mut stopped) => return,
         };
         let visitor = visitor(address, slot, &unread);
         crate::tasks::spawn(serve(socket, router.clone(), tokens.clone(), stopped.clone(), visitor));
@@ -364,7 +364,7 @@ async fn accept(
 
 fn visitor(address: IpAddr, slot: Slot, unread: &Budget) -> Arc<Visitor> {
     let outbox = Arc::new(Outbox::new(unread, &address.into(), UNREAD));
-    slot.count_unsent(outbox.own());
+    slot.count_unsent(outbox.unread_counter());
     Arc::new(Visitor { address, slot: Arc::new(slot), outbox })
 }
 
@@ -417,7 +417,7 @@ async fn serve(
                 return;
             }
         }
-        () = stopping(&mut stopped) => {}
+        () = wait_for_stop(&mut stopped) => {}
         () = tokio::time::sleep(CONNECTION_TIMEOUT) => return,
     }
     connection.as_mut().graceful_shutdown();
@@ -427,7 +427,7 @@ async fn serve(
 }
 
 /// Returns when the server stops, or is dropped.
-async fn stopping(stopped: &mut watch::Receiver<bool>) {
+async fn wait_for_stop(stopped: &mut watch::Receiver<bool>) {
     // An error means that the server was dropped, which stops it as well.
     let _ = stopped.wait_for(|stopped| *stopped).await;
 }

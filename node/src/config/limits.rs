@@ -83,7 +83,7 @@ impl Config {
     /// Returns the listeners' connection limits, reduced to fit this process's limit on open files.
     pub(crate) fn connection_shares(&self) -> Shares {
         let rpc = self.rpc.limits();
-        Shares::now(rpc.connections, rpc.queued_connections, self.getwork.enabled)
+        Shares::for_this_process(rpc.connections, rpc.queued_connections, self.getwork.enabled)
     }
 
     /// Returns the default configuration with every optional limit set to its effective default, for

@@ -84,8 +84,10 @@ impl Config {
         let text = files::read_text(path, FILE_LIMIT)?;
         // Text copied from a web page or a word processor may have unusual spaces.
         let text = files::toml(&text);
-        let mut config: Self = toml::from_str(&text)
-            .map_err(|error| ConfigError::Parse { path: path.to_owned(), problem: explain(&error, &text) })?;
+        let mut config: Self = toml::from_str(&text).map_err(|error| ConfigError::Parse {
+            path: path.to_owned(),
+            problem: describe_parse_error(&error, &text),
+        })?;
         let base = path.parent().unwrap_or(Path::new("."));
         // Collecting the components turns `net/.` into `net`.
         config.folder = base.join(&config.folder).components().collect();
@@ -195,7 +197,7 @@ impl Config {
 }
 
 /// Describes a parse error, with its line and column.
-fn explain(error: &toml::de::Error, text: &str) -> String {
+fn describe_parse_error(error: &toml::de::Error, text: &str) -> String {
     let mut whole = error.to_string();
     let is_misplaced = |key: &&str| error.message().starts_with(&format!("unknown field `{key}`"));
     if let Some(key) = TOP_LEVEL_KEYS.into_iter().find(is_misplaced) {
@@ -204,18 +206,20 @@ fn explain(error: &toml::de::Error, text: &str) -> String {
         ));
     }
     if whole.len() <= LONGEST_QUOTE {
-        return visible(whole.trim_end());
+        return replace_control_characters(whole.trim_end());
     }
     let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
     let line = before.matches('\n').count() + 1;
     let column = before.chars().rev().take_while(|character| *character != '\n').count() + 1;
     let message: String = error.message().chars().take(LONGEST_QUOTE).collect();
-    visible(&format!("line {line}, column {column}: {message}"))
+    replace_control_characters(&format!("line {line}, column {column}: {message}"))
 }
 
 /// Replaces control characters, so that text quoted from a file cannot send escape sequences to the terminal.
-fn visible(text: &str) -> String {
-    let shown = |character: char| if character.is_control() && !matches!(character, '\n' | '\t') { '\u{FFFD}' } else { character };
+fn replace_control_characters(text: &str) -> String {
+    let shown = |character: char| {
+        if character.is_control() && !matches!(character, '\n' | '\t') { '\u{FFFD}' } else { character }
+    };
     text.chars().map(shown).collect()
 }
 

@@ -4,7 +4,7 @@
 //! resolved against the file's directory. Unknown keys are errors, because a misspelt setting would otherwise
 //! be ignored silently.
 //!
-//! [`load`] reads the file and the environment, [`settings`] applies flags, [`normal`] normalises the values,
+//! [`load`] reads the file and the environment, [`settings`] applies flags, [`normalise`] normalises the values,
 //! and [`check`] validates them. [`KEYS`] describes each key for the manual.
 
 mod check;
@@ -12,7 +12,7 @@ mod committee;
 mod keys;
 mod limits;
 mod load;
-mod normal;
+mod normalise;
 mod p2p;
 mod priority;
 mod saved_peers;

@@ -54,7 +54,8 @@ fn is_usual_per_subnet(value: &usize) -> bool {
 fn announced(text: &str) -> Result<Endpoint, ConfigError> {
     let refused = |problem: String| ConfigError::Value { key: "p2p.announce", problem };
     let place: Endpoint = text.parse().map_err(|error: AddressError| refused(error.to_string()))?;
-    let is_nowhere = place.port() == 0 || place.socket().is_some_and(|socket| names_no_machine(socket.ip()));
+    let is_nowhere =
+        place.port() == 0 || place.socket().is_some_and(|socket| is_not_a_host_address(socket.ip()));
     if is_nowhere {
         let problem =
             format!("{text:?} is not an address that others can reach: give this machine's address and port");
@@ -64,7 +65,7 @@ fn announced(text: &str) -> Result<Endpoint, ConfigError> {
 }
 
 /// Returns true for an unspecified, multicast or broadcast address, which cannot identify a host.
-fn names_no_machine(ip: IpAddr) -> bool {
+fn is_not_a_host_address(ip: IpAddr) -> bool {
     ip.is_unspecified() || ip.is_multicast() || ip == IpAddr::V4(Ipv4Addr::BROADCAST)
 }
 

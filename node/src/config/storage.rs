@@ -125,7 +125,7 @@ impl FromStr for Keep {
             // "m" could mean minutes, months or millions, and a wrong guess would delete blocks.
             "m" => None,
             _ if text.contains(['.', ',']) => None,
-_ => text.parse().ok().map(Self::Time),
+            _ => text.parse().ok().map(Self::Time),
         };
         let keep = keep.filter(|keep| ![Self::Blocks(0), Self::Time(Span::default())].contains(keep));
         keep.ok_or_else(|| {
@@ -202,8 +202,9 @@ impl fmt::Display for Size {
 /// Splits text into its leading integer and the remaining unit, in lower case.
 fn number_and_unit(text: &str) -> (Option<u64>, String) {
     let text = text.trim();
-    let (number, unit) =
-        text.split_at(text.find(|character: char| !character.is_ascii_digit() && character != '_').unwrap_or(text.len()));
+    let (number, unit) = text.split_at(
+        text.find(|character: char| !character.is_ascii_digit() && character != '_').unwrap_or(text.len()),
+    );
     (number.replace('_', "").parse().ok(), unit.trim().to_lowercase())
 }
 

@@ -68,7 +68,7 @@ impl AbandonedBranches {
     ///
     /// # Errors
     /// Fails with `cursor_too_old` if that branch is forgotten or too long.
-    pub(super) fn detour(
+    pub(super) fn steps_to_next_abandoned_tip(
         &self,
         tree: &impl BlockTree,
         after: Cursor,

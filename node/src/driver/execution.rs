@@ -230,7 +230,9 @@ where
     /// Records a newly appended tip block for the next commit. `asked` is the block's epoch and slot if the
     /// consensus thread requested the append. That thread is then notified once the block is durable.
     pub(super) fn note_appended(&mut self, executed: &Executed, asked: Option<Position>) {
-        self.uncommitted.included.extend(executed.transactions.iter().map(|transaction| (transaction.sender, transaction.id)));
+        self.uncommitted
+            .included
+            .extend(executed.transactions.iter().map(|transaction| (transaction.sender, transaction.id)));
         self.uncommitted.executed.extend(asked.map(|position| (position, executed.hash)));
         self.uncommitted.written.add(executed);
         self.uncommitted.changed = true;

@@ -145,7 +145,7 @@ impl FutureBlocks {
         set_aside::add(self.home.folder(), self.fork_height, self.first_future_blocks())?;
         let rewound = self.stores.ledger.rewind(&self.fork).map_err(|error| match error {
             RewindError::BelowKept => SetAsideError::Pruned,
-            error => self.unusable(error).into(),
+            error => self.folder_error(error).into(),
         })?;
 
         // The status omits a reorganisation whose blocks are still on the chain, so it can be recorded first.
@@ -187,7 +187,7 @@ impl FutureBlocks {
         self.chain.hash_at(Height(self.fork_height.0 + 1)).into_iter().chain(firsts).collect()
     }
 
-    fn unusable(&self, problem: impl std::fmt::Display) -> NodeError {
+    fn folder_error(&self, problem: impl std::fmt::Display) -> NodeError {
         NodeError::Folder { path: self.home.folder().to_owned(), problem: problem.to_string() }
     }
 }

@@ -441,7 +441,8 @@ mod tests {
         };
         let thread = thread.spawn().unwrap();
         inputs.answers.send(Input::Wake).unwrap();
-        let story: Vec<_> = (0..3).map(|_| recorded.recv_timeout(crate::testing::DEADLINE).unwrap()).collect();
+        let story: Vec<_> =
+            (0..3).map(|_| recorded.recv_timeout(crate::testing::DEADLINE).unwrap()).collect();
         assert_eq!(story, ["a hint", "a sync", "a vote"]);
         stop.request();
         thread.join().unwrap();

@@ -82,7 +82,7 @@ impl PeerTable {
     }
 
     /// Returns a peer's current connection number.
-    pub(super) fn number(&self, name: PeerName) -> Option<Peer> {
+    pub(super) fn connection_number(&self, name: PeerName) -> Option<Peer> {
         self.table().numbers.get(&name).copied()
     }
 
@@ -182,6 +182,6 @@ mod tests {
         assert_eq!(replaced, Some(first));
         assert_eq!((table.name(first), table.name(second)), (None, Some(name)));
         assert_eq!(table.disconnected(name), Some(second));
-        assert_eq!((table.number(name), table.name(second)), (None, None));
+        assert_eq!((table.connection_number(name), table.name(second)), (None, None));
     }
 }

@@ -49,12 +49,12 @@ pub(super) fn outcomes(
     genesis: synod_types::B256,
     receipts: &[Receipt],
 ) -> Vec<TransactionOutcome> {
-    let outcome = |(index, (one, id)): (usize, (&Transaction, TransactionId))| TransactionOutcome {
+    let outcome = |(index, (transaction, id)): (usize, (&Transaction, TransactionId))| TransactionOutcome {
         id,
         index: count(index),
-        sender: one.sender(),
-        to: one.body().to,
-        value: one.body().value,
+        sender: transaction.sender(),
+        to: transaction.body().to,
+        value: transaction.body().value,
         succeeded: receipts.get(index).is_some_and(|receipt| receipt.succeeded),
     };
     block.transactions.iter().zip(ids(block, genesis)).enumerate().map(outcome).collect()
@@ -70,7 +70,7 @@ pub(super) fn history_item(
     receipt: &Receipt,
     tip: Height,
 ) -> HistoryItem {
-    let one = transaction.body();
+    let body = transaction.body();
     HistoryItem {
         kind: crate::rpc::types::HistoryKind::Transaction,
         token: None,
@@ -80,8 +80,8 @@ pub(super) fn history_item(
         time,
         index,
         sender: Some(transaction.sender()),
-        to: one.to,
-        value: one.value,
+        to: body.to,
+        value: body.value,
         fee: U256::from(receipt.gas_used.0).saturating_mul(U256::from(receipt.effective_fee)),
         succeeded: receipt.succeeded,
         depth: tip.0.saturating_sub(height.0) + 1,
@@ -90,16 +90,16 @@ pub(super) fn history_item(
 
 /// Returns the RPC view of a pending transaction, leaving its `reason` field empty.
 pub(super) fn pool_entry(listed: &Listed<'_>, now: UnixMillis) -> PoolEntry {
-    let one = listed.transaction.body();
+    let body = listed.transaction.body();
     PoolEntry {
         id: listed.transaction.id(),
         sender: listed.transaction.sender(),
-        nonce: one.nonce,
-        to: one.to,
-        value: one.value,
-        max_fee: one.max_fee,
-        max_tip: one.max_tip,
-        gas_limit: one.gas_limit.0,
+        nonce: body.nonce,
+        to: body.to,
+        value: body.value,
+        max_fee: body.max_fee,
+        max_tip: body.max_tip,
+        gas_limit: body.gas_limit.0,
         size: count(listed.bytes),
         waiting_ms: now.0.saturating_sub(listed.received.0),
         local: listed.origin == Origin::Local,

@@ -69,7 +69,7 @@ fn getwork(params: &Value) -> Result<Call, Fault> {
 }
 
 /// Encodes a successful JSON-RPC response.
-pub(super) fn answer(id: &Value, result: &Value) -> String {
+pub(super) fn success_response(id: &Value, result: &Value) -> String {
     json!({ "result": result, "error": null, "id": id }).to_string()
 }
 

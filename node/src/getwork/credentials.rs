@@ -12,7 +12,7 @@ use synod_types::hash::sha256;
 use synod_types::{Address, B256};
 
 use super::config::GetworkConfig;
-use crate::serving::authorization::{basic, same};
+use crate::serving::authorization::{basic, constant_time_eq};
 
 /// The server's credentials, as hashes.
 #[derive(Debug)]
@@ -46,10 +46,11 @@ impl Credentials {
         let given = authorization.and_then(basic);
         // Compare even if the header is missing or malformed, so that all rejections take the same time.
         let (user, password) = given.unwrap_or_default();
-        let is_password = same(&digest(&password), &self.password);
+        let is_password = constant_time_eq(&digest(&password), &self.password);
         let without_worker = user.split(|byte| *byte == b'.').next().unwrap_or_default();
         // The configured name may contain a dot itself.
-        let is_user = same(&digest(&user), &self.user) | same(&digest(without_worker), &self.user);
+        let is_user = constant_time_eq(&digest(&user), &self.user)
+            | constant_time_eq(&digest(without_worker), &self.user);
         let address = str::from_utf8(without_worker).ok().and_then(|text| parse_address(text).ok());
         match (is_password, is_user, address) {
             (true, true, _) => self.reward_to.ok_or(Denied::NoReward),

@@ -137,13 +137,13 @@ impl<B: Backend> Dispatcher<B> {
         loop {
             base.mark_unchanged();
             match self.work_template(miner.1).await {
-                Ok(work_template) => return Ok(self.hand_out(miner, &work_template)),
+                Ok(work_template) => return Ok(self.issue_work(miner, &work_template)),
                 Err(refusal) if Instant::now() >= until => return Err(refusal),
                 Err(_) => {}
             }
             let wake = until.min(Instant::now() + LOOK);
             if let Ok(Err(_)) = tokio::time::timeout_at(wake, base.changed()).await {
-                return Err(stopping());
+                return Err(stopping_error());
             }
         }
     }
@@ -155,19 +155,19 @@ impl<B: Backend> Dispatcher<B> {
     pub(super) async fn better_work(&self, miner: Miner) -> Result<Unit, Refusal> {
         let begun = Instant::now();
         let mut base = self.base.clone();
-        let mut given = self.given(miner);
+        let mut given = self.last_job_of(miner);
         loop {
             let parent = base.borrow_and_update().as_ref().map(|base| base.parent);
-            let undisturbed = given.filter(|had| Some(had.parent) == parent).map(IssuedJob::undisturbed_until);
+            let undisturbed = given.filter(|had| Some(had.parent) == parent).map(IssuedJob::earliest_refresh);
             let wake = match undisturbed.filter(|until| *until > Instant::now()) {
                 // No template is built while no miner would get work from it.
                 Some(until) => until,
                 None => match self.work_template(miner.1).await {
                     Ok(work_template) => {
                         let had = *given.get_or_insert_with(|| IssuedJob::now(&work_template));
-                        match had.good_until(&work_template) {
+                        match had.replacement_time(&work_template) {
                             Some(until) if until > Instant::now() => until,
-                            _ => return Ok(self.hand_out(miner, &work_template)),
+                            _ => return Ok(self.issue_work(miner, &work_template)),
                         }
                     }
                     Err(refusal) if begun.elapsed() >= TIMEOUT => return Err(refusal),
@@ -175,7 +175,7 @@ impl<B: Backend> Dispatcher<B> {
                 },
             };
             if let Ok(Err(_)) = tokio::time::timeout_at(wake, base.changed()).await {
-                return Err(stopping());
+                return Err(stopping_error());
             }
         }
     }
@@ -201,7 +201,7 @@ impl<B: Backend> Dispatcher<B> {
         let view = self.backend.solve(template_id, extra_nonce, time, nonce).await?;
         Ok(match view.outcome {
             SolveOutcome::Accepted => {
-                self.units().solved(header);
+                self.units().mark_solved(header);
                 Verdict::Accepted
             }
             SolveOutcome::Stale => Verdict::Stale,
@@ -233,7 +233,7 @@ impl<B: Backend> Dispatcher<B> {
         Ok(work_template)
     }
 
-    fn hand_out(&self, miner: Miner, work_template: &Arc<WorkTemplate>) -> Unit {
+    fn issue_work(&self, miner: Miner, work_template: &Arc<WorkTemplate>) -> Unit {
         let mut given = self.given.lock().unwrap_or_else(PoisonError::into_inner);
         if given.len() >= MINERS && !given.contains_key(&miner) {
             // A miner that is forgotten waits for the next change, like a new one.
@@ -245,7 +245,7 @@ impl<B: Backend> Dispatcher<B> {
         self.units().issue(work_template)
     }
 
-    fn given(&self, miner: Miner) -> Option<IssuedJob> {
+    fn last_job_of(&self, miner: Miner) -> Option<IssuedJob> {
         self.given.lock().unwrap_or_else(PoisonError::into_inner).get(&miner).copied()
     }
 
@@ -254,7 +254,7 @@ impl<B: Backend> Dispatcher<B> {
     }
 }
 
-fn stopping() -> Refusal {
+fn stopping_error() -> Refusal {
     Refusal::new(ErrorCode::Unavailable, "the node is stopping")
 }
 
@@ -270,18 +270,18 @@ impl IssuedJob {
     }
 
     /// Returns the earliest time at which the miner's job may be replaced just to include new transactions.
-    fn undisturbed_until(self) -> Instant {
+    fn earliest_refresh(self) -> Instant {
         self.at + TRANSACTIONS_PAUSE
     }
 
     /// Returns the time at which the miner's job should be replaced by one from `work_template`, the current block
     /// template. Returns `None` if the job is already stale because the chain tip has changed.
-    fn good_until(&self, work_template: &WorkTemplate) -> Option<Instant> {
+    fn replacement_time(&self, work_template: &WorkTemplate) -> Option<Instant> {
         if self.parent != work_template.parent {
             return None;
         }
         let is_same = self.contents == work_template.contents;
-        Some(if is_same { self.at + OLDEST } else { self.undisturbed_until() })
+        Some(if is_same { self.at + OLDEST } else { self.earliest_refresh() })
     }
 }
 

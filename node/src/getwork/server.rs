@@ -179,7 +179,7 @@ async fn accept<B: Backend>(
     loop {
         let (socket, address, slot) = tokio::select! {
             accepted = admission.accept() => accepted,
-            () = stopping(&mut stopped) => return,
+            () = wait_for_stop(&mut stopped) => return,
         };
         crate::tasks::spawn(serve(socket, address, Arc::clone(&server_state), slot, stopped.clone()));
     }
@@ -226,19 +226,19 @@ async fn serve<B: Backend>(
             }
             LAST_ANSWER_TIMEOUT
         }
-        () = stopping(&mut stopped) => Duration::from_secs(1),
+        () = wait_for_stop(&mut stopped) => Duration::from_secs(1),
         () = tokio::time::sleep(CONNECTION_TIMEOUT) => LAST_ANSWER_TIMEOUT,
     };
     connection.as_mut().graceful_shutdown();
     tokio::select! {
         _ = tokio::time::timeout(last_answer, connection) => {}
         () = slot.evicted() => {}
-        () = stopping(&mut stopped), if last_answer == LAST_ANSWER_TIMEOUT => {}
+        () = wait_for_stop(&mut stopped), if last_answer == LAST_ANSWER_TIMEOUT => {}
     }
 }
 
 /// Returns when the server stops or is dropped.
-async fn stopping(stopped: &mut watch::Receiver<bool>) {
+async fn wait_for_stop(stopped: &mut watch::Receiver<bool>) {
     // An error means that the server was dropped, which stops it as well.
     let _ = stopped.wait_for(|stopped| *stopped).await;
 }
@@ -250,12 +250,13 @@ impl<B: Backend> ServerState<B> {
         address: IpAddr,
         slot: &Slot,
     ) -> Response<Full<Bytes>> {
-        let account = match self.let_in(&request, address, slot) {
+        let account = match self.authenticate(&request, address, slot) {
             Ok(account) => account,
             Err(answer) => return *answer,
         };
         if request.method() != Method::POST {
-            let mut answer = plain(StatusCode::METHOD_NOT_ALLOWED, "send JSON-RPC calls with POST\n");
+            let mut answer =
+                plain_text_response(StatusCode::METHOD_NOT_ALLOWED, "send JSON-RPC calls with POST\n");
             answer.headers_mut().insert(header::ALLOW, HeaderValue::from_static("POST"));
             return answer;
         }
@@ -265,12 +266,17 @@ impl<B: Backend> ServerState<B> {
         let body = match tokio::time::timeout(BODY_TIMEOUT, receiving).await {
             Ok(Ok(body)) => body.to_bytes(),
             Ok(Err(_)) => {
-                return plain(
+                return plain_text_response(
                     StatusCode::PAYLOAD_TOO_LARGE,
                     "the request's body is too long or incomplete\n",
                 );
             }
-            Err(_) => return plain(StatusCode::REQUEST_TIMEOUT, "the request's body arrived too slowly\n"),
+            Err(_) => {
+                return plain_text_response(
+                    StatusCode::REQUEST_TIMEOUT,
+                    "the request's body arrived too slowly\n",
+                );
+            }
         };
         let (id, call) = call::read(&body);
         match call {
@@ -278,39 +284,44 @@ impl<B: Backend> ServerState<B> {
                 work(&id, self.dispatcher.better_work((address, account)).await)
             }
             Ok(Call::Work) => work(&id, self.dispatcher.work((address, account)).await),
-            Ok(Call::Solution(Some(solved))) => verdict(&id, self.dispatcher.submit(&solved).await),
-            Ok(Call::Solution(None)) => verdict(&id, Ok(Verdict::Wrong("no header"))),
+            Ok(Call::Solution(Some(solved))) => verdict_response(&id, self.dispatcher.submit(&solved).await),
+            Ok(Call::Solution(None)) => verdict_response(&id, Ok(Verdict::Wrong("no header"))),
             Ok(Call::Unknown) => not_found(&id, takes_codes),
             Err(fault) => fault_answer(StatusCode::BAD_REQUEST, &id, fault),
         }
     }
 
     /// Authenticates a request, and returns the account that it mines for.
-    fn let_in(
+    fn authenticate(
         &self,
         request: &Request<Incoming>,
         address: IpAddr,
         slot: &Slot,
     ) -> Result<Address, Box<Response<Full<Bytes>>>> {
-        let too_fast =
-            || Box::new(plain(StatusCode::TOO_MANY_REQUESTS, "too many requests from this address\n"));
-        if !self.requests.take(address) || !(slot.is_trusted() || self.wrong_passwords.has(address)) {
+        let too_fast = || {
+            Box::new(plain_text_response(
+                StatusCode::TOO_MANY_REQUESTS,
+                "too many requests from this address\n",
+            ))
+        };
+        if !self.requests.take(address) || !(slot.is_trusted() || self.wrong_passwords.has_token(address)) {
             return Err(too_fast());
         }
         let authorization = request.headers().get(header::AUTHORIZATION).map(HeaderValue::as_bytes);
         match self.credentials.account(authorization) {
             Ok(account) => {
-                slot.trust();
+                slot.mark_authenticated();
                 Ok(account)
             }
-            Err(Denied::NoReward) => Err(Box::new(plain(
+            Err(Denied::NoReward) => Err(Box::new(plain_text_response(
                 StatusCode::FORBIDDEN,
                 "there is no address for the reward: set getwork.reward_to in node.toml, or use an address \
                  as the user name\n",
             ))),
             Err(Denied::Unknown) => {
                 self.wrong_passwords.take(address);
-                let mut answer = plain(StatusCode::UNAUTHORIZED, "wrong user name or password\n");
+                let mut answer =
+                    plain_text_response(StatusCode::UNAUTHORIZED, "wrong user name or password\n");
                 let challenge = HeaderValue::from_static("Basic realm=\"synod getwork\"");
                 answer.headers_mut().insert(header::WWW_AUTHENTICATE, challenge);
                 Err(Box::new(answer))
@@ -321,7 +332,7 @@ impl<B: Backend> ServerState<B> {
     fn figures(&self, slots: &Slots) -> GetworkFigures {
         let counts = &self.dispatcher.counts;
         GetworkFigures {
-            connections: slots.taken() as u64,
+            connections: slots.open_count() as u64,
             units: counts.units.load(Ordering::Relaxed),
             accepted: counts.accepted.load(Ordering::Relaxed),
             stale: counts.stale.load(Ordering::Relaxed),
@@ -334,17 +345,18 @@ impl<B: Backend> ServerState<B> {
 
 fn work(id: &Value, work: Result<super::units::Unit, Refusal>) -> Response<Full<Bytes>> {
     match work {
-        Ok(unit) => json_answer(StatusCode::OK, call::answer(id, &call::work(&unit))),
-        Err(refusal) => refused(id, &refusal),
+        Ok(unit) => json_answer(StatusCode::OK, call::success_response(id, &call::work(&unit))),
+        Err(refusal) => unavailable_response(id, &refusal),
     }
 }
 
-fn verdict(id: &Value, verdict: Result<Verdict, Refusal>) -> Response<Full<Bytes>> {
+fn verdict_response(id: &Value, verdict: Result<Verdict, Refusal>) -> Response<Full<Bytes>> {
     let verdict = match verdict {
         Ok(verdict) => verdict,
-        Err(refusal) => return refused(id, &refusal),
+        Err(refusal) => return unavailable_response(id, &refusal),
     };
-    let mut answer = json_answer(StatusCode::OK, call::answer(id, &json!(verdict == Verdict::Accepted)));
+    let mut answer =
+        json_answer(StatusCode::OK, call::success_response(id, &json!(verdict == Verdict::Accepted)));
     if let Some(reason) = verdict.reason() {
         answer.headers_mut().insert("x-reject-reason", HeaderValue::from_static(reason));
     }
@@ -352,7 +364,7 @@ fn verdict(id: &Value, verdict: Result<Verdict, Refusal>) -> Response<Full<Bytes
 }
 
 /// Builds the HTTP 503 response for a node that has no work or is too busy. Miners retry after a pause.
-fn refused(id: &Value, refusal: &Refusal) -> Response<Full<Bytes>> {
+fn unavailable_response(id: &Value, refusal: &Refusal) -> Response<Full<Bytes>> {
     let body = call::error(id, &json!(refusal.code.number()), &refusal.message);
     json_answer(StatusCode::SERVICE_UNAVAILABLE, body)
 }
@@ -384,7 +396,7 @@ fn json_answer(status: StatusCode, body: String) -> Response<Full<Bytes>> {
 
 /// Builds a plain-text response to a request that was not read completely. It closes the connection, so that
 /// the unread data is not parsed as another request.
-fn plain(status: StatusCode, text: &'static str) -> Response<Full<Bytes>> {
+fn plain_text_response(status: StatusCode, text: &'static str) -> Response<Full<Bytes>> {
     let mut answer = Response::new(Full::new(Bytes::from_static(text.as_bytes())));
     *answer.status_mut() = status;
     let headers = answer.headers_mut();

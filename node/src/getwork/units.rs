@@ -155,7 +155,7 @@ impl Units {
     }
 
     /// Remembers that a header was accepted as a solution.
-    pub(super) fn solved(&mut self, header: &[u8; HEADER_LENGTH]) {
+    pub(super) fn mark_solved(&mut self, header: &[u8; HEADER_LENGTH]) {
         if let Some(issued) = self.issued.get_mut(&commitment(header))
             && issued.solved.len() < SOLUTIONS
         {
@@ -221,7 +221,7 @@ mod tests {
         let mut units = Units::new(5);
         let work_template = work_template("a");
         let header = units.issue(&work_template).header;
-        units.solved(&header);
+        units.mark_solved(&header);
         assert_eq!(units.find(&header), Err(SolutionError::Duplicate));
         for at in [0, 4, 35, 68, 71, 72, 75] {
             let mut altered = header;
@@ -250,7 +250,7 @@ mod tests {
         for nonce in 0..100u32 {
             let mut solved = second;
             solved[76..].copy_from_slice(&nonce.to_le_bytes());
-            units.solved(&solved);
+            units.mark_solved(&solved);
         }
         assert_eq!(units.issued[&commitment(&second)].solved.len(), SOLUTIONS);
     }

@@ -56,7 +56,7 @@ impl KeyPaths {
     /// Returns the paths at which replacement keys may be: the configured path, and then the generated files
     /// from oldest to newest.
     pub fn replacements(&self) -> Vec<PathBuf> {
-        let generated = self.generated_numbers().into_iter().map(|number| self.generated(number));
+        let generated = self.generated_numbers().into_iter().map(|number| self.generated_key_path(number));
         self.configured.next_validator.iter().cloned().chain(generated).collect()
     }
 
@@ -67,7 +67,7 @@ impl KeyPaths {
 
     /// Returns the unused path in the data directory at which to put a new replacement key.
     pub fn new_replacement(&self) -> PathBuf {
-        self.generated(self.generated_numbers().last().map_or(1, |last| last.saturating_add(1)))
+        self.generated_key_path(self.generated_numbers().last().map_or(1, |last| last.saturating_add(1)))
     }
 
     /// Records the configured paths for [`Self::of_folder`], unless the record is up to date.
@@ -87,7 +87,7 @@ impl KeyPaths {
         write().map_err(|source| IdentityError::File { path, source })
     }
 
-    fn generated(&self, number: u32) -> PathBuf {
+    fn generated_key_path(&self, number: u32) -> PathBuf {
         match number {
             1 => self.folder.join(NEXT_VALIDATOR_KEY_FILE),
             _ => self.folder.join(format!("validator.next.{number}.key")),

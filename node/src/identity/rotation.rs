@@ -126,7 +126,7 @@ impl KeyPaths {
 
     /// Returns the file to rename to `validator.key` in a rotation to `key`, or `None` if the files must stay
     /// in place. Configured paths, links and read-only files are managed by the operator.
-    pub(crate) fn renamable(&self, key: Address) -> Option<PathBuf> {
+    pub(crate) fn file_to_rename(&self, key: Address) -> Option<PathBuf> {
         let is_managed = |path: &Path| {
             path.symlink_metadata().is_ok_and(|file| file.is_symlink() || file.permissions().readonly())
         };

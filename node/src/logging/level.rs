@@ -40,7 +40,7 @@ fn directives(text: &str) -> Result<String, String> {
     let mut directives = parts.map(directive).collect::<Result<Vec<_>, _>>()?;
     if directives.is_empty() {
         directives.push(USUAL.to_owned());
-    } else if !directives.iter().any(|directive| level(directive).is_some()) {
+    } else if !directives.iter().any(|directive| parse_level(directive).is_some()) {
         directives.insert(0, OF_OTHERS.to_owned());
     }
     Ok(directives.join(","))
@@ -52,25 +52,27 @@ fn directive(part: &str) -> Result<String, String> {
         return Ok(part.to_owned());
     }
     let Some((target, given)) = part.split_once('=') else {
-        return match level(part) {
+        return match parse_level(part) {
             Some(level) => Ok(level),
             None if is_module(part) => Ok(part.to_owned()),
-            None => Err(no_level(part)),
+            None => Err(unknown_level_message(part)),
         };
     };
     let target = target.trim();
-    if target.is_empty() || !target.chars().all(|character| character.is_ascii_alphanumeric() || "_:-.".contains(character)) {
+    if target.is_empty()
+        || !target.chars().all(|character| character.is_ascii_alphanumeric() || "_:-.".contains(character))
+    {
         return Err(format!("{target:?} is not the name of a module"));
     }
-    let level = level(given.trim()).ok_or_else(|| no_level(given.trim()))?;
+    let level = parse_level(given.trim()).ok_or_else(|| unknown_level_message(given.trim()))?;
     Ok(format!("{target}={level}"))
 }
 
-fn no_level(word: &str) -> String {
+fn unknown_level_message(word: &str) -> String {
     format!("{word:?} is not a level; the levels are error, warn, info, debug, trace and off")
 }
 
-fn level(word: &str) -> Option<String> {
+fn parse_level(word: &str) -> Option<String> {
     let word = word.to_ascii_lowercase();
     let word =
         OTHER_NAMES.iter().find(|(other, _)| *other == word).map_or(word, |(_, ours)| (*ours).to_owned());
@@ -81,7 +83,8 @@ fn level(word: &str) -> Option<String> {
 }
 
 fn is_module(word: &str) -> bool {
-    let is_name = word.chars().all(|character| character.is_ascii_alphanumeric() || "_:-".contains(character));
+    let is_name =
+        word.chars().all(|character| character.is_ascii_alphanumeric() || "_:-".contains(character));
     is_name && (word.contains('_') || word.contains("::") || LIBRARIES.contains(&word))
 }
 

@@ -62,7 +62,7 @@ impl Lease {
     pub(super) async fn acquire(target: Target, wanted: NonZeroU16) -> Result<Self, MappingError> {
         let mut reasons = Vec::new();
         for protocol in [Protocol::NatPmp, Protocol::Upnp, Protocol::Pcp] {
-            match in_time(Self::request(protocol, target, wanted)).await {
+            match with_attempt_timeout(Self::request(protocol, target, wanted)).await {
                 Err(MappingError::Other(reason)) => reasons.push(format!("{}: {reason}", protocol.name())),
                 outcome => return outcome,
             }
@@ -105,7 +105,7 @@ impl Lease {
                 }
             }
         };
-        let renewed = in_time(attempt).await?;
+        let renewed = with_attempt_timeout(attempt).await?;
         *self = Self { is_pinned: renewed.is_pinned || self.is_pinned, ..renewed };
         Ok(())
     }
@@ -168,7 +168,9 @@ impl Protocol {
     }
 }
 
-async fn in_time(attempt: impl Future<Output = Result<Lease, MappingError>>) -> Result<Lease, MappingError> {
+async fn with_attempt_timeout(
+    attempt: impl Future<Output = Result<Lease, MappingError>>,
+) -> Result<Lease, MappingError> {
     tokio::time::timeout(ATTEMPT_TIMEOUT, attempt).await?
 }
 

@@ -169,7 +169,7 @@ impl Mapper {
 
     async fn publish(&self, view: Option<NatView>) {
         let lost_port = self.forwarding.lost_port().await;
-let lost_port = if matches!(view, Some(NatView::Mapped { .. })) { lost_port } else { None };
+        let lost_port = if matches!(view, Some(NatView::Mapped { .. })) { lost_port } else { None };
         let status = Status { view: view.clone(), lost_port };
         if self.status.0.send_replace(status.clone()) == status {
             return;

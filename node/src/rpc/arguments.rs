@@ -56,7 +56,7 @@ impl Parameter {
         Self { optional: true, ..self }
     }
 
-    fn refused(&self) -> Refusal {
+    fn malformed_error(&self) -> Refusal {
         Refusal::new(ErrorCode::Malformed, format!("the parameter {} must be {}", self.name, self.form))
     }
 }
@@ -99,7 +99,7 @@ impl<'a> Arguments<'a> {
     pub(super) fn required<T: DeserializeOwned>(&mut self) -> Result<T, Refusal> {
         let parameter = self.next_expected();
         let next = self.given.as_mut().and_then(|given| given.next::<T>().ok());
-        next.ok_or_else(|| parameter.refused())
+        next.ok_or_else(|| parameter.malformed_error())
     }
 
     /// Reads the next parameter. Returns `None` if it is absent or `null`.
@@ -115,7 +115,7 @@ impl<'a> Arguments<'a> {
             panic!("{} is not a count", parameter.name);
         };
         let given: Option<u64> = self.next_given(parameter)?;
-        let count = given.or(default.map(u64::from)).ok_or_else(|| parameter.refused())?;
+        let count = given.or(default.map(u64::from)).ok_or_else(|| parameter.malformed_error())?;
         let count = u32::try_from(count).ok().filter(|count| (1..=most).contains(count));
         count.ok_or_else(|| {
             let sentence = format!("{} must be from 1 to {most}", parameter.name);
@@ -151,12 +151,12 @@ impl<'a> Arguments<'a> {
     pub(super) fn bytes(&mut self) -> Result<Vec<u8>, Refusal> {
         let parameter = self.next_expected();
         let hex: Option<String> = self.next_given(parameter)?;
-        hex.and_then(|hex| hex::decode(hex).ok()).ok_or_else(|| parameter.refused())
+        hex.and_then(|hex| hex::decode(hex).ok()).ok_or_else(|| parameter.malformed_error())
     }
 
     fn next_given<T: DeserializeOwned>(&mut self, parameter: &Parameter) -> Result<Option<T>, Refusal> {
         let next = self.given.as_mut().map_or(Ok(None), ParamsSequence::optional_next::<T>);
-        next.map_err(|_| parameter.refused())
+        next.map_err(|_| parameter.malformed_error())
     }
 
     fn next_expected(&mut self) -> &'static Parameter {

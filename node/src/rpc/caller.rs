@@ -85,7 +85,7 @@ impl Socket {
 impl Caller {
     /// Waits until this WebSocket is below its limit of concurrent calls for the kind of work `lane`, and
     /// returns a permit. Returns `None` over HTTP, where a connection has only one call at a time.
-    pub(super) async fn turn(&self, lane: Lane) -> Option<SemaphorePermit<'_>> {
+    pub(super) async fn acquire_call_permit(&self, lane: Lane) -> Option<SemaphorePermit<'_>> {
         self.socket.as_ref()?.turns[lane as usize].acquire().await.ok()
     }
 
@@ -102,12 +102,13 @@ impl Caller {
     /// If the budget is full, a single call on a WebSocket waits for the client to read earlier responses. A
     /// call in a batch fails immediately, because the budget may be held by the batch's own responses, which
     /// are not sent until the batch ends.
-    pub(super) async fn room(&self) -> Result<(), Refusal> {
-        let time_limit = if self.is_in_batch { None } else { self.socket.as_ref().map(|socket| socket.time_limit) };
+    pub(super) async fn ensure_response_capacity(&self) -> Result<(), Refusal> {
+        let time_limit =
+            if self.is_in_batch { None } else { self.socket.as_ref().map(|socket| socket.time_limit) };
         let begun = Instant::now();
         while !self.has_room() {
             if time_limit.is_none_or(|time_limit| begun.elapsed() >= time_limit) {
-                return Err(share_used());
+                return Err(response_budget_error());
             }
             tokio::time::sleep(PAUSE).await;
         }
@@ -116,7 +117,7 @@ impl Caller {
 }
 
 /// Returns the error for a response that does not fit in the caller's memory budget.
-pub(super) fn share_used() -> Refusal {
+pub(super) fn response_budget_error() -> Refusal {
     Refusal::new(ErrorCode::Busy, "unread responses have used up this caller's share of the node's memory")
         .hint("read earlier responses, then call again")
 }

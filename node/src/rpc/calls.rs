@@ -19,13 +19,13 @@ use tokio::sync::SemaphorePermit;
 
 use super::caller::Caller;
 use super::ethereum::no_method;
-use super::large;
+use super::json_shape::Shape;
+use super::large_messages;
 use super::limits::{CONTAINERS, FEW_CONTAINERS, FEW_VALUES, RpcLimits, SMALL_RESPONSE_BYTES, VALUES};
 use super::message::{self, Entry, Message, Request};
 use super::rate::Rates;
-use super::requests::too_fast;
+use super::requests::rate_limit_error;
 use super::server::random_id;
-use super::shape::Shape;
 use super::shares::{Permit, Shares};
 use super::start_order::{SUBMISSION_METHODS, Ticket};
 use super::types::{ErrorCode, Refusal};
@@ -59,8 +59,8 @@ pub(super) type Admission = Result<(), Refusal>;
 
 impl Calls {
     /// Waits until the caller's rate allows another call.
-    pub(super) async fn pace(&self, caller: &Caller) -> Admission {
-        if self.rates.wait(&caller.pass.client).await { Ok(()) } else { Err(too_fast()) }
+    pub(super) async fn wait_for_rate_limit(&self, caller: &Caller) -> Admission {
+        if self.rates.wait(&caller.pass.client).await { Ok(()) } else { Err(rate_limit_error()) }
     }
 
     /// Handles a message that has passed through the rate limiter, and returns the response, or `None` for
@@ -72,24 +72,29 @@ impl Calls {
         paced: Admission,
         ticket: Ticket,
     ) -> Option<String> {
-        let answered = large::run(message.len(), async move {
-            ticket.run(Box::pin(self.answer_here(&message, &caller, paced))).await
+        let answered = large_messages::run(message.len(), async move {
+            ticket.run(Box::pin(self.answer_on_this_thread(&message, &caller, paced))).await
         });
         answered.await.unwrap_or_else(|| Some(message::error(Id::Null, Refusal::internal())))
     }
 
-    async fn answer_here(&self, message: &[u8], caller: &Arc<Caller>, paced: Admission) -> Option<String> {
+    async fn answer_on_this_thread(
+        &self,
+        message: &[u8],
+        caller: &Arc<Caller>,
+        paced: Admission,
+    ) -> Option<String> {
         let most = self.limits.batch;
         let answer = match Message::read(message, most as usize) {
             Message::Batch(entries) => return self.batch(entries, caller).await,
-            Message::One(entry) => self.entry(entry, caller, paced).await?,
+            Message::One(entry) => self.answer_entry(entry, caller, paced).await?,
             Message::TooMany => {
                 let refusal =
                     Refusal::new(ErrorCode::LimitExceeded, format!("a batch has at most {most} calls"));
                 message::error(Id::Null, refusal.hint("split it, or raise rpc.max_batch in node.toml"))
             }
         };
-        caller.outbox.queued(answer.len());
+        caller.outbox.add_unread(answer.len());
         Some(answer)
     }
 
@@ -98,7 +103,11 @@ impl Calls {
             Some(socket) => socket.batch.acquire().await.ok(),
             None => None,
         };
-        let mut batch = Batch { admission: caller.room().await, left: entries.len(), text: String::new() };
+        let mut batch = Batch {
+            admission: caller.ensure_response_capacity().await,
+            left: entries.len(),
+            text: String::new(),
+        };
         let caller = Arc::new(Caller { is_in_batch: true, ..caller.clone() });
         let mut entries = entries.into_iter().peekable();
         let mut spent = Duration::ZERO;
@@ -112,15 +121,21 @@ impl Calls {
             }
             let mut calls = Vec::with_capacity(group.len());
             for entry in group {
-                let admission =
-                    if batch.admission.is_ok() { self.pace(&caller).await } else { batch.admission.clone() };
+                let admission = if batch.admission.is_ok() {
+                    self.wait_for_rate_limit(&caller).await
+                } else {
+                    batch.admission.clone()
+                };
                 // Never drop the response to a submission, because the client must learn whether it was
                 // accepted.
-                let id = if let Entry::Call(call) = &entry && !submits { Some(call.id.clone())
+                let id = if let Entry::Call(call) = &entry
+                    && !submits
+                {
+                    Some(call.id.clone())
                 } else {
                     None
                 };
-                calls.push((id, Started::Waiting(Box::pin(self.entry(entry, &caller, admission)))));
+                calls.push((id, Started::Waiting(Box::pin(self.answer_entry(entry, &caller, admission)))));
             }
             let begun = Instant::now();
             let before = batch.text.len();
@@ -128,10 +143,10 @@ impl Calls {
             for (id, call) in calls {
                 batch.add(id, call.answer().await, self.response_bytes);
             }
-            caller.outbox.queued(batch.text.len() - before);
+            caller.outbox.add_unread(batch.text.len() - before);
             spent += begun.elapsed();
             if spent >= self.limits.batch_time {
-                batch.admission = Err(cut_short("the batch took too long"));
+                batch.admission = Err(batch_limit_error("the batch took too long"));
             }
             // Calls that are served from memory never yield on their own.
             tokio::task::yield_now().await;
@@ -139,7 +154,12 @@ impl Calls {
         (!batch.text.is_empty()).then(|| batch.text + "]")
     }
 
-    async fn entry(&self, entry: Entry<'_>, caller: &Arc<Caller>, admission: Admission) -> Option<String> {
+    async fn answer_entry(
+        &self,
+        entry: Entry<'_>,
+        caller: &Arc<Caller>,
+        admission: Admission,
+    ) -> Option<String> {
         let request = match entry {
             Entry::Call(request) => request,
             Entry::Notification => return None,
@@ -158,8 +178,10 @@ impl Calls {
     async fn call(&self, request: Request<'_>, caller: &Arc<Caller>) -> Result<Option<String>, Refusal> {
         let Request { id, method, params } = request;
         let is_offered = self.only.as_ref().is_none_or(|names| names.contains(&method.as_str()));
-        if !is_offered { return Err(no_method(&method)); }
-let callback = self.methods.method(&method).ok_or_else(|| no_method(&method))?;
+        if !is_offered {
+            return Err(no_method(&method));
+        }
+        let callback = self.methods.method(&method).ok_or_else(|| no_method(&method))?;
         let _permit = self.admit(params.unwrap_or_default(), caller).await?;
         // A response's size is known only afterwards, so run the call if a small response would fit. If the
         // response is large and exceeds the caller's budget, drop it and repeat the call once there is
@@ -182,12 +204,12 @@ let callback = self.methods.method(&method).ok_or_else(|| no_method(&method))?;
         params: Option<&str>,
         caller: &Arc<Caller>,
     ) -> Result<Option<String>, Refusal> {
-        caller.room().await?;
+        caller.ensure_response_capacity().await?;
         let params = Params::new(params);
         let most = self.response_bytes;
         let mut extensions = Extensions::new();
         extensions.insert(Arc::clone(caller));
-        let socket = || caller.socket.as_ref().ok_or_else(no_socket);
+        let socket = || caller.socket.as_ref().ok_or_else(websocket_required_error);
         let response = match callback {
             MethodCallback::Sync(run) => run(id, params, most, extensions),
             MethodCallback::Async(run) => {
@@ -261,8 +283,11 @@ impl Batch {
         self.left -= 1;
         let Some(mut answer) = answer else { return };
         let fits = self.text.len() + answer.len() + self.left * REFUSAL_BYTES < most;
-        if let Some(id) = id && !fits && answer.len() > REFUSAL_BYTES {
-            let refusal = cut_short("response too large");
+        if let Some(id) = id
+            && !fits
+            && answer.len() > REFUSAL_BYTES
+        {
+            let refusal = batch_limit_error("response too large");
             answer = message::error(id, refusal.clone());
             self.admission = Err(refusal);
         }
@@ -276,14 +301,14 @@ impl Batch {
 /// too.
 fn is_small(response: &str, id: &Id<'static>) -> bool {
     let excess = response.len().saturating_sub(SMALL_RESPONSE_BYTES);
-    excess == 0 || excess <= message::error(id.clone(), cut_short("")).len()
+    excess == 0 || excess <= message::error(id.clone(), batch_limit_error("")).len()
 }
 
-fn cut_short(reason: &str) -> Refusal {
+fn batch_limit_error(reason: &str) -> Refusal {
     Refusal::new(ErrorCode::LimitExceeded, reason).hint("send this call in another batch")
 }
 
-fn no_socket() -> Refusal {
+fn websocket_required_error() -> Refusal {
     Refusal::new(ErrorCode::MethodNotFound, "notifications not supported over HTTP")
         .hint("subscribe over WebSocket, on the same port")
 }

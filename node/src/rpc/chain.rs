@@ -8,7 +8,7 @@ use synod_types::{Height, Transaction};
 
 use super::backend::Backend;
 use super::caller::Lane;
-use super::context::{Answer, Call, json, json_within, too_long};
+use super::context::{Answer, Call, json, json_within, response_too_large_error};
 use super::types::{ErrorCode, InclusionView, Refusal};
 
 pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
@@ -22,10 +22,11 @@ pub(super) async fn genesis<B: Backend>(call: Call<'_, B>) -> Answer {
     let read = move |backend: &B| {
         // Allow a larger file, because it may contain whitespace that the response omits.
         let may_fit = backend.genesis_bytes() <= 2 * most as u64;
-        let answer = if may_fit { json_within(&backend.genesis(), most) } else { Err(too_long(most)) };
+        let answer =
+            if may_fit { json_within(&backend.genesis(), most) } else { Err(response_too_large_error(most)) };
         answer.map_err(|refusal| refusal.hint("copy genesis.json from a node's data directory"))
     };
-    steps.on(Lane::Reads, move |backend| kept.get_or_init(|| read(backend)).clone()).await
+    steps.run_on(Lane::Reads, move |backend| kept.get_or_init(|| read(backend)).clone()).await
 }
 
 pub(super) async fn fees<B: Backend>(call: Call<'_, B>) -> Answer {

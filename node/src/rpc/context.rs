@@ -82,7 +82,7 @@ pub(super) fn json<T: Serialize>(view: &T) -> Box<RawValue> {
 /// Serialises an RPC result as JSON, and fails as soon as the output exceeds `most` bytes.
 pub(super) fn json_within<T: Serialize>(view: &T, most: usize) -> Answer {
     let mut text = Bounded { bytes: Vec::with_capacity(128), most };
-    serde_json::to_writer(&mut text, view).map_err(|_| too_long(most))?;
+    serde_json::to_writer(&mut text, view).map_err(|_| response_too_large_error(most))?;
     let text = String::from_utf8(text.bytes).expect("JSON is UTF-8");
     Ok(RawValue::from_string(text).expect("serde writes JSON"))
 }
@@ -91,7 +91,7 @@ pub(super) fn json_within<T: Serialize>(view: &T, most: usize) -> Answer {
 pub(super) const RAISE_RESPONSE_LIMIT: &str =
     "the node's operator can raise rpc.max_response_size in node.toml";
 
-pub(super) fn too_long(most: usize) -> Refusal {
+pub(super) fn response_too_large_error(most: usize) -> Refusal {
     Refusal::new(
         ErrorCode::LimitExceeded,
         format!("Response is too big: a response has at most {most} bytes; {RAISE_RESPONSE_LIMIT}"),
@@ -189,7 +189,7 @@ impl<'a, B: Backend> Call<'a, B> {
         T: Serialize,
         F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
     {
-        self.answer_on(Lane::Executions, as_json(execute))
+        self.respond_on_lane(Lane::Executions, as_json(execute))
     }
 
     /// Runs `look` on the thread pool for short queries, and serialises the result.
@@ -198,7 +198,7 @@ impl<'a, B: Backend> Call<'a, B> {
         T: Serialize,
         F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
     {
-        self.answer_on(Lane::LookUps, as_json(look))
+        self.respond_on_lane(Lane::LookUps, as_json(look))
     }
 
     /// Runs `read` on the thread pool for general reads, and serialises the result.
@@ -207,14 +207,14 @@ impl<'a, B: Backend> Call<'a, B> {
         T: Serialize,
         F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
     {
-        self.answer_on(Lane::Reads, as_json(read))
+        self.respond_on_lane(Lane::Reads, as_json(read))
     }
 
     /// Runs a read and serialises its result, both on the thread pool for `lane`.
-    async fn answer_on(self, lane: Lane, read: Reading<B>) -> Answer {
+    async fn respond_on_lane(self, lane: Lane, read: Reading<B>) -> Answer {
         let steps = self.steps()?;
         let most = steps.answer_bytes();
-        steps.on(lane, move |backend| read(backend, most)).await
+        steps.run_on(lane, move |backend| read(backend, most)).await
     }
 
     /// Fails if the call has surplus parameters, and otherwise returns a handle with which an RPC method can
@@ -272,16 +272,16 @@ impl<B: Backend> Steps<'_, B> {
     ///
     /// The caller's memory budget for responses is checked before waiting for a thread, and again afterwards.
     /// Other calls of the same caller may have filled the budget during the wait.
-    pub(super) async fn on<T, F>(&self, lane: Lane, read: F) -> Result<T, Refusal>
+    pub(super) async fn run_on<T, F>(&self, lane: Lane, read: F) -> Result<T, Refusal>
     where
         T: Send + 'static,
         F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
     {
         let Self { context, caller } = *self;
-        let turn = caller.turn(lane).await;
+        let turn = caller.acquire_call_permit(lane).await;
         loop {
-            caller.room().await?;
-            let seat = context.pool(lane).seat(&caller.pass.client, turn.is_some()).await?;
+            caller.ensure_response_capacity().await?;
+            let seat = context.pool(lane).acquire_thread(&caller.pass.client, turn.is_some()).await?;
             if caller.has_room() {
                 let backend = Arc::clone(&context.backend);
                 return seat.run(move || read(&backend)).await;

@@ -70,7 +70,8 @@ mod tests {
         assert_eq!(names.len(), count);
         for method in methods {
             let params = method["params"].as_array().unwrap();
-            let required: Vec<bool> = params.iter().map(|param| param["required"].as_bool().unwrap()).collect();
+            let required: Vec<bool> =
+                params.iter().map(|param| param["required"].as_bool().unwrap()).collect();
             assert!(required.is_sorted_by(|before, after| before >= after), "{method}");
             let mut names: Vec<&str> = params.iter().map(|param| param["name"].as_str().unwrap()).collect();
             names.sort_unstable();

@@ -78,7 +78,7 @@ impl FailedCalls {
     /// Records that `method` has failed with `refusal`, if a client polls. This may execute the call again.
     pub(super) fn record(&self, method: &str, backend: &impl Backend, trial: &Trial, refusal: &Refusal) {
         if self.is_recording() {
-            let call = explain(method, backend, trial, refusal);
+            let call = describe_failure(method, backend, trial, refusal);
             self.log().push(call);
         }
     }
@@ -123,7 +123,12 @@ impl Log {
 }
 
 /// Describes a failed request. If its execution has failed, executes it again for its messages and accounts.
-fn explain(method: &str, backend: &impl Backend, trial: &Trial, refusal: &Refusal) -> FailedCallView {
+fn describe_failure(
+    method: &str,
+    backend: &impl Backend,
+    trial: &Trial,
+    refusal: &Refusal,
+) -> FailedCallView {
     let rejected = FailedCallView {
         method: method.to_owned(),
         from: trial.call.from,

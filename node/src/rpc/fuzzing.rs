@@ -8,8 +8,8 @@ use jsonrpsee::types::{ErrorCode, Params};
 use super::arguments::{Arguments, Parameter};
 pub use super::ethereum::fuzzing::*;
 use super::hosts;
+use super::json_shape::Shape;
 use super::message::{self, Entry, Message};
-use super::shape::Shape;
 use super::types::{BlockReference, Refusal};
 use crate::serving::authorization;
 

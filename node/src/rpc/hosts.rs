@@ -95,7 +95,8 @@ pub(crate) fn origin(text: &str) -> Result<String, String> {
     if let Some(problem) = problem(host) {
         return Err(problem.to_owned());
     }
-    let (name, port) = if host.ends_with(']') { (host, "") } else { host.rsplit_once(':').unwrap_or((host, "")) };
+    let (name, port) =
+        if host.ends_with(']') { (host, "") } else { host.rsplit_once(':').unwrap_or((host, "")) };
     let name =
         match name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).map(str::parse::<Ipv6Addr>) {
             Some(Ok(address)) => format!("[{address}]"),

@@ -41,7 +41,7 @@ struct Members<'a> {
     #[serde(borrow)]
     jsonrpc: Option<&'a RawValue>,
     /// The request's id. An explicit `null` counts as an id, unlike a missing field.
-    #[serde(borrow, default, deserialize_with = "present")]
+    #[serde(borrow, default, deserialize_with = "deserialize_some")]
     id: Option<&'a RawValue>,
     #[serde(borrow)]
     method: Option<&'a RawValue>,
@@ -49,7 +49,7 @@ struct Members<'a> {
     params: Option<&'a RawValue>,
 }
 
-fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'de RawValue>, D::Error> {
+fn deserialize_some<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'de RawValue>, D::Error> {
     <&RawValue>::deserialize(deserializer).map(Some)
 }
 
@@ -106,7 +106,7 @@ impl<'a> Entry<'a> {
         };
         let text = |member: Option<&RawValue>| serde_json::from_str::<String>(member?.get()).ok();
         let is_version_2 = text(members.jsonrpc).as_deref() == Some("2.0");
-let method = if is_version_2 { text(members.method) } else { None };
+        let method = if is_version_2 { text(members.method) } else { None };
         match (method, id) {
             (Some(method), Some(id)) => {
                 Self::Call(Request { id, method, params: members.params.map(RawValue::get) })

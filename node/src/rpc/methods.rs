@@ -63,7 +63,7 @@ pub(super) fn register_call<B: Backend>(
     module.register_async_method(method.name, move |params, context, extensions| async move {
         answer(Call::new(method, &params, &context, &extensions)?)
             .await
-            .map_err(|refusal| ethereum::numbered(method, refusal))
+            .map_err(|refusal| ethereum::to_json_rpc_error(method, refusal))
     })?;
     Ok(())
 }

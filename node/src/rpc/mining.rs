@@ -25,7 +25,7 @@ pub(super) async fn template<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let asking = context.backend.template(reward_to, wait_for_change_of);
     let answer = tokio::select! {
         answer = tokio::time::timeout(LONG_POLL_TIMEOUT, asking) => answer,
-        () = context.stop.clone().shutdown() => return Err(stopping()),
+        () = context.stop.clone().shutdown() => return Err(stopping_error()),
     };
     answer.unwrap_or_else(|_| Err(Refusal::internal())).map(|view| json(&view))
 }
@@ -55,6 +55,6 @@ fn too_many_miners(limit: usize) -> Refusal {
         .hint("request work without wait_for_change_of, or use another node")
 }
 
-fn stopping() -> Refusal {
+fn stopping_error() -> Refusal {
     Refusal::new(ErrorCode::Unavailable, "the node is stopping").hint("ask another node, or this one later")
 }

@@ -26,7 +26,8 @@ mod failed_calls;
 pub mod fuzzing;
 #[doc(hidden)]
 pub mod hosts;
-mod large;
+mod json_shape;
+mod large_messages;
 pub mod limits;
 pub(crate) mod log_cache;
 mod message;
@@ -38,7 +39,6 @@ pub(crate) mod rate;
 mod readers;
 mod requests;
 pub mod server;
-mod shape;
 mod shares;
 mod start_order;
 pub(crate) mod stream;

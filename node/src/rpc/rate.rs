@@ -51,10 +51,14 @@ impl Rates {
     }
 
     /// Returns true if the address's bucket has a token, without taking it.
-    pub(crate) fn has(&self, address: IpAddr) -> bool {
+    pub(crate) fn has_token(&self, address: IpAddr) -> bool {
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
         let key = Client::from(address);
-        let key = if buckets.len() >= ADDRESSES && !buckets.contains_key(&key) { shared(&key) } else { key };
+        let key = if buckets.len() >= ADDRESSES && !buckets.contains_key(&key) {
+            overflow_bucket_key(&key)
+        } else {
+            key
+        };
         buckets.get_mut(&key).is_none_or(|bucket| bucket.has(Instant::now().into_std()))
     }
 
@@ -70,7 +74,7 @@ impl Rates {
         if !buckets.contains_key(&key) && buckets.len() >= ADDRESSES {
             buckets.retain(|_, bucket| !bucket.is_full(now));
             if buckets.len() >= ADDRESSES {
-                key = shared(client);
+                key = overflow_bucket_key(client);
             }
         }
         buckets
@@ -82,7 +86,7 @@ impl Rates {
 
 /// Returns the key of the token bucket that a new client shares with others when the table of per-client
 /// buckets is full. There is one such bucket for local clients, and one for remote clients.
-fn shared(client: &Client) -> Client {
+fn overflow_bucket_key(client: &Client) -> Client {
     Client::Address(IpAddr::V6(if client.is_local() { Ipv6Addr::LOCALHOST } else { Ipv6Addr::UNSPECIFIED }))
 }
 
@@ -95,7 +99,7 @@ mod tests {
         Rates::new(Rate { per_second: 2, burst: 3 }, Rate { per_second: 1000, burst: 1000 })
     }
 
-    fn stranger(number: u32) -> IpAddr {
+    fn remote_address(number: u32) -> IpAddr {
         IpAddr::from((0x0a00_0000 + number).to_be_bytes())
     }
 
@@ -103,18 +107,19 @@ mod tests {
     fn rpc_1_an_address_gets_its_burst_and_then_its_rate() {
         let rates = rates();
         let start = Instant::now();
-        let taken = |millis: u64| rates.take_at(stranger(1), start + Duration::from_millis(millis));
+        let taken = |millis: u64| rates.take_at(remote_address(1), start + Duration::from_millis(millis));
         assert_eq!([taken(0), taken(0), taken(0), taken(0)], [true, true, true, false]);
         assert_eq!([taken(499), taken(500), taken(501)], [false, true, false]);
-        assert!(rates.take_at(stranger(2), start), "another address has a bucket of its own");
+        assert!(rates.take_at(remote_address(2), start), "another address has a bucket of its own");
     }
 
     #[test]
     fn rpc_1_calls_beyond_the_burst_wait_in_line() {
         let rates = rates();
         let now = Instant::now();
-        let wait =
-            || rates.reserve(&stranger(1).into(), now, Duration::from_secs(1)).map(|wait| wait.as_millis());
+        let wait = || {
+            rates.reserve(&remote_address(1).into(), now, Duration::from_secs(1)).map(|wait| wait.as_millis())
+        };
         let waits: Vec<_> = std::iter::repeat_with(wait).take(7).collect();
         assert_eq!(waits, [Some(0), Some(0), Some(0), Some(500), Some(1_000), None, None]);
     }
@@ -123,9 +128,9 @@ mod tests {
     fn checking_for_a_token_does_not_consume_it() {
         let never_refilled = Rate { per_second: 0, burst: 3 };
         let rates = Rates::new(never_refilled, never_refilled);
-        assert!((0..10).all(|_| rates.has(stranger(1))));
-        assert!((0..3).all(|_| rates.take(stranger(1))));
-        assert!(!rates.has(stranger(1)) && rates.has(stranger(2)));
+        assert!((0..10).all(|_| rates.has_token(remote_address(1))));
+        assert!((0..3).all(|_| rates.take(remote_address(1))));
+        assert!(!rates.has_token(remote_address(1)) && rates.has_token(remote_address(2)));
     }
 
     #[test]
@@ -151,14 +156,14 @@ mod tests {
         let rates = rates();
         let now = Instant::now();
         for number in 0..ADDRESSES as u32 {
-            assert!(rates.take_at(stranger(number), now));
+            assert!(rates.take_at(remote_address(number), now));
         }
-        let beyond = (0..100).filter(|number| rates.take_at(stranger(1 << 20 | number), now)).count();
+        let beyond = (0..100).filter(|number| rates.take_at(remote_address(1 << 20 | number), now)).count();
         assert_eq!(beyond, 3);
         assert!(rates.buckets.lock().unwrap().len() <= ADDRESSES + 1);
         assert!(rates.take_at("127.0.0.1".parse().unwrap(), now), "strangers use up nothing of this machine");
         let later = now + Duration::from_secs(60);
-        assert!(rates.take_at(stranger(1 << 21), later));
+        assert!(rates.take_at(remote_address(1 << 21), later));
         assert_eq!(rates.buckets.lock().unwrap().len(), 1);
     }
 }

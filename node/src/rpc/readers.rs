@@ -38,7 +38,7 @@ impl Readers {
     /// Waits for a free reader thread, or fails with `busy` if too many calls are already waiting. `has_turn`
     /// marks a call that already counts against its WebSocket's own concurrency limit. Such a call is exempt
     /// from the limit on waiting calls.
-    pub(super) async fn seat(&self, client: &Client, has_turn: bool) -> Result<Seat<'_>, Refusal> {
+    pub(super) async fn acquire_thread(&self, client: &Client, has_turn: bool) -> Result<Seat<'_>, Refusal> {
         let place = (!has_turn).then(|| self.queue.try_acquire()).transpose().map_err(|_| busy())?;
         Ok(Seat { runtime: &self.runtime, seat: self.seats.acquire(client).await?, _place: place })
     }
@@ -91,7 +91,7 @@ mod tests {
             &self,
             read: impl FnOnce() -> Result<u8, Refusal> + Send + 'static,
         ) -> Result<u8, Refusal> {
-            self.seat(&Client::Named("one".into()), false).await?.run(read).await
+            self.acquire_thread(&Client::Named("one".into()), false).await?.run(read).await
         }
     }
 

@@ -18,10 +18,10 @@ use jsonrpsee::server::http::{content_type_is_json, response};
 use jsonrpsee::server::{HttpBody, HttpRequest, HttpResponse};
 use tokio::sync::Semaphore;
 
-use super::large;
+use super::json_shape::Shape;
+use super::large_messages;
 use super::limits::RpcConfig;
 use super::rate::Rates;
-use super::shape::Shape;
 use super::tokens::{self, Pass};
 use super::types::{ErrorCode, Refusal};
 use crate::serving::budget::{Budget, Claim};
@@ -81,7 +81,7 @@ impl RequestChecks {
             }
         };
         if !self.rates.wait(&pass.client).await {
-            return Checked::Answer(refuse(StatusCode::TOO_MANY_REQUESTS, &too_fast()));
+            return Checked::Answer(error_response(StatusCode::TOO_MANY_REQUESTS, &rate_limit_error()));
         }
         if is_upgrade(request.headers()) {
             return Checked::Upgrade(pass, Box::new(request.map(HttpBody::new)));
@@ -89,7 +89,7 @@ impl RequestChecks {
         if request.method() != Method::POST {
             let refusal = Refusal::new(ErrorCode::Malformed, "JSON-RPC calls use POST")
                 .hint("to open the explorer page in a browser, use web.listen, port 9100 by default");
-            return Checked::Answer(refuse(StatusCode::METHOD_NOT_ALLOWED, &refusal));
+            return Checked::Answer(error_response(StatusCode::METHOD_NOT_ALLOWED, &refusal));
         }
         let is_json = content_type_is_json(&request);
         let (parts, mut body) = request.into_parts();
@@ -104,7 +104,7 @@ impl RequestChecks {
             }
             Err(_) => {
                 let refusal = Refusal::new(ErrorCode::LimitExceeded, "the request's body came too slowly");
-                Checked::Answer(refuse(StatusCode::REQUEST_TIMEOUT, &refusal))
+                Checked::Answer(error_response(StatusCode::REQUEST_TIMEOUT, &refusal))
             }
         }
     }
@@ -123,7 +123,7 @@ impl RequestChecks {
         }
         let refusal = Refusal::new(ErrorCode::Busy, "too many open connections from this caller")
             .hint("close some, or send the calls as a batch");
-        Err(Box::new(refuse(StatusCode::TOO_MANY_REQUESTS, &refusal)))
+        Err(Box::new(error_response(StatusCode::TOO_MANY_REQUESTS, &refusal)))
     }
 
     /// Discards the rest of a rejected body in the background, within limits. Closing a socket with unread
@@ -137,7 +137,8 @@ impl RequestChecks {
         let mut left = self.config.limits.drain_bytes;
         let limit = self.config.limits.drain_timeout;
         // A client that sent `Expect` waits for the response before it sends a body.
-        if headers.contains_key(header::EXPECT) || declared_length(headers).is_some_and(|length| length > left as u64)
+        if headers.contains_key(header::EXPECT)
+            || declared_length(headers).is_some_and(|length| length > left as u64)
         {
             return;
         }
@@ -177,14 +178,14 @@ impl RequestChecks {
                 "call it by its address or by localhost, or add the name to rpc.hosts in node.toml, or with \
                          --rpc-host",
             );
-            return Err(Box::new(refuse(StatusCode::FORBIDDEN, &refusal)));
+            return Err(Box::new(error_response(StatusCode::FORBIDDEN, &refusal)));
         }
         if let Some(origin) = headers.get(header::ORIGIN) {
             if !self.config.is_allowed_origin(origin.as_bytes(), host) {
                 let refusal =
                     Refusal::new(ErrorCode::Unavailable, "pages of this origin may not call the node")
                         .hint("name the origin in rpc.cors in node.toml, or pass --rpc-cors");
-                return Err(Box::new(refuse(StatusCode::FORBIDDEN, &refusal)));
+                return Err(Box::new(error_response(StatusCode::FORBIDDEN, &refusal)));
             }
             if request.method() == Method::OPTIONS {
                 return Err(Box::new(preflight()));
@@ -210,22 +211,24 @@ impl RequestChecks {
         let mut slot = self.bodies.claim(client);
         let mut received = Vec::new();
         while let Some(frame) = body.frame().await {
-            let Ok(frame) = frame else { return Err(malformed("the request's body broke off")) };
+            let Ok(frame) = frame else { return Err(bad_request_response("the request's body broke off")) };
             let Ok(data) = frame.into_data() else { continue };
             if received.len() + data.len() > limit {
                 return Err(too_large(limit));
             }
             let more = (received.len() + data.len()).saturating_sub(UNCOUNTED) - slot.amount();
             if !slot.try_grow(more) {
-                return Err(busy());
+                return Err(busy_response());
             }
             received.extend_from_slice(&data);
         }
         let received = Bytes::from(received);
         let json = received.clone();
-        let depth = large::run(json.len(), async move { Shape::of(&json).depth }).await.ok_or_else(busy)?;
+        let depth = large_messages::run(json.len(), async move { Shape::of(&json).depth })
+            .await
+            .ok_or_else(busy_response)?;
         if depth > limits.json_depth {
-            return Err(malformed("the request's JSON is nested too deeply"));
+            return Err(bad_request_response("the request's JSON is nested too deeply"));
         }
         Ok((received, slot))
     }
@@ -237,7 +240,7 @@ fn declared_length(headers: &HeaderMap) -> Option<u64> {
 
 /// Returns the error for a caller that has exceeded its rate limit so far that its call would have to wait
 /// too long.
-pub(super) fn too_fast() -> Refusal {
+pub(super) fn rate_limit_error() -> Refusal {
     Refusal::new(ErrorCode::LimitExceeded, "too many requests from this caller")
         .hint("slow down")
         .details(serde_json::json!({ "rate_limited": true }))
@@ -251,26 +254,26 @@ fn is_upgrade(headers: &HeaderMap) -> bool {
 fn too_large(limit: usize) -> Box<HttpResponse> {
     let refusal =
         Refusal::new(ErrorCode::LimitExceeded, format!("a request's body is at most {limit} bytes"));
-    Box::new(refuse(StatusCode::PAYLOAD_TOO_LARGE, &refusal))
+    Box::new(error_response(StatusCode::PAYLOAD_TOO_LARGE, &refusal))
 }
 
 /// Builds the HTTP 401 response, which is identical for a missing, a wrong and a revoked token.
 fn unauthorized() -> Box<HttpResponse> {
     let refusal = Refusal::new(ErrorCode::Unauthorized, "this node demands a valid token")
         .hint("send it as `Authorization: Bearer TOKEN`, or as the password of Basic authentication");
-    let mut response = refuse(StatusCode::UNAUTHORIZED, &refusal);
-    tokens::challenge(response.headers_mut());
+    let mut response = error_response(StatusCode::UNAUTHORIZED, &refusal);
+    tokens::add_challenge_headers(response.headers_mut());
     Box::new(response)
 }
 
-fn busy() -> Box<HttpResponse> {
+fn busy_response() -> Box<HttpResponse> {
     let refusal =
         Refusal::new(ErrorCode::Busy, "the node is receiving too many requests").hint("try again shortly");
-    Box::new(refuse(StatusCode::SERVICE_UNAVAILABLE, &refusal))
+    Box::new(error_response(StatusCode::SERVICE_UNAVAILABLE, &refusal))
 }
 
-fn malformed(sentence: &str) -> Box<HttpResponse> {
-    Box::new(refuse(StatusCode::BAD_REQUEST, &Refusal::new(ErrorCode::Malformed, sentence)))
+fn bad_request_response(sentence: &str) -> Box<HttpResponse> {
+    Box::new(error_response(StatusCode::BAD_REQUEST, &Refusal::new(ErrorCode::Malformed, sentence)))
 }
 
 fn preflight() -> HttpResponse {
@@ -287,7 +290,7 @@ fn preflight() -> HttpResponse {
 }
 
 /// Builds an HTTP response with a JSON-RPC error. Its id is null, because the request was not parsed.
-pub(super) fn refuse(status: StatusCode, refusal: &Refusal) -> HttpResponse {
+pub(super) fn error_response(status: StatusCode, refusal: &Refusal) -> HttpResponse {
     let error = serde_json::json!({
         "jsonrpc": "2.0", "id": null,
         "error": { "code": refusal.code.number(), "message": refusal.message, "data": refusal.to_data() },

@@ -34,7 +34,7 @@ use super::caller::Caller;
 use super::calls::Calls;
 use super::limits::{COMPLEX_CALLS, RpcConfig, RpcLimits};
 use super::ordered::Orders;
-use super::requests::{Checked, RequestChecks, refuse};
+use super::requests::{Checked, RequestChecks, error_response};
 use super::shares::Shares;
 use super::start_order::Ticket;
 use super::stream::{GuardedStream, Outbox};
@@ -98,7 +98,7 @@ impl RpcServer {
         config: RpcConfig,
         register: impl FnOnce(&RpcLimits, StopHandle) -> Result<RpcModule<C>, RegisterMethodError>,
     ) -> Result<Self, ServerError> {
-        super::large::reserve_threads(config.limits.parsers);
+        super::large_messages::reserve_threads(config.limits.parsers);
         let address = config.listen;
         let listener =
             Listener::open("rpc", address).map_err(|error| ServerError::Listen { address, error })?;
@@ -125,7 +125,7 @@ impl RpcServer {
 
     /// Returns the number of open connections, for the metrics.
     pub fn connections(&self) -> usize {
-        self.slots.taken()
+        self.slots.open_count()
     }
 
     /// Returns the number of connections that have no request in progress.
@@ -254,7 +254,7 @@ async fn serve(socket: TcpStream, address: IpAddr, slot: Slot, shared: Arc<Share
         return;
     }
     let outbox = Arc::new(Outbox::new(&shared.output, &address.into(), limits.output_of_one));
-    slot.count_unsent(outbox.own());
+    slot.count_unsent(outbox.unread_counter());
     let stream = GuardedStream::new(socket, Arc::clone(&outbox), limits.stall_timeout);
     let connection =
         Arc::new(Connection { shared: Arc::clone(&shared), slot: Arc::new(slot), outbox, address });
@@ -335,5 +335,5 @@ fn too_many_websockets(limit: usize) -> HttpResponse {
     let refusal = Refusal::new(ErrorCode::Busy, message)
         .hint("close a WebSocket, or call over HTTP")
         .details(serde_json::json!({ "limit": limit }));
-    refuse(StatusCode::TOO_MANY_REQUESTS, &refusal)
+    error_response(StatusCode::TOO_MANY_REQUESTS, &refusal)
 }

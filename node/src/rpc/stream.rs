@@ -67,19 +67,19 @@ impl Outbox {
     }
 
     /// Returns the counter of this connection's unread response bytes.
-    pub(crate) fn own(&self) -> Arc<AtomicUsize> {
+    pub(crate) fn unread_counter(&self) -> Arc<AtomicUsize> {
         Arc::clone(&self.own)
     }
 
     /// Adds a queued response to the count of unread bytes.
-    pub(super) fn queued(&self, bytes: usize) {
+    pub(super) fn add_unread(&self, bytes: usize) {
         self.update(|unread| unread + bytes);
     }
 
     /// Subtracts the bytes that were written to the socket from the count of unread response bytes. The count
     /// stops at zero, because the written bytes include HTTP headers and WebSocket framing that were never
     /// added.
-    pub(super) fn written(&self, bytes: usize) {
+    pub(super) fn subtract_written(&self, bytes: usize) {
         self.update(|unread| unread.saturating_sub(bytes));
     }
 
@@ -114,7 +114,7 @@ impl<S> GuardedStream<S> {
         Self { inner, outbox, stall_timeout, stalled: None, timed_out: false, reader: None }
     }
 
-    fn moved_on(&mut self) {
+    fn note_write_progress(&mut self) {
         self.stalled = None;
         if let Some(reader) = self.reader.take() {
             reader.wake();
@@ -122,7 +122,7 @@ impl<S> GuardedStream<S> {
     }
 
     /// Starts or polls the timeout for a blocked write.
-    fn stall<T>(&mut self, context: &mut Context<'_>) -> Poll<io::Result<T>> {
+    fn poll_stall_timeout<T>(&mut self, context: &mut Context<'_>) -> Poll<io::Result<T>> {
         let deadline = self.stall_timeout;
         let sleep =
             self.stalled.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(Instant::now() + deadline)));
@@ -167,12 +167,12 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for GuardedStream<S> {
         }
         match Pin::new(&mut self.inner).poll_write(context, bytes) {
             Poll::Ready(Ok(taken)) => {
-                self.outbox.written(taken);
-                self.moved_on();
+                self.outbox.subtract_written(taken);
+                self.note_write_progress();
                 Poll::Ready(Ok(taken))
             }
             Poll::Ready(Err(error)) => Poll::Ready(Err(error)),
-            Poll::Pending => self.stall(context),
+            Poll::Pending => self.poll_stall_timeout(context),
         }
     }
 
@@ -200,17 +200,17 @@ mod tests {
         let all = Budget::new(320);
         let [one, other, foreign] = [(); 3].map(|()| outbox(&all));
         foreign.assign(&Client::Named("second".into()));
-        one.queued(99);
+        one.add_unread(99);
         assert!(one.has_room());
-        one.queued(1);
+        one.add_unread(1);
         assert!(!one.has_room() && other.has_room() && one.has_room_for_batch());
-        other.queued(20);
+        other.add_unread(20);
         assert!(!one.has_room_for_batch() && other.has_room(), "batches leave capacity for single calls");
-        other.queued(40);
+        other.add_unread(40);
         assert!(!other.has_room() && foreign.has_room(), "a caller gets half");
-        one.written(500);
+        one.subtract_written(500);
         assert!(other.has_room());
-        one.queued(100);
+        one.add_unread(100);
         drop(one);
         assert!(other.has_room());
     }

@@ -129,7 +129,7 @@ impl fmt::Debug for SubmissionQueue {
 async fn drain(threads: Arc<Readers>, client: Client, queue: Arc<SubmissionQueue>) {
     while let Some(chunk) = queue.next_chunk() {
         // The memory budget bounds the waiting queues, so the pool's limit on waiting calls need not apply.
-        match threads.seat(&client, true).await {
+        match threads.acquire_thread(&client, true).await {
             Ok(seat) => {
                 let submitted = seat.run(move || {
                     submit_chunk(chunk);

@@ -76,7 +76,7 @@ impl<B: Backend> Subscriber<B> {
             let ends = *tips.borrow_and_update();
             if cursor != if boundary == Boundary::Settled { ends.settled } else { ends.head } {
                 let steps = Arc::clone(&steps);
-                match self.pass_on(move |backend| steps(backend, cursor)).await {
+                match self.query_and_notify(move |backend| steps(backend, cursor)).await {
                     Ok(None) => {}
                     Ok(Some(next)) => {
                         cursor = next;
@@ -99,16 +99,17 @@ impl<B: Backend> Subscriber<B> {
 
     /// Runs the query `read` on a reader thread. The query yields notifications, which are sent to the
     /// subscriber, and a value such as the subscriber's new cursor, which is returned.
-    pub(super) async fn pass_on<V: Send + 'static, T: Serialize + Send + Sync + 'static>(
+    pub(super) async fn query_and_notify<V: Send + 'static, T: Serialize + Send + Sync + 'static>(
         &self,
         read: impl FnOnce(&B) -> Result<Option<(V, Vec<T>)>, Refusal> + Send + 'static,
     ) -> Result<Option<V>, Refusal> {
-        let _turn = self.caller.turn(Lane::Subscriptions).await;
+        let _turn = self.caller.acquire_call_permit(Lane::Subscriptions).await;
         if self.sink.is_closed() {
             return Ok(None);
         }
         let backend = Arc::clone(&self.context.backend);
-        let seat = self.context.pool(Lane::Subscriptions).seat(&self.caller.pass.client, true).await?;
+        let seat =
+            self.context.pool(Lane::Subscriptions).acquire_thread(&self.caller.pass.client, true).await?;
         let Some((value, messages)) = seat.run(move || read(&backend)).await? else { return Ok(None) };
         for message in &messages {
             self.send(message).await;
@@ -141,9 +142,9 @@ impl<B: Backend> Subscriber<B> {
         while !self.sink.is_closed() && !fits() {
             tokio::time::sleep(PAUSE).await;
         }
-        outbox.queued(bytes);
+        outbox.add_unread(bytes);
         if self.sink.send(message).await.is_err() {
-            outbox.written(bytes);
+            outbox.subtract_written(bytes);
         }
     }
 }

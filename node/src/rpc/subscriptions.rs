@@ -80,11 +80,11 @@ impl Subscription {
             options.cursor.unwrap_or(if boundary == Boundary::Settled { tips.settled } else { tips.head });
         let query = ChangesQuery { boundary, after, limit: 1, transactions: false, logs: None };
         let caller = caller.ok_or_else(Refusal::internal)?;
-        let _turn = caller.turn(Lane::Reads).await;
+        let _turn = caller.acquire_call_permit(Lane::Reads).await;
         let backend = Arc::clone(&context.backend);
         context
             .pool(Lane::Reads)
-            .seat(&caller.pass.client, true)
+            .acquire_thread(&caller.pass.client, true)
             .await?
             .run(move || backend.changes(query))
             .await?;
@@ -114,12 +114,12 @@ impl Subscription {
             logs: self.filter.clone(),
         })?;
         let next = events.last().map(|last| last.cursor);
-        Ok(next.map(|next| (next, events.into_iter().filter_map(|event| self.shape(event)).collect())))
+        Ok(next.map(|next| (next, events.into_iter().filter_map(|event| self.filter_event(event)).collect())))
     }
 
     /// Adapts an event to the subscription's topic and filter. Returns `None` if nothing in the event
     /// matches.
-    fn shape(&self, mut event: Event) -> Option<Event> {
+    fn filter_event(&self, mut event: Event) -> Option<Event> {
         match self.topic {
             Topic::Blocks => event.transactions = None,
             Topic::Settled => {
@@ -136,7 +136,8 @@ impl Subscription {
             Topic::Transactions => {
                 let asked = |address: &Address| self.accounts.contains(address);
                 let transactions = event.transactions.as_mut()?;
-                transactions.retain(|outcome| asked(&outcome.sender) || outcome.to.as_ref().is_some_and(asked));
+                transactions
+                    .retain(|outcome| asked(&outcome.sender) || outcome.to.as_ref().is_some_and(asked));
                 if transactions.is_empty() {
                     return None;
                 }

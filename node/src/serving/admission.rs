@@ -172,7 +172,7 @@ mod tests {
     async fn a_client_at_its_limit_waits_and_others_pass_it() {
         let mut admission = admission(4, 1);
         let busy = admission.slots.take(host(1)).unwrap();
-        busy.keep();
+        busy.mark_busy();
         let _clients = [arrive(&mut admission, 1, b"POST").await, arrive(&mut admission, 2, b"POST").await];
         assert_eq!(admission.accept().await.1, host(2));
         assert!(admission.admit_one().is_none() && busy.is_awaited());

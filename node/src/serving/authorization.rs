@@ -15,7 +15,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 
 /// Extracts the user name and the password from a `Basic` authorization header.
 pub(crate) fn basic(value: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
-    let mut user = BASE64.decode(after(b"basic ", value)?).ok()?;
+    let mut user = BASE64.decode(strip_scheme(b"basic ", value)?).ok()?;
     let colon = user.iter().position(|byte| *byte == b':')?;
     let password = user.split_off(colon + 1);
     user.truncate(colon);
@@ -26,16 +26,16 @@ pub(crate) fn basic(value: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
 /// the user name if the password is empty, as clients send for `https://TOKEN@HOST`.
 pub(crate) fn token(value: &[u8]) -> Option<Vec<u8>> {
     let of_basic = || basic(value).map(|(user, password)| if password.is_empty() { user } else { password });
-    after(b"bearer ", value).map(<[u8]>::to_vec).or_else(of_basic).filter(|token| !token.is_empty())
+    strip_scheme(b"bearer ", value).map(<[u8]>::to_vec).or_else(of_basic).filter(|token| !token.is_empty())
 }
 
 /// Compares the hashes of two secrets in constant time.
-pub(crate) fn same(one: &B256, other: &B256) -> bool {
+pub(crate) fn constant_time_eq(one: &B256, other: &B256) -> bool {
     let difference = one.iter().zip(other.iter()).fold(0, |all, (a, b)| all | (a ^ b));
     std::hint::black_box(difference) == 0
 }
 
-fn after<'a>(scheme: &[u8], value: &'a [u8]) -> Option<&'a [u8]> {
+fn strip_scheme<'a>(scheme: &[u8], value: &'a [u8]) -> Option<&'a [u8]> {
     let (given, rest) = value.split_at_checked(scheme.len())?;
     (value.len() <= LONGEST && given.eq_ignore_ascii_case(scheme)).then(|| rest.trim_ascii())
 }

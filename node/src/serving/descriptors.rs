@@ -53,10 +53,10 @@ pub(crate) struct Shares {
 impl Shares {
     /// Computes the connection limits from this process's limit on open files, and logs a warning if they had
     /// to be reduced.
-    pub(crate) fn now(rpc: usize, rpc_queue: usize, getwork: bool) -> Self {
+    pub(crate) fn for_this_process(rpc: usize, rpc_queue: usize, getwork: bool) -> Self {
         let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-        let full = Self::full(rpc, rpc_queue, getwork);
-        let shares = full.under(limit);
+        let full = Self::unconstrained(rpc, rpc_queue, getwork);
+        let shares = full.reduced_to_fit(limit);
         if shares.rpc < full.rpc {
             tracing::warn!(
                 limit,
@@ -71,13 +71,13 @@ impl Shares {
     }
 
     /// Returns the connection limits that apply when there are enough file descriptors.
-    fn full(rpc: usize, rpc_queue: usize, getwork: bool) -> Self {
+    fn unconstrained(rpc: usize, rpc_queue: usize, getwork: bool) -> Self {
         let pending = NetworkLimits::default().pending;
         Self { rpc, rpc_queue, web: 64, web_queue: 256, getwork: if getwork { 256 } else { 0 }, pending }
     }
 
     /// Reduces these limits to fit `limit` open files. The queues shrink first.
-    fn under(self, limit: u64) -> Self {
+    fn reduced_to_fit(self, limit: u64) -> Self {
         let short = Self {
             rpc_queue: self.rpc_queue.min(default_queue(self.rpc)),
             web_queue: default_queue(self.web),
@@ -123,15 +123,15 @@ mod tests {
     fn connection_limits_fit_the_open_file_limit_and_reserve_files_for_the_ledger() {
         let peers = NetworkLimits::default();
         for getwork in [false, true] {
-            let largest = Shares::full(2_048, 4_096, getwork);
-            assert_eq!(largest.under(ENOUGH), largest);
-            let full = Shares::full(256, 1_024, getwork);
+            let largest = Shares::unconstrained(2_048, 4_096, getwork);
+            assert_eq!(largest.reduced_to_fit(ENOUGH), largest);
+            let full = Shares::unconstrained(256, 1_024, getwork);
             assert_eq!(
-                Shares { rpc_queue: full.rpc_queue, web_queue: full.web_queue, ..full.under(1024) },
+                Shares { rpc_queue: full.rpc_queue, web_queue: full.web_queue, ..full.reduced_to_fit(1024) },
                 full
             );
             for limit in [256, 300, 400, 512, 700, 1024] {
-                let shares = full.under(limit);
+                let shares = full.reduced_to_fit(limit);
                 let listeners = [shares.rpc, shares.web, shares.getwork].into_iter().filter(|most| *most > 0);
                 let connections: usize = listeners.map(|most| most + LEAVING).sum();
                 let others = peers.inbound + peers.outbound + 2 * shares.pending;
@@ -141,7 +141,7 @@ mod tests {
                 assert!(shares.rpc >= 16, "{limit}: {shares:?}");
             }
             // Even with a lower limit, the listeners still answer.
-            assert_eq!(full.under(64).rpc, FEWEST);
+            assert_eq!(full.reduced_to_fit(64).rpc, FEWEST);
         }
     }
 }

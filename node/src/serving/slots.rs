@@ -155,7 +155,7 @@ impl Slots {
         let client = Client::from(address);
         let mut connections = self.connections();
         let limited_client = if self.proxies.contains(address) { None } else { Some(&client) };
-self.make_room(&mut connections, limited_client)?;
+        self.make_room(&mut connections, limited_client)?;
         let number = connections.next;
         let leave = Arc::new(Notify::new());
         connections.next += 1;
@@ -214,7 +214,7 @@ self.make_room(&mut connections, limited_client)?;
         if let Some(client) = client {
             self.make_room_for_one(connections, client).ok_or(Full::Client)?;
         }
-        if connections.staying().count() >= self.limits.total {
+        if connections.holding_slots().count() >= self.limits.total {
             connections.evict(self.limits.idle_grace, |_| true).ok_or(Full::Listener)?;
         }
         self.log_overload(connections);
@@ -224,7 +224,7 @@ self.make_room(&mut connections, limited_client)?;
     /// Evicts one of the client's idle connections if the client is at its limit. Returns `None` if none of
     /// them is idle.
     fn make_room_for_one(&self, connections: &mut Connections, client: &Client) -> Option<()> {
-        let of_one = connections.staying().filter(|connection| connection.client == *client).count();
+        let of_one = connections.holding_slots().filter(|connection| connection.client == *client).count();
         if of_one >= self.limits.per_client && !client.is_local() {
             connections.evict(self.limits.idle_grace, |connection| connection.client == *client)?;
         }
@@ -238,7 +238,7 @@ self.make_room(&mut connections, limited_client)?;
             return;
         }
         connections.unlogged = Unlogged { logged_at: Some(Instant::now()), ..Unlogged::default() };
-        let (address, most) = connections.most_of_one();
+        let (address, most) = connections.busiest_client();
         tracing::warn!(
             listener = self.listener, connections = connections.open.len(), %address, of_this_address = most, closed, refused,
             "too many connections: idle ones are closed, and new ones are refused if they find no place in the \
@@ -247,7 +247,7 @@ self.make_room(&mut connections, limited_client)?;
     }
 
     /// Returns the number of open connections.
-    pub(crate) fn taken(&self) -> usize {
+    pub(crate) fn open_count(&self) -> usize {
         self.connections().open.len()
     }
 
@@ -273,7 +273,7 @@ impl Connection {
 }
 
 impl Connections {
-    fn staying(&self) -> impl Iterator<Item = &Connection> {
+    fn holding_slots(&self) -> impl Iterator<Item = &Connection> {
         self.open.values().filter(|connection| connection.has_slot())
     }
 
@@ -284,11 +284,11 @@ impl Connections {
 
     fn by_client(&self) -> HashMap<Client, usize> {
         let mut held = HashMap::new();
-        self.staying().for_each(|connection| *held.entry(connection.client.clone()).or_insert(0) += 1);
+        self.holding_slots().for_each(|connection| *held.entry(connection.client.clone()).or_insert(0) += 1);
         held
     }
 
-    fn most_of_one(&self) -> (Client, usize) {
+    fn busiest_client(&self) -> (Client, usize) {
         let held = self.by_client().into_iter().max_by_key(|(client, held)| (*held, client.clone()));
         held.unwrap_or((IpAddr::from([0; 4]).into(), 0))
     }
@@ -324,7 +324,7 @@ impl Slot {
     }
 
     /// Marks the connection as authenticated, so that it is evicted last.
-    pub(crate) fn trust(&self) {
+    pub(crate) fn mark_authenticated(&self) {
         self.change(|connection| connection.trusted = true);
     }
 
@@ -387,7 +387,7 @@ impl Slot {
     pub(super) fn is_awaited(&self) -> bool {
         let connections = self.slots.connections();
         let Some(own) = connections.open.get(&self.number) else { return false };
-        let is_full = connections.staying().count() >= self.slots.limits.total;
+        let is_full = connections.holding_slots().count() >= self.slots.limits.total;
         let mut waiting = connections.queued.iter().chain(connections.parked().map(|(_, client)| client));
         waiting.any(|client| is_full || *client == own.client)
     }
@@ -405,16 +405,16 @@ impl Slot {
 
     /// Marks the connection as busy until the returned guard is dropped.
     pub(crate) fn request(&self) -> UnderWay<'_> {
-        self.keep();
+        self.mark_busy();
         UnderWay(self)
     }
 
     /// Marks the connection as busy until [`Self::release`], as for the lifetime of a WebSocket.
-    pub(crate) fn keep(&self) {
+    pub(crate) fn mark_busy(&self) {
         self.change(|connection| connection.requests += 1);
     }
 
-    /// Records that a request has finished or a WebSocket has closed, which undoes one call of `keep`. With
+    /// Records that a request has finished or a WebSocket has closed, which undoes one call of `mark_busy`. With
     /// nothing else in progress, the connection becomes idle and may be evicted.
     pub(crate) fn release(&self) {
         self.change(|connection| {

@@ -29,7 +29,7 @@ fn constant(value: u64) -> ConstGauge {
 
 /// Removes the sum and the count of histograms that have negative buckets, such as gossipsub's peer scores.
 /// OpenMetrics forbids these samples, and strict parsers would reject the whole response.
-pub(super) fn without_senseless_sums(page: &str) -> String {
+pub(super) fn strip_sums_of_negative_histograms(page: &str) -> String {
     let negative = page.lines().filter(|line| line.contains("le=\"-"));
     let names: HashSet<&str> = negative.filter_map(|line| Some(line.split_once("_bucket{")?.0)).collect();
     let is_senseless = |line: &&str| {
@@ -60,7 +60,7 @@ mod tests {
         let mut page = String::new();
         encode(&mut page, &registry).unwrap();
         assert!(page.contains("score_sum") && page.contains("score_count"));
-        let strict = without_senseless_sums(&page);
+        let strict = strip_sums_of_negative_histograms(&page);
         assert!(!strict.contains("score_sum") && !strict.contains("score_count"), "{strict}");
         assert_eq!(strict.matches("score_bucket").count(), 4);
         assert!(

@@ -189,7 +189,7 @@ impl Page {
             (address, get(move || std::future::ready(answer)))
         });
         let views = EXPLORED.map(|(address, view)| {
-            (address, get(move |Path(what): Path<String>| std::future::ready(explore(view, &what))))
+            (address, get(move |Path(what): Path<String>| std::future::ready(redirect_to_view(view, &what))))
         });
         let others = [
             ("/page/common.js", get(standard_declarations)),
@@ -203,7 +203,7 @@ impl Page {
     pub(super) fn routes(self) -> Router {
         Self::handlers()
             .fold(Router::new(), |router, (address, handler)| router.route(address, handler))
-            .route_layer(middleware::from_fn_with_state(self.clone(), guard))
+            .route_layer(middleware::from_fn_with_state(self.clone(), check_access))
             .with_state(self)
     }
 
@@ -227,12 +227,16 @@ fn local_rpc(listen: SocketAddr) -> Option<String> {
 }
 
 /// Redirects an EIP-3091 URL to the corresponding explorer view.
-fn explore(view: &str, what: &str) -> Response {
-    if !what.is_empty() && what.bytes().all(|byte| byte.is_ascii_alphanumeric()) { Redirect::temporary(&format!("/#/{view}/{what}")).into_response() } else { StatusCode::NOT_FOUND.into_response() }
+fn redirect_to_view(view: &str, what: &str) -> Response {
+    if !what.is_empty() && what.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
+        Redirect::temporary(&format!("/#/{view}/{what}")).into_response()
+    } else {
+        StatusCode::NOT_FOUND.into_response()
+    }
 }
 
 /// Responds to `/` when the explorer is disabled.
-pub(super) async fn off() -> (StatusCode, &'static str) {
+pub(super) async fn explorer_disabled() -> (StatusCode, &'static str) {
     (
         StatusCode::NOT_FOUND,
         "the explorer is disabled on this node: web.page = true in its node.toml turns it on\n",
@@ -244,7 +248,7 @@ fn host(headers: &HeaderMap) -> &str {
 }
 
 /// Middleware that rejects unknown host names, cross-origin requests and unauthenticated visitors.
-async fn guard(State(page): State<Page>, request: Request, next: Next) -> Response {
+async fn check_access(State(page): State<Page>, request: Request, next: Next) -> Response {
     let headers = request.headers();
     let is_own = |origin: &HeaderValue| hosts::is_origin_of(origin.as_bytes(), host(headers));
     let mut response = if !hosts::is_ours(host(headers), &page.hosts) {

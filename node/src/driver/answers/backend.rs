@@ -317,7 +317,7 @@ impl Backend for NodeBackend {
         tracer: impl Fn() -> T,
         each: impl FnMut(TransactionId, Execution, T) -> bool,
     ) -> Result<(), Refusal> {
-        self.bounded(|bounds| self.chain.reader().trace_block(block, bounds, tracer, each))
+        self.run_within_rpc_limits(|bounds| self.chain.reader().trace_block(block, bounds, tracer, each))
     }
 
     fn call(&self, trial: &Trial) -> Result<CallView, Refusal> {

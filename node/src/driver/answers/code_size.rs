@@ -6,7 +6,7 @@ use synod_vm::tracer::{Step, Tracer};
 use synod_vm::{Execution, Halt, Status};
 
 use super::backend::NodeBackend;
-use super::contracts::{SHRINK, reason};
+use super::contracts::{SHRINK, revert_or_halt_reason};
 use crate::rpc::Traced;
 use crate::rpc::types::BlockReference;
 
@@ -38,7 +38,7 @@ impl NodeBackend {
                 "max code size exceeded: the code has {size} bytes, and the limit is {limit}; {SHRINK}"
             ));
         }
-        reason(ran.status, &ran.output)
+        revert_or_halt_reason(ran.status, &ran.output)
     }
 
     /// Returns the code size limit that applied to a transaction or call. The committee may have raised it since.

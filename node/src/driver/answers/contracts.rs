@@ -39,7 +39,7 @@ impl NodeBackend {
             halt: halt_kind(execution.status),
             gas_used: execution.gas_used,
             created: execution.created,
-            logs: execution.logs.iter().map(log).collect(),
+            logs: execution.logs.iter().map(log_view).collect(),
             console: console.output,
             output: execution.output,
             height: tried.height,
@@ -52,18 +52,19 @@ impl NodeBackend {
     /// old.
     pub(super) fn run<T: Tracer>(&self, trial: &Trial, tracer: T) -> Result<(At<Execution>, T), Refusal> {
         let reader = self.chain.reader();
-        let transaction = self.tried(trial);
+        let transaction = self.to_vm_transaction(trial);
         let query = CallQuery { call: &transaction, overrides: trial.overrides.as_ref() };
         match trial.at {
             Some(at) if at != BlockReference::Latest => {
                 let (height, hash) = self.resolve_block(at)?;
-                let ran = self.bounded(|bounds| reader.call_traced(height, query, tracer, bounds))?;
+                let ran =
+                    self.run_within_rpc_limits(|bounds| reader.call_traced(height, query, tracer, bounds))?;
                 check_block(&ran.0, hash)?;
                 Ok(ran)
             }
             _ => {
                 let next = self.call_context(trial);
-                self.bounded(|bounds| reader.call_next_traced(&next, query, tracer, bounds))
+                self.run_within_rpc_limits(|bounds| reader.call_next_traced(&next, query, tracer, bounds))
             }
         }
     }
@@ -71,18 +72,18 @@ impl NodeBackend {
     /// Estimates the gas that a call needs.
     pub(super) fn try_estimate(&self, trial: &Trial) -> Result<EstimateView, Refusal> {
         let reader = self.chain.reader();
-        let transaction = self.tried(trial);
+        let transaction = self.to_vm_transaction(trial);
         let query = CallQuery { call: &transaction, overrides: trial.overrides.as_ref() };
         let tried = match trial.at {
             Some(at) if at != BlockReference::Latest => {
                 let (height, hash) = self.resolve_block(at)?;
-                let tried = self.bounded(|bounds| reader.estimate(height, query, bounds))?;
+                let tried = self.run_within_rpc_limits(|bounds| reader.estimate(height, query, bounds))?;
                 check_block(&tried, hash)?;
                 tried
             }
             _ => {
                 let next = self.call_context(trial);
-                self.bounded(|bounds| reader.estimate_next(&next, query, bounds))?
+                self.run_within_rpc_limits(|bounds| reader.estimate_next(&next, query, bounds))?
             }
         };
         let (gas, failed) = match tried.answer {
@@ -119,7 +120,7 @@ impl NodeBackend {
         let reader = self.chain.reader();
         let Some(at) = at else {
             let next = self.pending_block_context();
-            return self.bounded(|bounds| {
+            return self.run_within_rpc_limits(|bounds| {
                 let base = |host: &dyn Host, block: &_| {
                     reader.simulate(&Base { host, block, hash: B256::ZERO, now_seconds: 0 }, plan, bounds)
                 };
@@ -128,17 +129,17 @@ impl NodeBackend {
         };
         let (height, hash) = self.resolve_block(at)?;
         let now_seconds = if at == BlockReference::Latest { self.clock.wall().seconds() } else { 0 };
-        let ran = self.bounded(|bounds| {
+        let ran = self.run_within_rpc_limits(|bounds| {
             reader.inspect(height, |host, block| {
                 reader.simulate(&Base { host, block, hash: hash.0, now_seconds }, plan, bounds)
             })
         })?;
         check_block(&ran, hash)?;
-        ran.answer.map_err(untried)
+        ran.answer.map_err(simulation_error)
     }
 
     /// Converts a simulated call into a VM transaction, choosing a gas limit if none was given.
-    fn tried(&self, trial: &Trial) -> Transaction {
+    fn to_vm_transaction(&self, trial: &Trial) -> Transaction {
         trial.for_machine(trial.call.gas_limit.unwrap_or_else(|| self.affordable_gas(trial)))
     }
 
@@ -177,11 +178,11 @@ impl NodeBackend {
     }
 
     /// Runs a simulation within the RPC's gas, memory and time limits.
-    pub(super) fn bounded<T>(
+    pub(super) fn run_within_rpc_limits<T>(
         &self,
         ask: impl FnOnce(&Bounds<'_>) -> Result<T, CallError>,
     ) -> Result<T, Refusal> {
-        within(self.block_gas(), TIME, ask)
+        run_with_limits(self.block_gas(), TIME, ask)
     }
 
     /// Returns one page of the logs that match a request.
@@ -200,10 +201,10 @@ impl NodeBackend {
             )
             .hint("request the rest in further calls"));
         }
-        let page = self.chain.reader().logs(&filter(&request.filter), from, to, limit);
-        let page = page.map_err(unread)?;
+        let page = self.chain.reader().logs(&ledger_filter(&request.filter), from, to, limit);
+        let page = page.map_err(logs_error)?;
         let next_cursor = page.next.map(|place| format!("{}.{}", place.height, place.index));
-        Ok(LogsPage { logs: page.logs.into_iter().map(item).collect(), next_cursor, height: head })
+        Ok(LogsPage { logs: page.logs.into_iter().map(log_item).collect(), next_cursor, height: head })
     }
 
     /// Returns the block's logs that match a subscriber's filter, and whether the list was truncated. Returns
@@ -214,7 +215,7 @@ impl NodeBackend {
         joins: bool,
         asked: &LogsFilter,
     ) -> Result<Option<(Vec<LogItem>, bool)>, Refusal> {
-        let asked = filter(asked);
+        let asked = ledger_filter(asked);
         let bound = &block.commitment;
         if !asked.may_match(&bound.logs_bloom) {
             return Ok(None);
@@ -236,7 +237,7 @@ impl NodeBackend {
                 return Ok(Some((items, true)));
             }
             bytes += found.log.data.len();
-            items.push(item(found));
+            items.push(log_item(found));
         }
         Ok((!items.is_empty()).then_some((items, false)))
     }
@@ -274,14 +275,14 @@ impl NodeBackend {
     }
 }
 
-fn within<T>(
+fn run_with_limits<T>(
     gas: u64,
     time: Duration,
     ask: impl FnOnce(&Bounds<'_>) -> Result<T, CallError>,
 ) -> Result<T, Refusal> {
     let begun = Instant::now();
     let is_time_up = || begun.elapsed() > time;
-    ask(&Bounds { gas, memory_bytes: MEMORY_BYTES, is_time_up: &is_time_up }).map_err(untried)
+    ask(&Bounds { gas, memory_bytes: MEMORY_BYTES, is_time_up: &is_time_up }).map_err(simulation_error)
 }
 
 /// Fails if the simulation did not run at block `wanted`, because a reorganisation removed that block during
@@ -291,7 +292,7 @@ fn check_block<T>(tried: &At<T>, wanted: BlockHash) -> Result<(), Refusal> {
 }
 
 /// Returns the revert or halt reason of a failed execution.
-pub(super) fn reason(status: Status, output: &[u8]) -> Option<String> {
+pub(super) fn revert_or_halt_reason(status: Status, output: &[u8]) -> Option<String> {
     match status {
         Status::Success => None,
         Status::Revert => revert_reason(output),
@@ -308,17 +309,17 @@ fn halt_kind(status: Status) -> Option<HaltKind> {
     }
 }
 
-pub(super) fn log(log: &alloy_primitives::Log) -> LogView {
+pub(super) fn log_view(log: &alloy_primitives::Log) -> LogView {
     LogView { address: log.address, topics: log.data.topics().to_vec(), data: log.data.data.clone() }
 }
 
 /// Converts an RPC log filter into the ledger's filter type.
-pub(super) fn filter(filter: &LogsFilter) -> LogFilter {
+pub(super) fn ledger_filter(filter: &LogsFilter) -> LogFilter {
     LogFilter { addresses: filter.addresses.clone(), topics: filter.topics.clone() }
 }
 
 /// Converts a log found in the ledger into its RPC representation.
-pub(super) fn item(found: FoundLog) -> LogItem {
+pub(super) fn log_item(found: FoundLog) -> LogItem {
     let Log { address, topics, data } = found.log;
     LogItem {
         log: LogView { address, topics, data },
@@ -338,7 +339,7 @@ fn parse_cursor(text: &str) -> Result<LogPlace, Refusal> {
     place.ok_or_else(|| Refusal::new(ErrorCode::Malformed, "the cursor does not come from synod_logs"))
 }
 
-fn unread(error: LogsError) -> Refusal {
+fn logs_error(error: LogsError) -> Refusal {
     match error {
         LogsError::NotIndexed(_) => Refusal::new(ErrorCode::NotReady, error.to_string())
             .hint("query recent blocks, or try again in a few seconds"),
@@ -348,11 +349,11 @@ fn unread(error: LogsError) -> Refusal {
 }
 
 /// Returns the RPC error for a simulation that could not be run.
-fn untried(error: CallError) -> Refusal {
+fn simulation_error(error: CallError) -> Refusal {
     match error {
         CallError::NoState(error) => refusals::no_state(error),
         CallError::Refused(refused) => {
-            let (code, hint) = cannot_begin(&refused);
+            let (code, hint) = rejection_code_and_hint(&refused);
             Refusal::new(code, refused.to_string()).hint(hint)
         }
         CallError::Stopped => Refusal::new(ErrorCode::LimitExceeded, error.to_string()).hint(format!(
@@ -368,7 +369,7 @@ fn untried(error: CallError) -> Refusal {
     }
 }
 
-fn cannot_begin(refused: &Refused) -> (ErrorCode, &'static str) {
+fn rejection_code_and_hint(refused: &Refused) -> (ErrorCode, &'static str) {
     match refused {
         Refused::InsufficientFunds { .. } => {
             (ErrorCode::InsufficientFunds, "lower the value, or call from an account with a higher balance")
@@ -405,7 +406,7 @@ mod tests {
         assert!(TIME <= Duration::from_secs(5));
         let begun = Instant::now();
         let time = Duration::from_millis(200);
-        let refused = within(7, time, endless).expect_err("it does not end by itself");
+        let refused = run_with_limits(7, time, endless).expect_err("it does not end by itself");
         assert!(begun.elapsed() >= time, "the time is not up early");
         assert_eq!(refused.code, ErrorCode::LimitExceeded);
     }

@@ -58,7 +58,12 @@ impl NodeBackend {
         query: ChangesQuery,
         visited_branches: &mut u64,
     ) -> Result<Vec<Event>, Refusal> {
-        let steps = self.chain.abandoned.detour(&*self.chain, query.after, query.limit, visited_branches)?;
+        let steps = self.chain.abandoned.steps_to_next_abandoned_tip(
+            &*self.chain,
+            query.after,
+            query.limit,
+            visited_branches,
+        )?;
         if steps.is_empty() {
             return self.events_after(query);
         }

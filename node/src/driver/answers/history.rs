@@ -102,8 +102,8 @@ impl NodeBackend {
         let receipts = reader.receipts_of(height, &indexes).map_err(refusals::internal)?;
         let hash = block.hash();
         let time = block.time();
-        *reads +=
-            block.transactions.len() + receipts.iter().flatten().map(|receipt| receipt.logs.len()).sum::<usize>();
+        *reads += block.transactions.len()
+            + receipts.iter().flatten().map(|receipt| receipt.logs.len()).sum::<usize>();
         let with_receipts = by_transaction()
             .zip(&receipts)
             .flat_map(|(some, receipt)| some.iter().map(move |movement| (movement, receipt.as_ref())));

@@ -65,7 +65,7 @@ impl NodeBackend {
                 slot: host.storage(&address, &slot.into()).into(),
             }
         };
-        Ok(self.bounded(|bounds| self.chain.reader().inspect_next(&next, bounds, look))?.answer)
+        Ok(self.run_within_rpc_limits(|bounds| self.chain.reader().inspect_next(&next, bounds, look))?.answer)
     }
 
     /// Returns an account's pending nonce without executing anything. Returns `None` if the account's code or

@@ -31,7 +31,7 @@ impl NodeBackend {
     pub(super) fn status_view(&self) -> StatusView {
         let head = self.chain.reader().head();
         let genesis = self.chain.reader().genesis();
-        let syncing = self.syncing(head.height());
+        let syncing = self.sync_progress(head.height());
         let (protocol, facts, waits_for) = {
             let ordering = self.ordering.borrow();
             let facts = ordering.facts.iter().map(|(name, value)| ((*name).to_owned(), value.clone()));
@@ -59,7 +59,7 @@ impl NodeBackend {
         // Skip the diagnosis far behind the chain, because the node's view of the committee is out of date.
         let mut concerns = match &syncing {
             Some(sync) if is_far_behind(head.height(), sync.target_height) => Vec::new(),
-            _ => self.concerns(&head, &facts, oldest, clock),
+            _ => self.consensus_and_clock_concerns(&head, &facts, oldest, clock),
         };
         let peers = self.peer_facts();
         let isolation = diagnosis::of_isolation(&peers);
@@ -103,7 +103,7 @@ impl NodeBackend {
                 .rpc_backend
                 .mining()
                 .map_or_else(Vec::new, |rpc_backend| rpc_backend.recent_reorganisations(clock)),
-            reach: Some(crate::discovery::reach(&self.config.p2p, &self.network, &self.nat)),
+            reach: Some(crate::discovery::reachability_view(&self.config.p2p, &self.network, &self.nat)),
             mempool,
             mining: self
                 .rpc_backend
@@ -170,7 +170,7 @@ impl NodeBackend {
     }
 
     /// Diagnoses consensus and clock problems, using the rules that `/ready` and `synod doctor` share.
-    fn concerns(
+    fn consensus_and_clock_concerns(
         &self,
         head: &Executed,
         facts: &BTreeMap<String, String>,
@@ -250,14 +250,14 @@ impl NodeBackend {
     pub(super) fn height_ahead(&self) -> Option<Height> {
         let head = self.chain.reader().head();
         if self.rpc_backend.committee().is_some() {
-            return self.syncing(head.height()).map(|sync| sync.target_height);
+            return self.sync_progress(head.height()).map(|sync| sync.target_height);
         }
         let best = self.ordering.borrow().best_height;
         let age_ms = self.clock.wall().0.saturating_sub(head.time().0);
         lags(head.height(), best, age_ms).then_some(best)
     }
 
-    fn syncing(&self, height: Height) -> Option<SyncView> {
+    fn sync_progress(&self, height: Height) -> Option<SyncView> {
         let status = self.ordering.borrow();
         let best = status.best_height;
         let is_behind = match self.rpc_backend.committee() {

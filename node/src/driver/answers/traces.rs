@@ -6,7 +6,7 @@ use synod_vm::tracer::{CallKind, CallRecord, CallTracer, Tracer};
 use synod_vm::{Execution, Halt, Status};
 
 use super::backend::NodeBackend;
-use super::contracts::{count, log, reason};
+use super::contracts::{count, log_view, revert_or_halt_reason};
 use crate::rpc::catalogue::precompile_at;
 use crate::rpc::types::{CONSOLE_ADDRESS, ErrorCode, Refusal, TraceEffects, TraceView, TracedCall};
 use crate::rpc::{Traced, Trial};
@@ -20,7 +20,7 @@ const PROXY_RESERVE_GAS: u64 = 10_000;
 impl NodeBackend {
     /// Executes a transaction again, and records its calls.
     pub(super) fn trace_calls(&self, id: TransactionId) -> Result<TraceView, Refusal> {
-        let watched = self.run_again(id, CallTracer::new(TRACE_CALLS, TRACE_BYTES))?;
+        let watched = self.replay_with_tracer(id, CallTracer::new(TRACE_CALLS, TRACE_BYTES))?;
         let Execution { status, gas_used, gas_refunded, .. } = &watched.execution;
         let mut trace = TraceView {
             id,
@@ -70,15 +70,15 @@ impl NodeBackend {
     pub(super) fn run_traced<T: Tracer>(&self, what: &Traced, tracer: T) -> Result<(Execution, T), Refusal> {
         match what {
             Traced::Transaction(id) => {
-                let watched = self.run_again(*id, tracer)?;
+                let watched = self.replay_with_tracer(*id, tracer)?;
                 Ok((watched.execution, watched.tracer))
             }
             Traced::Trial(trial) => self.run(trial, tracer).map(|(tried, tracer)| (tried.answer, tracer)),
         }
     }
 
-    fn run_again<T: Tracer>(&self, id: TransactionId, tracer: T) -> Result<Watched<T>, Refusal> {
-        let watched = self.bounded(|bounds| self.chain.reader().trace(&id, tracer, bounds))?;
+    fn replay_with_tracer<T: Tracer>(&self, id: TransactionId, tracer: T) -> Result<Watched<T>, Refusal> {
+        let watched = self.run_within_rpc_limits(|bounds| self.chain.reader().trace(&id, tracer, bounds))?;
         watched.ok_or_else(|| {
             if let Some(kept) = self.oldest_kept_height() {
                 let pruned = super::refusals::pruned(kept);
@@ -101,8 +101,8 @@ fn traced_calls(records: &[CallRecord]) -> Vec<TracedCall> {
     let mut limited: Vec<bool> = Vec::new();
     for record in records {
         let is_limited =
-            record.parent.is_some_and(|parent| limited[parent] || withheld_gas(&records[parent], record));
-        let mut call = traced(record);
+            record.parent.is_some_and(|parent| limited[parent] || has_withheld_gas(&records[parent], record));
+        let mut call = traced_call(record);
         if is_limited && record.status == Some(Status::Halt(Halt::OutOfGas)) {
             call.reason = Some("out of gas: a calling contract limited the gas of this call".to_owned());
         }
@@ -113,17 +113,17 @@ fn traced_calls(records: &[CallRecord]) -> Vec<TracedCall> {
 }
 
 /// Returns whether `caller` kept clearly more gas from `inner` than the 1/64 that EIP-150 always retains.
-fn withheld_gas(caller: &CallRecord, inner: &CallRecord) -> bool {
+fn has_withheld_gas(caller: &CallRecord, inner: &CallRecord) -> bool {
     let unused = |call: &CallRecord| call.gas.saturating_sub(call.gas_used);
     unused(caller).saturating_sub(unused(inner)) > inner.gas / 63 + PROXY_RESERVE_GAS
 }
 
-fn traced(call: &CallRecord) -> TracedCall {
+fn traced_call(call: &CallRecord) -> TracedCall {
     let status = call.status.unwrap_or(Status::Success);
     TracedCall {
         parent: call.parent.map(count),
         depth: count(call.depth),
-        kind: kind(call.kind).to_owned(),
+        kind: call_kind_name(call.kind).to_owned(),
         caller: call.caller,
         address: call.address,
         code_address: call.code_address,
@@ -133,8 +133,8 @@ fn traced(call: &CallRecord) -> TracedCall {
         input: call.input.clone(),
         output: call.output.clone(),
         succeeded: status == Status::Success,
-        reason: reason(status, &call.output),
-        logs: call.logs.iter().map(log).collect(),
+        reason: revert_or_halt_reason(status, &call.output),
+        logs: call.logs.iter().map(log_view).collect(),
         log_positions: call.log_order.iter().map(|order| count(order.calls_before)).collect(),
         self_destructed_to: call.self_destruct.map(|(beneficiary, _)| beneficiary),
         self_destructed_value: call.self_destruct.map(|(_, balance)| balance),
@@ -146,7 +146,7 @@ fn traced(call: &CallRecord) -> TracedCall {
     }
 }
 
-fn kind(kind: CallKind) -> &'static str {
+fn call_kind_name(kind: CallKind) -> &'static str {
     match kind {
         CallKind::Call => "call",
         CallKind::CallCode => "call_code",

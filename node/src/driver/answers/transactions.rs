@@ -76,8 +76,10 @@ impl NodeBackend {
             let Some(block) = block else { return Ok(answer) };
             let depth = tip_height.0.saturating_sub(located.height.0) + 1;
             answer.status = TransactionStatus::Included;
-            answer.transaction =
-                block.transactions.get(located.index as usize).map(|transaction| views::transaction(transaction, id));
+            answer.transaction = block
+                .transactions
+                .get(located.index as usize)
+                .map(|transaction| views::transaction(transaction, id));
             answer.receipt = Some((&located.receipt).into());
             answer.block_hash = Some(block.hash());
             answer.height = Some(located.height);

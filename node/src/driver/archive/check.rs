@@ -6,7 +6,7 @@ use serde::Serialize;
 use synod_ledger::log::blocks::Tip;
 use synod_types::{B256, Genesis, Height};
 
-use super::proving::ChainVerifier;
+use super::verifier::ChainVerifier;
 use super::{Reached, refused};
 use crate::driver::storage::archive_file::{ArchiveEntry, ArchiveError, ArchiveReader};
 
@@ -70,15 +70,17 @@ impl VerifiedExtent {
         let mut next = archive.next()?;
         let (first, mut verifier) = match &next {
             Some(ArchiveEntry::Block(block)) => {
-                (block.height(), ChainVerifier::before(block, genesis, None)?)
+                (block.height(), ChainVerifier::starting_at_parent_of(block, genesis, None)?)
             }
-            Some(ArchiveEntry::Certificate(one)) => return Err(refused(one.statement.height, "is missing")),
+            Some(ArchiveEntry::Certificate(certificate)) => {
+                return Err(refused(certificate.statement.height, "is missing"));
+            }
             None => return Ok(Self { is_cut: archive.is_cut, ..end }),
         };
         while let Some(entry) = next {
             match entry {
                 ArchiveEntry::Block(block) => verifier.add_block(&block)?,
-                ArchiveEntry::Certificate(one) => verifier.add_certificate(&one)?,
+                ArchiveEntry::Certificate(certificate) => verifier.add_certificate(&certificate)?,
             }
             reached("checking", verifier.tip.height, verifier.tip.height);
             if verifier.proven == verifier.tip.height {

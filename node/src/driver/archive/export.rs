@@ -19,7 +19,7 @@ use synod_ledger::log::sealed::{SealedSegments, Summary};
 use synod_types::{Block, Genesis, Height};
 
 use super::check::VerifiedExtent;
-use super::proving::ChainVerifier;
+use super::verifier::ChainVerifier;
 use super::{Reached, node_error, refused};
 use crate::driver::committee::proofs::epoch_ends::{next_record, stored_ends};
 use crate::driver::committee::proofs::sealed_certificates::all_in;
@@ -110,7 +110,7 @@ pub fn export_chain(
     let mut out =
         ArchiveWriter::new(file, path, own.map_or(0, |own| own.offset), &genesis).map_err(failed(path))?;
     let wanted = selection.to.unwrap_or(Height(u64::MAX));
-    let copied = source.copy(from..=wanted, &genesis, &mut out, reached);
+    let copied = source.write_blocks(from..=wanted, &genesis, &mut out, reached);
     let last = out.last.unwrap_or(Height(from.0 - 1));
     // Finish the file before reporting any error, so that the verified blocks are kept.
     let bytes = out.finish().map_err(failed(path))?;
@@ -120,7 +120,7 @@ pub fn export_chain(
         Ok(()) => {
             let uncovered =
                 || (wanted <= source.settled).then(|| format!("no certificate covers block {wanted}"));
-            let shortfall = source.shortfall(last).or_else(uncovered);
+            let shortfall = source.incomplete_export_message(last).or_else(uncovered);
             let has_lost_archived_blocks = source.is_cut && last > source.tip();
             if last < wanted || has_lost_archived_blocks { shortfall } else { None }
         }
@@ -226,7 +226,7 @@ impl ExportSource {
 
     /// Returns an error message if the export stopped early, at height `last`, because the node has lost
     /// blocks or finality certificates.
-    fn shortfall(&self, last: Height) -> Option<String> {
+    fn incomplete_export_message(&self, last: Height) -> Option<String> {
         if self.is_cut {
             let next = self.blocks.heights().end.max(Height(1));
             return Some(format!("the node's log is damaged, or lacks settled blocks, from block {next} on"));
@@ -254,7 +254,7 @@ impl ExportSource {
         let first = self.block(from)?;
         let base = Height(from.0.saturating_sub(first.commitment.position.slot.0));
         let stored = self.ends.iter().find(|end| end.next.base == base).map(|end| end.next.clone());
-        let verifier = ChainVerifier::before(
+        let verifier = ChainVerifier::starting_at_parent_of(
             &first,
             Some(genesis),
             stored.or_else(|| next_record(&self.block(base).ok()?)),
@@ -268,7 +268,7 @@ impl ExportSource {
 
     /// Writes the blocks in `range` to the archive, omitting those that are not settled yet. If the last
     /// block lacks a finality certificate, writing continues up to the next block that has one.
-    fn copy(
+    fn write_blocks(
         &mut self,
         range: std::ops::RangeInclusive<Height>,
         genesis: &Genesis,
@@ -358,11 +358,16 @@ struct CertificateReader {
 impl CertificateReader {
     fn read(folder: &Path) -> Result<Self, ArchiveError> {
         let (sealed, tail, _) = read_certificates(folder)?;
-        let read: BTreeMap<_, _> = tail.into_iter().map(|certificate| (certificate.statement.height, certificate)).collect();
+        let read: BTreeMap<_, _> =
+            tail.into_iter().map(|certificate| (certificate.statement.height, certificate)).collect();
         let mut ahead = sealed.summaries(<[Summary]>::to_vec);
         ahead.sort_by_key(|summary| std::cmp::Reverse(summary.low));
-        let newest =
-            ahead.iter().map(|summary| summary.next - 1).chain(read.keys().map(|height| height.0)).max().unwrap_or(0);
+        let newest = ahead
+            .iter()
+            .map(|summary| summary.next - 1)
+            .chain(read.keys().map(|height| height.0))
+            .max()
+            .unwrap_or(0);
         Ok(Self { sealed, ahead, read, newest })
     }
 
@@ -370,7 +375,8 @@ impl CertificateReader {
         while let Some(summary) = self.ahead.pop_if(|summary| summary.low <= height.0) {
             let all = (summary.next > height.0).then(|| all_in(&self.sealed, &summary)).into_iter().flatten();
             self.read.extend(
-                all.filter(|certificate| certificate.statement.height >= height).map(|certificate| (certificate.statement.height, certificate)),
+                all.filter(|certificate| certificate.statement.height >= height)
+                    .map(|certificate| (certificate.statement.height, certificate)),
             );
         }
         self.read.remove(&height)

@@ -18,7 +18,7 @@ use synod_ledger::log::blocks::{
 use synod_ledger::{AlreadyVerified, AppendError, Floor, Ledger, Reader};
 use synod_types::{B256, Block, Genesis, Height, Transaction};
 
-use super::proving::ChainVerifier;
+use super::verifier::ChainVerifier;
 use super::{Reached, node_error, refused};
 use crate::config::Config;
 use crate::driver::check_ahead::check_ahead;
@@ -107,7 +107,7 @@ fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<I
     let folder = home.folder();
     let genesis = home.genesis();
     let config = Config::read(&folder.join("node.toml")).map_err(node_error)?;
-    let archives = Archives::sorted(paths, genesis.hash(), config.threads())?;
+    let archives = Archives::sorted_by_first_block(paths, genesis.hash(), config.threads())?;
     let log = open_own_log(&config, genesis, &mut |_| {})?;
     let stores = open_stores(&config, genesis, log, &StopHandle::new())?;
     let certificates =
@@ -217,7 +217,7 @@ struct Archives {
 }
 
 impl Archives {
-    fn sorted(paths: &[PathBuf], genesis: B256, threads: usize) -> Result<Self, ArchiveError> {
+    fn sorted_by_first_block(paths: &[PathBuf], genesis: B256, threads: usize) -> Result<Self, ArchiveError> {
         let mut found = Vec::new();
         for path in paths {
             let first =
@@ -258,11 +258,15 @@ impl Archives {
         own: Option<&Reader<Blocks>>,
         reached: Reached<'_>,
     ) -> Result<VerifiedArchives, ArchiveError> {
-        let mut verifier = ChainVerifier::above(target, self.threads)?;
+        let mut verifier = ChainVerifier::above_head(target, self.threads)?;
         let is_cut = self.for_each_entry(|entry| match entry {
-            ArchiveEntry::Certificate(one) if one.statement.height <= verifier.proven => Ok(()),
-            ArchiveEntry::Certificate(one) if one.statement.height < verifier.tip.height => Ok(()),
-            ArchiveEntry::Certificate(one) => verifier.add_certificate(&one),
+            ArchiveEntry::Certificate(certificate) if certificate.statement.height <= verifier.proven => {
+                Ok(())
+            }
+            ArchiveEntry::Certificate(certificate) if certificate.statement.height < verifier.tip.height => {
+                Ok(())
+            }
+            ArchiveEntry::Certificate(certificate) => verifier.add_certificate(&certificate),
             ArchiveEntry::Block(block) => {
                 let height = block.height();
                 let next = verifier.tip.height.0 + 1;
@@ -369,9 +373,9 @@ impl ImportTarget {
                     bytes += block.transactions.iter().map(Transaction::encoded_length).sum::<usize>();
                     ahead.push((*block, None));
                 }
-                ArchiveEntry::Certificate(one) if one.statement.height == head => {
+                ArchiveEntry::Certificate(found) if found.statement.height == head => {
                     if let Some((_, certificate)) = ahead.last_mut() {
-                        certificate.get_or_insert(one);
+                        certificate.get_or_insert(found);
                     }
                 }
                 _ => {}

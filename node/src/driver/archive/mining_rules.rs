@@ -29,7 +29,7 @@ impl MinedChain {
     }
 
     /// Passes over blocks whose headers are unknown.
-    pub(super) fn skip(&mut self) {
+    pub(super) fn skip_unknown_headers(&mut self) {
         self.times.clear();
         if self.rules.counted_gap_seconds.is_some() {
             self.most_forgiven_seconds = u32::MAX;
@@ -60,9 +60,10 @@ impl MinedChain {
             rounded.expect("a computed target has a valid compact form").to_number()
         };
         let most = self.most_forgiven_seconds;
-        let least = first_where(self.least_forgiven_seconds, most, |seconds| target(seconds) <= found);
+        let least =
+            binary_search_first(self.least_forgiven_seconds, most, |seconds| target(seconds) <= found);
         self.rules.check_header(header, &parent(least))?;
-        self.most_forgiven_seconds = first_where(least, most, |seconds| target(seconds + 1) < found);
+        self.most_forgiven_seconds = binary_search_first(least, most, |seconds| target(seconds + 1) < found);
         self.least_forgiven_seconds = least;
         Ok(())
     }
@@ -70,7 +71,7 @@ impl MinedChain {
 
 /// Returns the lowest value below `high` for which `holds` is true, or else `high`. Once `holds` is true, it must
 /// be true for all higher values.
-fn first_where(mut low: u32, mut high: u32, holds: impl Fn(u32) -> bool) -> u32 {
+fn binary_search_first(mut low: u32, mut high: u32, holds: impl Fn(u32) -> bool) -> u32 {
     while low < high {
         let middle = low.midpoint(high);
         if holds(middle) {
@@ -118,7 +119,7 @@ mod tests {
     fn check(skipped: usize, fifth: Header) -> Result<(), HeaderError> {
         let mut chain = MinedChain::at_genesis(rules());
         if skipped > 0 {
-            chain.skip();
+            chain.skip_unknown_headers();
         }
         for (height, header) in blocks().iter().enumerate().skip(skipped) {
             chain.check(header, height as u64).unwrap();

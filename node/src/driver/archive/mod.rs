@@ -3,13 +3,13 @@
 //! - [`export`] writes an archive from a data directory, even while the node is running.
 //! - [`check`] verifies an archive without a node.
 //! - [`import`] reads archives into the data directory of a stopped node.
-//! - [`proving`] verifies that archived blocks belong to the network's chain.
+//! - [`verifier`] verifies that archived blocks belong to the network's chain.
 
 mod check;
 mod export;
 mod import;
 mod mining_rules;
-mod proving;
+mod verifier;
 
 use synod_types::Height;
 

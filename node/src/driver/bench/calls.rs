@@ -175,7 +175,7 @@ impl ClientRequests {
             state.appended.insert(height, offer.replies);
         } else {
             // Other members were faster, so the slot is already final.
-            answer(height, offer.replies);
+            reply_with_height(height, offer.replies);
         }
     }
 
@@ -187,7 +187,7 @@ impl ClientRequests {
         let later = state.appended.split_off(&Height(height.0 + 1));
         let done = std::mem::replace(&mut state.appended, later);
         drop(state);
-        done.into_iter().for_each(|(height, replies)| answer(height, replies));
+        done.into_iter().for_each(|(height, replies)| reply_with_height(height, replies));
     }
 
     /// Drops a proposed payload that will not be decided. Its clients are told to retry.
@@ -213,7 +213,7 @@ impl ClientRequests {
     }
 }
 
-fn answer(height: Height, replies: Vec<HeightReply>) {
+fn reply_with_height(height: Height, replies: Vec<HeightReply>) {
     for reply in replies {
         // Clients may have disconnected.
         let _ = reply.send(height);

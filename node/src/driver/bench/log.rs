@@ -164,7 +164,7 @@ impl Appender {
                     self.commit()?;
                 }
             }
-            LogTask::Skip { certificate } => self.skip(&certificate)?,
+            LogTask::Skip { certificate } => self.skip_to_certificate(&certificate)?,
         }
         Ok(())
     }
@@ -172,7 +172,7 @@ impl Appender {
     /// Lets a lagging node skip ahead to the log position that `certificate` proves final, and logs how many
     /// entries it missed. The missed entries are not fetched: a quorum already stores them, and the benchmark
     /// needs only their count.
-    fn skip(&mut self, certificate: &Certificate) -> Result<(), LogError> {
+    fn skip_to_certificate(&mut self, certificate: &Certificate) -> Result<(), LogError> {
         self.commit()?;
         let slot = certificate.slot();
         if let Some(missing) = slot.0.checked_sub(self.last.0).filter(|missing| *missing > 0) {
@@ -183,7 +183,10 @@ impl Appender {
             tracing::warn!(%slot, missing, "this member fell behind, and skips ahead to the certified slot");
         }
         let position = Position { epoch: certificate.statement.position.epoch, slot: self.last };
-        self.answer(Input::Done(Outcome::Installed { position, block_hash: BlockHash(self.head) }));
+        self.send_to_consensus(Input::Done(Outcome::Installed {
+            position,
+            block_hash: BlockHash(self.head),
+        }));
         Ok(())
     }
 
@@ -222,12 +225,12 @@ impl Appender {
         self.frame.clear();
         self.log.commit()?;
         for (position, block_hash) in std::mem::take(&mut self.written) {
-            self.answer(Input::Executed { position, block_hash });
+            self.send_to_consensus(Input::Executed { position, block_hash });
         }
         Ok(())
     }
 
-    fn answer(&self, input: Input<Agreement>) {
+    fn send_to_consensus(&self, input: Input<Agreement>) {
         // The send fails only if the member is shutting down.
         let _ = self.answers.send(input);
     }

@@ -30,7 +30,7 @@ pub use self::log::ordered_log;
 use self::wiring::BenchWiring;
 use super::clock::Clock;
 use super::committee::proofs::epoch_ends::first_committee;
-use super::error::{NodeError, random};
+use super::error::{NodeError, random_bytes};
 use super::start::network_config;
 use super::stop::{Reason, StopHandle};
 use crate::config::Config;
@@ -76,7 +76,7 @@ impl BenchMember {
 
         let clock = Clock::start();
         let stop = StopHandle::new();
-        let key = identity::open(&config.folder, genesis.testnet, &random()?, None)?;
+        let key = identity::open(&config.folder, genesis.testnet, &random_bytes()?, None)?;
         let validator = identity::open_validator(&config.folder, genesis.testnet, None)?;
         let committee = first_committee(genesis)?.ok_or(NodeError::Ordering(genesis.ordering))?;
         let (network, events) =
@@ -106,7 +106,8 @@ impl BenchMember {
         let threads = self.threads;
         // A thread that panicked has printed the reason.
         let _ =
-            tokio::task::spawn_blocking(move || threads.into_iter().for_each(|thread| drop(thread.join()))).await;
+            tokio::task::spawn_blocking(move || threads.into_iter().for_each(|thread| drop(thread.join())))
+                .await;
         self.home.remove_pid();
         reason
     }

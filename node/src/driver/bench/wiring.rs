@@ -33,7 +33,7 @@ use crate::driver::committee::seat::keys::OwnKeys;
 use crate::driver::committee::seat::vote_journal::VoteJournal;
 use crate::driver::committee::seat::{OpenedSeat, OwnSeat};
 use crate::driver::committee::wire::{CommitteeReader, CommitteeWriter};
-use crate::driver::error::{NodeError, random};
+use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::intake::TransactionHandler;
 use crate::driver::ordering::{self, DemandBoard, OrderingInbox, OrderingThread};
 use crate::driver::peers::PeerTable;
@@ -96,7 +96,8 @@ impl BenchWiring<'_> {
 
     fn open_certificates(&self) -> Result<(CertificateStore<NodeDisk>, Receiver<Certificate>), NodeError> {
         let disk = open_disk(&self.config.folder.join("certificates"), self.config.storage.sync)?;
-        CertificateStore::open(disk, LogOptions::votes(Salt(random()?))).map_err(NodeError::Certificates)
+        CertificateStore::open(disk, LogOptions::votes(Salt(random_bytes()?)))
+            .map_err(NodeError::Certificates)
     }
 
     fn calls(&self, rules: &Rules, board: DemandBoard) -> ClientRequests {
@@ -115,7 +116,7 @@ impl BenchWiring<'_> {
         let path = self.config.folder.join(log::FOLDER);
         let disk = open_disk(&path, self.config.storage.sync)?;
         let appender =
-            Appender::create(disk, Salt(random()?), calls, rules.committee().record().model, answers)
+            Appender::create(disk, Salt(random_bytes()?), calls, rules.committee().record().model, answers)
                 .map_err(|error| NodeError::Folder { path, problem: error.to_string() })?;
         Ok(if self.genesis.ordering == Ordering::FastPaxos {
             appender.without_delayed_syncs()
@@ -133,7 +134,7 @@ impl BenchWiring<'_> {
         inbox: OrderingInbox<Agreement>,
     ) -> Result<OrderingThread<Agreement, VoteJournal, BenchOutlet>, NodeError> {
         let durable = Durable::proven_by(&journal);
-        let seed = u64::from_be_bytes(random()?);
+        let seed = u64::from_be_bytes(random_bytes()?);
         let clock = self.clock;
         let replica =
             Replica::recover(rules, records, History::default(), &durable, seed, clock.now(), clock.wall());

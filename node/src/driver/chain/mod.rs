@@ -55,7 +55,11 @@ impl SharedChain {
         headers: &[Header],
         folder: &Path,
     ) -> Self {
-        let settling = if reader.rules().ordering.has_committee() { SettlementRule::Certified(AtomicU64::new(0)) } else { SettlementRule::Mined(Box::new(PowSettlement::open(&reader, headers, folder))) };
+        let settling = if reader.rules().ordering.has_committee() {
+            SettlementRule::Certified(AtomicU64::new(0))
+        } else {
+            SettlementRule::Mined(Box::new(PowSettlement::open(&reader, headers, folder)))
+        };
         let head = reader.head();
         let start = Cursor { height: head.height(), hash: head.hash };
         let chain = Self {

@@ -28,7 +28,7 @@ use super::seat::{OpenedSeat, OwnSeat};
 use super::wire::CommitteeWriter;
 use crate::driver::chain::SharedChain;
 use crate::driver::clock::Clock;
-use crate::driver::error::{NodeError, random};
+use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::intake::Intake;
 use crate::driver::ordering::{EpochEndHook, NETWORK_QUEUE, NextEpoch};
 use crate::driver::storage::disk::NodeDisk;
@@ -137,7 +137,7 @@ impl EpochStarter {
             records,
             history,
             &Durable::proven_by(&journal),
-            u64::from_be_bytes(random::<8>()?),
+            u64::from_be_bytes(random_bytes::<8>()?),
             self.clock.now(),
             self.clock.wall(),
         );
@@ -163,7 +163,7 @@ impl EpochStarter {
         History {
             executed: Slot(head.height().0.saturating_sub(base.0)),
             block_hash: head.hash,
-            uncertified: self.uncertified(certified, head.height()),
+            uncertified: self.uncertified_hashes(certified, head.height()),
             certificate: newest,
             has_ended,
         }
@@ -171,7 +171,7 @@ impl EpochStarter {
 
     /// Returns the hashes of the blocks above height `certified`. These blocks have no finality certificate
     /// yet, so the node must resend its signatures (attestations) for them.
-    fn uncertified(&self, certified: Height, tip: Height) -> Vec<BlockHash> {
+    fn uncertified_hashes(&self, certified: Height, tip: Height) -> Vec<BlockHash> {
         (certified.0 + 1..=tip.0).filter_map(|height| self.chain.hash_at(Height(height))).collect()
     }
 

@@ -111,7 +111,7 @@ impl StoredEpochs {
         Self { chain, certificates, inherited: Arc::new(RwLock::new(inherited.into())) }
     }
 
-    fn inherited(&self, is_wanted: impl Fn(&EpochRecord) -> bool) -> Option<Succession> {
+    fn find_inherited(&self, is_wanted: impl Fn(&EpochRecord) -> bool) -> Option<Succession> {
         self.inherited
             .read()
             .unwrap_or_else(PoisonError::into_inner)
@@ -152,7 +152,7 @@ impl StoredEpochs {
         let reader = self.chain.reader();
         let before = Epoch(record.epoch.0.checked_sub(1)?);
         let inherited = || {
-            self.inherited(|next| next.epoch == before)
+            self.find_inherited(|next| next.epoch == before)
                 .map(|end| end.next)
                 .or_else(|| reader.rules().committee.clone().filter(|first| first.epoch == before))
         };
@@ -179,7 +179,7 @@ impl StoredEpochs {
     /// Returns the earliest epoch, up to `epoch`, that used a consensus protocol without Byzantine fault
     /// tolerance. Each committee signs the handover to the next one. Every later finality proof therefore
     /// relies on the honesty of that epoch's members, even if the network now runs PBFT.
-    pub(super) fn weakest(&self, epoch: Epoch) -> Option<WeakestView> {
+    pub(super) fn first_non_byzantine_epoch(&self, epoch: Epoch) -> Option<WeakestView> {
         let weak =
             self.records().filter(|record| record.epoch <= epoch && record.model.assumption().is_some());
         let record = weak.last()?;
@@ -189,8 +189,9 @@ impl StoredEpochs {
 
     /// Returns the certificate for exactly this height, if there is one.
     pub(in crate::driver) fn certificate_at(&self, height: Height) -> Option<Certificate> {
-        let kept = self.certificates.covering(height).filter(|certificate| certificate.statement.height == height);
-        kept.or_else(|| self.inherited(|next| next.base == height).map(|end| end.certificate))
+        let kept =
+            self.certificates.covering(height).filter(|certificate| certificate.statement.height == height);
+        kept.or_else(|| self.find_inherited(|next| next.base == height).map(|end| end.certificate))
     }
 
     /// Returns the proofs of all committee changes up to `epoch`, oldest first. Returns `None` if a
@@ -204,7 +205,7 @@ impl StoredEpochs {
     pub(super) fn ends_of(&self, epochs: std::ops::Range<Epoch>) -> Option<Vec<Succession>> {
         let reader = self.chain.reader();
         let prove = |next: EpochRecord| {
-            if let Some(end) = self.inherited(|known| known.epoch == next.epoch) {
+            if let Some(end) = self.find_inherited(|known| known.epoch == next.epoch) {
                 return Some(end);
             }
             let end = reader.end_before(&next).ok()??;

@@ -38,25 +38,25 @@ impl InputQueue {
     /// Queues an input, and waits for space unless the queue is jammed. Only the `wire` thread calls this.
     pub(super) fn send(&self, input: Input<Agreement>) {
         self.flush();
-        if let Some(jam) = &mut *self.jam() {
+        if let Some(jam) = &mut *self.lock_jam() {
             return jam.defer(input);
         }
         // Any other error means that the node is stopping or the epoch is over, which makes the input irrelevant.
         if let Err(SendTimeoutError::Timeout(input)) = self.sender.send_timeout(input, self.jammed_after) {
             tracing::warn!("the consensus thread accepts no messages: they are dropped until it continues");
-            self.jam().get_or_insert_default().defer(input);
+            self.lock_jam().get_or_insert_default().defer(input);
         }
     }
 
     /// Queues an input only if that needs no wait, and overtakes no deferred event. Returns true if it was queued.
     pub(in crate::driver) fn try_send(&self, input: Input<Agreement>) -> bool {
-        let is_jammed = self.jam().is_some();
+        let is_jammed = self.lock_jam().is_some();
         !is_jammed && self.sender.try_send(input).is_ok()
     }
 
     /// Queues the deferred events as far as there is space, and ends the jam if space remains. Never waits.
     pub(super) fn flush(&self) {
-        let mut jam = self.jam();
+        let mut jam = self.lock_jam();
         let Some(Jam { deferred }) = &mut *jam else { return };
         while let Some(event) = deferred.pop_front() {
             if let Err(error) = self.sender.try_send(event) {
@@ -68,7 +68,7 @@ impl InputQueue {
         }
     }
 
-    fn jam(&self) -> MutexGuard<'_, Option<Jam>> {
+    fn lock_jam(&self) -> MutexGuard<'_, Option<Jam>> {
         self.jam.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

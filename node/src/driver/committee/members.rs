@@ -224,7 +224,10 @@ mod tests {
         let introduction = |name| Introduction::new(&four.committee, &four.signers[0], name);
         assert_eq!(members.register_introduction(peer(1), &introduction(peer(1))), Ok(Some(MemberIndex(0))));
         assert_eq!(members.register_introduction(peer(1), &introduction(peer(1))), Ok(None));
-        assert_eq!(members.register_introduction(peer(2), &introduction(peer(2))), Err(IntroductionError::Twin));
+        assert_eq!(
+            members.register_introduction(peer(2), &introduction(peer(2))),
+            Err(IntroductionError::Twin)
+        );
         assert_eq!(members.disconnected(peer(2)), None);
         assert_eq!(members.disconnected(peer(1)), Some(MemberIndex(0)));
         assert_eq!(members.register_introduction(peer(2), &introduction(peer(2))), Ok(Some(MemberIndex(0))));

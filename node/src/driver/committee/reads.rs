@@ -133,7 +133,7 @@ impl LinearisableReads {
             if readers.is_empty() {
                 return;
             }
-            let verdict = self.rounds(Instant::now() + TIMEOUT).await;
+            let verdict = self.query_until_quorum(Instant::now() + TIMEOUT).await;
             for reader in readers {
                 // Readers may have disconnected.
                 let _ = reader.send(verdict.clone());
@@ -143,17 +143,17 @@ impl LinearisableReads {
 
     /// Queries the members until a quorum responds within one epoch and this node has reached the reported
     /// height, or until the deadline passes.
-    async fn rounds(&self, until: Instant) -> ReadIndexResult {
+    async fn query_until_quorum(&self, until: Instant) -> ReadIndexResult {
         loop {
             let current = self.0.shared_epoch.current();
             let mut round = ReadRound::new(current.committee().clone());
-            if let Some(height) = self.round(&current, &mut round, until).await
+            if let Some(height) = self.run_round(&current, &mut round, until).await
                 && !self.has_ended(&current)
             {
                 return Ok(height);
             }
             if Instant::now() + PAUSE >= until {
-                return Err(self.refusal(&round));
+                return Err(self.timeout_error(&round));
             }
             tokio::time::sleep(PAUSE).await;
         }
@@ -169,7 +169,7 @@ impl LinearisableReads {
     /// Runs one attempt at a linearisable read. Asks every validator for its chain height, derives the
     /// required height from a quorum's responses, and waits until this node's chain is final up to that
     /// height.
-    async fn round(
+    async fn run_round(
         &self,
         current: &Arc<EpochState>,
         round: &mut ReadRound,
@@ -221,7 +221,7 @@ impl LinearisableReads {
         }
     }
 
-    fn refusal(&self, round: &ReadRound) -> Refusal {
+    fn timeout_error(&self, round: &ReadRound) -> Refusal {
         let committee = self.0.shared_epoch.current().committee().clone();
         let sentence = match round.height() {
             Some(height) => {

@@ -55,11 +55,11 @@ struct RollCallRound {
 impl RollCall {
     /// Returns the members' states at some moment after this call began.
     pub(in crate::driver) async fn run(&self, network: &Network, current: &Arc<EpochState>) -> Presences {
-        self.share(current.epoch(), query_all(network, current)).await
+        self.run_or_join_round(current.epoch(), query_all(network, current)).await
     }
 
     /// Runs `query`, unless another caller's round begins after this call and can be used instead.
-    async fn share(&self, epoch: Epoch, query: impl Future<Output = Presences>) -> Presences {
+    async fn run_or_join_round(&self, epoch: Epoch, query: impl Future<Output = Presences>) -> Presences {
         let arrived = Instant::now();
         let mut last = self.0.lock().await;
         if let Some(round) = &*last {
@@ -124,7 +124,7 @@ mod tests {
         let roll_call = RollCall::default();
         let rounds = Cell::new(0);
         let call = || {
-            roll_call.share(Epoch(0), async {
+            roll_call.run_or_join_round(Epoch(0), async {
                 rounds.set(rounds.get() + 1);
                 tokio::task::yield_now().await;
                 Presences::from([(MemberIndex(1), Presence::Voting(Height(rounds.get())))])

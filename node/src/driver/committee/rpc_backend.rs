@@ -77,7 +77,7 @@ impl CommitteeBackend {
             quorum: count(quorum),
             certificate: certificate.to_bytes().into(),
             tip_height: tip,
-            weakest: self.epochs.weakest(epoch),
+            weakest: self.epochs.first_non_byzantine_epoch(epoch),
         })
     }
 

@@ -12,7 +12,7 @@ use synod_types::{B256, Genesis, Height};
 use super::logs::{Damage, PrunedHeaders, SALT, disk, read_pruned_headers};
 use crate::config::Config;
 use crate::driver::committee::seat::vote_journal::VOTES;
-use crate::driver::error::{NodeError, random};
+use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::start::Node;
 use crate::driver::storage::floor::{self, FLOOR};
 use crate::driver::storage::headers::HEADERS;
@@ -80,7 +80,7 @@ fn check_pruned_headers(folder: &Path) -> Option<String> {
 /// temporary directory.
 fn check_account_database(accounts: &Path, genesis: B256) -> Result<Option<String>, NodeError> {
     let Ok(files) = fs::read_dir(accounts) else { return Ok(None) };
-    let copy = std::env::temp_dir().join(format!("synod-check-{}", u128::from_be_bytes(random()?)));
+    let copy = std::env::temp_dir().join(format!("synod-check-{}", u128::from_be_bytes(random_bytes()?)));
     let changed = || fs::metadata(accounts.join("db")).and_then(|file| file.modified()).ok();
     let before = changed();
     let mut files = files.flatten().filter(|file| file.path().is_file());

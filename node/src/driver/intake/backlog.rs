@@ -94,7 +94,7 @@ pub(super) struct Backlog<T> {
     execution_time_at_progress: Duration,
     /// The moving average of the time that verifying, inserting and syncing a batch takes.
     admission_time: Duration,
-    /// The upper bound of [`Self::linger`], which is low if the last block was small or came quickly.
+    /// The upper bound of [`Self::batching_delay`], which is low if the last block was small or came quickly.
     longest_linger: Duration,
     /// The senders that submitted transactions in the current and the previous tracking period.
     senders: [HashSet<Address>; 2],
@@ -148,7 +148,9 @@ impl<T> Backlog<T> {
         }
         let (quiet, busy) = self.next_group(now);
         let quiet = self.quiet.drain(..quiet).map(|(_, submission)| (SenderActivity::Quiet, submission));
-        quiet.chain(self.busy.drain(..busy).map(|(_, submission)| (SenderActivity::Busy, submission))).collect()
+        quiet
+            .chain(self.busy.drain(..busy).map(|(_, submission)| (SenderActivity::Busy, submission)))
+            .collect()
     }
 
     /// Counts released submissions towards the limit while their signatures are verified.
@@ -257,7 +259,7 @@ impl<T> Backlog<T> {
     /// Returns how long to collect submissions for the next batch. Batching halves the cost of signature
     /// verification at every member. The delay follows this node's own work instead of the network's latency,
     /// and is zero while transactions arrive one at a time.
-    pub(super) fn linger(&self, now: Instant) -> Duration {
+    pub(super) fn batching_delay(&self, now: Instant) -> Duration {
         if self.progress + HORIZON <= now {
             return Duration::ZERO;
         }

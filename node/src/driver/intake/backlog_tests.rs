@@ -165,12 +165,15 @@ fn a_lone_payment_is_admitted_during_heavy_blocks_although_a_flood_holds_the_res
 fn submissions_are_delayed_for_batching_only_under_load() {
     let mut node = Node::flooded(300);
     node.backlog.note_admission(Duration::from_micros(400));
-    assert!(node.backlog.linger(node.now) < Duration::from_millis(3), "slow blocks alone cause no wait");
+    assert!(
+        node.backlog.batching_delay(node.now) < Duration::from_millis(3),
+        "slow blocks alone cause no wait"
+    );
     node.backlog.note_admission(Duration::from_millis(25));
-    assert_eq!(node.backlog.linger(node.now), LINGER);
-    assert_eq!(node.backlog.linger(node.now + HORIZON), Duration::ZERO);
+    assert_eq!(node.backlog.batching_delay(node.now), LINGER);
+    assert_eq!(node.backlog.batching_delay(node.now + HORIZON), Duration::ZERO);
     node.block(1);
-    assert_eq!(node.backlog.linger(node.now), Duration::ZERO);
+    assert_eq!(node.backlog.batching_delay(node.now), Duration::ZERO);
 }
 
 #[test]

@@ -50,7 +50,7 @@ impl BatchForwarder {
         };
         std::thread::Builder::new()
             .name("batches".to_owned())
-            .spawn(move || collect(&outgoing, BATCH_AGE, &stop, send))
+            .spawn(move || batch_and_send(&outgoing, BATCH_AGE, &stop, send))
     }
 
     /// Sends a batch of transactions, either by gossip or only to the block proposer. Before that, gossips
@@ -100,7 +100,7 @@ fn encodings(batch: &[OutgoingTransaction]) -> Vec<Bytes> {
 /// Groups transactions into batches and passes them to `send`, until the node stops. After an idle period,
 /// the first transaction is sent immediately; later ones are collected for `age`. `send` returns true if it
 /// has earlier batches to follow up, and is then also called periodically with an empty batch.
-fn collect(
+fn batch_and_send(
     outgoing: &Receiver<Vec<OutgoingTransaction>>,
     age: Duration,
     stop: &StopHandle,
@@ -147,7 +147,7 @@ mod tests {
         let (send, sent) = bounded(8);
         let long = Duration::from_secs(3_600);
         std::thread::spawn(move || {
-            collect(&outgoing, long, &StopHandle::new(), |batch| send.send(batch.len()).is_err());
+            batch_and_send(&outgoing, long, &StopHandle::new(), |batch| send.send(batch.len()).is_err());
         });
         let id = synod_types::TransactionId(synod_types::B256::ZERO);
         let quarter = || submit.send(vec![(id, Bytes::from(vec![0; BATCH_BYTES / 4]))]).unwrap();

@@ -167,7 +167,7 @@ impl DemandReport {
     }
 
     fn report_locked(&self, last: &mut LastDemand) {
-        let mut demand = self.measure();
+        let mut demand = self.summarise_pending();
         let waits = *self.waits();
         let now = self.clock.wall();
         *last = LastDemand { waits: demand.bytes > 0, ..LastDemand::default() };
@@ -179,7 +179,7 @@ impl DemandReport {
         self.board.write(demand);
     }
 
-    fn measure(&self) -> PendingSummary {
+    fn summarise_pending(&self) -> PendingSummary {
         let mut pool = self.pool.lock();
         pool.ask(self.pool.base_fee(), self.clock.wall());
         let bytes = pool.bytes().saturating_sub(self.pool.offers().bytes()) as u64;

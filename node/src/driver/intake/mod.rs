@@ -165,9 +165,9 @@ impl Intake {
         };
         let submissions = submissions.spawn(submitted, moves)?;
         let send = if has_committee {
-            pool_sync::directly(network.clone(), encode)
+            pool_sync::direct_sender(network.clone(), encode)
         } else {
-            pool_sync::by_gossip(network.clone())
+            pool_sync::gossip_sender(network.clone())
         };
         let pool_sync = PoolSync {
             intake: intake.clone(),

@@ -299,7 +299,7 @@ impl SharedPool {
     }
 
     /// Returns the entries whose transactions are not in the mempool.
-    pub(super) fn lacking(&self, entries: &[(u64, TransactionId)]) -> Vec<(u64, TransactionId)> {
+    pub(super) fn filter_missing(&self, entries: &[(u64, TransactionId)]) -> Vec<(u64, TransactionId)> {
         let pool = self.lock();
         entries.iter().filter(|(_, id)| !pool.has(*id)).copied().collect()
     }
@@ -314,7 +314,8 @@ impl SharedPool {
         if self.arrivals.receiver_count() == 0 {
             return;
         }
-        let added = inserted.iter().flatten().filter(|(_, insertion)| matches!(insertion, Insertion::Added { .. }));
+        let added =
+            inserted.iter().flatten().filter(|(_, insertion)| matches!(insertion, Insertion::Added { .. }));
         for (verified, _) in added {
             // The last listener may have left just before.
             let _ = self.arrivals.send(verified.id());

@@ -110,7 +110,8 @@ impl SignatureCheck {
         let verdicts = self.verifier.verify(read_batch(transactions).ok()?);
         let is_valid = verdicts.iter().all(Result::is_ok);
         let inserted = self.admit(verdicts, Origin::Network);
-        let news = inserted.iter().flatten().filter(|(_, insertion)| matches!(insertion, Insertion::Added { .. }));
+        let news =
+            inserted.iter().flatten().filter(|(_, insertion)| matches!(insertion, Insertion::Added { .. }));
         let count = news.count();
         is_valid.then_some(count)
     }
@@ -160,7 +161,8 @@ impl SignatureCheck {
     fn take_verdicts(&self, verdicts: Verdicts) -> Verdict {
         let invalid = verdicts.iter().any(Result::is_err);
         let inserted = self.admit(verdicts, Origin::Network);
-        let news = inserted.iter().flatten().any(|(_, insertion)| matches!(insertion, Insertion::Added { .. }));
+        let news =
+            inserted.iter().flatten().any(|(_, insertion)| matches!(insertion, Insertion::Added { .. }));
         match (invalid, news) {
             (true, _) => Verdict::Reject,
             (false, true) => Verdict::Accept,

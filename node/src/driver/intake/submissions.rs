@@ -95,7 +95,8 @@ impl Intake {
     pub(in crate::driver) fn restore(&self, transactions: Vec<Transaction>) -> usize {
         let inserted = self.signatures.take_logged(transactions);
         let restored = inserted.into_iter().flatten();
-        let restored: Vec<OutgoingTransaction> = restored.map(|(verified, _)| encoded(&verified)).collect();
+        let restored: Vec<OutgoingTransaction> =
+            restored.map(|(verified, _)| to_outgoing(&verified)).collect();
         self.gossip(&restored);
         restored.len()
     }
@@ -168,12 +169,17 @@ impl SubmissionThread {
             }
             self.admit_verified();
             self.intake.demand.tick();
-            self.wait(submitted, moves, collect_until);
+            self.wait_for_work(submitted, moves, collect_until);
         }
     }
 
     /// Blocks until the thread may have work to do.
-    fn wait(&self, submitted: &Receiver<QueuedSubmission>, moves: &Receiver<()>, collect_until: Instant) {
+    fn wait_for_work(
+        &self,
+        submitted: &Receiver<QueuedSubmission>,
+        moves: &Receiver<()>,
+        collect_until: Instant,
+    ) {
         let now = Instant::now();
         let mut timeout = self.intake.demand.until_tick();
         let mut events = Select::new();
@@ -216,7 +222,7 @@ impl SubmissionThread {
                 let group = backlog.release(now);
                 backlog.take_overdue(now).into_iter().for_each(reject_as_overloaded);
                 if !group.is_empty() {
-                    linger = backlog.linger(now);
+                    linger = backlog.batching_delay(now);
                     self.begin_verifying(lane, group);
                 }
             }
@@ -238,9 +244,11 @@ impl SubmissionThread {
     fn hold(&mut self, submissions: impl IntoIterator<Item = QueuedSubmission>) {
         let now = Instant::now();
         let heavy_gas = BlockCapacity::within(&self.intake.pool.rules().limits).gas.0 / HEAVY_PER_BLOCK;
-        for one in submissions {
-            let lane = usize::from(one.transaction.body().gas_limit.0 > heavy_gas.max(ORDINARY_GAS));
-            self.backlogs[lane].hold(one.transaction.sender(), one, now).unwrap_or_else(reject_as_overloaded);
+        for submission in submissions {
+            let lane = usize::from(submission.transaction.body().gas_limit.0 > heavy_gas.max(ORDINARY_GAS));
+            self.backlogs[lane]
+                .hold(submission.transaction.sender(), submission, now)
+                .unwrap_or_else(reject_as_overloaded);
         }
     }
 
@@ -254,7 +262,8 @@ impl SubmissionThread {
         let idle_threads = verifier.threads().saturating_sub(self.pipeline.len());
         let batch_count = idle_threads.clamp(1, group.len().div_ceil(SPLIT_ABOVE));
         let batch_size = group.len().div_ceil(batch_count);
-        let mut rest = group.into_iter().map(|(client, submission)| (client, submission.transaction, submission.reply));
+        let mut rest =
+            group.into_iter().map(|(client, submission)| (client, submission.transaction, submission.reply));
         for _ in 0..batch_count {
             let (clients, transactions, replies) = rest.by_ref().take(batch_size).collect();
             let batch = SubmissionBatch { lane, released_at: Instant::now(), clients, replies };
@@ -280,7 +289,7 @@ impl SubmissionThread {
             let is_new =
                 |insertion: &Insertion| !matches!(insertion, Insertion::Known { newly_local: false });
             let fresh = inserted.iter().flatten().filter(|(_, insertion)| is_new(insertion));
-            let fresh: Vec<OutgoingTransaction> = fresh.map(|(verified, _)| encoded(verified)).collect();
+            let fresh: Vec<OutgoingTransaction> = fresh.map(|(verified, _)| to_outgoing(verified)).collect();
             // Gossip makes no durability guarantee, so it need not wait for the sync.
             self.intake.gossip(&fresh);
             records.extend(fresh.into_iter().map(|(_, bytes)| bytes));
@@ -339,7 +348,7 @@ impl SubmissionThread {
     }
 }
 
-fn encoded(verified: &VerifiedTransaction) -> OutgoingTransaction {
+fn to_outgoing(verified: &VerifiedTransaction) -> OutgoingTransaction {
     (verified.id(), verified.transaction().to_bytes().into())
 }
 

@@ -74,7 +74,7 @@ impl Forger<'_> {
 /// protocols share.
 pub(super) trait Falsifiable: CommitteeMessage + Clone {
     /// Returns a message that conflicts with this message, or `None` if there is no statement to contradict.
-    fn contradicted(&self, forger: &Forger<'_>) -> Option<Self> {
+    fn conflicting_message(&self, forger: &Forger<'_>) -> Option<Self> {
         self.as_attestation().map(|known| Self::attestation(forger.attest_another(known)))
     }
 
@@ -85,7 +85,7 @@ pub(super) trait Falsifiable: CommitteeMessage + Clone {
     }
 
     /// Returns a copy of the message with an invalid signature.
-    fn forged(&self) -> Self {
+    fn with_invalid_signature(&self) -> Self {
         if let Some(known) = self.as_attestation() {
             return Self::attestation(Attestation {
                 signature: corrupt_signature(known.signature),
@@ -102,13 +102,13 @@ pub(super) trait Falsifiable: CommitteeMessage + Clone {
     }
 
     /// Returns a request to change to `view`, if the protocol lets any member make such a request.
-    fn demand(&self, _forger: &Forger<'_>, _view: u64) -> Option<Self> {
+    fn view_change_request(&self, _forger: &Forger<'_>, _view: u64) -> Option<Self> {
         None
     }
 }
 
 impl Falsifiable for pbft::Message {
-    fn contradicted(&self, forger: &Forger<'_>) -> Option<Self> {
+    fn conflicting_message(&self, forger: &Forger<'_>) -> Option<Self> {
         Some(match self {
             Self::PrePrepare { vote, body } => {
                 let (vote, body) = forger.propose_otherwise(vote, body.as_ref());
@@ -128,7 +128,7 @@ impl Falsifiable for pbft::Message {
         }
     }
 
-    fn forged(&self) -> Self {
+    fn with_invalid_signature(&self) -> Self {
         let mut message = self.clone();
         match &mut message {
             Self::PrePrepare { vote, .. } | Self::Prepare(vote) | Self::Commit(vote) => {
@@ -144,14 +144,14 @@ impl Falsifiable for pbft::Message {
         message
     }
 
-    fn demand(&self, forger: &Forger<'_>, view: u64) -> Option<Self> {
+    fn view_change_request(&self, forger: &Forger<'_>, view: u64) -> Option<Self> {
         let content = pbft::messages::CarriedOver { view: View(view), stable: None, prepared: Vec::new() };
         Some(Self::ViewChange(ViewChange::new(forger.committee, forger.signer, content)))
     }
 }
 
 impl Falsifiable for bpcon::Message {
-    fn contradicted(&self, forger: &Forger<'_>) -> Option<Self> {
+    fn conflicting_message(&self, forger: &Forger<'_>) -> Option<Self> {
         Some(match self {
             Self::PrePrepare { vote, body } => {
                 let (vote, body) = forger.propose_otherwise(vote, body.as_ref());
@@ -171,7 +171,7 @@ impl Falsifiable for bpcon::Message {
         }
     }
 
-    fn forged(&self) -> Self {
+    fn with_invalid_signature(&self) -> Self {
         let mut message = self.clone();
         match &mut message {
             Self::PrePrepare { vote, .. } | Self::Echo(vote) | Self::Accepted(vote) => {
@@ -188,7 +188,7 @@ impl Falsifiable for bpcon::Message {
         message
     }
 
-    fn demand(&self, forger: &Forger<'_>, view: u64) -> Option<Self> {
+    fn view_change_request(&self, forger: &Forger<'_>, view: u64) -> Option<Self> {
         let accepted = Vec::new();
         let echoed = Vec::new();
         let content = bpcon::messages::CarriedOver { view: View(view), stable: None, accepted, echoed };
@@ -199,7 +199,7 @@ impl Falsifiable for bpcon::Message {
 /// Multi-Paxos does not tolerate Byzantine members, and its proposals and votes are unsigned. A leader can
 /// therefore break agreement just by sending different proposals to different members.
 impl Falsifiable for paxos::Message {
-    fn contradicted(&self, forger: &Forger<'_>) -> Option<Self> {
+    fn conflicting_message(&self, forger: &Forger<'_>) -> Option<Self> {
         match self {
             Self::Accept { vote, body: Some(body) } => {
                 let other = another_payload(body)?;

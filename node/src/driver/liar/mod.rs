@@ -9,7 +9,7 @@
 //! - `forgery` falsifies each protocol's messages, and signs them with the member's own key.
 //! - `outlet` sends the falsified messages.
 //! - `selection` censors transactions.
-//! - [`falsified`] corrupts the responses to nodes that are catching up.
+//! - [`sync_response_falsifier`] corrupts the responses to nodes that are catching up.
 //!
 //! An honest node runs none of this code.
 
@@ -59,11 +59,11 @@ pub(super) fn spawn(
 /// Returns the filter that `attack` applies to this member's proposed transactions, if any.
 pub(super) fn selection_filter(attack: Attack) -> Option<SelectionFilter> {
     let mut lie = FalseSelection::of(attack)?;
-    Some(Box::new(move |selected| lie.change(selected)))
+    Some(Box::new(move |selected| lie.apply(selected)))
 }
 
 /// Returns the function that `attack` applies to this node's responses to syncing peers.
-pub(super) fn falsified(attack: Option<Attack>) -> fn(SyncResponse) -> SyncResponse {
+pub(super) fn sync_response_falsifier(attack: Option<Attack>) -> fn(SyncResponse) -> SyncResponse {
     if attack == Some(Attack::LyingSync) { corrupt_response } else { std::convert::identity }
 }
 
@@ -109,7 +109,7 @@ impl ByzantineSender {
             Attack::Silent => Vec::new(),
             Attack::Selective if is_deceived(forger, to) => Vec::new(),
             // The two halves of the committee receive conflicting statements first.
-            Attack::Equivocate => match falsify!(message, own => own.contradicted(forger)) {
+            Attack::Equivocate => match falsify!(message, own => own.conflicting_message(forger)) {
                 None => vec![honest()],
                 Some(other) if !forger.is_provable() => {
                     vec![if is_deceived(forger, to) { other } else { honest() }]
@@ -118,7 +118,9 @@ impl ByzantineSender {
                 Some(other) => vec![honest(), other],
             },
             Attack::Withhold => falsify!(message, own => own.without_payload()).into_iter().collect(),
-            Attack::Forge => falsify!(message, own => Some(own.forged())).into_iter().collect(),
+            Attack::Forge => {
+                falsify!(message, own => Some(own.with_invalid_signature())).into_iter().collect()
+            }
             Attack::Replay => [Some(honest()), self.next_replay(message)].into_iter().flatten().collect(),
             Attack::ViewChanges => [Some(honest()), self.spurious_view_change(forger, to, message, now_ms)]
                 .into_iter()
@@ -165,7 +167,7 @@ impl ByzantineSender {
             return None;
         }
         self.demanded.insert(to, view);
-        falsify!(message, own => own.demand(forger, view))
+        falsify!(message, own => own.view_change_request(forger, view))
     }
 }
 

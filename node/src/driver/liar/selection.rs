@@ -34,7 +34,7 @@ impl FalseSelection {
     }
 
     /// Applies the attack to the transactions that this member would propose.
-    pub(super) fn change(&mut self, selected: &mut Vec<VerifiedTransaction>) {
+    pub(super) fn apply(&mut self, selected: &mut Vec<VerifiedTransaction>) {
         let Some(first) = selected.first() else { return };
         match self {
             Self::Censor(left_out) => {

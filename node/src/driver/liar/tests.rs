@@ -292,9 +292,9 @@ fn a_slow_leader_delays_every_block_until_shortly_before_the_timeout() {
 fn sync_responses_are_falsified_only_by_the_lying_sync_attack() {
     let answer = SyncResponse::Here(vec![7; 9].into());
     for attack in [None, Some(Attack::Silent)] {
-        assert_eq!(falsified(attack)(answer.clone()), answer);
+        assert_eq!(sync_response_falsifier(attack)(answer.clone()), answer);
     }
-    let lies = falsified(Some(Attack::LyingSync));
+    let lies = sync_response_falsifier(Some(Attack::LyingSync));
     assert_ne!(lies(answer.clone()), answer);
     assert_eq!(lies(SyncResponse::Here(Bytes::new())), SyncResponse::Here(Bytes::new()));
     assert_eq!(lies(SyncResponse::None), SyncResponse::None);
@@ -307,10 +307,10 @@ fn a_censor_leaves_out_one_sender() {
     let pay = |from: u64, nonce| transfer(&rules, &key(from), nonce, key(9).public(), 1);
     let mut censor = super::FalseSelection::Censor(None);
     let mut selected = vec![pay(1, 0), pay(2, 0), pay(1, 1)];
-    censor.change(&mut selected);
+    censor.apply(&mut selected);
     assert_eq!(selected, [pay(2, 0)]);
     let mut selected = vec![pay(2, 1), pay(1, 0)];
-    censor.change(&mut selected);
+    censor.apply(&mut selected);
     assert_eq!(selected, [pay(2, 1)], "it is the same sender every time");
 }
 

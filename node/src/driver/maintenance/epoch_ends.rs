@@ -69,8 +69,9 @@ impl FinalityProofs {
         let block = self.chain.reader().block_at(height)?.ok_or("the last block of an epoch is missing")?;
         let epoch = committee.epoch();
         let hash = block.hash();
-        let is_its_own =
-            move |certificate: &Certificate| (certificate.statement.height, certificate.statement.block_hash) == (height, hash);
+        let is_its_own = move |certificate: &Certificate| {
+            (certificate.statement.height, certificate.statement.block_hash) == (height, hash)
+        };
         let ask = |peer| {
             let query = wire::query_for_end(epoch, self.chain.reader().head().height());
             let sent = peers.exchange(peer, query, move |data| wire::certificate_in(data).filter(is_its_own));

@@ -55,7 +55,10 @@ impl FinalityProofs {
         let head = self.chain.reader().head();
         let ends_an_epoch = height == head.height() && head.commitment.next_committee != B256::ZERO;
         ends_an_epoch
-            || self.certificates.covering(height).is_some_and(|certificate| certificate.statement.height > head.height())
+            || self
+                .certificates
+                .covering(height)
+                .is_some_and(|certificate| certificate.statement.height > head.height())
     }
 
     /// Removes the segments of the certificate log that lie entirely below `height`.
@@ -73,7 +76,10 @@ impl FinalityProofs {
     pub(in crate::driver) fn check(&self, share: u32, shares: u32) -> Result<(), LogError> {
         let sealed = self.certificates.sealed();
         let own = sealed.summaries(|all| {
-            all.iter().filter(|summary| summary.begin.segment % shares == share % shares).copied().collect::<Vec<_>>()
+            all.iter()
+                .filter(|summary| summary.begin.segment % shares == share % shares)
+                .copied()
+                .collect::<Vec<_>>()
         });
         for summary in own {
             match sealed.check(&summary) {

@@ -21,7 +21,7 @@ use super::segment::{RepairOutcome, repair};
 use super::snapshots::SnapshotMaker;
 use crate::config::Config;
 use crate::driver::chain::SharedChain;
-use crate::driver::error::{NodeError, random};
+use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::shared::NodeHandles;
 use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::NodeDisk;
@@ -48,7 +48,7 @@ pub(in crate::driver) fn spawn(
 ) -> Result<[JoinHandle<()>; 3], NodeError> {
     let chain = Arc::clone(&shared.chain);
     let stop = shared.stop.clone();
-    let first = u32::from_be_bytes(random()?);
+    let first = u32::from_be_bytes(random_bytes()?);
     let maker = SnapshotMaker::new(config, shared, snapshots, committee.clone());
     let scrubber = Scrubber {
         config: config.clone(),

@@ -38,9 +38,9 @@ impl PeerMeasurer {
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
             clock_requests.retain(|_, sent| sent.elapsed() < CLOCK_INTERVAL);
-            self.peer_clocks.retain(|name| self.peers.number(name).is_some());
+            self.peer_clocks.retain(|name| self.peers.connection_number(name).is_some());
             for info in self.network.peers() {
-                let Some(peer) = self.peers.number(info.name) else { continue };
+                let Some(peer) = self.peers.connection_number(info.name) else { continue };
                 if info.receiving_bytes > 0 {
                     self.report(Outcome::Receiving { peer, bytes: info.receiving_bytes as u64 });
                 }

@@ -128,7 +128,7 @@ impl<D: TransactionHandler> PowReader<D> {
     }
 
     fn on_direct_message(&self, from: PeerName, data: &[u8]) {
-        let Some(number) = self.peers.number(from) else { return };
+        let Some(number) = self.peers.connection_number(from) else { return };
         match Message::from_bytes(data) {
             Ok(message) => {
                 // Rate-limit short requests that cause large responses (P2P-5).
@@ -156,7 +156,7 @@ impl<D: TransactionHandler> PowReader<D> {
             // All other message types must be sent directly, never by gossip.
             _ => return Verdict::Reject,
         };
-        let Some(number) = self.peers.number(from) else { return Verdict::Ignore };
+        let Some(number) = self.peers.connection_number(from) else { return Verdict::Ignore };
         if self.check_and_forward(number, message).is_err() {
             return Verdict::Reject;
         }

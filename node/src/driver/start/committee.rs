@@ -74,7 +74,7 @@ pub(in crate::driver) fn start(
     let wiring = CommitteeWiring::new(config, genesis, shared, keys, seat, certificates, stores.snapshots)?;
 
     let (waiting, inquiry_latch) = InquiryLatch::new();
-    let starter = wiring.starter(inquiry_latch.clone());
+    let starter = wiring.epoch_starter(inquiry_latch.clone());
     let started = starter.resume()?;
     let votes = started.config.signer().is_some();
     let shared_epoch = SharedEpoch::new(EpochState::new(started.config.clone(), inputs.network));
@@ -188,7 +188,7 @@ impl<'a> CommitteeWiring<'a> {
         }
     }
 
-    fn starter(&self, inquiry_latch: InquiryLatch) -> EpochStarter {
+    fn epoch_starter(&self, inquiry_latch: InquiryLatch) -> EpochStarter {
         EpochStarter {
             folder: self.config.folder.clone(),
             seat: self.seat.clone(),
@@ -416,7 +416,7 @@ impl<'a> CommitteeWiring<'a> {
             queries,
             chain: Arc::clone(&self.shared.chain),
             snapshots: Arc::clone(&self.snapshots),
-            falsified: liar::falsified(self.config.p2p.attack),
+            falsified: liar::sync_response_falsifier(self.config.p2p.attack),
             stop: self.shared.stop.clone(),
         }
     }

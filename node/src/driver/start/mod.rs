@@ -67,7 +67,7 @@ use super::committee::changes::allowlist;
 use super::committee::proofs::epoch_ends::first_committee;
 use super::committee::seat::keys::OwnKeys;
 use super::committee::wire::encode_transaction_batch;
-use super::error::{NodeError, random};
+use super::error::{NodeError, random_bytes};
 use super::intake::{self, Intake, IntakeWorkers};
 use super::ordering::{self, DemandBoard, OrderingInbox, OrderingInputs};
 use super::peers::PeerTable;
@@ -154,7 +154,7 @@ impl Node {
             &config.folder,
         ));
 
-        let mut settings = startup.opening().network()?;
+        let mut settings = startup.context().network()?;
         settings.door = allowlist::at_start(&chain, settings.key.name(), &keys);
         let mut registry = Registry::default();
         let (network, events) = network::start(settings, &mut registry).await?;
@@ -168,7 +168,7 @@ impl Node {
         let (running, workers) = queues.start(parts, keys).inspect_err(|_| shared.stop.abandon_startup())?;
 
         let backend = Arc::new(startup.backend(&shared, running));
-        let servers = NodeServers::start(startup.opening(), Arc::clone(&backend), registry).await;
+        let servers = NodeServers::start(startup.context(), Arc::clone(&backend), registry).await;
         startup.spawn_background_tasks(&shared, &backend);
 
         let supervisor = supervise_components(&backend, workers, intake_workers);
@@ -207,7 +207,7 @@ impl<'a> Startup<'a> {
         let web =
             WebServer::of_node(config, genesis.testnet, shares, home.begin_instance(), progress.readiness())?;
         let key_paths = KeyPaths::of(config);
-        let key = key_paths.open_node(genesis.testnet, &random()?, password)?;
+        let key = key_paths.open_node(genesis.testnet, &random_bytes()?, password)?;
         summary::log_start(config, &genesis);
         if let Err(error) = key_paths.record() {
             tracing::warn!(%error, "the key paths cannot be recorded, so commands may not find the keys");
@@ -218,7 +218,7 @@ impl<'a> Startup<'a> {
         Ok(Self { config, genesis, key, clock, stop, progress, shares, web, home })
     }
 
-    fn opening(&self) -> StartupContext<'_> {
+    fn context(&self) -> StartupContext<'_> {
         let Self { config, home, genesis, key, web, shares, .. } = self;
         StartupContext { config, home, genesis, key, web, shares: *shares }
     }

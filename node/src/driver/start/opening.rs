@@ -7,7 +7,7 @@ use synod_types::{Genesis, SecretKey};
 
 use super::progress::StartupProgress;
 use crate::config::Config;
-use crate::driver::error::{NodeError, random};
+use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::storage::block_log::BLOCKS;
 use crate::driver::storage::cut;
 use crate::driver::storage::disk::NodeDisk;
@@ -59,9 +59,12 @@ impl StartupContext<'_> {
 
     /// Opens the block log.
     pub(super) fn block_log(self, progress: &StartupProgress) -> Result<BlockLog<NodeDisk>, NodeError> {
-        let log =
-            open_own_log(self.config, self.genesis, &mut progress.reading(&self.config.folder.join(BLOCKS)))?;
-        cut::remove_aside_if_caught_up(self.config, &log, LogOptions::blocks(Salt(random()?)))?;
+        let log = open_own_log(
+            self.config,
+            self.genesis,
+            &mut progress.log_reading_callback(&self.config.folder.join(BLOCKS)),
+        )?;
+        cut::remove_aside_if_caught_up(self.config, &log, LogOptions::blocks(Salt(random_bytes()?)))?;
         Ok(log)
     }
 }

@@ -15,7 +15,7 @@ use super::parts::{ConsensusHandles, ConsensusParts, ConsensusWorkers, prove_thr
 use crate::config::Config;
 use crate::driver::answers::OrderingBackend;
 use crate::driver::clock::Clock;
-use crate::driver::error::{NodeError, RecordsError, random};
+use crate::driver::error::{NodeError, RecordsError, random_bytes};
 use crate::driver::execution::{COMMAND_QUEUE, ExecutionThread};
 use crate::driver::maintenance::scrubber;
 use crate::driver::ordering::{OrderingInbox, OrderingInputs, OrderingThread};
@@ -129,7 +129,7 @@ fn recover(
     clock: Clock,
 ) -> Result<RecoveredPow, NodeError> {
     let disk = open_disk(&config.folder.join("votes"), config.storage.sync)?;
-    let options = LogOptions::votes(Salt(random()?));
+    let options = LogOptions::votes(Salt(random_bytes()?));
     let open =
         || DiskRecords::open(disk.clone(), options, |records| pow::live_records(records, &Limits::default()));
     let (journal, records) = match open() {
@@ -149,7 +149,7 @@ fn recover(
         mines: true,
     };
     let durable = Durable::proven_by(&journal);
-    let seed = u64::from_be_bytes(random()?);
+    let seed = u64::from_be_bytes(random_bytes()?);
     let replica =
         Replica::recover(rules.clone(), records, history, &durable, seed, clock.now(), clock.wall());
     Ok(RecoveredPow { rules, replica, journal })
@@ -193,7 +193,7 @@ fn own_miner(
     if !config.mining.enabled {
         return Ok(None);
     }
-    let salt = u32::from_be_bytes(random::<4>()?);
+    let salt = u32::from_be_bytes(random_bytes::<4>()?);
     let miner = OwnMiner::start(config.mining.threads, config.mining.priority, salt, ordering.clone())?;
     Ok(Some(Arc::new(miner)))
 }

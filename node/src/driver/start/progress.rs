@@ -42,7 +42,7 @@ impl StartupProgress {
 
     /// Returns a callback that reports progress while the block log is opened. Opening may have to index old
     /// log segments, and the callback's argument is the number of bytes indexed so far.
-    pub(super) fn reading(&self, folder: &Path) -> impl FnMut(u64) {
+    pub(super) fn log_reading_callback(&self, folder: &Path) -> impl FnMut(u64) {
         self.report("reading the block log");
         let mut all = None;
         let folder = folder.to_owned();
@@ -56,7 +56,7 @@ impl StartupProgress {
     }
 
     /// Returns a progress callback for the ledger's replay of the blocks after its last checkpoint.
-    pub(super) fn replaying(&self) -> synod_ledger::Progress {
+    pub(super) fn replay_callback(&self) -> synod_ledger::Progress {
         let progress = self.clone();
         synod_ledger::Progress::new(move |reached, last| {
             if reached.0.is_multiple_of(REPLAYED) {

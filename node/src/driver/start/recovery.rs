@@ -27,11 +27,11 @@ impl Startup<'_> {
         let mut repaired = BTreeSet::new();
         let mut may_move = !config.p2p.peers.is_empty() || genesis.members.len() > 1;
         loop {
-            let log = self.opening().block_log(progress)?;
+            let log = self.context().block_log(progress)?;
             let sealed = Arc::clone(log.sealed().expect("a node's block log seals its segments"));
             let heights = log.heights();
             progress.report("opening the ledger");
-            let error = match stores::replay(config, genesis, log, stop, progress.replaying()) {
+            let error = match stores::replay(config, genesis, log, stop, progress.replay_callback()) {
                 Ok(stores) => match self.headers(&stores, keys).await {
                     Ok(headers) => {
                         progress.report("connecting to peers");
@@ -64,7 +64,7 @@ impl Startup<'_> {
         let config = self.config.clone();
         let genesis = self.genesis.clone();
         let blocks =
-            SharedBlocks::new(LoggedHistory::new(self.opening().block_log(&self.progress)?, &genesis));
+            SharedBlocks::new(LoggedHistory::new(self.context().block_log(&self.progress)?, &genesis));
         self.fetch(keys, move |peers| segment::repair(&config, &genesis, &blocks, number, peers).map(drop))
             .await
     }
@@ -99,9 +99,9 @@ impl Startup<'_> {
         keys: &OwnKeys,
         attempt: impl Fn(&RepairClient) -> Result<(), JobError> + Send + Sync + 'static,
     ) -> Result<(), NodeError> {
-        let mut settings = self.opening().network()?;
+        let mut settings = self.context().network()?;
         settings.door.pass = KeyProof::new(settings.genesis, settings.key.name(), &keys.advertised());
-        Box::pin(waiting::repair_before_start(self.opening(), settings, Arc::new(attempt))).await?;
+        Box::pin(waiting::repair_before_start(self.context(), settings, Arc::new(attempt))).await?;
         self.web.show(Arc::default(), self.progress.readiness());
         Ok(())
     }

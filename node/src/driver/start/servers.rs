@@ -7,7 +7,7 @@ use prometheus_client::registry::Registry;
 use super::opening::StartupContext;
 use crate::config::Config;
 use crate::driver::answers::{AnyBackend, HealthFigures, MinersFigures, NodeBackend, NodeFigures};
-use crate::driver::error::{NodeError, random};
+use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::supervisor::Supervisor;
 use crate::getwork::GetworkServer;
 use crate::rpc::{Backend, RpcServer};
@@ -76,7 +76,7 @@ async fn serve_getwork<B: Backend>(
         return Ok(None);
     }
     let reward_to = config.getwork.reward_to.or(config.mining.reward_to);
-    let first_extra_nonce = u64::from_be_bytes(random::<8>()?);
+    let first_extra_nonce = u64::from_be_bytes(random_bytes::<8>()?);
     let config = &config.getwork;
     let connections = shares.getwork;
     let server =

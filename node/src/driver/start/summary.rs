@@ -36,7 +36,10 @@ pub(super) fn log_chain(height: Height, restored: usize) {
 /// Logs that startup is complete.
 pub(super) fn log_up(config: &Config, rpc: SocketAddr, peer: PeerName) {
     if logging::is_read_by_person() {
-        tracing::info!("the node is up, and serves wallets at http://{}; Ctrl-C stops it", reachable(rpc));
+        tracing::info!(
+            "the node is up, and serves wallets at http://{}; Ctrl-C stops it",
+            locally_reachable_address(rpc)
+        );
     } else {
         tracing::info!(name = %config.name, %rpc, %peer, "the node is up");
     }
@@ -45,7 +48,7 @@ pub(super) fn log_up(config: &Config, rpc: SocketAddr, peer: PeerName) {
 /// Logs the explorer and the miner. `web` is the address on which the web server listens.
 pub(super) fn log_services(config: &Config, genesis: &Genesis, web: SocketAddr) {
     if config.web.has_page() {
-        tracing::info!("the explorer is at http://{}", reachable(web));
+        tracing::info!("the explorer is at http://{}", locally_reachable_address(web));
     }
     if genesis.ordering.has_committee() {
         return;
@@ -63,7 +66,7 @@ pub(super) fn log_services(config: &Config, genesis: &Genesis, web: SocketAddr) 
 }
 
 /// Returns the address at which this machine reaches a listener.
-fn reachable(mut listener: SocketAddr) -> SocketAddr {
+fn locally_reachable_address(mut listener: SocketAddr) -> SocketAddr {
     if listener.ip().is_unspecified() {
         listener.set_ip(Ipv4Addr::LOCALHOST.into());
     }

@@ -41,7 +41,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 /// # Errors
 /// Fails on an I/O error, or if no port or thread is available.
 fn spawn(node: &Config, lies: &Path, stop: &StopHandle) -> Result<JoinHandle<()>, NodeError> {
-    let config = copy(node, lies).map_err(NodeError::System)?;
+    let config = copy_data_directory(node, lies).map_err(NodeError::System)?;
     let (connected, is_connected) = bounded(1);
     let stop = stop.clone();
     let thread = std::thread::Builder::new().name("twin".to_owned()).spawn(move || {
@@ -56,7 +56,7 @@ fn spawn(node: &Config, lies: &Path, stop: &StopHandle) -> Result<JoinHandle<()>
 }
 
 /// Copies the member's data directory, and returns the configuration of the duplicate node.
-fn copy(node: &Config, lies: &Path) -> io::Result<Config> {
+fn copy_data_directory(node: &Config, lies: &Path) -> io::Result<Config> {
     let folder = lies.join(TWIN);
     if folder.is_dir() {
         fs::remove_dir_all(&folder)?;

@@ -15,7 +15,7 @@ use super::opening::StartupContext;
 use crate::config::Config;
 use crate::driver::answers::AnyBackend;
 use crate::driver::answers::not_ready::RepairBackend;
-use crate::driver::error::{NodeError, random};
+use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::maintenance::peers::RepairClient;
 use crate::driver::peers::PeerTable;
 use crate::driver::stop::StopHandle;
@@ -51,7 +51,8 @@ pub(in crate::driver) async fn repair_before_start(
     let table = PeerTable::default();
     let (network, events) = network::start(settings, &mut registry).await?;
     crate::tasks::spawn(route_repair_responses(events, network.clone(), table.clone()));
-    let backend = RepairBackend::new(config, genesis, network.name(), Some(network.clone()), status_text.clone());
+    let backend =
+        RepairBackend::new(config, genesis, network.name(), Some(network.clone()), status_text.clone());
     let rpc = RpcServer::start(opening.rpc(), Arc::new(AnyBackend::Waiting(Box::new(backend)))).await?;
     web.show(Arc::new(registry), Arc::new(move || ReadyView::not_yet(status_text.borrow().clone())));
     loop {
@@ -133,7 +134,7 @@ async fn serve_while_disk_full(
     {
         tracing::warn!(%error, "the process id cannot be written");
     }
-    let key: SecretKey = KeyPaths::of(config).open_node(genesis.testnet, &random()?, password)?;
+    let key: SecretKey = KeyPaths::of(config).open_node(genesis.testnet, &random_bytes()?, password)?;
     let concern = diagnosis::of_full_disk(&config.name, reason);
     tracing::error!("{}; {}", concern.sentence, concern.hint);
     let status_text = watch::channel(concern.sentence.clone()).1;

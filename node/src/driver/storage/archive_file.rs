@@ -72,7 +72,7 @@ impl ArchiveReader {
     pub(in crate::driver) fn open(path: &Path, genesis: B256) -> Result<Self, ArchiveError> {
         match Self::open_any(path)? {
             (archive, found) if found == genesis => Ok(archive),
-            (archive, _) => Err(archive.unreadable("this is an archive of another network".to_owned())),
+            (archive, _) => Err(archive.unreadable_error("this is an archive of another network".to_owned())),
         }
     }
 
@@ -93,7 +93,7 @@ impl ArchiveReader {
             }
             _ => "this file is not an archive written by `synod chain export`",
         };
-        Err(archive.unreadable(problem.to_owned()))
+        Err(archive.unreadable_error(problem.to_owned()))
     }
 
     /// Reads the next entry, or returns `None` at the end of the archive.
@@ -109,7 +109,7 @@ impl ArchiveReader {
         let bytes = rest.split_at_checked(length).filter(|(bytes, sum)| **sum == sha256(&[bytes])[..8]);
         let entry = bytes.and_then(|(bytes, _)| ArchiveEntry::decode(kind, bytes).ok());
         let entry = entry.ok_or_else(|| {
-            self.unreadable(format!("it is damaged at byte {}: use another copy", self.offset))
+            self.unreadable_error(format!("it is damaged at byte {}: use another copy", self.offset))
         })?;
         self.offset += 5 + rest.len() as u64;
         Ok(Some(entry))
@@ -122,7 +122,7 @@ impl ArchiveReader {
         Ok(bytes)
     }
 
-    fn unreadable(&self, problem: String) -> ArchiveError {
+    fn unreadable_error(&self, problem: String) -> ArchiveError {
         ArchiveError::Unreadable { path: self.path.clone(), problem }
     }
 }

@@ -12,7 +12,7 @@ use synod_types::{Block, BlockHash, Genesis, Header, Height};
 
 use super::disk::{NodeDisk, open_disk};
 use crate::config::Config;
-use crate::driver::error::{NodeError, random};
+use crate::driver::error::{NodeError, random_bytes};
 
 /// The name of the block log's directory within the data directory.
 pub(in crate::driver) const BLOCKS: &str = "blocks";
@@ -187,7 +187,7 @@ pub(in crate::driver) fn open_log(
     sealing: &mut dyn FnMut(u64),
 ) -> Result<OpenedBlocks<NodeDisk>, NodeError> {
     let disk = open_disk(&config.folder.join(name), config.storage.sync)?;
-    let options = LogOptions::blocks(Salt(random()?));
+    let options = LogOptions::blocks(Salt(random_bytes()?));
     let is_mined = !genesis.ordering.has_committee();
     let sealed = open_sealed(disk.clone(), options, is_mined).map_err(BlockLogError::from)?;
     loop {

@@ -33,7 +33,7 @@ pub(in crate::driver) fn syncs() -> u64 {
     SYNCS.load(Ordering::Relaxed)
 }
 
-fn counted<T>(sync: impl FnOnce() -> T) -> T {
+fn count_sync<T>(sync: impl FnOnce() -> T) -> T {
     SYNCS.fetch_add(1, Ordering::Relaxed);
     on_disk(sync)
 }
@@ -59,7 +59,7 @@ fn refuse_growth(operation: Operation, name: &str) -> Result<(), DiskError> {
 }
 
 impl NodeFile {
-    fn check_room(&self, end: u64) -> Result<(), DiskError> {
+    fn check_injected_full_disk(&self, end: u64) -> Result<(), DiskError> {
         if faults::is_disk_full() && end > self.real.length()? {
             return refuse_growth(Operation::Write, &self.name);
         }
@@ -102,7 +102,7 @@ impl Disk for NodeDisk {
     }
 
     fn sync_folder(&self) -> Result<(), DiskError> {
-        if self.sync { counted(|| self.real.sync_folder()) } else { Ok(()) }
+        if self.sync { count_sync(|| self.real.sync_folder()) } else { Ok(()) }
     }
 }
 
@@ -116,13 +116,13 @@ impl DiskFile for NodeFile {
     }
 
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
-        self.check_room(offset.saturating_add(bytes.len() as u64))?;
+        self.check_injected_full_disk(offset.saturating_add(bytes.len() as u64))?;
         on_disk(|| self.real.write_at(offset, bytes))
     }
 
     fn grow_by_zeros(&self, offset: u64, length: usize) -> Result<(), DiskError> {
         let end = offset.saturating_add(length as u64);
-        self.check_room(end)?;
+        self.check_injected_full_disk(end)?;
         if self.sync {
             return on_disk(|| self.real.grow_by_zeros(offset, length));
         }
@@ -130,7 +130,7 @@ impl DiskFile for NodeFile {
     }
 
     fn sync_data(&self) -> Result<(), DiskError> {
-        if self.sync { counted(|| self.real.sync_data()) } else { Ok(()) }
+        if self.sync { count_sync(|| self.real.sync_data()) } else { Ok(()) }
     }
 
     fn release_memory(&self) {

@@ -18,7 +18,7 @@ use crate::driver::error::NodeError;
 
 pub(in crate::driver) const FLOOR: &str = "floor";
 
-fn line(floor: Floor) -> String {
+fn encode_with_checksum(floor: Floor) -> String {
     let heights = format!("{} {}", floor.blocks, floor.state);
     format!("{heights} {}\n", sha256(&[heights.as_bytes()]))
 }
@@ -28,11 +28,16 @@ fn line(floor: Floor) -> String {
 pub(in crate::driver) fn read(folder: &Path) -> Option<Floor> {
     let text = crate::files::read_text(&folder.join(FLOOR), 256).ok()?;
     let mut heights = text.split(' ').map(|word| word.parse().ok().map(Height));
-    Some(Floor { blocks: heights.next()??, state: heights.next()?? }).filter(|floor| line(*floor) == text)
+    Some(Floor { blocks: heights.next()??, state: heights.next()?? })
+        .filter(|floor| encode_with_checksum(*floor) == text)
 }
 
 pub(in crate::driver) fn write(folder: &Path, floor: Floor) -> Result<(), NodeError> {
-    if read(folder) == Some(floor) { Ok(()) } else { write_text(&folder.join(FLOOR), &line(floor)) }
+    if read(folder) == Some(floor) {
+        Ok(())
+    } else {
+        write_text(&folder.join(FLOOR), &encode_with_checksum(floor))
+    }
 }
 
 /// Raises the heights up to which blocks and historical state are recorded as pruned, to at least `to`. Safe
@@ -50,14 +55,14 @@ pub(in crate::driver) fn allowed(
     log: &impl BlockHistory,
     now: UnixMillis,
 ) -> Floor {
-    let [blocks, state] =
-        [settings.keep, settings.keep_state].map(|keep| last_unwanted(keep.unwrap_or_default(), log, now));
+    let [blocks, state] = [settings.keep, settings.keep_state]
+        .map(|keep| highest_prunable_height(keep.unwrap_or_default(), log, now));
     Floor { blocks, state }
 }
 
 /// Returns the height of the highest block that the retention setting allows to be pruned, or 0 if all blocks
 /// must be kept.
-fn last_unwanted(keep: Keep, log: &impl BlockHistory, now: UnixMillis) -> Height {
+fn highest_prunable_height(keep: Keep, log: &impl BlockHistory, now: UnixMillis) -> Height {
     let span = match keep {
         Keep::Everything => return Height(0),
         Keep::Blocks(blocks) | Keep::Bare(blocks) => return Height(log.height().0.saturating_sub(blocks)),

@@ -126,8 +126,9 @@ impl JobTracker {
     /// Returns the number of seconds for which each job has been failing, rounded up.
     pub(in crate::driver) fn failing_seconds(&self) -> [(&'static str, u64); 7] {
         let failures = self.failures();
-        BackgroundJob::ALL
-            .map(|job| (job.name, failures.get(&job).map_or(0, |failure| failure.since.elapsed().as_secs() + 1)))
+        BackgroundJob::ALL.map(|job| {
+            (job.name, failures.get(&job).map_or(0, |failure| failure.since.elapsed().as_secs() + 1))
+        })
     }
 }
 

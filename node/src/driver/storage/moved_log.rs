@@ -34,7 +34,11 @@ pub(in crate::driver) fn move_if_planned(folder: &Path) -> Result<(), NodeError>
     let Some(text) = read_text(&plan)? else { return Ok(()) };
     if blocks.is_dir() {
         fs::create_dir_all(&history).map_err(failed(&history))?;
-        let name: String = text.chars().filter(|character| character.is_ascii_digit() || *character == '-').take(41).collect();
+        let name: String = text
+            .chars()
+            .filter(|character| character.is_ascii_digit() || *character == '-')
+            .take(41)
+            .collect();
         let mut kept = history.join(format!("blocks-{name}"));
         while kept.exists() {
             kept.as_mut_os_string().push("+");

@@ -80,7 +80,7 @@ impl<D: Disk + Clone, R: Serialize + DeserializeOwned> DiskRecords<D, R> {
 /// copies, which is harmless because replaying a record twice gives the same state.
 fn compact<D: Disk, R: Serialize>(log: &mut FrameLog<D>, records: &[R]) -> Result<(), LogError> {
     let first = log.next_frame();
-    for piece in pieces(records, log.largest_payload()) {
+    for piece in encode_in_frames(records, log.largest_payload()) {
         log.append(&piece)?;
         log.commit()?;
     }
@@ -89,13 +89,13 @@ fn compact<D: Disk, R: Serialize>(log: &mut FrameLog<D>, records: &[R]) -> Resul
 
 /// Encodes records in pieces that each fit into one log frame; usually there is only one piece. A crash
 /// between two pieces is safe, because no message that depends on the records has been sent yet (GEN-1).
-fn pieces<R: Serialize>(records: &[R], limit: usize) -> Vec<Vec<u8>> {
+fn encode_in_frames<R: Serialize>(records: &[R], limit: usize) -> Vec<Vec<u8>> {
     let whole = codec::encode(records);
     if whole.len() <= limit || records.len() < 2 {
         return vec![whole];
     }
     let (first, second) = records.split_at(records.len() / 2);
-    [pieces(first, limit), pieces(second, limit)].concat()
+    [encode_in_frames(first, limit), encode_in_frames(second, limit)].concat()
 }
 
 impl<D: Disk, R: Serialize> DiskRecords<D, R> {
@@ -118,7 +118,7 @@ where
     R: Serialize + Send + 'static,
 {
     fn write(&mut self, frame: &Frame<R>) -> Result<(), String> {
-        let pieces = pieces(&frame.records, self.log.largest_payload());
+        let pieces = encode_in_frames(&frame.records, self.log.largest_payload());
         let begins = synod_ledger::log::FrameNumber(frame.number.0 + self.parts);
         self.parts += pieces.len() as u64 - 1;
         let mut number = begins;

@@ -13,7 +13,7 @@ use super::disk::{NodeDisk, open_disk};
 use super::floor;
 use crate::config::Config;
 use crate::driver::clock::Clock;
-use crate::driver::error::{NodeError, random};
+use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::stop::StopHandle;
 
 /// The name of the ledger index's directory. `INDEX_COPY` is the temporary index that an import builds.
@@ -60,7 +60,7 @@ pub(in crate::driver) fn replay(
     begin_at_snapshot(config, genesis, &snapshots, &mut log, stored)?;
     let blocks = SharedBlocks::new(LoggedHistory::new(log, genesis));
     let floor = stored.unwrap_or_else(|| floor::allowed(&config.storage, &blocks, Clock::start().wall()));
-    let ledger = open_over(config, genesis, &blocks, INDEX, |options| Options {
+    let ledger = open_ledger_over_blocks(config, genesis, &blocks, INDEX, |options| Options {
         floor: Some(floor),
         snapshots: Bases::of(&snapshots),
         on_progress,
@@ -88,10 +88,10 @@ pub(in crate::driver) fn open_ledger(
     adjust: impl FnOnce(Options) -> Options,
 ) -> Result<(Ledger<Blocks>, Blocks), NodeError> {
     let blocks = SharedBlocks::new(LoggedHistory::new(log, genesis));
-    Ok((open_over(config, genesis, &blocks, index, adjust)?, blocks))
+    Ok((open_ledger_over_blocks(config, genesis, &blocks, index, adjust)?, blocks))
 }
 
-fn open_over(
+fn open_ledger_over_blocks(
     config: &Config,
     genesis: &Genesis,
     blocks: &Blocks,
@@ -107,7 +107,7 @@ fn open_over(
         on_discard: DiscardNotice::new(|reason| {
             tracing::warn!(%reason, "the index is unusable: the node discards it, and rebuilds it from the blocks");
         }),
-        ..Options::new(random()?)
+        ..Options::new(random_bytes()?)
     });
     let (ledger, report) = Ledger::open(genesis.clone(), blocks.clone(), options)?;
     if matches!(report.index, IndexFound::Rebuilt { .. }) {

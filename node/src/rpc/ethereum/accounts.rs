@@ -3,8 +3,8 @@
 
 use alloy_primitives::{Address, B256, U64, U256};
 
-use super::at_block;
 use super::reference::Reference;
+use super::with_geth_state_wording;
 use crate::rpc::backend::Backend;
 use crate::rpc::caller::Lane;
 use crate::rpc::context::{Answer, Call, Steps, json};
@@ -13,11 +13,11 @@ use crate::rpc::types::Refusal;
 pub(super) async fn balance<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let address: Address = call.arguments.required()?;
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
-    let Some(at) = at.made(call.backend()) else {
+    let Some(at) = at.resolve_unless_pending(call.backend()) else {
         return call.execute(move |backend| Ok(backend.pending_account(address, B256::ZERO)?.balance)).await;
     };
     call.look_up(move |backend| {
-        backend.account(address, Some(at)).map(|account| account.balance).map_err(at_block)
+        backend.account(address, Some(at)).map(|account| account.balance).map_err(with_geth_state_wording)
     })
     .await
 }
@@ -25,11 +25,13 @@ pub(super) async fn balance<B: Backend>(mut call: Call<'_, B>) -> Answer {
 pub(super) async fn nonce<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let address: Address = call.arguments.required()?;
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
-    let Some(at) = at.made(call.backend()) else {
+    let Some(at) = at.resolve_unless_pending(call.backend()) else {
         return pending_nonce(&call.steps()?, address).await.map(|nonce| json(&U64::from(nonce)));
     };
-    call.look_up(move |backend| Ok(U64::from(backend.account(address, Some(at)).map_err(at_block)?.nonce)))
-        .await
+    call.look_up(move |backend| {
+        Ok(U64::from(backend.account(address, Some(at)).map_err(with_geth_state_wording)?.nonce))
+    })
+    .await
 }
 
 /// Returns an account's next nonce after its pending transactions. This usually needs only a lookup, and
@@ -38,11 +40,13 @@ pub(super) async fn pending_nonce<B: Backend>(
     steps: &Steps<'_, B>,
     address: Address,
 ) -> Result<u64, Refusal> {
-    match steps.on(Lane::LookUps, move |backend| backend.pending_nonce(address)).await? {
+    match steps.run_on(Lane::LookUps, move |backend| backend.pending_nonce(address)).await? {
         Some(nonce) => Ok(nonce),
         None => {
             steps
-                .on(Lane::Executions, move |backend| Ok(backend.pending_account(address, B256::ZERO)?.nonce))
+                .run_on(Lane::Executions, move |backend| {
+                    Ok(backend.pending_account(address, B256::ZERO)?.nonce)
+                })
                 .await
         }
     }
@@ -51,21 +55,27 @@ pub(super) async fn pending_nonce<B: Backend>(
 pub(super) async fn code<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let address: Address = call.arguments.required()?;
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
-    let Some(at) = at.made(call.backend()) else {
+    let Some(at) = at.resolve_unless_pending(call.backend()) else {
         return call.execute(move |backend| Ok(backend.pending_account(address, B256::ZERO)?.code)).await;
     };
-    call.look_up(move |backend| backend.code(address, Some(at)).map(|view| view.code).map_err(at_block)).await
+    call.look_up(move |backend| {
+        backend.code(address, Some(at)).map(|view| view.code).map_err(with_geth_state_wording)
+    })
+    .await
 }
 
 pub(super) async fn storage<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let address: Address = call.arguments.required()?;
     let slot: U256 = call.arguments.required()?;
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
-    let Some(at) = at.made(call.backend()) else {
+    let Some(at) = at.resolve_unless_pending(call.backend()) else {
         return call.execute(move |backend| Ok(backend.pending_account(address, slot.into())?.slot)).await;
     };
     call.look_up(move |backend| {
-        backend.storage(address, slot.into(), Some(at)).map(|view| view.value).map_err(at_block)
+        backend
+            .storage(address, slot.into(), Some(at))
+            .map(|view| view.value)
+            .map_err(with_geth_state_wording)
     })
     .await
 }

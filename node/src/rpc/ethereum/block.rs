@@ -61,7 +61,9 @@ impl BlockAnswer {
                 (0..).map_while(|index| TransactionAnswer::in_block(block, hash, index, style)).collect(),
             )
         } else {
-            Transactions::Hashes(block.transactions.iter().map(|transaction| transaction.id(style.chain.genesis)).collect())
+            Transactions::Hashes(
+                block.transactions.iter().map(|transaction| transaction.id(style.chain.genesis)).collect(),
+            )
         };
         let head = Self::head(block);
         Self {

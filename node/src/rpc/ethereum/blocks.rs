@@ -16,7 +16,7 @@ use super::receipt::ReceiptAnswer;
 use super::reference::Reference;
 use super::submit::receipt_within;
 use super::transaction::{Inclusion, Style, TransactionAnswer, raw};
-use super::{if_found, receipt};
+use super::{none_if_not_found, receipt};
 use crate::rpc::backend::Backend;
 use crate::rpc::caller::Lane;
 use crate::rpc::context::{Answer, Call, json, json_within};
@@ -34,42 +34,42 @@ pub(super) async fn number<B: Backend>(call: Call<'_, B>) -> Answer {
 
 pub(super) async fn by_number<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at = call.arguments.required()?;
-    whole(call, at).await
+    block_response(call, at).await
 }
 
 pub(super) async fn by_hash<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let at = of_hash(call.arguments.required()?);
-    whole(call, at).await
+    let at = hash_reference(call.arguments.required()?);
+    block_response(call, at).await
 }
 
-async fn whole<B: Backend>(mut call: Call<'_, B>, at: Reference) -> Answer {
+async fn block_response<B: Backend>(mut call: Call<'_, B>, at: Reference) -> Answer {
     let full = call.arguments.optional()?.unwrap_or(false);
-    about(call, at, move |block, hash, style| BlockAnswer::new(block, hash, full, style)).await
+    respond_with_block(call, at, move |block, hash, style| BlockAnswer::new(block, hash, full, style)).await
 }
 
 pub(super) async fn transactions_by_number<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at = call.arguments.required()?;
-    about(call, at, |block, _, _| U64::from(block.transactions.len())).await
+    respond_with_block(call, at, |block, _, _| U64::from(block.transactions.len())).await
 }
 
 pub(super) async fn transactions_by_hash<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let at = of_hash(call.arguments.required()?);
-    about(call, at, |block, _, _| U64::from(block.transactions.len())).await
+    let at = hash_reference(call.arguments.required()?);
+    respond_with_block(call, at, |block, _, _| U64::from(block.transactions.len())).await
 }
 
 /// Returns the uncle count of a block, which is always zero.
 pub(super) async fn uncles<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at: Reference = call.arguments.required()?;
-    call.read(
-        move |backend| Ok(if_found(backend.whole_block(at.at_most_latest(backend)))?.map(|_| U64::ZERO)),
-    )
+    call.read(move |backend| {
+        Ok(none_if_not_found(backend.whole_block(at.at_most_latest(backend)))?.map(|_| U64::ZERO))
+    })
     .await
 }
 
 pub(super) async fn transaction_at<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at = call.arguments.required()?;
     let index: U64 = call.arguments.required()?;
-    about(call, at, move |block, hash, style| {
+    respond_with_block(call, at, move |block, hash, style| {
         TransactionAnswer::in_block(block, hash, index.saturating_to(), style)
     })
     .await
@@ -78,27 +78,31 @@ pub(super) async fn transaction_at<B: Backend>(mut call: Call<'_, B>) -> Answer 
 pub(super) async fn raw_transaction_at<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at = call.arguments.required()?;
     let index: U64 = call.arguments.required()?;
-    about(call, at, move |block, _, _| block.transactions.get(index.saturating_to::<usize>()).map(raw)).await
+    respond_with_block(call, at, move |block, _, _| {
+        block.transactions.get(index.saturating_to::<usize>()).map(raw)
+    })
+    .await
 }
 
-fn of_hash(hash: B256) -> Reference {
+fn hash_reference(hash: B256) -> Reference {
     Reference::Block(BlockReference::Hash(BlockHash(hash)))
 }
 
 /// Looks up the block `at`, and responds with the value that the callback `describe` derives from it, or with
 /// `null` if the block does not exist. The pending block is built on demand, and is passed to `describe` without
 /// a hash.
-async fn about<B: Backend, T: Serialize>(
+async fn respond_with_block<B: Backend, T: Serialize>(
     call: Call<'_, B>,
     at: Reference,
     describe: impl FnOnce(&Block, Option<BlockHash>, Style) -> T + Send + 'static,
 ) -> Answer {
     let style = Style::of(call.backend());
-    let Some(at) = at.made(call.backend()) else {
+    let Some(at) = at.resolve_unless_pending(call.backend()) else {
         return call.execute(move |backend| Ok(describe(&backend.pending_block()?.0, None, style))).await;
     };
     call.read(move |backend| {
-        Ok(if_found(backend.whole_block(at))?.map(|block| describe(&block, Some(block.hash()), style)))
+        Ok(none_if_not_found(backend.whole_block(at))?
+            .map(|block| describe(&block, Some(block.hash()), style)))
     })
     .await
 }
@@ -110,7 +114,7 @@ pub(super) async fn transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
 
 pub(super) async fn raw_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let id: TransactionId = call.arguments.required()?;
-    call.look_up(move |backend| Ok(decoded(&backend.transaction(id)?)?.as_ref().map(raw))).await
+    call.look_up(move |backend| Ok(decode_transaction(&backend.transaction(id)?)?.as_ref().map(raw))).await
 }
 
 /// Looks up a transaction in the chain or in the mempool.
@@ -119,10 +123,12 @@ pub(super) fn known_transaction<B: Backend>(
     id: TransactionId,
 ) -> Result<Option<TransactionAnswer>, Refusal> {
     let found = backend.transaction(id)?;
-    Ok(decoded(&found)?.map(|transaction| TransactionAnswer::new(&transaction, id, inclusion_of(&found), Style::of(backend))))
+    Ok(decode_transaction(&found)?.map(|transaction| {
+        TransactionAnswer::new(&transaction, id, inclusion_of(&found), Style::of(backend))
+    }))
 }
 
-fn decoded(found: &TransactionStatusView) -> Result<Option<Transaction>, Refusal> {
+fn decode_transaction(found: &TransactionStatusView) -> Result<Option<Transaction>, Refusal> {
     let transaction = found.transaction.as_ref().map(|view| Transaction::from_bytes(&view.raw));
     transaction.transpose().map_err(|_| Refusal::internal())
 }
@@ -155,11 +161,11 @@ pub(super) async fn receipt<B: Backend>(mut call: Call<'_, B>) -> Answer {
         }
         json_within(&receipt, most).map(ControlFlow::Break)
     };
-    match steps.on(Lane::Reads, look).await? {
+    match steps.run_on(Lane::Reads, look).await? {
         ControlFlow::Break(answer) => Ok(answer),
         ControlFlow::Continue(wait) => {
             let receipt = receipt_within(&steps, id, wait).await;
-            steps.on(Lane::Reads, move |_| json_within(&receipt, most)).await
+            steps.run_on(Lane::Reads, move |_| json_within(&receipt, most)).await
         }
     }
 }
@@ -169,8 +175,12 @@ pub(super) fn receipt_of<B: Backend>(
     backend: &B,
     id: TransactionId,
 ) -> Result<Option<ReceiptAnswer>, Refusal> {
-    let Some(Inclusion { height, index, .. }) = inclusion_of(&backend.transaction(id)?) else { return Ok(None) };
-    let Some((block, receipts)) = executed(backend, BlockReference::Height(height))? else { return Ok(None) };
+    let Some(Inclusion { height, index, .. }) = inclusion_of(&backend.transaction(id)?) else {
+        return Ok(None);
+    };
+    let Some((block, receipts)) = block_with_receipts(backend, BlockReference::Height(height))? else {
+        return Ok(None);
+    };
     // After a reorganisation, another transaction may be there.
     let is_there = receipts.get(index as usize).is_some_and(|receipt| receipt.transaction == id);
     Ok(is_there.then(|| receipt::of_transaction(&block, receipts, index, Style::of(backend))).flatten())
@@ -179,24 +189,24 @@ pub(super) fn receipt_of<B: Backend>(
 pub(super) async fn receipts<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at: Reference = call.arguments.required()?;
     let style = Style::of(call.backend());
-    let Some(at) = at.made(call.backend()) else {
+    let Some(at) = at.resolve_unless_pending(call.backend()) else {
         let of_next =
             move |(block, receipts): (Block, Vec<Receipt>)| receipt::of_block(&block, None, receipts, style);
         return call.execute(move |backend| backend.pending_block().map(of_next)).await;
     };
     call.read(move |backend| {
-        let executed = executed(backend, at)?;
+        let executed = block_with_receipts(backend, at)?;
         Ok(executed.map(|(block, receipts)| receipt::of_block(&block, Some(block.hash()), receipts, style)))
     })
     .await
 }
 
 /// Returns a block of the best chain together with its receipts.
-pub(super) fn executed<B: Backend>(
+pub(super) fn block_with_receipts<B: Backend>(
     backend: &B,
     at: BlockReference,
 ) -> Result<Option<(Block, Vec<Receipt>)>, Refusal> {
-    let Some(block) = if_found(backend.whole_block(at))? else { return Ok(None) };
-    let receipts = if_found(backend.block_receipts(&block))?;
+    let Some(block) = none_if_not_found(backend.whole_block(at))? else { return Ok(None) };
+    let receipts = none_if_not_found(backend.block_receipts(&block))?;
     Ok(receipts.map(|receipts| (block, receipts)))
 }

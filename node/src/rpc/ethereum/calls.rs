@@ -9,7 +9,7 @@ use super::overrides::{BlockObject, StateObject, overrides};
 use super::reference::Reference;
 use super::request::Unsigned;
 use super::transaction::AccessAnswer;
-use super::{at_block, beginning_with};
+use super::{with_geth_state_wording, with_prefix};
 use crate::rpc::backend::{Backend, Traced, Trial};
 use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{AccessView, BlockReference, ErrorCode, HaltKind, Refusal};
@@ -20,7 +20,7 @@ use crate::rpc::types::{AccessView, BlockReference, ErrorCode, HaltKind, Refusal
 const MOST_RUNS: usize = 4;
 
 pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let trial = trial(&mut call, Some(BlockReference::Latest), true)?;
+    let trial = parse_simulated_call(&mut call, Some(BlockReference::Latest), true)?;
     let failed_calls = call.failed_calls();
     call.execute(move |backend| {
         output_of(backend, &trial)
@@ -30,14 +30,14 @@ pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 fn output_of<B: Backend>(backend: &B, trial: &Trial) -> Result<Bytes, Refusal> {
-    let tried = backend.call(trial).map_err(at_block)?;
-    if tried.succeeded { Ok(tried.output) } else { Err(failed(&tried.output, tried.reason)) }
+    let tried = backend.call(trial).map_err(with_geth_state_wording)?;
+    if tried.succeeded { Ok(tried.output) } else { Err(failed_call_error(&tried.output, tried.reason)) }
 }
 
 /// Handles `eth_estimateGas`. If no block is given, the sender's pending transactions run first, because
 /// scripts send transactions without waiting for earlier ones.
 pub(super) async fn estimate_gas<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let trial = trial(&mut call, None, true)?;
+    let trial = parse_simulated_call(&mut call, None, true)?;
     let failed_calls = call.failed_calls();
     call.execute(move |backend| {
         let gas = estimate(backend, &trial).map(U64::from);
@@ -48,13 +48,15 @@ pub(super) async fn estimate_gas<B: Backend>(mut call: Call<'_, B>) -> Answer {
 
 /// Estimates the gas limit of a call, and reports failures in geth's wording.
 pub(super) fn estimate<B: Backend>(backend: &B, trial: &Trial) -> Result<u64, Refusal> {
-    let tried = backend.estimate_gas(trial).map_err(at_block);
+    let tried = backend.estimate_gas(trial).map_err(with_geth_state_wording);
     let lacks_gas = match &tried {
         Ok(estimate) => estimate.halt == Some(HaltKind::OutOfGas),
         Err(refusal) => refusal.code == ErrorCode::GasTooLow,
     };
-    let gas = tried.and_then(|tried| tried.gas.ok_or_else(|| failed(&tried.output, tried.reason)));
-    gas.map_err(|refusal| if lacks_gas { beyond_allowance(refusal, trial.call.gas_limit) } else { refusal })
+    let gas = tried.and_then(|tried| tried.gas.ok_or_else(|| failed_call_error(&tried.output, tried.reason)));
+    gas.map_err(
+        |refusal| if lacks_gas { with_gas_allowance_prefix(refusal, trial.call.gas_limit) } else { refusal },
+    )
 }
 
 #[derive(Serialize)]
@@ -70,12 +72,13 @@ struct Listed {
 /// used with that list. A failing call also gets a list. If no block is given, the sender's pending
 /// transactions run first.
 pub(super) async fn access_list<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let mut trial = trial(&mut call, None, false)?;
+    let mut trial = parse_simulated_call(&mut call, None, false)?;
     call.execute(move |backend| {
         let mut runs = 0;
         loop {
             let what = Traced::Trial(Box::new(trial.clone()));
-            let (execution, accessed) = backend.watch(&what, Accessed::default()).map_err(at_block)?;
+            let (execution, accessed) =
+                backend.watch(&what, Accessed::default()).map_err(with_geth_state_wording)?;
             let view = |(address, slots): (_, Vec<U256>)| AccessView {
                 address,
                 slots: slots.into_iter().map(B256::from).collect(),
@@ -107,14 +110,14 @@ pub(super) fn error_of(status: Status) -> Option<String> {
 }
 
 /// Prefixes geth's wording to the error of an estimate that lacked gas even at the highest allowed limit.
-fn beyond_allowance(refusal: Refusal, gas: Option<u64>) -> Refusal {
+fn with_gas_allowance_prefix(refusal: Refusal, gas: Option<u64>) -> Refusal {
     let allowance = gas.map(|gas| format!(" ({gas})")).unwrap_or_default();
-    beginning_with(&format!("gas required exceeds allowance{allowance}"), refusal)
+    with_prefix(&format!("gas required exceeds allowance{allowance}"), refusal)
 }
 
 /// Parses the parameters of a simulated call: the call, the block, the state overrides and, if
 /// `overrides_block` is set, the block overrides.
-fn trial<B: Backend>(
+fn parse_simulated_call<B: Backend>(
     call: &mut Call<'_, B>,
     default: Option<BlockReference>,
     overrides_block: bool,
@@ -124,24 +127,24 @@ fn trial<B: Backend>(
     let state: Option<StateObject> = call.arguments.optional()?;
     let block: Option<BlockObject> = if overrides_block { call.arguments.optional()? } else { None };
     match at {
-        Some(at) => request.trial_at(at, overrides(state, block)?, call.backend()),
+        Some(at) => request.into_simulation_at(at, overrides(state, block)?, call.backend()),
         None => {
             request.check_chain(call.backend().chain().id)?;
-            request.trial(default, overrides(state, block)?)
+            request.into_simulation(default, overrides(state, block)?)
         }
     }
 }
 
 /// Builds the error for a failed call. A revert includes its data, which tools decode with the contract's
 /// ABI. Other failures have only a reason.
-fn failed(output: &Bytes, reason: Option<String>) -> Refusal {
+fn failed_call_error(output: &Bytes, reason: Option<String>) -> Refusal {
     match reason {
         Some(reason) if output.is_empty() => Refusal::new(ErrorCode::Failed, reason),
-        Some(reason) => reverted(output, format!("execution reverted: {reason}")),
-        None => reverted(output, "execution reverted".to_owned()),
+        Some(reason) => revert_error(output, format!("execution reverted: {reason}")),
+        None => revert_error(output, "execution reverted".to_owned()),
     }
 }
 
-fn reverted(output: &Bytes, message: String) -> Refusal {
+fn revert_error(output: &Bytes, message: String) -> Refusal {
     Refusal::new(ErrorCode::Reverted, message).details(hex::encode_prefixed(output).into())
 }

@@ -6,7 +6,7 @@ use synod_types::{Height, TransactionId};
 use synod_vm::Status;
 use synod_vm::tracer::{CallEnd, CallStart, Tracer};
 
-use super::at_block;
+use super::with_geth_state_wording;
 use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call, json};
 use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
@@ -28,7 +28,7 @@ pub(super) async fn api_level<B: Backend>(call: Call<'_, B>) -> Answer {
 
 pub(super) async fn creator<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let contract = call.arguments.required()?;
-    call.execute(move |backend| find(backend, contract).map_err(at_block)).await
+    call.execute(move |backend| find(backend, contract).map_err(with_geth_state_wording)).await
 }
 
 /// Finds the transaction that created a contract. Code cannot be removed after its creating transaction
@@ -79,7 +79,9 @@ impl Tracer for Creator {
     }
 
     fn leave(&mut self, end: &CallEnd<'_>) {
-        if let Some(before) = self.before_calls.pop() && end.status != Status::Success {
+        if let Some(before) = self.before_calls.pop()
+            && end.status != Status::Success
+        {
             self.found = before;
         }
     }

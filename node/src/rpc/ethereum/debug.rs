@@ -10,13 +10,13 @@ use synod_types::TransactionId;
 use synod_vm::Execution;
 use synod_vm::tracer::{Accessed, StepOptions, StepTracer, Tracer};
 
-use super::blocks::executed;
+use super::blocks::block_with_receipts;
 use super::call_tree::{self, CallTreeOptions};
 use super::overrides::{BlockObject, StateObject, overrides};
 use super::prestate::{self, PrestateOptions};
 use super::reference::Reference;
 use super::request::Unsigned;
-use super::{as_tools_know_it, at_block, struct_logs};
+use super::{struct_logs, with_geth_state_wording, with_geth_wording};
 use crate::rpc::backend::{Backend, Traced};
 use crate::rpc::context::{Answer, Call, RAISE_RESPONSE_LIMIT, json};
 use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
@@ -86,7 +86,7 @@ pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
             .hint("for the state before a block, name its parent"));
     }
     let overrides = overrides(options.state_overrides.take(), options.block_overrides.take())?;
-    let trial = request.trial_at(at, overrides, call.backend())?;
+    let trial = request.into_simulation_at(at, overrides, call.backend())?;
     let max_bytes = call.limits().response_bytes as usize;
     call.execute(move |backend| {
         trace(backend, &Subject::One(Traced::Trial(Box::new(trial))), &options, max_bytes)
@@ -121,7 +121,7 @@ fn trace<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions, max
                 prestate::write(execution, accessed, config.prestate)
             })
         }
-        None | Some("") => steps(backend, subject, options, max_bytes),
+        None | Some("") => trace_instructions(backend, subject, options, max_bytes),
         Some(_) => {
             let sentence =
                 "this node has the callTracer, the prestateTracer and the struct logger, and no other tracer";
@@ -130,7 +130,12 @@ fn trace<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions, max
     }
 }
 
-fn steps<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions, max_bytes: usize) -> Answer {
+fn trace_instructions<B: Backend>(
+    backend: &B,
+    subject: &Subject,
+    options: &TraceOptions,
+    max_bytes: usize,
+) -> Answer {
     let wanted = if options.limit == 0 { usize::MAX } else { options.limit };
     let stack = !options.disable_stack;
     let return_data = options.enable_return_data;
@@ -146,7 +151,7 @@ fn steps<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions, max
     };
     subject.run(backend, max_bytes, tracer, |execution, steps| {
         if steps.omitted() > 0 && steps.records().len() < wanted {
-            return Err(struct_logs::too_long());
+            return Err(struct_logs::trace_too_large_error());
         }
         struct_logs::write(execution, steps.records(), parts)
     })
@@ -157,8 +162,9 @@ impl Subject {
     fn logs_before<B: Backend>(&self, backend: &B) -> Result<usize, Refusal> {
         let Self::One(Traced::Transaction(id)) = self else { return Ok(0) };
         let Some(height) = backend.transaction(*id)?.height else { return Ok(0) };
-        let receipts =
-            executed(backend, BlockReference::Height(height))?.into_iter().flat_map(|(_, receipts)| receipts);
+        let receipts = block_with_receipts(backend, BlockReference::Height(height))?
+            .into_iter()
+            .flat_map(|(_, receipts)| receipts);
         Ok(receipts.take_while(|receipt| receipt.transaction != *id).map(|receipt| receipt.logs.len()).sum())
     }
 
@@ -172,11 +178,11 @@ impl Subject {
     ) -> Answer {
         let block = match self {
             Self::One(what) => {
-                let (execution, tracer) = backend.watch(what, tracer()).map_err(as_tools_know_it)?;
+                let (execution, tracer) = backend.watch(what, tracer()).map_err(with_geth_wording)?;
                 return write(&execution, &tracer);
             }
-            Self::Block(at) => match at.made(backend) {
-                Some(at) => backend.whole_block(at).map_err(at_block)?,
+            Self::Block(at) => match at.resolve_unless_pending(backend) {
+                Some(at) => backend.whole_block(at).map_err(with_geth_state_wording)?,
                 None => backend.pending_block()?.0,
             },
         };
@@ -185,17 +191,21 @@ impl Subject {
         let each = |tx_hash, execution, tracer| {
             let result = write(&execution, &tracer).and_then(|result| {
                 bytes += result.get().len();
-                if bytes > max_bytes { Err(too_long()) } else { Ok(BlockItem { tx_hash, result }) }
+                if bytes > max_bytes {
+                    Err(traces_too_large_error())
+                } else {
+                    Ok(BlockItem { tx_hash, result })
+                }
             });
             items.push(result);
             items.last().is_some_and(Result::is_ok)
         };
-        backend.watch_block(&block, tracer, each).map_err(at_block)?;
+        backend.watch_block(&block, tracer, each).map_err(with_geth_state_wording)?;
         Ok(json(&items.into_iter().collect::<Result<Vec<_>, _>>()?))
     }
 }
 
-fn too_long() -> Refusal {
+fn traces_too_large_error() -> Refusal {
     Refusal::new(
         ErrorCode::LimitExceeded,
         format!("the block's traces do not fit in one response; {RAISE_RESPONSE_LIMIT}"),

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use synod_ledger::logs::{FoundLog, LogFilter, matching};
 use synod_types::BlockHash;
 
-use super::blocks::executed;
+use super::blocks::block_with_receipts;
 use super::receipt::LogAnswer;
 use crate::rpc::backend::Backend;
 use crate::rpc::log_cache::LogCache;
@@ -27,7 +27,7 @@ impl RecentEvents {
     ///
     /// # Errors
     /// Fails with `cursor_too_old` if the node no longer has the block's logs.
-    pub(super) fn told<B: Backend>(
+    pub(super) fn logs_for_step<B: Backend>(
         &self,
         backend: &B,
         step: &Event,
@@ -54,7 +54,7 @@ impl RecentEvents {
         if let Some(events) = self.0.get(hash) {
             return Ok(Some(events));
         }
-        let Some((block, receipts)) = executed(backend, BlockReference::Hash(hash))? else {
+        let Some((block, receipts)) = block_with_receipts(backend, BlockReference::Hash(hash))? else {
             return Ok(backend.reverted_logs(hash));
         };
         let found = matching(&LogFilter::default(), block.height(), (hash, block.time()), &receipts);

@@ -4,8 +4,8 @@ use alloy_primitives::{U64, U128};
 use serde::Serialize;
 use synod_types::{Block, Height, Receipt};
 
-use super::blocks::executed;
-use super::logs::beyond_head;
+use super::blocks::block_with_receipts;
+use super::logs::beyond_head_error;
 use super::reference::Reference;
 use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call, json};
@@ -42,12 +42,17 @@ pub(super) async fn history<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let count: U64 = call.arguments.required()?;
     let newest: Reference = call.arguments.required()?;
     let percentiles: Option<Vec<f64>> = call.arguments.optional()?;
-    let is_sorted = |list: &Vec<f64>| list.is_sorted() && list.iter().all(|percentile| (0.0..=100.0).contains(percentile));
+    let is_sorted = |list: &Vec<f64>| {
+        list.is_sorted() && list.iter().all(|percentile| (0.0..=100.0).contains(percentile))
+    };
     if percentiles.as_ref().is_some_and(|list| list.len() > MOST_PERCENTILES || !is_sorted(list)) {
         let sentence = "percentiles must be at most 100 numbers from 0 to 100, in ascending order";
         return Err(Refusal::new(ErrorCode::Malformed, sentence));
     }
-    call.read(move |backend| read(backend, count.to(), newest.made(backend), percentiles.as_deref())).await
+    call.read(move |backend| {
+        read(backend, count.to(), newest.resolve_unless_pending(backend), percentiles.as_deref())
+    })
+    .await
 }
 
 fn read<B: Backend>(
@@ -60,7 +65,7 @@ fn read<B: Backend>(
     if let Some(BlockReference::Height(newest)) = newest
         && newest > head
     {
-        return Err(beyond_head("request beyond head block", newest, head));
+        return Err(beyond_head_error("request beyond head block", newest, head));
     }
     if count == 0 {
         return Ok(History::default());
@@ -78,13 +83,13 @@ fn read<B: Backend>(
     for height in oldest..=newest.0 {
         let at = BlockReference::Height(Height(height));
         let found = match next.take_if(|_| height == newest.0) {
-            None if percentiles.is_some() => executed(backend, at)?,
+            None if percentiles.is_some() => block_with_receipts(backend, at)?,
             None => Some((backend.whole_block(at)?, Vec::new())),
             next => next,
         };
         let Some((block, receipts)) = found else { break };
         if let (Some(reward), Some(percentiles)) = (&mut history.reward, percentiles) {
-            reward.push(tips(&block, &receipts, percentiles));
+            reward.push(tips_at_percentiles(&block, &receipts, percentiles));
         }
         let bound = &block.commitment;
         history.base_fee_per_gas.push(U128::from(bound.base_fee));
@@ -97,7 +102,7 @@ fn read<B: Backend>(
 }
 
 /// Returns the tip paid at each percentile of a block's transactions, weighted by gas used.
-fn tips(block: &Block, receipts: &[Receipt], percentiles: &[f64]) -> Vec<U128> {
+fn tips_at_percentiles(block: &Block, receipts: &[Receipt], percentiles: &[f64]) -> Vec<U128> {
     let base_fee = block.commitment.base_fee;
     let tip = |receipt: &Receipt| (receipt.effective_fee.saturating_sub(base_fee), receipt.gas_used.0);
     let mut paid: Vec<(u128, u64)> = receipts.iter().map(tip).collect();

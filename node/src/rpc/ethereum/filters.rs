@@ -20,7 +20,7 @@ use super::logs::{self, MOST, MOST_BYTES, TIME};
 use super::receipt::LogAnswer;
 use super::request::{Filter as EventFilter, Search};
 use crate::rpc::backend::{Backend, Boundary, ChangesQuery};
-use crate::rpc::caller::{Lane, share_used};
+use crate::rpc::caller::{Lane, response_budget_error};
 use crate::rpc::context::{Answer, Call, json, json_within};
 use crate::rpc::contracts::filter_bytes;
 use crate::rpc::limits::{RpcLimits, SMALL_RESPONSE_BYTES};
@@ -90,20 +90,23 @@ enum FilterChanges {
     Arrivals(Vec<TransactionId>),
 }
 
-pub(super) async fn of_blocks<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn new_block_filter<B: Backend>(call: Call<'_, B>) -> Answer {
     add(call, |context| Follows::Blocks(context.tips().borrow().head.into()))
 }
 
-pub(super) async fn of_arrivals<B: Backend>(call: Call<'_, B>) -> Answer {
+pub(super) async fn new_pending_transaction_filter<B: Backend>(call: Call<'_, B>) -> Answer {
     add(call, |backend| Follows::Arrivals(backend.arrivals()))
 }
 
-pub(super) async fn of_events<B: Backend>(mut call: Call<'_, B>) -> Answer {
+pub(super) async fn new_log_filter<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let filter: EventFilter = call.arguments.required()?;
     let search = filter.read(call.limits().filter_values)?;
     add(call, |backend| {
         let head = backend.tips().borrow().head;
-        Follows::Events(search, DeliveryCursor { visited_branches: backend.abandoned_branches(), ..head.into() })
+        Follows::Events(
+            search,
+            DeliveryCursor { visited_branches: backend.abandoned_branches(), ..head.into() },
+        )
     })
 }
 
@@ -143,8 +146,10 @@ pub(super) async fn changes<B: Backend>(mut call: Call<'_, B>) -> Answer {
             FilterPosition::Arrivals => {
                 Ok(FilterChanges::Arrivals(followers.filters.take_arrivals(&name, most / HASH_JSON_BYTES)))
             }
-            FilterPosition::Blocks(from) => followers.news(backend, &name, &from, None, most),
-            FilterPosition::Events(filter, from) => followers.news(backend, &name, &from, Some(&filter), most),
+            FilterPosition::Blocks(from) => followers.collect_changes(backend, &name, &from, None, most),
+            FilterPosition::Events(filter, from) => {
+                followers.collect_changes(backend, &name, &from, Some(&filter), most)
+            }
         };
         match news {
             // The filter cannot continue without a gap. Clients recognise its end by this code and prefix.
@@ -156,14 +161,14 @@ pub(super) async fn changes<B: Backend>(mut call: Call<'_, B>) -> Answer {
             news => json_within(&news?, most),
         }
     };
-    steps.on(Lane::Reads, read).await
+    steps.run_on(Lane::Reads, read).await
 }
 
 impl Followers {
     /// Collects the new block hashes or logs for a polling filter, from position `from` up to the chain tip,
     /// and advances the filter. If the results exceed `answer_bytes`, the next poll continues where this one
     /// stopped, even within a block.
-    fn news<B: Backend>(
+    fn collect_changes<B: Backend>(
         &self,
         backend: &B,
         name: &str,
@@ -187,7 +192,7 @@ impl Followers {
             match search {
                 Some(search) if search.covers(step.block.height, step.block.hash) => {
                     for (sent, event) in
-                        (sent..).zip(self.events.told(backend, &step, &search.events, sent)?)
+                        (sent..).zip(self.events.logs_for_step(backend, &step, &search.events, sent)?)
                     {
                         if events.len() == MOST || (event.size() > room && !events.is_empty()) {
                             seen.unfinished =
@@ -196,7 +201,7 @@ impl Followers {
                         }
                         if event.size() > room && answer_bytes == SMALL_RESPONSE_BYTES {
                             // The filter stays where it is, so that a later poll gets this event.
-                            return Err(share_used());
+                            return Err(response_budget_error());
                         }
                         room = room.saturating_sub(event.size());
                         events.push(event);
@@ -212,7 +217,7 @@ impl Followers {
                 break;
             }
         }
-        self.filters.go_on(name, from, seen);
+        self.filters.advance(name, from, seen);
         Ok(if search.is_some() { FilterChanges::Events(events) } else { FilterChanges::Blocks(blocks) })
     }
 }
@@ -295,7 +300,7 @@ impl Filters {
     }
 
     /// Advances a filter from `from` to `to`, unless a concurrent poll has already moved it.
-    fn go_on(&self, name: &str, from: &DeliveryCursor, to: DeliveryCursor) {
+    fn advance(&self, name: &str, from: &DeliveryCursor, to: DeliveryCursor) {
         if let Some(Filter { follows: Follows::Blocks(cursor) | Follows::Events(_, cursor), .. }) =
             self.table().get_mut(name)
             && cursor == from

@@ -23,7 +23,7 @@ pub fn call_parameters(json: &str) -> Result<(), Refusal> {
     arguments.optional::<Reference>()?;
     let overrides = overrides(arguments.optional()?, arguments.optional()?)?;
     arguments.end()?;
-    call.trial(None, overrides).map(drop)
+    call.into_simulation(None, overrides).map(drop)
 }
 
 /// Parses the parameter of `eth_sendTransaction`, and returns the transaction that a node would sign.

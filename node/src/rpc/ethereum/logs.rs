@@ -13,7 +13,7 @@ use synod_types::{BlockHash, Height};
 
 use super::receipt::LogAnswer;
 use super::reference::Reference;
-use super::request::{Filter, Search, reversed};
+use super::request::{Filter, Search, reversed_range_error};
 use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{BlockReference, ErrorCode, LogsRequest, Refusal};
@@ -36,15 +36,18 @@ pub(super) async fn logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
 /// Returns all logs that match a filter. Logs of the pending block have a zero block hash.
 pub(super) fn find<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswer>, Refusal> {
     if search.to != Reference::Pending {
-        return in_chain(backend, search);
+        return search_range(backend, search);
     }
     let (next, receipts) = backend.pending_block()?;
     let tip = Reference::Block(BlockReference::Height(Height(next.height().0.saturating_sub(1))));
     let is_alone =
         [Reference::Pending, Reference::Block(BlockReference::Height(next.height()))].contains(&search.from);
     let from = if search.from == Reference::default() { tip } else { search.from };
-    let mut found =
-        if is_alone { Vec::new() } else { in_chain(backend, &Search { from, to: tip, ..search.clone() })? };
+    let mut found = if is_alone {
+        Vec::new()
+    } else {
+        search_range(backend, &Search { from, to: tip, ..search.clone() })?
+    };
     let filter =
         LogFilter { addresses: search.events.addresses.clone(), topics: search.events.topics.clone() };
     let expected = each_matching(&filter, next.height(), BlockHash::default(), next.time(), &receipts);
@@ -52,7 +55,7 @@ pub(super) fn find<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAn
     check_size(found.len(), found.iter().map(LogAnswer::size).sum()).map(|()| found)
 }
 
-fn in_chain<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswer>, Refusal> {
+fn search_range<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswer>, Refusal> {
     let (from, to) = resolve_range(backend, search.from, search.to)?;
     let mut request = LogsRequest {
         filter: search.events.clone(),
@@ -68,7 +71,7 @@ fn in_chain<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswer>, 
         let page = backend.logs(request.clone())?;
         // Each page is checked, since a reorganisation can make the chain shorter.
         if to > page.height {
-            return Err(beyond_head(BEYOND, to, page.height));
+            return Err(beyond_head_error(BEYOND, to, page.height));
         }
         let logs: Vec<LogAnswer> = page.logs.into_iter().map(LogAnswer::from).collect();
         bytes += logs.iter().map(LogAnswer::size).sum::<usize>();
@@ -79,31 +82,31 @@ fn in_chain<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswer>, 
             break;
         }
         if begun.elapsed() > TIME {
-            return Err(too_many("query timeout exceeded"));
+            return Err(too_many_results_error("query timeout exceeded"));
         }
     }
     // The range was read by height, and another block may be there by now.
     if let Some(hash) = search.block() {
-        found.retain(|log| log.is_of(hash.0));
+        found.retain(|log| log.is_in_block(hash.0));
     }
     Ok(found)
 }
 
 /// Returns the error for a block that this node does not have yet.
-pub(super) fn beyond_head(words: &str, asked: Height, head: Height) -> Refusal {
+pub(super) fn beyond_head_error(words: &str, asked: Height, head: Height) -> Refusal {
     Refusal::new(ErrorCode::Malformed, format!("{words}: requested {asked}, head {head}"))
         .hint("try again when this node has the block; eth_blockNumber returns its current height")
 }
 
 fn check_size(events: usize, bytes: usize) -> Result<(), Refusal> {
     if events > MOST || bytes > MOST_BYTES {
-        return Err(too_many(&format!("query returned more than {MOST} results")));
+        return Err(too_many_results_error(&format!("query returned more than {MOST} results")));
     }
     Ok(())
 }
 
 /// Returns the error that tells an indexer to narrow its block range.
-pub(super) fn too_many(words: &str) -> Refusal {
+pub(super) fn too_many_results_error(words: &str) -> Refusal {
     Refusal::new(ErrorCode::LimitExceeded, words).hint("ask for fewer blocks")
 }
 
@@ -118,7 +121,11 @@ pub(super) fn resolve_range<B: Backend>(
     let to = height_of(backend, to.at_most_latest(backend))?;
     let head = backend.heights().1;
     if from > to {
-        return Err(if from > head { beyond_head(BEYOND, from, head) } else { reversed(from, to) });
+        return Err(if from > head {
+            beyond_head_error(BEYOND, from, head)
+        } else {
+            reversed_range_error(from, to)
+        });
     }
     Ok((from, to))
 }

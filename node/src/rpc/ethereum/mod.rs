@@ -145,7 +145,7 @@ pub(super) fn register<B: Backend>(module: &mut RpcModule<Context<B>>) -> Result
 }
 
 /// Converts a `not_found` error into `None`, because Ethereum methods return `null` in that case.
-fn if_found<T>(found: Result<T, Refusal>) -> Result<Option<T>, Refusal> {
+fn none_if_not_found<T>(found: Result<T, Refusal>) -> Result<Option<T>, Refusal> {
     match found {
         Err(refusal) if refusal.code == ErrorCode::NotFound => Ok(None),
         found => found.map(Some),
@@ -153,7 +153,7 @@ fn if_found<T>(found: Result<T, Refusal>) -> Result<Option<T>, Refusal> {
 }
 
 /// Prefixes an error's message with geth's wording, by which Ethereum tools recognise the error.
-fn as_tools_know_it(refusal: Refusal) -> Refusal {
+fn with_geth_wording(refusal: Refusal) -> Refusal {
     let has = |detail: &str| refusal.details.as_ref().is_some_and(|details| details.get(detail).is_some());
     let words = match refusal.code {
         ErrorCode::WrongChain if has("signed_for") => "invalid chain id for signer",
@@ -169,16 +169,16 @@ fn as_tools_know_it(refusal: Refusal) -> Refusal {
         ErrorCode::PoolFull => "txpool is full",
         _ => return refusal,
     };
-    beginning_with(words, refusal)
+    with_prefix(words, refusal)
 }
 
 /// Prefixes the error of a state query with the text that geth uses for the same problem, so that Ethereum
 /// tools recognise it. For example, an unknown block gives "header not found".
-fn at_block(refusal: Refusal) -> Refusal {
+fn with_geth_state_wording(refusal: Refusal) -> Refusal {
     match refusal.code {
-        ErrorCode::NotFound => beginning_with("header not found", refusal),
-        ErrorCode::Pruned => beginning_with("historical state is not available", refusal),
-        _ => as_tools_know_it(refusal),
+        ErrorCode::NotFound => with_prefix("header not found", refusal),
+        ErrorCode::Pruned => with_prefix("historical state is not available", refusal),
+        _ => with_geth_wording(refusal),
     }
 }
 
@@ -186,7 +186,7 @@ fn at_block(refusal: Refusal) -> Refusal {
 ///
 /// If an Ethereum method fails because a block was pruned, the error gets geth's code 4444, which tells tools
 /// to try another node. An error about pruned state keeps its usual code.
-pub(super) fn numbered(method: &Method, refusal: Refusal) -> ErrorObjectOwned {
+pub(super) fn to_json_rpc_error(method: &Method, refusal: Refusal) -> ErrorObjectOwned {
     let is_block = refusal.code == ErrorCode::Pruned
         && refusal.details.as_ref().is_some_and(|details| details.get("first_height").is_some());
     if !is_block || method.name.starts_with("synod_") {
@@ -196,6 +196,6 @@ pub(super) fn numbered(method: &Method, refusal: Refusal) -> ErrorObjectOwned {
     ErrorObjectOwned::owned(4444, message, Some(refusal.to_data()))
 }
 
-fn beginning_with(words: &str, refusal: Refusal) -> Refusal {
+fn with_prefix(words: &str, refusal: Refusal) -> Refusal {
     Refusal { message: format!("{words}: {}", refusal.message), ..refusal }
 }

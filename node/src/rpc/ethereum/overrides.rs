@@ -52,7 +52,7 @@ struct UnsupportedFields(BTreeMap<String, Value>);
 impl UnsupportedFields {
     /// Fails if an unsupported field has a value other than `null` or an empty list. The error echoes the key
     /// only if it looks like a field name, since other text might be a secret (rule RPC-6).
-    fn refuse(&self) -> Result<(), Refusal> {
+    fn reject_if_set(&self) -> Result<(), Refusal> {
         let is_empty = |value: &Value| value.is_null() || value.as_array().is_some_and(Vec::is_empty);
         let Some((name, _)) = self.0.iter().find(|(_, value)| !is_empty(value)) else { return Ok(()) };
         let is_plain = name.len() <= 32 && name.bytes().all(|byte| byte.is_ascii_alphabetic());
@@ -76,14 +76,14 @@ pub(super) fn overrides(
     let accounts = state.unwrap_or_default().into_iter();
     let accounts = accounts.map(|(address, object)| Ok((address, object.read()?)));
     let block = block.unwrap_or_default();
-    block.others.refuse()?;
+    block.others.reject_if_set()?;
     let block = block.read();
     Ok(Some(Overrides { accounts: accounts.collect::<Result<_, Refusal>>()?, block }))
 }
 
 impl AccountObject {
     fn read(self) -> Result<AccountOverride, Refusal> {
-        self.others.refuse()?;
+        self.others.reject_if_set()?;
         if self.state.is_some() && self.state_diff.is_some() {
             let sentence = "an account is overridden with state or with stateDiff, not with both";
             return Err(Refusal::new(ErrorCode::Malformed, sentence));

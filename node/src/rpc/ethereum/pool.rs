@@ -36,13 +36,13 @@ pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn content<B: Backend>(call: Call<'_, B>) -> Answer {
-    call.read(|backend| by_sender(backend, |verified| whole(backend, verified))).await
+    call.read(|backend| by_sender(backend, |verified| transaction_object(backend, verified))).await
 }
 
 pub(super) async fn content_from<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let sender: Address = call.arguments.required()?;
     call.read(move |backend| {
-        let all = by_sender_of(backend, Some(sender), |verified| whole(backend, verified))?;
+        let all = by_sender_of(backend, Some(sender), |verified| transaction_object(backend, verified))?;
         let own = |mut table: Table<Table<TransactionAnswer>>| table.pop_first().map(|(_, own)| own);
         Ok(Sorted {
             pending: own(all.pending).unwrap_or_default(),
@@ -56,7 +56,7 @@ pub(super) async fn inspect<B: Backend>(call: Call<'_, B>) -> Answer {
     call.read(|backend| by_sender(backend, summary)).await
 }
 
-fn whole<B: Backend>(backend: &B, verified: &VerifiedTransaction) -> TransactionAnswer {
+fn transaction_object<B: Backend>(backend: &B, verified: &VerifiedTransaction) -> TransactionAnswer {
     TransactionAnswer::new(verified.transaction(), verified.id(), None, Style::of(backend))
 }
 

@@ -78,7 +78,7 @@ pub(super) fn write(execution: &Execution, accessed: &Accessed, options: Prestat
                 .pre
                 .insert(*address, options.account(before, slots.filter(|(_, value)| !value.is_zero())));
         }
-        difference.post.extend(options.changed(change, execution).map(|after| (*address, after)));
+        difference.post.extend(options.changed_fields(change, execution).map(|after| (*address, after)));
     }
     Ok(json(&difference))
 }
@@ -94,7 +94,7 @@ impl PrestateOptions {
         }
     }
 
-    fn changed(self, change: &AccountDiff, execution: &Execution) -> Option<AccountObject> {
+    fn changed_fields(self, change: &AccountDiff, execution: &Execution) -> Option<AccountObject> {
         let before = change.before.unwrap_or_default();
         let after = change.after?;
         let has_other_code = after.code_hash != before.code_hash && !self.disable_code;
@@ -109,7 +109,9 @@ impl PrestateOptions {
     }
 
     fn storage(self, slots: impl Iterator<Item = (U256, U256)>) -> BTreeMap<B256, B256> {
-        if self.disable_storage { return BTreeMap::new(); }
-slots.map(|(slot, value)| (slot.into(), value.into())).collect()
+        if self.disable_storage {
+            return BTreeMap::new();
+        }
+        slots.map(|(slot, value)| (slot.into(), value.into())).collect()
     }
 }

@@ -31,7 +31,7 @@ impl LogAnswer {
     }
 
     /// Returns true if the log belongs to the block with this hash.
-    pub(super) fn is_of(&self, block: B256) -> bool {
+    pub(super) fn is_in_block(&self, block: B256) -> bool {
         self.block_hash == block
     }
 
@@ -137,7 +137,9 @@ pub(super) fn of_block(
     receipts: Vec<Receipt>,
     style: Style,
 ) -> Vec<ReceiptAnswer> {
-    index_receipts(receipts).filter_map(|indexed| answer(block, hash.unwrap_or_default(), indexed, style)).collect()
+    index_receipts(receipts)
+        .filter_map(|indexed| receipt_object(block, hash.unwrap_or_default(), indexed, style))
+        .collect()
 }
 
 /// Returns the receipt of a block's transaction at `index`, in the Ethereum RPC format.
@@ -147,7 +149,7 @@ pub(super) fn of_transaction(
     index: u32,
     style: Style,
 ) -> Option<ReceiptAnswer> {
-    answer(block, block.hash(), index_receipts(receipts).nth(index as usize)?, style)
+    receipt_object(block, block.hash(), index_receipts(receipts).nth(index as usize)?, style)
 }
 
 /// A receipt with its index, and the gas used and logs emitted before it in its block.
@@ -169,7 +171,12 @@ fn index_receipts(receipts: Vec<Receipt>) -> impl Iterator<Item = IndexedReceipt
     })
 }
 
-fn answer(block: &Block, block_hash: BlockHash, indexed: IndexedReceipt, style: Style) -> Option<ReceiptAnswer> {
+fn receipt_object(
+    block: &Block,
+    block_hash: BlockHash,
+    indexed: IndexedReceipt,
+    style: Style,
+) -> Option<ReceiptAnswer> {
     let IndexedReceipt { receipt, index, gas_before, logs_before } = indexed;
     let transaction = block.transactions.get(index as usize)?;
     let first = LogAnswer {

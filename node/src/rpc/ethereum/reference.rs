@@ -34,7 +34,7 @@ pub(super) enum Reference {
 
 impl Reference {
     /// Resolves the reference to a block of the chain. Returns `None` for the pending block.
-    pub(super) fn made(self, backend: &impl Backend) -> Option<BlockReference> {
+    pub(super) fn resolve_unless_pending(self, backend: &impl Backend) -> Option<BlockReference> {
         match self {
             Self::Block(block) => Some(block),
             Self::Earliest => Some(BlockReference::Height(backend.heights().0)),
@@ -44,7 +44,7 @@ impl Reference {
 
     /// Resolves the reference to a block of the chain, treating `pending` as `latest`.
     pub(super) fn at_most_latest(self, backend: &impl Backend) -> BlockReference {
-        self.made(backend).unwrap_or(BlockReference::Latest)
+        self.resolve_unless_pending(backend).unwrap_or(BlockReference::Latest)
     }
 }
 
@@ -91,8 +91,10 @@ fn of_hex(text: &str) -> Option<BlockReference> {
     if digits.len() == 64 {
         return text.parse().ok().map(|hash| BlockReference::Hash(BlockHash(hash)));
     }
-    if !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) { return None; }
-let height = u64::from_str_radix(digits, 16).ok()?;
+    if !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return None;
+    }
+    let height = u64::from_str_radix(digits, 16).ok()?;
     Some(BlockReference::Height(Height(height)))
 }
 

@@ -9,9 +9,9 @@ use synod_types::ethereum::{Authorization, EthereumError, EthereumKind, Ethereum
 use synod_types::transaction::{AccessListItem, TransactionError};
 use synod_types::{BlockHash, Gas, Height};
 
-use super::as_tools_know_it;
 use super::reference::Reference;
-use super::submit::unreadable;
+use super::submit::decoding_error;
+use super::with_geth_wording;
 use crate::rpc::backend::{Backend, Trial};
 use crate::rpc::contracts::check_filter;
 use crate::rpc::types::{AccessView, BlockReference, CallRequest, ErrorCode, FeesView, LogsFilter, Refusal};
@@ -141,7 +141,7 @@ impl Unsigned {
             None | Some(0) if !has_access_list => Ok(EthereumKind::Legacy),
             None | Some(0 | 1) => Ok(EthereumKind::AccessList),
             Some(2) => Ok(EthereumKind::DynamicFee),
-            Some(3) => Err(unreadable(EthereumError::Blobs)),
+            Some(3) => Err(decoding_error(EthereumError::Blobs)),
             Some(_) => malformed("the type must be 0, 1, 2, or 4 with an authorizationList"),
         }
     }
@@ -151,7 +151,7 @@ impl Unsigned {
     ///
     /// # Errors
     /// Fails in the same cases as [`Self::read`].
-    pub(super) fn trial(
+    pub(super) fn into_simulation(
         mut self,
         at: Option<BlockReference>,
         mut overrides: Option<Overrides>,
@@ -168,14 +168,17 @@ impl Unsigned {
     ///
     /// # Errors
     /// Fails if the chain id is wrong, or in the same cases as [`Self::read`].
-    pub(super) fn trial_at(
+    pub(super) fn into_simulation_at(
         self,
         at: Reference,
         overrides: Option<Overrides>,
         backend: &impl Backend,
     ) -> Result<Trial, Refusal> {
         self.check_chain(backend.chain().id)?;
-        Ok(Trial { is_behind_others: true, ..self.trial(at.made(backend), overrides)? })
+        Ok(Trial {
+            is_behind_others: true,
+            ..self.into_simulation(at.resolve_unless_pending(backend), overrides)?
+        })
     }
 
     /// Converts the request into a `CallRequest`. `0x0` and `0x` count as unset, because some libraries fill
@@ -193,7 +196,7 @@ impl Unsigned {
         let listed = of_blobs.iter().find(|(_, list)| list.as_ref().is_some_and(|list| !list.is_empty()));
         let priced = self.max_fee_per_blob_gas.filter(|fee| !fee.is_zero()).map(|_| "maxFeePerBlobGas");
         if let Some(name) = listed.map(|(name, _)| *name).or(priced) {
-            let refusal = unreadable(EthereumError::Blobs);
+            let refusal = decoding_error(EthereumError::Blobs);
             return Err(Refusal { message: format!("{}; leave out {name}", refusal.message), ..refusal });
         }
         let is_set = |price: &U128| !price.is_zero();
@@ -224,7 +227,7 @@ impl Unsigned {
 }
 
 fn same_chain(theirs: u64, ours: u64) -> Result<(), Refusal> {
-    let refusal = as_tools_know_it(Refusal::from(&TransactionError::WrongChain { theirs, ours }));
+    let refusal = with_geth_wording(Refusal::from(&TransactionError::WrongChain { theirs, ours }));
     if theirs == ours {
         Ok(())
     } else {
@@ -304,8 +307,8 @@ impl Filter {
                 ));
             }
         };
-        match number(from).zip(number(to)) {
-            Some((from, to)) if from > to => Err(reversed(from, to)),
+        match explicit_height(from).zip(explicit_height(to)) {
+            Some((from, to)) if from > to => Err(reversed_range_error(from, to)),
             _ => Ok(Search { events, from, to }),
         }
     }
@@ -323,19 +326,19 @@ impl Search {
     /// Returns true if a new block is within the filter's range. Tags such as `latest` do not bound the
     /// range, because they move with the chain.
     pub(super) fn covers(&self, height: Height, hash: BlockHash) -> bool {
-        number(self.from).is_none_or(|from| from <= height)
-            && number(self.to).is_none_or(|to| height <= to)
+        explicit_height(self.from).is_none_or(|from| from <= height)
+            && explicit_height(self.to).is_none_or(|to| height <= to)
             && self.block().is_none_or(|block| block == hash)
             && self.to != Reference::Earliest
     }
 }
 
-fn number(end: Reference) -> Option<Height> {
+fn explicit_height(end: Reference) -> Option<Height> {
     if let Reference::Block(BlockReference::Height(height)) = end { Some(height) } else { None }
 }
 
 /// Returns the error for a block range whose start is above its end.
-pub(super) fn reversed(from: Height, to: Height) -> Refusal {
+pub(super) fn reversed_range_error(from: Height, to: Height) -> Refusal {
     Refusal::new(
         ErrorCode::Malformed,
         format!("invalid block range params: fromBlock {from} is above toBlock {to}"),
@@ -379,7 +382,7 @@ mod tests {
         let search = read(json!({ "address": address, "topics": topics, "fromBlock": "0x5" })).unwrap();
         assert_eq!(search.events.addresses, [address]);
         assert_eq!(search.events.topics, [vec![], vec![topic], vec![topic; 2], vec![]]);
-        assert_eq!((number(search.from), search.to), (Some(Height(5)), Reference::default()));
+        assert_eq!((explicit_height(search.from), search.to), (Some(Height(5)), Reference::default()));
         for (filter, code) in [
             (json!({ "blockHash": topic, "fromBlock": "0x5" }), ErrorCode::Malformed),
             (json!({ "fromBlock": "0x5", "toBlock": "0x4" }), ErrorCode::Malformed),

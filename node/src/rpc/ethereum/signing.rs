@@ -96,13 +96,13 @@ async fn record_failure<B: Backend>(
     request: Unsigned,
     refusal: Refusal,
 ) -> Result<(), Refusal> {
-    let trial = request.trial(None, None)?;
+    let trial = request.into_simulation(None, None)?;
     let failed_calls = Arc::clone(&steps.context.failed_calls);
     let record = move |backend: &B| {
         failed_calls.record("eth_sendTransaction", backend, &trial, &refusal);
         Ok(())
     };
-    steps.on(Lane::Executions, record).await
+    steps.run_on(Lane::Executions, record).await
 }
 
 async fn send<B: Backend>(steps: &Steps<'_, B>, request: Unsigned) -> Result<TransactionId, Refusal> {
@@ -134,7 +134,7 @@ async fn complete<B: Backend>(
     request: Unsigned,
     sender: Address,
 ) -> Result<EthereumRequest, Refusal> {
-    let mut trial = request.clone().trial(None, None)?;
+    let mut trial = request.clone().into_simulation(None, None)?;
     let nonce = match trial.call.nonce {
         Some(nonce) => nonce,
         None => pending_nonce(steps, sender).await?,
@@ -143,7 +143,8 @@ async fn complete<B: Backend>(
     let backend = &steps.context.backend;
     let mut transaction = request.transaction(backend.chain().id, nonce, &backend.fees())?;
     if trial.call.gas_limit.is_none() {
-        transaction.gas_limit = steps.on(Lane::Executions, move |backend| gas_for(backend, &trial)).await?;
+        transaction.gas_limit =
+            steps.run_on(Lane::Executions, move |backend| gas_for(backend, &trial)).await?;
     }
     Ok(transaction)
 }
@@ -182,7 +183,9 @@ pub(super) async fn sign_typed_data<B: Backend>(mut call: Call<'_, B>) -> Answer
     let data: Box<RawValue> = call.arguments.required()?;
     let steps = call.steps()?;
     let key = account(steps.context, Some(address))?.key.clone();
-    steps.on(Lane::Executions, move |_| Ok(json(&signature(&key, &typed_data::signing_hash(&data)?)))).await
+    steps
+        .run_on(Lane::Executions, move |_| Ok(json(&signature(&key, &typed_data::signing_hash(&data)?))))
+        .await
 }
 
 /// Signs a hash, and returns the 65 bytes `r`, `s` and `v`, where `v` is 27 or 28.

@@ -8,7 +8,6 @@ use synod_ledger::simulated_blocks::{Plan, PlannedBlock, PlannedCall, SimulatedB
 use synod_types::{BlockHash, Height, Log, TransactionId, UnixMillis};
 use synod_vm::{Execution, Status};
 
-use super::at_block;
 use super::block::{BlockAnswer, Transactions};
 use super::calls::error_of;
 use super::overrides::{BlockObject, StateObject, overrides};
@@ -16,6 +15,7 @@ use super::receipt::LogAnswer;
 use super::reference::Reference;
 use super::request::Unsigned;
 use super::transaction::{Inclusion, TransactionAnswer};
+use super::with_geth_state_wording;
 use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{ErrorCode, Refusal, revert_reason};
@@ -76,21 +76,22 @@ pub(super) async fn simulate<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let mut calls = request.block_state_calls.iter().flat_map(|block| block.calls.iter().flatten());
     calls.try_for_each(|request| request.check_chain(chain_id))?;
     let plan = Plan {
-        blocks: request.block_state_calls.into_iter().map(planned).collect::<Result<_, _>>()?,
+        blocks: request.block_state_calls.into_iter().map(plan_block).collect::<Result<_, _>>()?,
         validates: request.validation.unwrap_or(false),
         traces_transfers: request.trace_transfers.unwrap_or(false),
     };
     let full = request.return_full_transactions.unwrap_or(false);
     call.execute(move |backend| {
-        let blocks = backend.simulate(&plan, at.made(backend)).map_err(at_block)?;
+        let blocks =
+            backend.simulate(&plan, at.resolve_unless_pending(backend)).map_err(with_geth_state_wording)?;
         Ok(blocks.iter().map(|block| block_result(block, full)).collect::<Vec<_>>())
     })
     .await
 }
 
-fn planned(block: BlockRequest) -> Result<PlannedBlock, Refusal> {
+fn plan_block(block: BlockRequest) -> Result<PlannedBlock, Refusal> {
     let call = |call: Unsigned| {
-        let trial = call.trial(None, None)?;
+        let trial = call.into_simulation(None, None)?;
         Ok(PlannedCall {
             call: trial.for_machine(0),
             nonce: trial.call.nonce,
@@ -134,10 +135,17 @@ fn block_result(simulated: &SimulatedBlock, full: bool) -> BlockResult {
             );
             let inclusion =
                 Inclusion { block: Some(block_hash), height, seconds, index, price: price.saturating_to() };
-            whole.push(TransactionAnswer::simulated(&executed.call, executed.hash, inclusion, block.chain_id));
+            whole.push(TransactionAnswer::simulated(
+                &executed.call,
+                executed.hash,
+                inclusion,
+                block.chain_id,
+            ));
         }
     }
-    let hashes = || Transactions::Hashes(simulated.calls.iter().map(|executed| TransactionId(executed.hash)).collect());
+    let hashes = || {
+        Transactions::Hashes(simulated.calls.iter().map(|executed| TransactionId(executed.hash)).collect())
+    };
     BlockResult {
         block: BlockAnswer::simulated(simulated, if full { Transactions::Whole(whole) } else { hashes() }),
         calls,

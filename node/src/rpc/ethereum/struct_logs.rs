@@ -48,7 +48,7 @@ pub(super) struct Parts {
 }
 
 /// Returns the error for a trace that does not fit in a response.
-pub(super) fn too_long() -> Refusal {
+pub(super) fn trace_too_large_error() -> Refusal {
     Refusal::new(ErrorCode::LimitExceeded, "the trace has more steps than fit in one response")
         .hint("set limit, disableStack or disableStorage, or use the callTracer")
 }
@@ -72,7 +72,7 @@ pub(super) fn write(
     for (index, step) in steps.iter().enumerate() {
         // Check before encoding, because the memory of a single step can exceed the response limit.
         if text.len() + 2 * (step.memory.len() + step.return_data.len()) > BYTES {
-            return Err(too_long());
+            return Err(trace_too_large_error());
         }
         let slots = match step.slot {
             Some(slot) if parts.storage => {
@@ -100,7 +100,7 @@ pub(super) fn write(
         }
         text.push_str(&serde_json::to_string(&log).expect("a plain struct"));
         if text.len() > BYTES {
-            return Err(too_long());
+            return Err(trace_too_large_error());
         }
     }
     text.push_str("]}");
@@ -118,7 +118,7 @@ mod tests {
 
     const USUAL: Parts = Parts { stack: true, storage: true, return_data: false };
 
-    fn word(word: U256) -> String {
+    fn hex_word(word: U256) -> String {
         format!("0x{word:064x}")
     }
 
@@ -169,9 +169,9 @@ mod tests {
         let logs = trace["structLogs"].as_array().unwrap();
         assert_eq!((&logs[2]["op"], &logs[2]["gasCost"]), (&"SSTORE".into(), &22_100.into()));
         assert_eq!(logs[2]["stack"], serde_json::json!(["0x7", "0x1"]));
-        assert_eq!(logs[2]["storage"][word(U256::ONE)], word(U256::from(7)));
+        assert_eq!(logs[2]["storage"][hex_word(U256::ONE)], hex_word(U256::from(7)));
         assert_eq!((logs[0].get("storage"), logs[0].get("memory")), (None, None));
-        assert_eq!((&logs[6]["memory"][0], &logs[6]["depth"]), (&word(U256::from(7)).into(), &1.into()));
+        assert_eq!((&logs[6]["memory"][0], &logs[6]["depth"]), (&hex_word(U256::from(7)).into(), &1.into()));
         assert!(logs.last().unwrap()["error"].as_str().unwrap().starts_with("invalid opcode: opcode 0x0c"));
         let mut large = steps.records().to_vec();
         large[0].memory = vec![0; BYTES / 2];

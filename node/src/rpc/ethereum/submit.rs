@@ -12,7 +12,7 @@ use synod_types::{Transaction, TransactionId};
 
 use super::blocks::receipt_of;
 use super::receipt::ReceiptAnswer;
-use super::{as_tools_know_it, beginning_with};
+use super::{with_geth_wording, with_prefix};
 use crate::rpc::backend::Backend;
 use crate::rpc::caller::Lane;
 use crate::rpc::context::{Answer, Call, Steps, json, json_within};
@@ -57,9 +57,9 @@ pub(super) async fn raw_transaction_sync<B: Backend>(mut call: Call<'_, B>) -> A
 async fn submit_raw<B: Backend>(steps: &Steps<'_, B>, raw: Vec<u8>) -> Result<TransactionId, Refusal> {
     if raw.len() > TRANSACTION_LIMIT {
         let sentence = format!("a transaction is at most {TRANSACTION_LIMIT} bytes");
-        return Err(as_tools_know_it(Refusal::new(ErrorCode::TooLarge, sentence)));
+        return Err(with_geth_wording(Refusal::new(ErrorCode::TooLarge, sentence)));
     }
-    submit(steps, raw.len(), move || EthereumTransaction::from_raw(raw.into()).map_err(unreadable)).await
+    submit(steps, raw.len(), move || EthereumTransaction::from_raw(raw.into()).map_err(decoding_error)).await
 }
 
 /// Runs `build` on the recovery pool, and submits its transaction of about `bytes` bytes to the mempool. Fails
@@ -92,13 +92,13 @@ pub(super) async fn submit<B: Backend>(
 fn check_fields<B: Backend>(backend: &B, signed: &EthereumTransaction) -> Result<(), Refusal> {
     let request = signed.request();
     if !request.authorizations.is_empty() && !backend.chain().takes_authorizations {
-        return Err(unreadable(EthereumError::SetCode));
+        return Err(decoding_error(EthereumError::SetCode));
     }
     let tip = request.max_tip;
     let fee = request.max_fee;
     if tip > fee {
         let refusal = Refusal::from(&TransactionError::TipAboveFee { tip, fee });
-        return Err(beginning_with("max priority fee per gas higher than max fee per gas", refusal));
+        return Err(with_prefix("max priority fee per gas higher than max fee per gas", refusal));
     }
     Ok(())
 }
@@ -115,7 +115,8 @@ pub(super) async fn receipt_within<B: Backend>(
     let found = async {
         loop {
             let tip = tips.borrow_and_update().head.height;
-            let receipt = steps.on(Lane::Reads, move |backend| receipt_of(backend, id)).await.ok().flatten();
+            let receipt =
+                steps.run_on(Lane::Reads, move |backend| receipt_of(backend, id)).await.ok().flatten();
             if let Some(receipt) = receipt.filter(|receipt| receipt.height() <= tip) {
                 return Some(receipt);
             }
@@ -129,11 +130,11 @@ pub(super) async fn receipt_within<B: Backend>(
 }
 
 /// Returns the error for an Ethereum transaction that is malformed or has an unsupported type.
-pub(super) fn unreadable(error: EthereumError) -> Refusal {
+pub(super) fn decoding_error(error: EthereumError) -> Refusal {
     let is_of_other_type =
         matches!(error, EthereumError::Blobs | EthereumError::SetCode | EthereumError::UnknownType(_));
     let refusal = Refusal::from(&TransactionError::from(error));
-    if is_of_other_type { beginning_with("transaction type not supported", refusal) } else { refusal }
+    if is_of_other_type { with_prefix("transaction type not supported", refusal) } else { refusal }
 }
 
 /// Rejects `eth_blobBaseFee`, because the chain does not support blob transactions.
@@ -150,8 +151,8 @@ pub(super) async fn without_proofs<B: Backend>(_: Call<'_, B>) -> Answer {
 /// Prefixes the mempool's rejection with geth's wording. Unlike the VM, the mempool has its own words for nonces.
 fn as_submission_error(refusal: Refusal) -> Refusal {
     match refusal.code {
-        ErrorCode::NonceTooLow => beginning_with("nonce too low", refusal),
-        ErrorCode::NonceTooHigh => beginning_with("nonce too high", refusal),
-        _ => as_tools_know_it(refusal),
+        ErrorCode::NonceTooLow => with_prefix("nonce too low", refusal),
+        ErrorCode::NonceTooHigh => with_prefix("nonce too high", refusal),
+        _ => with_geth_wording(refusal),
     }
 }

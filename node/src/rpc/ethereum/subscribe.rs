@@ -157,9 +157,12 @@ fn step<B: Backend>(
     }
     let Some((step, sent)) = unfinished else { return Ok(None) };
     let news: Vec<Notification> = match filter {
-        Some(filter) => {
-            followers.events.told(backend, step, filter, *sent)?.take(PART).map(Notification::Event).collect()
-        }
+        Some(filter) => followers
+            .events
+            .logs_for_step(backend, step, filter, *sent)?
+            .take(PART)
+            .map(Notification::Event)
+            .collect(),
         None if step.kind == EventKind::Block => {
             let block = backend.whole_block(BlockReference::Hash(step.block.hash))?;
             vec![Notification::Head(Box::new(BlockAnswer::head(&block)))]
@@ -192,7 +195,8 @@ async fn follow_pool<B: Backend>(
         }
         // Skip a transaction that has already left the mempool, or that the node is too busy to look up.
         let news = |transaction| ((), vec![Notification::Transaction(Box::new(transaction))]);
-        match subscriber.pass_on(move |backend| Ok(known_transaction(backend, id)?.map(news))).await {
+        match subscriber.query_and_notify(move |backend| Ok(known_transaction(backend, id)?.map(news))).await
+        {
             Err(refusal) if refusal.code != ErrorCode::Busy => return Err(refusal),
             _ => {}
         }

@@ -42,9 +42,9 @@ methods! {
         "the accounts and storage slots that a call accesses, and the gas used with that access list";
     "eth_simulateV1" [SIMULATION, BLOCK.optional()] => simulate::simulate, "the results of a simulated sequence of blocks, whose calls build on each other";
     "eth_getLogs" [FILTER] => logs::logs, "up to 10,000 matching logs, from a block range of any length";
-    "eth_newFilter" [FILTER] => filters::of_events, "the id of a new filter for future logs";
-    "eth_newBlockFilter" [] => filters::of_blocks, "the id of a new filter for new blocks";
-    "eth_newPendingTransactionFilter" [] => filters::of_arrivals, "the id of a new filter for transactions that enter the mempool";
+    "eth_newFilter" [FILTER] => filters::new_log_filter, "the id of a new filter for future logs";
+    "eth_newBlockFilter" [] => filters::new_block_filter, "the id of a new filter for new blocks";
+    "eth_newPendingTransactionFilter" [] => filters::new_pending_transaction_filter, "the id of a new filter for transactions that enter the mempool";
     "eth_getFilterChanges" [NAME] => filters::changes, "a filter's results since the previous poll";
     "eth_getFilterLogs" [NAME] => filters::all_events, "all logs that match a filter";
     "eth_uninstallFilter" [NAME] => filters::remove, "removes a filter; filters also expire after 5 minutes without a poll";

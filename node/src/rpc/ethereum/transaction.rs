@@ -142,7 +142,7 @@ impl TransactionAnswer {
             chain_id: Some(U64::from(style.chain.id)),
             access_list: Some(body.access_list.iter().map(access).collect()),
             authorization_list: body.authorizations.to_vec(),
-            ..Self::at(hash, inclusion)
+            ..Self::with_inclusion(hash, inclusion)
         };
         let Transaction::Ethereum(signed) = transaction else {
             let y_parity = style.native_as_type_2.then_some(U64::ZERO);
@@ -169,7 +169,12 @@ impl TransactionAnswer {
     }
 
     /// Converts a call in a simulated block into an unsigned transaction object.
-    pub(super) fn simulated(call: &synod_vm::Transaction, hash: B256, inclusion: Inclusion, chain_id: u64) -> Self {
+    pub(super) fn simulated(
+        call: &synod_vm::Transaction,
+        hash: B256,
+        inclusion: Inclusion,
+        chain_id: u64,
+    ) -> Self {
         let kind =
             if call.authorizations.is_some() { EthereumKind::SetCode } else { EthereumKind::DynamicFee };
         let access = |(address, slots): &(Address, Vec<U256>)| AccessAnswer {
@@ -191,12 +196,12 @@ impl TransactionAnswer {
             access_list: Some(call.access_list.iter().map(access).collect()),
             authorization_list: call.authorizations.clone().unwrap_or_default(),
             y_parity: Some(U64::ZERO),
-            ..Self::at(TransactionId(hash), Some(inclusion))
+            ..Self::with_inclusion(TransactionId(hash), Some(inclusion))
         }
     }
 
     /// Creates a transaction object with only the hash and the block position filled in.
-    fn at(hash: TransactionId, inclusion: Option<Inclusion>) -> Self {
+    fn with_inclusion(hash: TransactionId, inclusion: Option<Inclusion>) -> Self {
         Self {
             hash,
             block_hash: inclusion.and_then(|inclusion| inclusion.block).map(|block| block.0),

@@ -57,7 +57,7 @@ pub(super) fn signing_hash(data: &RawValue) -> Result<B256, Refusal> {
         ));
     }
     let TypedData { mut types, primary_type, domain, message } =
-        serde_json::from_str(&text).map_err(|_| malformed())?;
+        serde_json::from_str(&text).map_err(|_| malformed_error())?;
     if types.len() > MOST_TYPES {
         return Err(Refusal::new(
             ErrorCode::LimitExceeded,
@@ -70,9 +70,9 @@ pub(super) fn signing_hash(data: &RawValue) -> Result<B256, Refusal> {
     types.entry(DOMAIN.to_owned()).or_insert_with(|| usual.collect());
     let mut hasher = Hasher { types: &types, hashes: BTreeMap::new(), within: Vec::new() };
     let mut signed = vec![0x19, 1];
-    signed.extend(hasher.of_struct(DOMAIN, &domain).ok_or_else(malformed)?);
+    signed.extend(hasher.of_struct(DOMAIN, &domain).ok_or_else(malformed_error)?);
     if primary_type != DOMAIN {
-        signed.extend(hasher.of_struct(&primary_type, &message).ok_or_else(malformed)?);
+        signed.extend(hasher.of_struct(&primary_type, &message).ok_or_else(malformed_error)?);
     }
     Ok(keccak256(signed))
 }
@@ -94,18 +94,20 @@ impl<'a> Hasher<'a> {
         let mut words = vec![self.of_type(name)?];
         self.within.push(name);
         for member in &self.types[name] {
-            words.push(self.word(&member.r#type, object.get(&member.name)?)?);
+            words.push(self.encode_member(&member.r#type, object.get(&member.name)?)?);
         }
         self.within.pop();
         Some(hash_of(&words))
     }
 
     /// Encodes one struct member as a 32-byte word, as in EIP-712's `encodeData`.
-    fn word(&mut self, of: &'a str, value: &Value) -> Option<B256> {
+    fn encode_member(&mut self, of: &'a str, value: &Value) -> Option<B256> {
         if let Some((item, length)) = of.strip_suffix(']').and_then(|of| of.rsplit_once('[')) {
             let items =
                 value.as_array().filter(|items| length.is_empty() || length.parse() == Ok(items.len()))?;
-            return Some(hash_of(&items.iter().map(|element| self.word(item, element)).collect::<Option<Vec<_>>>()?));
+            return Some(hash_of(
+                &items.iter().map(|element| self.encode_member(item, element)).collect::<Option<Vec<_>>>()?,
+            ));
         }
         if self.types.contains_key(of) {
             // As in MetaMask, `null` ends a recursive struct.
@@ -115,7 +117,7 @@ impl<'a> Hasher<'a> {
                 self.of_struct(of, value)
             };
         }
-        let value = atomic(of)?.coerce_json(value).ok()?;
+        let value = parse_atomic_type(of)?.coerce_json(value).ok()?;
         value.as_word().or_else(|| value.as_packed_seq().map(keccak256))
     }
 
@@ -128,7 +130,9 @@ impl<'a> Hasher<'a> {
         let mut used = BTreeMap::new();
         let mut next = vec![name];
         while let Some(name) = next.pop() {
-            if used.contains_key(name) || (!self.types.contains_key(name) && atomic(name).is_some()) {
+            if used.contains_key(name)
+                || (!self.types.contains_key(name) && parse_atomic_type(name).is_some())
+            {
                 continue;
             }
             let members = self.types.get(name)?;
@@ -147,7 +151,7 @@ impl<'a> Hasher<'a> {
     }
 }
 
-fn atomic(name: &str) -> Option<DynSolType> {
+fn parse_atomic_type(name: &str) -> Option<DynSolType> {
     name.bytes().all(|byte| byte.is_ascii_alphanumeric()).then(|| DynSolType::parse(name).ok())?
 }
 
@@ -157,7 +161,7 @@ fn hash_of(words: &[B256]) -> B256 {
 
 /// Returns a generic error for invalid typed data. The parser's own messages are not used, because they echo
 /// the values (rule RPC-6).
-fn malformed() -> Refusal {
+fn malformed_error() -> Refusal {
     let sentence =
         "typed data must have types, primaryType, domain and a message that fits its type (EIP-712)";
     Refusal::new(ErrorCode::Malformed, sentence)

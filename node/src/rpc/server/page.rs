@@ -14,7 +14,7 @@ use jsonrpsee::server::{HttpRequest, HttpResponse};
 
 use super::{Connection, Shared, socket};
 use crate::rpc::calls::Calls;
-use crate::rpc::requests::{refuse, too_fast};
+use crate::rpc::requests::{error_response, rate_limit_error};
 use crate::rpc::stream::Outbox;
 use crate::rpc::tokens::Pass;
 use crate::rpc::types::{ErrorCode, Refusal};
@@ -97,7 +97,7 @@ impl PageCalls {
         let shared = self.shared.upgrade()?;
         let Some(permit) = self.websockets.take_one(&pass.client) else { return Some(self.too_many_tabs()) };
         if !shared.requests.rates.wait(&pass.client).await {
-            return Some(refuse(StatusCode::TOO_MANY_REQUESTS, &too_fast()));
+            return Some(error_response(StatusCode::TOO_MANY_REQUESTS, &rate_limit_error()));
         }
         let connection = Arc::new(Connection {
             shared,
@@ -123,6 +123,6 @@ impl PageCalls {
         let refusal = Refusal::new(ErrorCode::Busy, message)
             .hint("close another tab")
             .details(serde_json::json!({ "limit": limit }));
-        refuse(StatusCode::TOO_MANY_REQUESTS, &refusal)
+        error_response(StatusCode::TOO_MANY_REQUESTS, &refusal)
     }
 }

@@ -25,11 +25,11 @@ use tokio_util::compat::{Compat, TokioAsyncReadCompatExt};
 use super::Connection;
 use crate::rpc::caller::{Caller, Socket};
 use crate::rpc::calls::Calls;
-use crate::rpc::requests::refuse;
+use crate::rpc::requests::error_response;
 use crate::rpc::start_order::StartOrder;
 use crate::rpc::tokens::Pass;
 use crate::rpc::types::{ErrorCode, Refusal};
-use crate::rpc::{message, shape};
+use crate::rpc::{json_shape, message};
 use crate::serving::budget::Claim;
 
 /// The capacity of each of the writer's two queues, for responses and for subscription notifications.
@@ -52,9 +52,9 @@ pub(super) fn open(
     let Ok(response) = handshake.receive_request(&request) else {
         let refusal =
             Refusal::new(ErrorCode::Malformed, "the request is not a valid upgrade to WebSocket version 13");
-        return refuse(StatusCode::BAD_REQUEST, &refusal);
+        return error_response(StatusCode::BAD_REQUEST, &refusal);
     };
-    connection.slot.keep();
+    connection.slot.mark_busy();
     crate::tasks::spawn(async move {
         if let Ok(upgraded) = hyper::upgrade::on(request).await {
             let mut builder = handshake.into_builder(BufStream::new(TokioIo::new(upgraded)).compat());
@@ -85,7 +85,7 @@ async fn serve(
         let mut running = JoinSet::new();
         let is_stopping = tokio::select! {
             () = read(receiver, calls, &caller, answers, &mut running) => false,
-            () = caller.pass.withdrawn() => false,
+            () = caller.pass.wait_until_revoked() => false,
             () = connection.shared.stop.clone().shutdown() => true,
         };
         if is_stopping {
@@ -126,8 +126,8 @@ async fn read(
                 Ok(Err(Error::MessageTooLarge { .. })) => true,
                 Ok(Ok(Incoming::Closed(_)) | Err(_)) | Err(_) => return,
             };
-        let paced = calls.pace(caller).await;
-        let parsed = shape::parsed_bytes(&message).min(limits.message_bytes as usize);
+        let paced = calls.wait_for_rate_limit(caller).await;
+        let parsed = json_shape::parsed_bytes(&message).min(limits.message_bytes as usize);
         let weight = u32::try_from(message.len().max(share).max(parsed)).unwrap_or(u32::MAX);
         let Ok(place) = Arc::clone(&room).acquire_many_owned(weight).await else { return };
         let calls = Arc::clone(calls);
@@ -137,10 +137,14 @@ async fn read(
         while running.try_join_next().is_some() {}
         running.spawn(async move {
             // The token is checked here, so that a burst of messages shares one check of the tokens file.
-            if !caller.pass.holds().await {
+            if !caller.pass.is_valid().await {
                 return;
             }
-            let answer = if is_too_large { ticket.run(async { Some(too_large(calls.limits.message_bytes)) }).await } else { calls.answer(message.into(), caller, paced, ticket).await };
+            let answer = if is_too_large {
+                ticket.run(async { Some(too_large(calls.limits.message_bytes)) }).await
+            } else {
+                calls.answer(message.into(), caller, paced, ticket).await
+            };
             if let Some(answer) = answer {
                 // The client may have left.
                 let _ = answers.send(answer).await;

@@ -241,7 +241,11 @@ impl Socket {
 
     /// The next event of a subscription.
     pub(super) async fn event(&mut self) -> Value {
-        let message = if self.waiting.is_empty() { self.receive().await.expect("an event") } else { self.waiting.remove(0) };
+        let message = if self.waiting.is_empty() {
+            self.receive().await.expect("an event")
+        } else {
+            self.waiting.remove(0)
+        };
         assert!(
             ["synod_subscription", "eth_subscription"]
                 .contains(&message["method"].as_str().unwrap_or_default())

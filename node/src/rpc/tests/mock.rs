@@ -296,7 +296,9 @@ impl Backend for Mock {
             block_time: None,
             id,
             status,
-            transaction: found.map(|verified| TransactionView::new(verified.transaction(), verified.id(), verified.sender())),
+            transaction: found.map(|verified| {
+                TransactionView::new(verified.transaction(), verified.id(), verified.sender())
+            }),
             receipt: None,
             block_hash: None,
             height: None,
@@ -408,7 +410,8 @@ impl Backend for Mock {
 
     fn pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, Refusal> {
         let pool = self.pool.lock().unwrap();
-        let wanted = pool.all().filter(|entry| sender.is_none_or(|sender| entry.transaction.sender() == sender));
+        let wanted =
+            pool.all().filter(|entry| sender.is_none_or(|sender| entry.transaction.sender() == sender));
         let listed =
             wanted.take(limit).map(|entry| (entry.transaction.clone(), entry.transaction.body().nonce == 0));
         Ok(Pending { all: pool.len(), unbroken: pool.unbroken(), listed: listed.collect() })

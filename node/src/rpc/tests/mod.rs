@@ -6,13 +6,13 @@ mod abuse;
 mod bursts;
 mod client;
 mod ethereum;
-mod following;
 mod fuzz;
 mod methods;
 mod mock;
 mod shares;
 mod slots;
 mod submissions;
+mod subscriptions;
 mod tokens;
 
 use std::net::SocketAddr;

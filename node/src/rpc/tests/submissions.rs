@@ -14,7 +14,7 @@ use super::client::{Http, Socket, refusal, request};
 use super::mock::Mock;
 use super::{serve, serve_limited};
 use crate::mempool::fixture::CHAIN;
-use crate::rpc::large::LARGE_BYTES;
+use crate::rpc::large_messages::LARGE_BYTES;
 use crate::rpc::submissions::{Preparation, RecoveryPool};
 use crate::rpc::types::{ErrorCode, Refusal};
 use crate::serving::client::Client;

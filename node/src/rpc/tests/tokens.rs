@@ -175,8 +175,8 @@ async fn an_authenticated_session_stays_revoked_when_its_token_is_restored() {
     let pass = admit().await;
 
     std::fs::write(&saved, "").unwrap();
-    assert!(!pass.holds().await);
+    assert!(!pass.is_valid().await);
     std::fs::write(&saved, file.text()).unwrap();
-    assert!(!pass.holds().await);
-    assert!(admit().await.holds().await);
+    assert!(!pass.is_valid().await);
+    assert!(admit().await.is_valid().await);
 }

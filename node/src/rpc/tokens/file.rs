@@ -15,7 +15,7 @@ use synod_types::hash::sha256;
 use zeroize::Zeroizing;
 
 use crate::files::{self, FileError};
-use crate::serving::authorization::same;
+use crate::serving::authorization::constant_time_eq;
 
 /// The maximum size of the tokens file, which is enough for about 3,000 tokens.
 pub const LIMIT: usize = 256 * 1024;
@@ -102,7 +102,10 @@ impl TokensFile {
     /// Returns the caller whose token has this hash. Every entry is compared in constant time, to avoid
     /// timing leaks.
     pub(super) fn caller_of(&self, given: &B256) -> Option<Arc<str>> {
-        let found = self.callers.iter().fold(None, |found, (name, own)| if same(own, given) { Some(name) } else { found });
+        let found = self
+            .callers
+            .iter()
+            .fold(None, |found, (name, own)| if constant_time_eq(own, given) { Some(name) } else { found });
         found.cloned()
     }
 }

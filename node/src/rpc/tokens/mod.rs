@@ -125,7 +125,9 @@ impl Tokens {
             if next.file != last.file {
                 tracing::info!(tokens = next.file.names().count(), "the file of tokens has changed");
             }
-            if let Some(warning) = &next.warning && next.warning != last.warning {
+            if let Some(warning) = &next.warning
+                && next.warning != last.warning
+            {
                 tracing::warn!("{warning}");
             }
             *last = next;
@@ -174,7 +176,7 @@ impl Pass {
 
     /// Returns false once the caller's token has been found revoked, even if the file lists it again. A WebSocket
     /// that has dropped a call must close, or its client would wait for the response for ever.
-    pub(crate) async fn holds(&self) -> bool {
+    pub(crate) async fn is_valid(&self) -> bool {
         let Some(token) = &self.token else { return true };
         if token.list.caller_of(&token.hash).await.is_none() {
             token.was_revoked.store(true, Ordering::Relaxed);
@@ -183,11 +185,11 @@ impl Pass {
     }
 
     /// Resolves when the caller's token is revoked. Never resolves if the node requires no tokens.
-    pub(crate) async fn withdrawn(&self) {
+    pub(crate) async fn wait_until_revoked(&self) {
         if self.token.is_none() {
             return std::future::pending().await;
         }
-        while self.holds().await {
+        while self.is_valid().await {
             tokio::time::sleep(RECHECK).await;
         }
     }
@@ -195,7 +197,7 @@ impl Pass {
 
 /// Adds the `WWW-Authenticate` headers of a 401 response. The `Basic` challenge makes browsers prompt for
 /// credentials.
-pub(crate) fn challenge(headers: &mut HeaderMap) {
+pub(crate) fn add_challenge_headers(headers: &mut HeaderMap) {
     for scheme in [r#"Basic realm="synod""#, r#"Bearer realm="synod""#] {
         headers.append(header::WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
     }

@@ -45,7 +45,7 @@ async fn busy_connections_are_not_evicted_and_new_ones_are_then_rejected() {
     let idle = slots.take(home()).unwrap();
     let under_way = poll.request();
     drop(socket.request());
-    socket.keep();
+    socket.mark_busy();
     let fourth = slots.take(home()).unwrap();
     idle.evicted().await;
     drop(idle);
@@ -60,14 +60,14 @@ async fn busy_connections_are_not_evicted_and_new_ones_are_then_rejected() {
 async fn connections_without_a_password_are_evicted_first() {
     let slots = without_grace(3, 3);
     let miner = slots.take(home()).unwrap();
-    miner.trust();
+    miner.mark_authenticated();
     let first = slots.take(home()).unwrap();
     let second = slots.take(home()).unwrap();
     let _third = slots.take(home()).unwrap();
     first.evicted().await;
     assert!(miner.is_trusted() && !first.is_trusted() && !leaves(&miner) && !leaves(&second));
     drop(first);
-    assert_eq!(slots.taken(), 3, "a slot is freed only once");
+    assert_eq!(slots.open_count(), 3, "a slot is freed only once");
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn a_caller_at_its_limit_waits_in_its_share_of_the_queue_without_blocking_the_pr
     let alice = Client::Named("alice".into());
     let through_proxy = || {
         let slot = slots.take(remote_address(1)).unwrap();
-        slot.keep();
+        slot.mark_busy();
         slot
     };
     let running = through_proxy();

@@ -108,12 +108,12 @@ fn missing_quorum(view: &CommitteeView, presences: &Presences, final_height: Hei
     let mut voters = Vec::new();
     let mut problems = String::new();
     for member in view.members.iter().filter(|member| !member.this_node) {
-        match problem_of(member, presences.get(&MemberIndex(member.index)), final_height) {
+        match reason_member_cannot_vote(member, presences.get(&MemberIndex(member.index)), final_height) {
             Some(problem) => problems.push_str(&format!("; {} {problem}", member.name)),
             None => voters.push(member),
         }
     }
-    while let Some(index) = poorly_connected(&voters, quorum) {
+    while let Some(index) = find_poorly_connected_voter(&voters, quorum) {
         problems.push_str(&format!("; {} is connected to too few other members", voters.remove(index).name));
     }
     (voters.len() < quorum).then(|| {
@@ -125,7 +125,11 @@ fn missing_quorum(view: &CommitteeView, presences: &Presences, final_height: Hei
     })
 }
 
-fn problem_of(member: &MemberView, presence: Option<&Presence>, final_height: Height) -> Option<String> {
+fn reason_member_cannot_vote(
+    member: &MemberView,
+    presence: Option<&Presence>,
+    final_height: Height,
+) -> Option<String> {
     match presence {
         _ if member.stalled => Some("is stalled".to_owned()),
         Some(Presence::Voting(height)) => {
@@ -138,7 +142,7 @@ fn problem_of(member: &MemberView, presence: Option<&Presence>, final_height: He
 }
 
 /// Returns the position of a voter that cannot reach a quorum of `voters`, although there are enough of them.
-fn poorly_connected(voters: &[&MemberView], quorum: usize) -> Option<usize> {
+fn find_poorly_connected_voter(voters: &[&MemberView], quorum: usize) -> Option<usize> {
     if voters.len() < quorum {
         return None;
     }

@@ -186,7 +186,8 @@ impl BlockFetcher {
     /// distance relies on the heights that peers announce. A false height is harmless, because it can only
     /// cause an unnecessary snapshot request.
     fn is_far_behind(&self, from: Height, goal: Height) -> bool {
-        let highest_reported = self.network.peers().into_iter().filter_map(|peer| self.heights.height(peer.name)).max();
+        let highest_reported =
+            self.network.peers().into_iter().filter_map(|peer| self.heights.height(peer.name)).max();
         let ahead = highest_reported.unwrap_or(goal).max(goal).0.saturating_sub(from.0);
         // The node may have re-decided the first slots since startup. Nobody certifies those any more, so it
         // still counts as empty.
@@ -425,11 +426,11 @@ impl SnapshotPeers for BlockFetcher {
         responses(&self.network, &self.runtime, &self.stop, peers, query)
     }
 
-    fn blame(&self, peer: PeerName) {
+    fn penalise(&self, peer: PeerName) {
         self.network.demote(peer, Demerit::Invalid);
     }
 
-    fn pause(&self) -> bool {
+    fn pause_before_retry(&self) -> bool {
         let waited = self.stop.signal().recv_timeout(PAUSE);
         !waited.is_err_and(|error| error.is_disconnected())
     }

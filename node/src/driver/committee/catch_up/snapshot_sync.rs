@@ -43,9 +43,9 @@ pub(super) trait SnapshotPeers {
         query: SyncRequest,
     ) -> impl Iterator<Item = (PeerName, Option<SyncResponse>)>;
     /// Penalises a peer for sending invalid data.
-    fn blame(&self, peer: PeerName);
+    fn penalise(&self, peer: PeerName);
     /// Sleeps briefly before the next round of requests. Returns `false` if the node is stopping.
-    fn pause(&self) -> bool;
+    fn pause_before_retry(&self) -> bool;
 }
 
 /// The outcome of downloading a snapshot's chunks.
@@ -83,7 +83,7 @@ pub(super) fn fetch_snapshot<S: SnapshotPeers, D: Disk>(
         let Some((peer, bytes)) = offer else { return Ok(None) };
         let Some((manifest, proof)) = read_offer(&bytes, genesis) else {
             tracing::warn!(%peer, "a peer offered a snapshot without a valid proof");
-            servers.blame(peer);
+            servers.penalise(peer);
             liars.insert(peer);
             continue;
         };
@@ -105,7 +105,7 @@ pub(super) fn fetch_snapshot<S: SnapshotPeers, D: Disk>(
             DownloadOutcome::Lie(error) => {
                 tracing::warn!(%peer, %height, %error, "a peer offered a snapshot that differs from the \
                                                         certified state");
-                servers.blame(peer);
+                servers.penalise(peer);
                 liars.insert(peer);
             }
         }
@@ -136,7 +136,7 @@ fn download_chunks<S: SnapshotPeers, D: Disk>(
     'chunks: while let Some((index, _)) = intake.next() {
         let query = SyncRequest::Chunk { height: manifest.height(), index };
         for round in 0..ROUNDS {
-            if round > 0 && !servers.pause() {
+            if round > 0 && !servers.pause_before_retry() {
                 return Ok(DownloadOutcome::Stopping);
             }
             let mut peers = sources.to_vec();
@@ -164,7 +164,7 @@ fn download_chunks<S: SnapshotPeers, D: Disk>(
                     }
                     Err(ChunkError::Hash) => {
                         tracing::warn!(%peer, index, "a peer sent a chunk that does not match the manifest");
-                        servers.blame(peer);
+                        servers.penalise(peer);
                         liars.insert(peer);
                     }
                     Err(error) => return Ok(DownloadOutcome::Lie(error)),
@@ -284,7 +284,7 @@ mod tests {
 
     impl World {
         /// Returns a forged snapshot offer whose manifest lists these chunks.
-        fn naming(&self, chunks: &[Bytes]) -> SnapshotOffer {
+        fn offer_for(&self, chunks: &[Bytes]) -> SnapshotOffer {
             let mut written: Written = codec::decode::<_, ANSWER_LIMIT>(&self.offer.manifest).unwrap();
             // An endless list repeats a few chunks. Each is hashed once.
             let mut hashes = std::collections::BTreeMap::new();
@@ -314,7 +314,7 @@ mod tests {
         }
 
         /// Downloads a snapshot from these mock peers, querying them in order.
-        fn taken(&self, peers: Vec<Server>, lowest: u64) -> Fetched {
+        fn fetch_from(&self, peers: Vec<Server>, lowest: u64) -> Fetched {
             let disk = SimDisk::new(1);
             let (snapshots, _) = Snapshots::open(disk.clone(), &self.genesis).unwrap();
             let peers = (1..).map(|number| PeerName::from_bytes([number; 32])).zip(peers).collect();
@@ -379,11 +379,11 @@ mod tests {
             })
         }
 
-        fn blame(&self, peer: PeerName) {
+        fn penalise(&self, peer: PeerName) {
             self.blamed.borrow_mut().push(peer.as_bytes()[0]);
         }
 
-        fn pause(&self) -> bool {
+        fn pause_before_retry(&self) -> bool {
             true
         }
     }
@@ -400,7 +400,7 @@ mod tests {
     #[test]
     fn one_honest_peer_is_enough_and_only_faulty_peers_are_penalised() {
         let world = world();
-        let fetched = world.taken(vec![nobody(), silent(), world.honest()], 1);
+        let fetched = world.fetch_from(vec![nobody(), silent(), world.honest()], 1);
         assert_eq!(
             (fetched.is_whole, fetched.blamed),
             (true, vec![]),
@@ -432,7 +432,7 @@ mod tests {
             }),
         ];
         let count = liars.len() as u8;
-        let fetched = world.taken(liars.into_iter().chain([world.honest()]).collect(), 1);
+        let fetched = world.fetch_from(liars.into_iter().chain([world.honest()]).collect(), 1);
         assert_eq!((fetched.is_whole, fetched.blamed), (true, (1..=count).collect()));
 
         // A wrong snapshot with a valid certificate. The peer that sent the manifest is found at the first
@@ -443,8 +443,8 @@ mod tests {
             let last = bytes.len() - 2;
             bytes[last] ^= 1;
             chunks[at] = bytes.into();
-            let liar = world.serving(&world.naming(&chunks), &chunks);
-            let fetched = world.taken(vec![liar, world.honest()], 1);
+            let liar = world.serving(&world.offer_for(&chunks), &chunks);
+            let fetched = world.fetch_from(vec![liar, world.honest()], 1);
             assert_eq!((fetched.is_whole, &fetched.blamed), (true, &vec![1]), "chunk {at}");
             assert_eq!(fetched.highest_chunk(1), Some(at as u32));
         }
@@ -452,10 +452,11 @@ mod tests {
         // An endless list of chunks ends at the first one that is not in the state. A list that is too short
         // is refused.
         let endless: Vec<Bytes> = world.chunks.iter().cycle().take(60_000).cloned().collect();
-        let fetched = world.taken(vec![world.serving(&world.naming(&endless), &endless), world.honest()], 1);
+        let fetched =
+            world.fetch_from(vec![world.serving(&world.offer_for(&endless), &endless), world.honest()], 1);
         assert_eq!((fetched.is_whole, &fetched.blamed, fetched.highest_chunk(1)), (true, &vec![1], Some(2)));
         let few = &world.chunks[..1];
-        let fetched = world.taken(vec![world.serving(&world.naming(few), few), world.honest()], 1);
+        let fetched = world.fetch_from(vec![world.serving(&world.offer_for(few), few), world.honest()], 1);
         assert_eq!((fetched.is_whole, &fetched.blamed), (true, &vec![1]));
     }
 
@@ -464,15 +465,15 @@ mod tests {
         let world = world();
         // A chunk with the wrong index: its sender is penalised, and the download continues with other peers.
         let shifted = [&world.chunks[1..], &world.chunks[..1]].concat();
-        let fetched = world.taken(vec![world.serving(&world.offer, &shifted), world.honest()], 1);
+        let fetched = world.fetch_from(vec![world.serving(&world.offer, &shifted), world.honest()], 1);
         assert_eq!((fetched.is_whole, &fetched.blamed, fetched.highest_chunk(2)), (true, &vec![1], Some(1)));
         assert!(!fetched.asked.contains(&(2, SyncRequest::Snapshot)), "one manifest was enough");
         // A peer that replaces its snapshot in the middle.
         let cut = world.serving(&world.offer, &world.chunks[..1]);
-        let fetched = world.taken(vec![cut, silent(), world.honest()], 1);
+        let fetched = world.fetch_from(vec![cut, silent(), world.honest()], 1);
         assert_eq!((fetched.is_whole, fetched.blamed), (true, vec![]));
         let cut = world.serving(&world.offer, &world.chunks[..1]);
-        let fetched = world.taken(vec![cut, nobody()], 1);
+        let fetched = world.fetch_from(vec![cut, nobody()], 1);
         assert_eq!((fetched.is_whole, fetched.blamed), (false, vec![]));
         // A peer that sometimes does not answer.
         let answers = RefCell::new(0);
@@ -481,17 +482,17 @@ mod tests {
             *answers.borrow_mut() += 1;
             if *answers.borrow() % 2 == 0 { None } else { honest(query) }
         });
-        assert!(world.taken(vec![slow], 1).is_whole);
+        assert!(world.fetch_from(vec![slow], 1).is_whole);
     }
 
     #[test]
     fn a_snapshot_that_is_too_low_or_of_another_network_is_rejected() {
         let world = world();
-        let fetched = world.taken(vec![world.honest()], HEIGHT + 1);
+        let fetched = world.fetch_from(vec![world.honest()], HEIGHT + 1);
         assert_eq!((fetched.is_whole, fetched.blamed), (false, vec![]), "it would save too few blocks");
         assert_eq!(fetched.asked, [(1, SyncRequest::Snapshot)]);
-        assert!(world.taken(vec![world.honest()], HEIGHT).is_whole);
-        let fetched = world.taken(vec![], 1);
+        assert!(world.fetch_from(vec![world.honest()], HEIGHT).is_whole);
+        let fetched = world.fetch_from(vec![], 1);
         assert!(!fetched.is_whole);
         let abroad = Genesis { salt: B256::repeat_byte(5), ..world.genesis.clone() };
         assert!(world.proof.proves(&world.genesis, Height(HEIGHT), world.manifest.hash()));

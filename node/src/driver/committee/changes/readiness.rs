@@ -189,7 +189,10 @@ impl ReadinessSurvey {
             height: self.epochs.tip(),
             members: response.into_iter().map(member).collect(),
             caught,
-            without_votes: candidates.iter().filter_map(|candidate| candidate.as_ref().err().copied()).collect(),
+            without_votes: candidates
+                .iter()
+                .filter_map(|candidate| candidate.as_ref().err().copied())
+                .collect(),
             candidates: candidates.into_iter().flatten().collect(),
         })
     }

@@ -82,7 +82,7 @@ impl Contacts {
         let path = folder.join(FILE);
         let kept = if learns { read(&path) } else { Vec::new() };
         let rule = ContactVerifier { genesis, record };
-        let known = kept.into_iter().filter(|known| rule.admits(&known.signed));
+        let known = kept.into_iter().filter(|known| rule.is_signed_by_member(&known.signed));
         let known = known.map(|known| (known.signed.contact.member, known)).collect();
         let state = Mutex::new(ContactRecords { known, is_unsaved: false });
         Self(Arc::new(ContactStore { genesis, own, path, learns, state }))
@@ -181,7 +181,7 @@ impl Contacts {
             Some(here) => here.signed.contact.counter < received.signed.contact.counter,
         };
         // Verify the signature only for new records, and without holding the lock.
-        if !is_news(self.state().known.get(&member)) || !rule.admits(&received.signed) {
+        if !is_news(self.state().known.get(&member)) || !rule.is_signed_by_member(&received.signed) {
             return;
         }
         let mut state = self.state();

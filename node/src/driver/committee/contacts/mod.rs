@@ -54,7 +54,7 @@ impl OwnContact {
         network: &Network,
         nat: &NatStatus,
     ) -> Self {
-        let places = if config.learn { announced(config, network) } else { Vec::new() };
+        let places = if config.learn { announced_endpoints(config, network) } else { Vec::new() };
         let addresses = places.iter().map(ToString::to_string).collect();
         Self { keys, peer: network.name(), addresses, nat: config.learn.then(|| nat.clone()) }
     }
@@ -69,7 +69,7 @@ impl OwnContact {
 
 /// Returns the addresses at which peers can reach this node: `p2p.announce` if it is set, or else the
 /// non-wildcard listen addresses.
-fn announced(config: &P2pConfig, network: &Network) -> Vec<Endpoint> {
+fn announced_endpoints(config: &P2pConfig, network: &Network) -> Vec<Endpoint> {
     let mut places = config.announced();
     if places.is_empty() {
         let listening = network.listening().iter().filter(|socket| !socket.ip().is_unspecified());
@@ -88,7 +88,7 @@ pub(super) fn peer_of(current: &EpochState, contacts: &Contacts, index: MemberIn
 }
 
 /// Returns the set of committee members that are connected to this node, and are not stalled.
-fn links(current: &EpochState, contacts: &Contacts, network: &Network) -> ConnectedMembers {
+fn connected_members(current: &EpochState, contacts: &Contacts, network: &Network) -> ConnectedMembers {
     let committee = current.committee();
     let is_present = |index: &MemberIndex| {
         peer_of(current, contacts, *index)
@@ -106,7 +106,7 @@ struct ContactVerifier<'a> {
 
 impl ContactVerifier<'_> {
     /// Returns true if a current member has validly signed the contact record.
-    fn admits(&self, contact: &statement::SignedContact) -> bool {
+    fn is_signed_by_member(&self, contact: &statement::SignedContact) -> bool {
         self.record.find(&contact.contact.member).is_some() && contact.is_valid(self.genesis)
     }
 }

@@ -11,7 +11,7 @@ use alloy_primitives::Bytes;
 use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
 
-use super::{Contacts, links};
+use super::{Contacts, connected_members};
 use crate::driver::clock::Clock;
 use crate::driver::committee::epoch::SharedEpoch;
 use crate::driver::stop::StopHandle;
@@ -69,7 +69,7 @@ impl ContactExchange {
     ) {
         let connected: BTreeSet<PeerName> = self.network.peers().into_iter().map(|peer| peer.name).collect();
         let current = self.shared_epoch.current();
-        let links = links(&current, &self.contacts, &self.network);
+        let links = connected_members(&current, &self.contacts, &self.network);
         let votes = current.config.signer().is_some();
         self.contacts.update(current.committee().record(), votes, links, self.clock.wall().0);
 

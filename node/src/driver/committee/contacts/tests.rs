@@ -55,17 +55,17 @@ impl Node {
     }
 
     /// Asks another node, over loopback or from another machine.
-    fn asks(&self, other: &Self, over_loopback: bool) {
+    fn sync_from(&self, other: &Self, over_loopback: bool) {
         let answer = other.contacts.answer(&self.contacts.query(), over_loopback).unwrap();
         self.contacts.merge_response(&answer, over_loopback, &record()).unwrap();
     }
 
-    fn knows(&self, seed: u8) -> Option<Contact> {
+    fn contact_of(&self, seed: u8) -> Option<Contact> {
         self.contacts.find(&key(seed).public())
     }
 
     /// The members to dial, by the first byte of their names, and whether they are on this machine.
-    fn dials(&self) -> Vec<(u8, bool)> {
+    fn dial_targets(&self) -> Vec<(u8, bool)> {
         let peers = self.contacts.peers();
         let mut dials: Vec<_> = peers.iter().map(|peer| (peer.name.as_bytes()[0], peer.is_near)).collect();
         dials.sort_unstable();
@@ -91,10 +91,10 @@ fn a_member_learns_all_addresses_through_one_known_member() {
     let [late, known, third] =
         [(1, "/ip4/192.0.2.1/tcp/1"), (2, "/ip4/192.0.2.2/tcp/1"), (3, "/dns4/rome.example/tcp/1")]
             .map(|(seed, address)| Node::new(seed, address));
-    known.asks(&third, false);
-    late.asks(&known, false);
-    assert_eq!(late.dials(), [(2, false), (3, false)]);
-    assert_eq!(late.knows(3).unwrap().display_addresses(), ["/dns4/rome.example/tcp/1"]);
+    known.sync_from(&third, false);
+    late.sync_from(&known, false);
+    assert_eq!(late.dial_targets(), [(2, false), (3, false)]);
+    assert_eq!(late.contact_of(3).unwrap().display_addresses(), ["/dns4/rome.example/tcp/1"]);
     // Contacts that the asker has are not sent again.
     let nothing = known.contacts.answer(&late.contacts.query(), false).unwrap();
     assert_eq!(nothing, synod_types::codec::encode(&Vec::<(SignedContact, bool)>::new()));
@@ -104,20 +104,20 @@ fn a_member_learns_all_addresses_through_one_known_member() {
 fn only_the_newest_contact_signed_by_a_member_for_this_network_is_stored() {
     let node = Node::new(1, "/ip4/192.0.2.1/tcp/1");
     receive_contact(&node, &SignedContact::new(contact(9, 5, 1), &key(9), GENESIS));
-    assert_eq!(node.knows(9), None, "not a member");
+    assert_eq!(node.contact_of(9), None, "not a member");
     receive_contact(&node, &SignedContact::new(contact(2, 5, 1), &key(3), GENESIS));
     receive_contact(&node, &SignedContact::new(contact(2, 5, 1), &key(2), B256::repeat_byte(7)));
     receive_contact(&node, &SignedContact::new(contact(2, 5, 5), &key(2), GENESIS));
-    assert_eq!(node.knows(2), None, "forged, from another network, or with five addresses");
+    assert_eq!(node.contact_of(2), None, "forged, from another network, or with five addresses");
     receive_contact(&node, &SignedContact::new(contact(2, 5, 4), &key(2), GENESIS));
-    assert_eq!(node.knows(2).unwrap().counter, 5);
+    assert_eq!(node.contact_of(2).unwrap().counter, 5);
     receive_contact(&node, &SignedContact::new(contact(2, 4, 1), &key(2), GENESIS));
-    assert_eq!(node.knows(2).unwrap().counter, 5, "an older contact does not replace a newer one");
+    assert_eq!(node.contact_of(2).unwrap().counter, 5, "an older contact does not replace a newer one");
 
     let mut smaller = record();
     smaller.members.remove(1);
     node.contacts.update(&smaller, true, NOBODY, 1_000);
-    assert_eq!(node.knows(2), None, "it is no longer a member");
+    assert_eq!(node.contact_of(2), None, "it is no longer a member");
 }
 
 #[test]
@@ -125,13 +125,13 @@ fn a_loopback_address_is_used_only_if_it_was_relayed_entirely_over_loopback() {
     let [here, beside, far] =
         [(1, "/ip4/127.0.1.2/tcp/1"), (2, "/ip4/127.0.1.3/tcp/1"), (3, "/ip4/192.0.2.3/tcp/1")]
             .map(|(seed, address)| Node::new(seed, address));
-    far.asks(&here, false);
-    beside.asks(&far, false);
-    assert_eq!(beside.dials(), [(1, false), (3, false)], "it came from another machine");
-    beside.asks(&here, true);
-    assert_eq!(beside.dials(), [(1, true), (3, false)], "the same contact, heard on this machine");
-    far.asks(&beside, false);
-    assert_eq!(far.dials(), [(1, false), (2, false)]);
+    far.sync_from(&here, false);
+    beside.sync_from(&far, false);
+    assert_eq!(beside.dial_targets(), [(1, false), (3, false)], "it came from another machine");
+    beside.sync_from(&here, true);
+    assert_eq!(beside.dial_targets(), [(1, true), (3, false)], "the same contact, heard on this machine");
+    far.sync_from(&beside, false);
+    assert_eq!(far.dial_targets(), [(1, false), (2, false)]);
 }
 
 #[test]
@@ -139,17 +139,17 @@ fn a_member_that_lost_its_disk_continues_above_its_previous_contact_counter() {
     let [old, other] =
         [(1, "/ip4/192.0.2.1/tcp/1"), (2, "/ip4/192.0.2.2/tcp/1")].map(|(s, a)| Node::new(s, a));
     old.contacts.update(&record(), false, NOBODY, 9_000);
-    other.asks(&old, false);
-    assert_eq!(other.knows(1).unwrap().counter, 9_000);
+    other.sync_from(&old, false);
+    assert_eq!(other.contact_of(1).unwrap().counter, 9_000);
     // The new disk is empty, and the clock is behind.
     let again = Node::new(1, "/ip4/192.0.2.9/tcp/1");
-    again.asks(&other, false);
+    again.sync_from(&other, false);
     again.contacts.update(&record(), true, NOBODY, 2_000);
-    other.asks(&again, false);
-    let known = other.knows(1).unwrap();
+    other.sync_from(&again, false);
+    let known = other.contact_of(1).unwrap();
     assert_eq!((known.counter, known.display_addresses()), (9_001, vec!["/ip4/192.0.2.9/tcp/1".to_owned()]));
     again.contacts.update(&record(), true, NOBODY, 50_000);
-    assert_eq!(again.knows(1).unwrap().counter, 9_001, "nothing has changed");
+    assert_eq!(again.contact_of(1).unwrap().counter, 9_001, "nothing has changed");
 }
 
 #[test]

@@ -41,7 +41,7 @@ impl CheckedPayloads {
     /// Caches the decoded content of a payload, and starts loading its state while the members vote.
     pub(in crate::driver) fn keep(&self, payload: &Payload, content: Proposal) {
         let digest = payload.digest();
-        let mut all = self.all();
+        let mut all = self.lock_payloads();
         if all.iter().all(|cached| cached.digest != digest) {
             self.prefetcher.hint(&content.transactions);
         }
@@ -54,12 +54,12 @@ impl CheckedPayloads {
 
     /// Removes and returns the cached content of the payload with this digest.
     pub(in crate::driver) fn take(&self, digest: B256) -> Option<Proposal> {
-        let mut all = self.all();
+        let mut all = self.lock_payloads();
         let at = all.iter().position(|cached| cached.digest == digest)?;
         all.remove(at).map(|cached| cached.content)
     }
 
-    fn all(&self) -> MutexGuard<'_, VecDeque<CachedPayload>> {
+    fn lock_payloads(&self) -> MutexGuard<'_, VecDeque<CachedPayload>> {
         self.payloads.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -119,7 +119,7 @@ mod tests {
         }
         let taken = digests.into_iter().rev().filter_map(|digest| checked.take(digest));
         let numbers = taken.map(|content| content.time.0).collect();
-        assert!(checked.all().is_empty());
+        assert!(checked.lock_payloads().is_empty());
         numbers
     }
 

@@ -66,12 +66,12 @@ mod tests {
 
     #[test]
     fn epx_10_a_transfer_touches_its_two_accounts_and_the_fee_recipient() {
-        let one = touched(&[terms(1, 8), terms(2, 9)]);
-        assert_eq!(one.pays, [address(1), address(2)].into());
-        assert_eq!(one.is_paid, [address(8), address(9), FEES].into());
-        assert!(!one.is_everywhere);
-        assert!(!one.meets(&touched(&[terms(3, 8)])), "both pay one account");
-        assert!(one.meets(&touched(&[terms(2, 7)])), "one account pays in both");
+        let footprint = touched(&[terms(1, 8), terms(2, 9)]);
+        assert_eq!(footprint.pays, [address(1), address(2)].into());
+        assert_eq!(footprint.is_paid, [address(8), address(9), FEES].into());
+        assert!(!footprint.is_everywhere);
+        assert!(!footprint.meets(&touched(&[terms(3, 8)])), "both pay one account");
+        assert!(footprint.meets(&touched(&[terms(2, 7)])), "one account pays in both");
     }
 
     /// Returns a call from account 1 with an access list.
@@ -100,10 +100,13 @@ mod tests {
 
     #[test]
     fn epx_10_a_call_with_an_access_list_touches_what_it_declares() {
-        let one = touched_by(declared(8, &[9]));
-        assert!(!one.is_everywhere);
-        assert!(one.meets(&touched(&[terms(2, 9)])), "the transfer changes a balance that the call may read");
-        assert!(one.meets(&touched(&[terms(2, 8)])) && !one.meets(&touched(&[terms(2, 7)])));
+        let footprint = touched_by(declared(8, &[9]));
+        assert!(!footprint.is_everywhere);
+        assert!(
+            footprint.meets(&touched(&[terms(2, 9)])),
+            "the transfer changes a balance that the call may read"
+        );
+        assert!(footprint.meets(&touched(&[terms(2, 8)])) && !footprint.meets(&touched(&[terms(2, 7)])));
     }
 
     /// A transaction with an EIP-7702 authorization must conflict with all others, even if it has no gas to

@@ -25,7 +25,7 @@ use synod_types::hash::sha256;
 use synod_types::{Height, codec};
 
 use super::sealed_certificates::{FRAME_LIMIT, decode, lowest, open_sealed};
-use crate::driver::error::{NodeError, random};
+use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::stall::{self, Activity};
 use crate::driver::stop::StopHandle;
 use crate::driver::storage::disk::{NodeDisk, open_disk};
@@ -224,9 +224,9 @@ where
     /// Removes the oldest sealed segments whose certificates are all below `height`.
     pub(in crate::driver) fn remove_below(&self, height: Height) -> Result<(), LogError> {
         // Always keep the last sealed segment, because startup may need to read it.
-        let first = self
-            .sealed
-            .summaries(|all| all.iter().find(|summary| summary.next > height.0).or(all.last()).map(|summary| summary.begin));
+        let first = self.sealed.summaries(|all| {
+            all.iter().find(|summary| summary.next > height.0).or(all.last()).map(|summary| summary.begin)
+        });
         first.map_or(Ok(()), |floor| self.lock().log.remove_below(floor, &self.sealed))
     }
 
@@ -238,8 +238,11 @@ where
     /// Returns, for each member, the highest certificate that contains its signature.
     pub(in crate::driver) fn newest_of_each_signer(&self) -> Vec<Certificate> {
         let latest = self.latest();
-        let distinct: BTreeMap<Height, &Certificate> =
-            latest.by_signer.values().map(|certificate| (certificate.statement.height, &**certificate)).collect();
+        let distinct: BTreeMap<Height, &Certificate> = latest
+            .by_signer
+            .values()
+            .map(|certificate| (certificate.statement.height, &**certificate))
+            .collect();
         distinct.into_values().cloned().collect()
     }
 
@@ -348,7 +351,7 @@ fn run_writer<D: Disk>(
 ) {
     loop {
         let first = select! {
-            recv(waiting) -> one => one.ok(),
+            recv(waiting) -> received => received.ok(),
             recv(stop.signal()) -> _ => None,
         };
         let is_last = first.is_none();
@@ -405,7 +408,7 @@ pub(in crate::driver) fn open_certificates(
         segment_bytes: CERTIFICATES_SEGMENT,
         step_bytes: CERTIFICATES_SEGMENT,
         keeps: 0,
-        ..LogOptions::votes(Salt(random()?))
+        ..LogOptions::votes(Salt(random_bytes()?))
     };
     CertificateStore::open(disk, options).map_err(NodeError::Certificates)
 }
@@ -423,7 +426,7 @@ mod tests {
         LogOptions { segment_bytes: 64 << 10, step_bytes: 16 << 10, ..LogOptions::votes(Salt([1; 16])) }
     }
 
-    fn at(height: u64) -> Certificate {
+    fn certificate_at(height: u64) -> Certificate {
         Four::new(1).certificate(height, BlockHash(B256::with_last_byte(height as u8)))
     }
 
@@ -432,12 +435,12 @@ mod tests {
     }
 
     /// Stores certificates, and waits until the writer has ended.
-    fn written(disk: &SimDisk, kept: &[u64]) {
+    fn store_and_wait(disk: &SimDisk, kept: &[u64]) {
         let (store, waiting) = CertificateStore::open(disk.clone(), options()).unwrap();
         let stop = StopHandle::new();
         let thread = store.spawn(waiting, stop.clone()).unwrap();
         for height in kept {
-            store.store_in_background(&at(*height));
+            store.store_in_background(&certificate_at(*height));
         }
         drop(store);
         thread.join().unwrap();
@@ -447,17 +450,17 @@ mod tests {
     #[test]
     fn certificates_survive_a_restart_and_cover_the_blocks_below_them() {
         let disk = SimDisk::new(0);
-        written(&disk, &[1, 2, 5]);
-        written(&disk, &[9]);
+        store_and_wait(&disk, &[1, 2, 5]);
+        store_and_wait(&disk, &[9]);
         let (store, _waiting) = CertificateStore::open(disk, options()).unwrap();
-        assert_eq!(store.newest(), Some(at(9)));
+        assert_eq!(store.newest(), Some(certificate_at(9)));
         let covered: Vec<_> = (0..=10).map(|asked| heights(&store, asked)).collect();
         let one = Some(1);
         let two = Some(2);
         let five = Some(5);
         let nine = Some(9);
         assert_eq!(covered, [one, one, two, five, five, five, nine, nine, nine, nine, None]);
-        store.store_in_background(&at(10));
+        store.store_in_background(&certificate_at(10));
         assert_eq!(heights(&store, 10), Some(10), "readers do not wait for the disk");
     }
 
@@ -468,7 +471,7 @@ mod tests {
         let (store, waiting) = CertificateStore::open(SimDisk::new(0), roomy).unwrap();
         let stop = StopHandle::new();
         let writer = store.spawn(waiting, stop.clone()).unwrap();
-        let certificate = at(1);
+        let certificate = certificate_at(1);
         std::thread::scope(|scope| {
             for _ in 0..4 {
                 scope.spawn(|| {
@@ -487,13 +490,13 @@ mod tests {
     #[test]
     fn a_damaged_log_of_certificates_loses_only_its_damaged_frames() {
         let disk = SimDisk::new(0);
-        written(&disk, &[1]);
-        written(&disk, &[3]);
+        store_and_wait(&disk, &[1]);
+        store_and_wait(&disk, &[3]);
         assert!(disk.flip("0000000000.seg", 8_192 + 150, 1) && disk.flip("marker", 20, 1));
         assert_eq!(heights(&CertificateStore::open(disk.clone(), options()).unwrap().0, 1), Some(3));
-        written(&disk, &[4]);
+        store_and_wait(&disk, &[4]);
         let (store, _waiting) = CertificateStore::open(disk, options()).unwrap();
-        assert_eq!(store.newest(), Some(at(4)));
+        assert_eq!(store.newest(), Some(certificate_at(4)));
     }
 
     #[test]
@@ -503,8 +506,8 @@ mod tests {
         let waiter = store.clone();
         let long = Instant::now() + Duration::from_secs(600);
         let thread = std::thread::spawn(move || waiter.wait_for(Height(2), long));
-        store.store_in_background(&at(1));
-        store.store_in_background(&at(3));
-        assert_eq!(thread.join().unwrap(), Some(at(3)));
+        store.store_in_background(&certificate_at(1));
+        store.store_in_background(&certificate_at(3));
+        assert_eq!(thread.join().unwrap(), Some(certificate_at(3)));
     }
 }

@@ -66,13 +66,13 @@ impl EvidenceFolder {
                 view
                 && let Ok(evidence) = codec::decode::<Evidence, SHARED_PROOF_BYTES>(&evidence)
             {
-                folder.remember(key, MisbehaviourProof { epoch: Epoch(epoch), evidence });
+                folder.cache_proof(key, MisbehaviourProof { epoch: Epoch(epoch), evidence });
             }
         }
         folder
     }
 
-    fn remember(&self, key: PublicKey, caught: MisbehaviourProof) {
+    fn cache_proof(&self, key: PublicKey, caught: MisbehaviourProof) {
         let length = |caught: &MisbehaviourProof| codec::encode(&caught.evidence).len();
         let mut known = self.caught.lock().unwrap_or_else(PoisonError::into_inner);
         let is_better = match known.get(&key) {
@@ -106,13 +106,13 @@ impl EvidenceFolder {
         let epoch = committee.epoch();
         let member = evidence.member;
         let of_member = format!("epoch-{epoch}-member-{member}-");
-        let known = self.names()?.into_iter().filter(|name| name.starts_with(&of_member)).count();
+        let known = self.file_names()?.into_iter().filter(|name| name.starts_with(&of_member)).count();
         if known >= OF_ONE_MEMBER {
             return Ok(());
         }
         let record = committee.record().members.get(usize::from(member.0));
         if let Some(record) = record {
-            self.remember(record.key, MisbehaviourProof { epoch, evidence: evidence.clone() });
+            self.cache_proof(record.key, MisbehaviourProof { epoch, evidence: evidence.clone() });
         }
         let view = EvidenceView::Contradiction(ContradictionView {
             id: evidence.id(),
@@ -151,7 +151,7 @@ impl EvidenceFolder {
 
     /// Returns all stored evidence, sorted by file name. Unreadable files are skipped with a warning.
     pub(in crate::driver) fn all(&self) -> io::Result<Vec<EvidenceView>> {
-        let mut names = self.names()?;
+        let mut names = self.file_names()?;
         names.sort();
         names.truncate(ALL);
         let read = |name: String| {
@@ -172,11 +172,11 @@ impl EvidenceFolder {
     /// Keeps counting the evidence files in the background. An operator may remove them at any time.
     pub(in crate::driver) fn poll_count(&self) -> Polled<Option<usize>> {
         let folder = self.clone();
-        Polled::start(move || folder.names().ok().map(|names| names.len()))
+        Polled::start(move || folder.file_names().ok().map(|names| names.len()))
     }
 
     /// Returns the names of the evidence files.
-    fn names(&self) -> io::Result<Vec<String>> {
+    fn file_names(&self) -> io::Result<Vec<String>> {
         let entries = match listing::read_dir(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             entries => entries?,

@@ -47,7 +47,9 @@ pub(in crate::driver) fn lowest<D: Disk>(
     // Heights usually increase from segment to segment, so normally only the first matching segment is read.
     while let Some(summary) = sealed.summaries(|all| {
         all.iter()
-            .find(|summary| summary.begin.segment >= segment && summary.next > height.0 && summary.low.max(height.0) < end)
+            .find(|summary| {
+                summary.begin.segment >= segment && summary.next > height.0 && summary.low.max(height.0) < end
+            })
             .copied()
     }) {
         if let Some(found) =

@@ -26,7 +26,7 @@ impl AttestedRanges {
         match self.0.last_mut() {
             // Merging ranges can hide evidence, but cannot cause a false alarm. Keep the oldest gaps, because
             // they reveal a restored backup.
-            Some(last) if is_full || continues(*last.end(), position) => *last = *last.start()..=position,
+            Some(last) if is_full || is_contiguous(*last.end(), position) => *last = *last.start()..=position,
             _ => self.0.push(position..=position),
         }
     }
@@ -40,7 +40,10 @@ impl AttestedRanges {
     }
 }
 
-fn continues((last_epoch, last_height): AttestationPosition, (epoch, height): AttestationPosition) -> bool {
+fn is_contiguous(
+    (last_epoch, last_height): AttestationPosition,
+    (epoch, height): AttestationPosition,
+) -> bool {
     epoch == last_epoch && height.0 <= last_height.0.saturating_add(1)
 }
 

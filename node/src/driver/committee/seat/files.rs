@@ -78,7 +78,7 @@ pub(super) fn create_journal(folder: &Path, binding: JournalBinding) -> Result<(
     let draft = folder.join(DRAFT);
     let votes = folder.join(VOTES);
     if draft.exists() {
-        fs::remove_dir_all(&draft).map_err(failed(&draft))?;
+        fs::remove_dir_all(&draft).map_err(io_error_at(&draft))?;
     }
     StoredJournal::open(&draft, true)?
         .reset(JournalHeader { incarnation: binding.seat.incarnation, epoch: None })?;
@@ -121,9 +121,9 @@ fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, NoVote> {
 fn write(path: &Path, note: &impl Serialize) -> Result<(), NodeError> {
     let text = serde_json::to_string(note).expect("a note always serializes") + "\n";
     before_write()?;
-    synod_files::write::replace(path, text.as_bytes()).map_err(failed(path))
+    synod_files::write::replace(path, text.as_bytes()).map_err(io_error_at(path))
 }
 
-fn failed(path: &Path) -> impl Fn(std::io::Error) -> NodeError {
+fn io_error_at(path: &Path) -> impl Fn(std::io::Error) -> NodeError {
     move |error| NodeError::Folder { path: path.to_owned(), problem: error.to_string() }
 }

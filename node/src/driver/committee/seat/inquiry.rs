@@ -100,7 +100,7 @@ impl BackupInquiry {
             self.note_responses(&queries.answered);
             let _ = tokio::time::timeout(busy * REST, self.stop.stopped()).await;
         }
-        self.seat.0.late_members.release();
+        self.seat.0.late_members.stop_waiting();
     }
 
     /// Blocks a voting node until all connected members have responded to the check for a restored backup.
@@ -117,7 +117,7 @@ impl BackupInquiry {
         let late_members = &self.seat.0.late_members;
         let has_quorum_responded = self.remaining_wait(answered) < TIMEOUT;
         if has_quorum_responded {
-            return late_members.release();
+            return late_members.stop_waiting();
         }
         let members = self.shared_epoch.current().members.peers();
         late_members.note_responses(members.into_iter().filter(|peer| answered.contains(peer)));

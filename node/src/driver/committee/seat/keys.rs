@@ -63,7 +63,7 @@ impl OwnKeys {
         testnet: bool,
         password: Option<&Password>,
     ) -> Result<Self, NodeError> {
-        let read_at = Mutex::new(stamps(&paths));
+        let read_at = Mutex::new(key_file_stamps(&paths));
         let files = paths.validator_files()?;
         let current = files.current.as_ref().map(|file| file.open(testnet, password)).transpose()?;
         let keys = Mutex::new(LoadedKeys { current, ..LoadedKeys::default() });
@@ -101,11 +101,11 @@ impl OwnKeys {
     /// Returns the keys that the node proves to its peers, who accept two: the current key and its likeliest
     /// replacement.
     pub(in crate::driver) fn advertised(&self) -> Vec<SecretKey> {
-        self.loaded().into_iter().take(2).collect()
+        self.loaded_keys().into_iter().take(2).collect()
     }
 
     /// Returns every key that a committee could make this node use, starting with the current key.
-    pub(super) fn loaded(&self) -> Vec<SecretKey> {
+    pub(super) fn loaded_keys(&self) -> Vec<SecretKey> {
         let keys = self.keys();
         keys.current.iter().chain(&keys.pending).chain(&keys.retired).cloned().collect()
     }
@@ -120,7 +120,7 @@ impl OwnKeys {
     pub(super) fn reload_replacements(&self) {
         let Some(paths) = &self.0.paths else { return };
         let mut read_at = self.0.read_at.lock().unwrap_or_else(PoisonError::into_inner);
-        let written_at = stamps(paths);
+        let written_at = key_file_stamps(paths);
         if *read_at == written_at {
             return;
         }
@@ -133,7 +133,7 @@ impl OwnKeys {
 
     /// Loads the pending and retired keys, decrypting only those that are new.
     fn load_others(&self, files: &ValidatorFiles) {
-        let known = self.loaded();
+        let known = self.loaded_keys();
         let [present, _] = self.addresses();
         let open = |file: &ValidatorFile| match known.iter().find(|key| address(key) == file.address) {
             Some(key) => Ok(key.clone()),
@@ -212,7 +212,7 @@ impl OwnKeys {
     /// Moves `key` to `validator.key`, where backups and earlier releases expect it. Returns false if the
     /// files must stay in place, or cannot be moved, as when one is a mount point.
     fn rename_files(&self, paths: &KeyPaths, key: &SecretKey) -> Result<bool, NodeError> {
-        let Some(next) = paths.renamable(address(key)) else { return Ok(false) };
+        let Some(next) = paths.file_to_rename(address(key)) else { return Ok(false) };
         let present = paths.validator();
         if let Some(old) = self.public()
             && present.exists()
@@ -247,7 +247,7 @@ fn address(key: &SecretKey) -> Address {
     address_of(&key.public())
 }
 
-fn stamps(paths: &KeyPaths) -> Vec<KeyFileStamp> {
+fn key_file_stamps(paths: &KeyPaths) -> Vec<KeyFileStamp> {
     let stamp = |path: PathBuf| {
         let file = path.metadata().ok()?;
         Some((file.modified().ok()?, file.len(), file.ino(), file.uid()))

@@ -45,7 +45,7 @@ impl LateMembers {
 
     /// Stops pausing consensus for validators that have not responded to the check for a restored backup.
     /// Called when enough validators have responded or the node is stopping.
-    pub(super) fn release(&self) {
+    pub(super) fn stop_waiting(&self) {
         lock(&self.state).is_released = true;
         self.changed.notify_all();
     }

@@ -184,16 +184,19 @@ impl OwnSeat {
         if unexplained.is_empty() {
             return Ok(false);
         }
-        let Some(facts) = self.facts(&lock(&self.0.state)) else { return Ok(false) };
+        let Some(facts) = self.voting_facts(&lock(&self.0.state)) else { return Ok(false) };
         unexplained.retain(|attestation| {
             let (epoch, height) = attestation_position(attestation);
             facts.is_beyond_baseline(epoch, height, Some(Epoch(0)))
         });
         let latest = |key: &SecretKey| {
-            let own = unexplained.iter().copied().filter(|attestation| attestation.is_signed_by(&key.public(), genesis));
+            let own = unexplained
+                .iter()
+                .copied()
+                .filter(|attestation| attestation.is_signed_by(&key.public(), genesis));
             Some((address_of(&key.public()), own.map(attestation_position).max()?))
         };
-        let own: Vec<_> = self.0.keys.loaded().iter().filter_map(latest).collect();
+        let own: Vec<_> = self.0.keys.loaded_keys().iter().filter_map(latest).collect();
 
         let mut state = lock(&self.0.state);
         for (key, position) in own {
@@ -207,7 +210,8 @@ impl OwnSeat {
         // begins.
         let notes = files::read_notes(&self.0.folder).map(|notes| notes.binding);
         let is_known_journal = state.journal.is_some_and(|known| Ok(known.notes.binding) == notes);
-        let is_outdated = self.facts(&state).is_some_and(|facts| facts.is_outdated(state.voting_epoch));
+        let is_outdated =
+            self.voting_facts(&state).is_some_and(|facts| facts.is_outdated(state.voting_epoch));
         // Anyone can replay this member's signatures. Moving the journal aside for one that the journal
         // accounts for would let an untrusted peer take the member's vote away.
         if !is_known_journal || !is_outdated || is_mutant("gen-3-no-inquiry") {
@@ -220,7 +224,7 @@ impl OwnSeat {
     /// Returns this node's validator keys, and whether it could vote with each of them in a future epoch.
     pub(super) fn offers(&self) -> Vec<(SecretKey, SeatOffer)> {
         let state = lock(&self.0.state);
-        let facts = self.facts(&state);
+        let facts = self.voting_facts(&state);
         let offer = |key: &SecretKey| match &facts {
             Some(facts) => facts
                 .usable_incarnation(address_of(&key.public()), Epoch(u64::MAX))
@@ -377,7 +381,7 @@ impl OwnSeat {
 
     /// Collects the inputs for deciding whether the node may vote. The vote journal's metadata files are read
     /// again, because an operator command may have changed them. The journal's header is taken from `state`.
-    fn facts(&self, state: &SeatState) -> Option<VotingFacts> {
+    fn voting_facts(&self, state: &SeatState) -> Option<VotingFacts> {
         let notes = files::read_notes(&self.0.folder).ok()?;
         if let Some(known) = state.journal.filter(|known| known.notes.binding == notes.binding) {
             return Some(self.facts_of(state, JournalMetadata::new(known.header, notes)));

@@ -15,7 +15,7 @@ use super::model::{GENESIS, Machine, attestation, committee, members, others};
 use super::{NoVote, VOTES};
 use crate::identity::{self, NEXT_VALIDATOR_KEY_FILE};
 
-fn with(key: PublicKey, incarnation: u32, epoch: u64) -> Committee {
+fn committee_with(key: PublicKey, incarnation: u32, epoch: u64) -> Committee {
     committee(epoch, members(Some((key, incarnation))))
 }
 
@@ -23,14 +23,14 @@ fn with(key: PublicKey, incarnation: u32, epoch: u64) -> Committee {
 fn member() -> (Machine, PublicKey) {
     let mut machine = Machine::new();
     let key = machine.key().unwrap();
-    machine.start(&with(key, 0, 2), &[]).unwrap();
-    machine.vote(&with(key, 0, 2), Height(10)).unwrap();
+    machine.start(&committee_with(key, 0, 2), &[]).unwrap();
+    machine.vote(&committee_with(key, 0, 2), Height(10)).unwrap();
     (machine, key)
 }
 
 fn signed(machine: &Machine, epoch: u64, height: u64) -> super::Certificate {
     let key = identity::open_validator(machine.folder(), true, None).unwrap().unwrap();
-    let committee = with(key.public(), 0, epoch);
+    let committee = committee_with(key.public(), 0, epoch);
     attestation(&committee, &Signer::new(&committee, key).unwrap(), Height(height))
 }
 
@@ -45,7 +45,7 @@ fn as_of_release_3(machine: &mut Machine) {
 fn gen_3_an_own_signature_newer_than_the_data_directory_stops_voting_even_if_it_arrives_late() {
     for (epoch, height) in [(2, 11), (3, 1)] {
         let (mut machine, key) = member();
-        machine.hear(&with(key, 0, 2), &[signed(&machine, epoch, height)]).unwrap();
+        machine.hear(&committee_with(key, 0, 2), &[signed(&machine, epoch, height)]).unwrap();
         assert_eq!(machine.no_vote(), Some(NoVote::Outdated));
         assert_eq!(member_memory(machine.folder()).unwrap(), MemberMemory::Missing);
     }
@@ -56,23 +56,23 @@ fn gen_3_replayed_or_forged_signatures_do_not_stop_a_member_from_voting() {
     let (mut machine, key) = member();
     let mut raised = signed(&machine, 2, 10);
     let mut moved = signed(&machine, 1, 11);
-    let later = with(key, 0, 3);
+    let later = committee_with(key, 0, 3);
     raised.statement.height = Height(11);
     moved.statement.position.epoch = Epoch(3);
     let foreign = attestation(&later, &Signer::new(&later, others()[0].clone()).unwrap(), Height(11));
     let shown = [signed(&machine, 2, 10), signed(&machine, 1, 11), foreign, raised, moved];
-    machine.start(&with(key, 0, 2), &shown).unwrap();
+    machine.start(&committee_with(key, 0, 2), &shown).unwrap();
     assert_eq!(machine.remembered(), Some(1));
 }
 
 #[test]
 fn a_member_that_lost_only_its_blocks_votes_again_on_reaching_its_journals_epoch() {
     let (mut machine, key) = member();
-    machine.start(&with(key, 0, 1), &[signed(&machine, 2, 11)]).unwrap();
+    machine.start(&committee_with(key, 0, 1), &[signed(&machine, 2, 11)]).unwrap();
     assert_eq!(machine.no_vote(), Some(NoVote::Behind));
-    machine.enter(&with(key, 0, 2)).unwrap();
+    machine.enter(&committee_with(key, 0, 2)).unwrap();
     assert_eq!(machine.remembered(), Some(1));
-    machine.enter(&with(key, 0, 3)).unwrap();
+    machine.enter(&committee_with(key, 0, 3)).unwrap();
     assert_eq!(machine.remembered(), Some(0), "promises end with their epoch");
 }
 
@@ -83,7 +83,7 @@ fn a_next_key_of_release_3_works_only_beside_a_journal_from_before_its_first_epo
         let next = machine.next_key().unwrap();
         as_of_release_3(&mut machine);
         for _restart in 0..2 {
-            machine.start(&with(next, 0, first_epoch), &[]).unwrap();
+            machine.start(&committee_with(next, 0, first_epoch), &[]).unwrap();
             assert_eq!((machine.key(), machine.remembered()), (Some(next), remembered));
         }
     }
@@ -95,11 +95,11 @@ fn gen_3_a_rejoin_journal_of_release_3_is_not_used_for_an_earlier_key_or_incarna
     let next = machine.next_key().unwrap();
     machine.lose_votes();
     begin_member(machine.folder(), 1).unwrap();
-    machine.start(&with(key, 1, 3), &[]).unwrap();
+    machine.start(&committee_with(key, 1, 3), &[]).unwrap();
     assert_eq!(machine.no_vote(), Some(NoVote::OtherKey));
-    machine.enter(&with(next, 0, 4)).unwrap();
+    machine.enter(&committee_with(next, 0, 4)).unwrap();
     assert_eq!(machine.no_vote(), Some(NoVote::OtherIncarnation));
-    machine.enter(&with(next, 1, 5)).unwrap();
+    machine.enter(&committee_with(next, 1, 5)).unwrap();
     assert_eq!(machine.remembered(), Some(0));
 }
 
@@ -109,8 +109,8 @@ fn gen_3_peer_responses_are_checked_again_when_the_epoch_of_a_rejoin_begins() {
         let (mut machine, key) = member();
         machine.stop();
         begin_member(machine.folder(), 1).unwrap();
-        machine.start(&with(key, 0, 2), &[signed(&machine, signed_in, 12)]).unwrap();
-        machine.enter(&with(key, 1, 3)).unwrap();
+        machine.start(&committee_with(key, 0, 2), &[signed(&machine, signed_in, 12)]).unwrap();
+        machine.enter(&committee_with(key, 1, 3)).unwrap();
         assert_eq!(machine.no_vote(), no_vote);
     }
 }
@@ -142,9 +142,9 @@ fn gen_3_a_missing_journal_or_damaged_seat_note_prevents_voting_until_a_rejoin()
             note.truncate(20);
         }
         fs::write(&path, note).unwrap();
-        machine.start(&with(key, 0, 2), &[]).unwrap();
+        machine.start(&committee_with(key, 0, 2), &[]).unwrap();
         assert_eq!((machine.no_vote(), machine.offer(&key)), (Some(NoVote::Missing), None));
-        assert_eq!(machine.rejoin(&members(Some((key, 0)))[2], &with(key, 0, 2)).unwrap(), Some(1));
+        assert_eq!(machine.rejoin(&members(Some((key, 0)))[2], &committee_with(key, 0, 2)).unwrap(), Some(1));
         assert_eq!(machine.offer(&key), Some(1));
     }
 }
@@ -165,7 +165,7 @@ fn an_intact_journal_that_returns_while_the_node_runs_is_not_put_aside() {
     let (mut machine, key) = member();
     let votes = machine.folder().join(VOTES);
     let away = machine.folder().join("away");
-    let committee = with(key, 0, 2);
+    let committee = committee_with(key, 0, 2);
     let shown = [signed(&machine, 2, 10)];
     fs::rename(&votes, &away).unwrap();
     machine.start(&committee, &shown).unwrap();
@@ -178,11 +178,11 @@ fn an_intact_journal_that_returns_while_the_node_runs_is_not_put_aside() {
 #[test]
 fn gen_3_an_own_signature_on_a_fetched_block_stops_voting_even_in_a_later_epoch() {
     let (mut machine, key) = member();
-    machine.start(&with(key, 0, 2), &[]).unwrap();
+    machine.start(&committee_with(key, 0, 2), &[]).unwrap();
     machine.fetch(Height(12));
-    machine.enter(&with(key, 0, 3)).unwrap();
-    machine.enter(&with(key, 0, 4)).unwrap();
-    machine.hear(&with(key, 0, 4), &[signed(&machine, 2, 11)]).unwrap();
+    machine.enter(&committee_with(key, 0, 3)).unwrap();
+    machine.enter(&committee_with(key, 0, 4)).unwrap();
+    machine.hear(&committee_with(key, 0, 4), &[signed(&machine, 2, 11)]).unwrap();
     assert_eq!(machine.no_vote(), Some(NoVote::Outdated));
 }
 
@@ -193,7 +193,7 @@ fn a_journal_of_release_4_names_its_genesis_after_the_first_start() {
     fs::remove_file(machine.folder().join(VOTES).join(NETWORK_NOTE)).unwrap();
     assert!(!journal_fits_genesis(machine.folder(), GENESIS).unwrap());
 
-    machine.start(&with(key, 0, 2), &[]).unwrap();
+    machine.start(&committee_with(key, 0, 2), &[]).unwrap();
     assert_eq!(machine.remembered(), Some(1));
     machine.stop();
     assert!(journal_fits_genesis(machine.folder(), GENESIS).unwrap());
@@ -203,7 +203,7 @@ fn a_journal_of_release_4_names_its_genesis_after_the_first_start() {
 #[test]
 fn attesting_stored_blocks_in_a_new_epoch_does_not_mark_the_journal_outdated() {
     let (mut machine, key) = member();
-    let committee = with(key, 0, 3);
+    let committee = committee_with(key, 0, 3);
     machine.start(&committee, &[]).unwrap();
     machine.attest_stored(&committee, 2);
     machine.hear(&committee, &[signed(&machine, 3, 1), signed(&machine, 3, 2)]).unwrap();
@@ -219,7 +219,7 @@ fn a_damaged_genesis_note_is_written_again() {
     let note = fs::read_to_string(&path).unwrap();
     for damaged in [String::new(), note.replacen("0101", "0103", 1)] {
         fs::write(&path, damaged).unwrap();
-        machine.start(&with(key, 0, 2), &[]).unwrap();
+        machine.start(&committee_with(key, 0, 2), &[]).unwrap();
         assert_eq!(machine.remembered(), Some(1));
         assert_eq!(fs::read_to_string(&path).unwrap(), note);
     }
@@ -229,14 +229,14 @@ fn a_damaged_genesis_note_is_written_again() {
 fn rotated_twice() -> (Machine, Vec<PublicKey>) {
     let (mut machine, key) = member();
     machine.mount_key();
-    machine.start(&with(key, 0, 2), &[]).unwrap();
+    machine.start(&committee_with(key, 0, 2), &[]).unwrap();
     let mut keys = vec![key];
     for epoch in [3, 4] {
         let next = machine.next_key().unwrap();
         assert!(!keys.contains(&next));
         keys.push(next);
-        machine.enter(&with(next, 0, epoch)).unwrap();
-        machine.vote(&with(next, 0, epoch), Height(10)).unwrap();
+        machine.enter(&committee_with(next, 0, epoch)).unwrap();
+        machine.vote(&committee_with(next, 0, epoch), Height(10)).unwrap();
     }
     (machine, keys)
 }
@@ -246,7 +246,7 @@ fn the_committee_selects_the_key_if_the_record_of_rotations_is_lost() {
     let (mut machine, keys) = rotated_twice();
     let pending = machine.next_key().unwrap();
     fs::remove_file(machine.folder().join("validator.json")).unwrap();
-    machine.start(&with(keys[2], 0, 4), &[]).unwrap();
+    machine.start(&committee_with(keys[2], 0, 4), &[]).unwrap();
     assert_eq!((machine.key(), machine.remembered()), (Some(keys[2]), Some(1)));
     assert_eq!(machine.next_key().unwrap(), pending);
 }
@@ -255,7 +255,7 @@ fn the_committee_selects_the_key_if_the_record_of_rotations_is_lost() {
 fn gen_3_a_retired_key_does_not_vote_when_its_epoch_is_fetched_again() {
     let (mut machine, keys) = rotated_twice();
     for (key, epoch, remembered) in [(keys[0], 2, None), (keys[1], 3, None), (keys[2], 4, Some(1))] {
-        machine.start(&with(key, 0, epoch), &[]).unwrap();
+        machine.start(&committee_with(key, 0, epoch), &[]).unwrap();
         assert_eq!((machine.key(), machine.remembered()), (Some(keys[2]), remembered));
     }
 }
@@ -270,8 +270,8 @@ fn gen_3_a_restored_journal_does_not_pass_to_a_mounted_key_that_has_voted() {
         for path in identity::KeyPaths::of_folder(later.folder()).replacements() {
             fs::copy(&path, restored.folder().join(path.file_name().unwrap())).unwrap();
         }
-        restored.start(&with(key, 0, 2), &shown).unwrap();
-        restored.enter(&with(keys[2], 0, 4)).unwrap();
+        restored.start(&committee_with(key, 0, 2), &shown).unwrap();
+        restored.enter(&committee_with(keys[2], 0, 4)).unwrap();
         assert_eq!(restored.no_vote(), no_vote);
     }
 }

@@ -23,7 +23,7 @@ use synod_ledger::log::{LogOptions, Salt};
 use synod_types::Epoch;
 
 use super::before_write;
-use crate::driver::error::{NodeError, random};
+use crate::driver::error::{NodeError, random_bytes};
 use crate::driver::ordering::RecordJournal;
 use crate::driver::storage::disk::{NodeDisk, failed, open_disk};
 use crate::driver::storage::records::DiskRecords;
@@ -76,7 +76,7 @@ impl StoredJournal {
     /// Opens and locks the vote journal at `path`. If none exists, creates an empty journal without an owner.
     pub(in crate::driver) fn open(path: &Path, sync: bool) -> Result<Self, NodeError> {
         let (log, records) =
-            DiskRecords::open(open_disk(path, sync)?, LogOptions::votes(Salt(random()?)), |all| all)?;
+            DiskRecords::open(open_disk(path, sync)?, LogOptions::votes(Salt(random_bytes()?)), |all| all)?;
         Ok(Self { log, records: live_entries(records) })
     }
 

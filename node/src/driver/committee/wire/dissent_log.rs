@@ -23,7 +23,7 @@ impl DissentLog {
         ours: BlockHash,
         theirs: BlockHash,
     ) {
-        if self.take_turn(member, Instant::now())
+        if self.try_take_warning_permit(member, Instant::now())
             && let Some(member) = committee.record().members.get(usize::from(member.0))
         {
             tracing::warn!(
@@ -35,7 +35,7 @@ impl DissentLog {
     }
 
     /// Returns true, and starts a new interval, if a warning about `member` is due.
-    fn take_turn(&mut self, member: MemberIndex, now: Instant) -> bool {
+    fn try_take_warning_permit(&mut self, member: MemberIndex, now: Instant) -> bool {
         let is_due = self.0.get(&member).is_none_or(|last| now >= *last + WARNING_INTERVAL);
         if is_due {
             self.0.insert(member, now);
@@ -52,9 +52,9 @@ mod tests {
     fn each_member_gets_one_warning_per_interval() {
         let mut log = DissentLog::default();
         let start = Instant::now();
-        assert!(log.take_turn(MemberIndex(1), start));
-        assert!(log.take_turn(MemberIndex(2), start));
-        assert!(!log.take_turn(MemberIndex(1), start + WARNING_INTERVAL / 2));
-        assert!(log.take_turn(MemberIndex(1), start + WARNING_INTERVAL));
+        assert!(log.try_take_warning_permit(MemberIndex(1), start));
+        assert!(log.try_take_warning_permit(MemberIndex(2), start));
+        assert!(!log.try_take_warning_permit(MemberIndex(1), start + WARNING_INTERVAL / 2));
+        assert!(log.try_take_warning_permit(MemberIndex(1), start + WARNING_INTERVAL));
     }
 }

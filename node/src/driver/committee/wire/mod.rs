@@ -489,7 +489,11 @@ impl CommitteeWriter {
         let class = class(&message);
         let bytes = Bytes::from(codec::encode(&DirectMessage::Ordering { epoch, message }));
         for peer in peers {
-            if needs_new_release { self.network.send_new(*peer, bytes.clone()); } else { self.network.send(*peer, class, bytes.clone()); }
+            if needs_new_release {
+                self.network.send_new(*peer, bytes.clone());
+            } else {
+                self.network.send(*peer, class, bytes.clone());
+            }
         }
     }
 

@@ -52,7 +52,7 @@ impl RoundTripProbe {
     fn measure(&self, broadcasts_claims: bool) {
         let current = self.writer.shared_epoch.current();
         let links = self.writer.network.links();
-        let members: Vec<Reach> = links.iter().filter_map(|link| reach(&current, link)).collect();
+        let members: Vec<Reach> = links.iter().filter_map(|link| member_reach(&current, link)).collect();
         let sync_ms = self.syncs.usual_ms();
         let reaches = members.len() as u64 + 1;
         if broadcasts_claims && current.config.me().is_some() {
@@ -65,7 +65,7 @@ impl RoundTripProbe {
             });
         }
         self.demand.set_round_trip(members.iter().map(|reach| reach.round_trip_ms).max().unwrap_or(0));
-        self.route.set_delegate(delegate(&current, &members));
+        self.route.set_delegate(choose_delegate(&current, &members));
         // A full queue loses one measurement, and the next one follows soon.
         current.ordering.try_send(Input::Done(Outcome::Measured(Measurements { sync_ms, members })));
     }
@@ -73,9 +73,10 @@ impl RoundTripProbe {
 
 /// Returns the member that proposes a non-voting node's transactions under a protocol in which every member
 /// proposes. All such nodes prefer the same member, so that their transactions do not collide.
-fn delegate(current: &EpochState, connected: &[Reach]) -> Option<PeerName> {
+fn choose_delegate(current: &EpochState, connected: &[Reach]) -> Option<PeerName> {
     let ordering = &current.committee().record().ordering;
-    let all_propose = [Ordering::FastPaxos, Ordering::EPaxos].iter().any(|protocol| protocol.name() == ordering);
+    let all_propose =
+        [Ordering::FastPaxos, Ordering::EPaxos].iter().any(|protocol| protocol.name() == ordering);
     if !all_propose || current.config.me().is_some() {
         return None;
     }
@@ -84,7 +85,7 @@ fn delegate(current: &EpochState, connected: &[Reach]) -> Option<PeerName> {
 
 /// Returns the latency and status of the member at the other end of a link, or `None` if the peer is not a
 /// connected member.
-fn reach(current: &EpochState, link: &LinkInfo) -> Option<Reach> {
+fn member_reach(current: &EpochState, link: &LinkInfo) -> Option<Reach> {
     let member = current.members.member(link.name)?;
     if !link.connected {
         return None;

@@ -182,11 +182,11 @@ impl PoolSync {
 
 /// Returns a function that pushes transactions by gossip. Proof-of-work networks use it for peers that run
 /// Synod's first release, which cannot request transactions themselves.
-pub(super) fn by_gossip(network: Network) -> SendBatch {
+pub(super) fn gossip_sender(network: Network) -> SendBatch {
     Box::new(move |_, batch| network.gossip(Topic::Transactions, codec::encode(&batch).into()).is_ok())
 }
 
 /// Returns a function that pushes transactions in direct messages, as used on networks with a committee.
-pub(super) fn directly(network: Network, encode: super::EncodeBatch) -> SendBatch {
+pub(super) fn direct_sender(network: Network, encode: super::EncodeBatch) -> SendBatch {
     Box::new(move |peer, batch| network.send(peer, Class::Transaction, encode(batch)))
 }

@@ -48,13 +48,13 @@ impl SyncStep {
 
     async fn fetch_missing(&self, listing: &IdPage) -> Result<SyncStepResult, RequestError> {
         let postponed = SyncStepResult { cursor: self.after, fetched: 0, admitted: 0, reached_end: false };
-        let lacking = self.intake.pool.lacking(&listing.entries);
+        let lacking = self.intake.pool.filter_missing(&listing.entries);
         if lacking.is_empty() {
-            return Ok(SyncStepResult::of_known(listing, self.after));
+            return Ok(SyncStepResult::all_known(listing, self.after));
         }
         if !self.is_eager {
             tokio::time::sleep(GOSSIP_WAIT).await;
-            if self.intake.pool.lacking(&lacking).len() < lacking.len() {
+            if self.intake.pool.filter_missing(&lacking).len() < lacking.len() {
                 return Ok(postponed);
             }
         }
@@ -64,7 +64,7 @@ impl SyncStep {
             return Ok(postponed);
         }
         let (sender, piece) = self.download(claim.ids.clone()).await?;
-        let Some(turn) = SyncStepResult::of_piece(listing, &lacking, claim.ids.len(), &piece) else {
+        let Some(turn) = SyncStepResult::from_response(listing, &lacking, claim.ids.len(), &piece) else {
             return Err(penalise_invalid_response(&self.network, sender));
         };
         Ok(SyncStepResult { admitted: self.admit(sender, piece).await?, ..turn })
@@ -131,14 +131,14 @@ impl IdPage {
 impl SyncStepResult {
     /// Returns the result of a mempool sync step in which the peer listed only transactions that this node
     /// already has.
-    pub(super) fn of_known(listing: &IdPage, after: u64) -> Self {
+    pub(super) fn all_known(listing: &IdPage, after: u64) -> Self {
         let cursor = listing.entries.last().map_or(after, |(cursor, _)| after.max(*cursor));
         Self { cursor, fetched: 0, admitted: 0, reached_end: !listing.more }
     }
 
     /// Returns the result of a mempool sync step that requested the first `asked` transactions in `lacking`.
     /// Returns `None` if the peer's response, `piece`, does not match that request.
-    pub(super) fn of_piece(
+    pub(super) fn from_response(
         listing: &IdPage,
         lacking: &[(u64, TransactionId)],
         asked: usize,

@@ -37,16 +37,16 @@ fn fetch(here: &mut Pool, there: &Pool, after: u64) -> SyncStepResult {
     let lacking: Vec<_> =
         listing.entries.iter().filter(|(_, id)| here.find(*id).is_none()).copied().collect();
     if lacking.is_empty() {
-        return SyncStepResult::of_known(&listing, after);
+        return SyncStepResult::all_known(&listing, after);
     }
     let ids = lacking.iter().take(ASKED).map(|(_, id)| *id).collect();
     let piece: TransactionPiece = asked(there, &MempoolRequest::Give(ids));
     assert!(piece.transactions.iter().map(|encoded| encoded.len()).sum::<usize>() <= PIECE_BYTES);
     for bytes in &piece.transactions {
-        let one = Transaction::from_bytes(bytes).unwrap().verify(&CHAIN).unwrap();
-        here.insert(one, Origin::Network, LATER, &Accounts::rich()).unwrap();
+        let verified = Transaction::from_bytes(bytes).unwrap().verify(&CHAIN).unwrap();
+        here.insert(verified, Origin::Network, LATER, &Accounts::rich()).unwrap();
     }
-    let turn = SyncStepResult::of_piece(&listing, &lacking, ASKED, &piece).unwrap();
+    let turn = SyncStepResult::from_response(&listing, &lacking, ASKED, &piece).unwrap();
     SyncStepResult { admitted: turn.fetched, ..turn }
 }
 
@@ -138,7 +138,8 @@ fn a_response_that_does_not_match_the_request_is_rejected() {
     let lacking = &listing.entries[1..];
     let of_piece = |transactions: usize, done| {
         let piece = TransactionPiece { transactions: vec![Bytes::new(); transactions], done };
-        SyncStepResult::of_piece(&listing, lacking, ASKED, &piece).map(|turn| (turn.cursor, turn.reached_end))
+        SyncStepResult::from_response(&listing, lacking, ASKED, &piece)
+            .map(|turn| (turn.cursor, turn.reached_end))
     };
     assert_eq!(of_piece(1, 1), Some((lacking[0].0, false)));
     assert_eq!(of_piece(0, 2), Some((lacking[1].0, true)), "they are in a block by now");

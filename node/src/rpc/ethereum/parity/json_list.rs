@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-use crate::rpc::context::{json_within, too_long};
+use crate::rpc::context::{json_within, response_too_large_error};
 use crate::rpc::types::Refusal;
 
 /// A JSON array of already serialised items.
@@ -33,5 +33,6 @@ impl JsonList {
 }
 
 pub(super) fn too_many_traces(max_bytes: usize) -> Refusal {
-    too_long(max_bytes).hint("request the traces in pages, with `after` and `count` of trace_filter")
+    response_too_large_error(max_bytes)
+        .hint("request the traces in pages, with `after` and `count` of trace_filter")
 }

@@ -39,7 +39,7 @@ use self::flat_tracer::{FlatTracer, TraceSelection};
 use self::json_list::JsonList;
 use self::state_diff::StateDiff;
 use super::reference::Reference;
-use super::{at_block, if_found, logs};
+use super::{logs, none_if_not_found, with_geth_state_wording};
 use crate::rpc::backend::{Backend, Traced};
 use crate::rpc::changes::chain_changed;
 use crate::rpc::context::{Answer, Call};
@@ -95,14 +95,20 @@ struct Replay<'a> {
 pub(super) async fn transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let id = TransactionId(call.arguments.required()?);
     let max_bytes = call.max_response_bytes();
-    call.execute(move |backend| if_found(trace_transaction(backend, id, max_bytes)).map_err(at_block)).await
+    call.execute(move |backend| {
+        none_if_not_found(trace_transaction(backend, id, max_bytes)).map_err(with_geth_state_wording)
+    })
+    .await
 }
 
 /// Handles `trace_block`, which returns the call traces of all transactions in a block.
 pub(super) async fn block<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at = call.arguments.required()?;
     let max_bytes = call.max_response_bytes();
-    call.execute(move |backend| if_found(trace_block(backend, at, max_bytes)).map_err(at_block)).await
+    call.execute(move |backend| {
+        none_if_not_found(trace_block(backend, at, max_bytes)).map_err(with_geth_state_wording)
+    })
+    .await
 }
 
 /// Handles `trace_filter`, which searches a range of blocks for call traces by sender or recipient.
@@ -110,7 +116,7 @@ pub(super) async fn filter<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let filter: TraceFilter = call.arguments.required()?;
     filter.check_size(call.limits().filter_values)?;
     let max_bytes = call.max_response_bytes();
-    call.execute(move |backend| search(backend, &filter, max_bytes).map_err(at_block)).await
+    call.execute(move |backend| search(backend, &filter, max_bytes).map_err(with_geth_state_wording)).await
 }
 
 /// Handles `trace_replayBlockTransactions`, which re-executes a block and returns each transaction's call
@@ -123,8 +129,10 @@ pub(super) async fn replay<B: Backend>(mut call: Call<'_, B>) -> Answer {
             .hint("debug_traceBlockByNumber returns the executed instructions"));
     }
     let max_bytes = call.max_response_bytes();
-    call.execute(move |backend| if_found(replay_block(backend, at, &types, max_bytes)).map_err(at_block))
-        .await
+    call.execute(move |backend| {
+        none_if_not_found(replay_block(backend, at, &types, max_bytes)).map_err(with_geth_state_wording)
+    })
+    .await
 }
 
 fn trace_transaction<B: Backend>(
@@ -168,11 +176,13 @@ fn search<B: Backend>(backend: &B, filter: &TraceFilter, max_bytes: usize) -> Re
     let from = filter.from_block.unwrap_or(Reference::Earliest);
     let (from, to) = logs::resolve_range(backend, from, filter.to_block.unwrap_or_default())?;
     if to.0 - from.0 >= FILTER_BLOCKS {
-        return Err(logs::too_many(&format!("block range too large: the limit is {FILTER_BLOCKS} blocks")));
+        return Err(logs::too_many_results_error(&format!(
+            "block range too large: the limit is {FILTER_BLOCKS} blocks"
+        )));
     }
     let head = backend.heights().1;
     if to > head {
-        return Err(logs::beyond_head(logs::BEYOND, to, head));
+        return Err(logs::beyond_head_error(logs::BEYOND, to, head));
     }
     let started = Instant::now();
     let selection = TraceSelection { filter, hidden_precompiles: None, max_bytes };
@@ -184,7 +194,7 @@ fn search<B: Backend>(backend: &B, filter: &TraceFilter, max_bytes: usize) -> Re
             break;
         }
         if started.elapsed() > FILTER_TIMEOUT {
-            return Err(logs::too_many("query timeout exceeded"));
+            return Err(logs::too_many_results_error("query timeout exceeded"));
         }
         let block = backend.whole_block(BlockReference::Height(Height(height)))?;
         // Blocks are read by height, so a reorganisation could otherwise mix two branches into one result.
@@ -235,7 +245,7 @@ fn replay_block<B: Backend>(
 }
 
 fn load_block<B: Backend>(backend: &B, at: Reference) -> Result<Block, Refusal> {
-    match at.made(backend) {
+    match at.resolve_unless_pending(backend) {
         Some(at) => backend.whole_block(at),
         None => Ok(backend.pending_block()?.0),
     }

@@ -118,7 +118,7 @@ impl From<NodeError> for Failed {
     }
 }
 
-fn demand(holds: bool, otherwise: &str) -> Result<(), Failed> {
+fn ensure(holds: bool, otherwise: &str) -> Result<(), Failed> {
     if holds { Ok(()) } else { Err(Failed::Violation(otherwise.to_owned())) }
 }
 
@@ -192,7 +192,7 @@ impl World {
         self.record().members.get(2).cloned()
     }
 
-    fn take(&mut self, step: Step) -> Result<(), Failed> {
+    fn apply_step(&mut self, step: Step) -> Result<(), Failed> {
         let ours = self.ours();
         match step {
             Step::Start => return self.start(),
@@ -336,18 +336,18 @@ impl World {
     fn check(&self) -> Result<(), Failed> {
         let epoch = self.machine.reached().0;
         match self.machine.remembered() {
-            Some(remembered) => demand(
+            Some(remembered) => ensure(
                 remembered == self.promises.get(&epoch).copied().unwrap_or(0),
                 "the node votes, and has forgotten promises: the chain can fork",
             ),
-            None => demand(self.owed != Some(epoch), "the node was ready or intact, and does not vote"),
+            None => ensure(self.owed != Some(epoch), "the node was ready or intact, and does not vote"),
         }
     }
 
     fn ask_doctor(&mut self) -> Result<(), Failed> {
         self.start()?;
         self.follow()?;
-        self.take(Step::Add)?;
+        self.apply_step(Step::Add)?;
         // A member that has lost its key and its journal gets two pieces of advice.
         for _ in 0..2 {
             self.follow()?;
@@ -356,10 +356,10 @@ impl World {
                 Some(Remedy::Rejoin) => &[Step::Rejoin, Step::Submit],
                 Some(Remedy::Wait) | None => &[],
             };
-            advice.iter().try_for_each(|step| self.take(*step))?;
+            advice.iter().try_for_each(|step| self.apply_step(*step))?;
         }
         self.follow()?;
-        demand(self.machine.remembered().is_some(), "the doctor's advice did not bring the vote back")
+        ensure(self.machine.remembered().is_some(), "the doctor's advice did not bring the vote back")
     }
 }
 
@@ -373,7 +373,7 @@ fn run(seed: u64) -> Result<(), String> {
     for step in steps {
         let is_killed = step != Step::Doctor && world.random.below(4) == 0;
         WRITES_LEFT.set(if is_killed { world.random.below(5) } else { u64::MAX });
-        let outcome = world.take(step);
+        let outcome = world.apply_step(step);
         let writes_left = WRITES_LEFT.replace(u64::MAX);
         story.push(format!("{step:?}"));
         let problem = match outcome {

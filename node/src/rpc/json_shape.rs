@@ -3,7 +3,7 @@
 //! The memory of parsed JSON depends on its structure rather than its length: the two bytes `{}` may become a
 //! 400-byte struct.
 
-use super::large::LARGE_BYTES;
+use super::large_messages::LARGE_BYTES;
 
 /// Estimates the memory that a JSON-RPC message's parameters need once parsed. The estimate is capped at 256
 /// KiB, because a separate limit allows only a few calls with larger parameters at once.
@@ -32,7 +32,7 @@ impl Shape {
         let mut rest = json.iter();
         while let Some(byte) = rest.next() {
             match byte {
-                b'"' => rest = behind_string(rest.as_slice()).iter(),
+                b'"' => rest = skip_string(rest.as_slice()).iter(),
                 b'[' | b'{' => {
                     depth += 1;
                     shape.depth = shape.depth.max(depth);
@@ -50,7 +50,7 @@ impl Shape {
 
 /// Skips the rest of a JSON string after its opening quote, and returns the bytes that follow. Uses `memchr`,
 /// because large parameters consist mostly of strings.
-fn behind_string(mut json: &[u8]) -> &[u8] {
+fn skip_string(mut json: &[u8]) -> &[u8] {
     while let Some(at) = memchr::memchr2(b'"', b'\\', json) {
         let escapes = usize::from(json[at] == b'\\');
         json = json.get(at + 1 + escapes..).unwrap_or_default();

@@ -25,7 +25,9 @@ impl Config {
 
 /// Splits list entries at commas and whitespace, normalises each value, and removes duplicates.
 fn entries(list: &[String], normal: impl Fn(&str) -> String) -> Vec<String> {
-    let values = list.iter().flat_map(|entry| entry.split(|character: char| character == ',' || character.is_whitespace()));
+    let values = list
+        .iter()
+        .flat_map(|entry| entry.split(|character: char| character == ',' || character.is_whitespace()));
     let mut seen = std::collections::BTreeSet::new();
     values.filter(|value| !value.is_empty()).map(normal).filter(|value| seen.insert(value.clone())).collect()
 }

@@ -51,7 +51,7 @@ enum ProofMethod {
 impl ChainVerifier {
     /// Creates a verifier for the blocks that follow a ledger's head. It postpones signature checks in order
     /// to batch them, so call [`ChainVerifier::check_deferred`] before relying on its `proven` height.
-    pub(super) fn above<H: BlockHistory<Error: Into<NodeError>>>(
+    pub(super) fn above_head<H: BlockHistory<Error: Into<NodeError>>>(
         reader: &Reader<H>,
         threads: usize,
     ) -> Result<Self, ArchiveError> {
@@ -69,7 +69,7 @@ impl ChainVerifier {
                 for height in 1..=head.height().0 {
                     match header(height)? {
                         Some(header) => chain.push(header.time),
-                        None => chain.skip(),
+                        None => chain.skip_unknown_headers(),
                     }
                 }
                 ProofMethod::Work(Some(Box::new(chain)))
@@ -87,7 +87,7 @@ impl ChainVerifier {
 
     /// Creates a verifier that starts at the parent of `block`. `record` describes the committee of the
     /// block's epoch, and is not needed for the first epoch.
-    pub(super) fn before(
+    pub(super) fn starting_at_parent_of(
         block: &Block,
         genesis: Option<&Genesis>,
         record: Option<EpochRecord>,
@@ -106,7 +106,7 @@ impl ChainVerifier {
                 if tip.height == Height(0) {
                     tip.hash = first.hash();
                 } else {
-                    chain.skip();
+                    chain.skip_unknown_headers();
                 }
                 ProofMethod::Work(Some(Box::new(chain)))
             }
@@ -209,8 +209,10 @@ impl ChainVerifier {
     /// Verifies the signatures of the deferred certificates in parallel.
     pub(super) fn check_deferred(&mut self) -> Result<(), ArchiveError> {
         let deferred = self.deferred.as_mut().map(std::mem::take).unwrap_or_default();
-        let check = |(committee, one): &(Committee, Certificate)| {
-            one.verify(committee).map_err(|error| wrong_certificate(one.statement.height, &error))
+        let check = |(committee, certificate): &(Committee, Certificate)| {
+            certificate
+                .verify(committee)
+                .map_err(|error| wrong_certificate(certificate.statement.height, &error))
         };
         let share = DEFERRED.div_ceil(self.threads);
         std::thread::scope(|scope| {
