@@ -19,9 +19,11 @@ fn without_user(word: &str) -> String {
 fn without_tokens(word: &str) -> String {
     let mut parts = word.split(PREFIX);
     let first = parts.next().unwrap_or_default().to_owned();
-    parts.fold(first, |shown, part| match part.trim_start_matches(|one: char| one.is_ascii_alphanumeric()) {
-        rest if rest == part => shown + PREFIX + rest,
-        rest => shown + HIDDEN + rest,
+    parts.fold(first, |shown, part| {
+        match part.trim_start_matches(|character: char| character.is_ascii_alphanumeric()) {
+            rest if rest == part => shown + PREFIX + rest,
+            rest => shown + HIDDEN + rest,
+        }
     })
 }
 

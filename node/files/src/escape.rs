@@ -63,7 +63,8 @@ fn escape(text: &str, is_refused: impl Fn(char) -> bool) -> Cow<'_, str> {
     while let Some(character) = rest.chars().next() {
         let flag = FLAGS.into_iter().find(|flag| rest.starts_with(flag));
         let (piece, after) = rest.split_at(flag.map_or(character.len_utf8(), str::len));
-        if is_plain(character) || is_joining(before, character, after.chars().next().unwrap_or(' ')) {
+        if is_plain(character) || is_legitimate_joiner(before, character, after.chars().next().unwrap_or(' '))
+        {
             escaped.push_str(piece);
         } else {
             escaped.extend(character.escape_default());
@@ -81,12 +82,13 @@ fn is_hidden(character: char) -> bool {
 /// Returns true if `character` is a zero-width joiner or non-joiner in a legitimate position. Persian, Indic
 /// scripts and many emoji use joiners between characters. An Indic word may also end with a virama and a
 /// joiner.
-fn is_joining(before: char, character: char, after: char) -> bool {
+fn is_legitimate_joiner(before: char, character: char, after: char) -> bool {
     let is_virama = matches!(before, '\u{900}'..='\u{D7F}' if u32::from(before) % 0x80 == 0x4D);
-    matches!(character, '\u{200C}' | '\u{200D}') && (is_virama || joins(before) && joins(after))
+    matches!(character, '\u{200C}' | '\u{200D}')
+        && (is_virama || may_adjoin_joiner(before) && may_adjoin_joiner(after))
 }
 
-fn joins(character: char) -> bool {
+fn may_adjoin_joiner(character: char) -> bool {
     matches!(character, '\u{620}'..='\u{1AFF}' | '\u{2190}'..='\u{2BFF}' | '\u{FE0F}' | '\u{1F000}'..='\u{1FAFF}')
         && !is_hidden(character)
 }
@@ -97,7 +99,7 @@ mod tests {
 
     #[test]
     fn what_could_forge_a_line_is_written_out() {
-        for (text, told) in [
+        for (text, escaped) in [
             ("rent \u{202e}0001 syn", "rent \\u{202e}0001 syn"),
             ("a\nto  mallory", "a\\nto  mallory"),
             ("\u{1b}[2J\r\u{7}", "\\u{1b}[2J\\r\\u{7}"),
@@ -105,7 +107,7 @@ mod tests {
             ("a\u{200d}b \u{2066}x\u{2028}", "a\\u{200d}b \\u{2066}x\\u{2028}"),
             ("🏴\u{e0061}\u{e007f}", "🏴\\u{e0061}\\u{e007f}"),
         ] {
-            assert_eq!(shown(text), told);
+            assert_eq!(shown(text), escaped);
         }
         assert_eq!(shown_lines("one\n\u{1b}two"), "one\n\\u{1b}two");
         assert_eq!(in_quotes("a\" \\n\n"), r#""a\" \\n\n""#);

@@ -86,7 +86,7 @@ impl AccountKey {
         }
     }
 
-    fn of(kind: &str, secret: &[u8; 32]) -> Option<Self> {
+    fn from_secret(kind: &str, secret: &[u8; 32]) -> Option<Self> {
         match kind {
             NATIVE => Some(Self::Native(SecretKey::from_seed(secret))),
             _ => EthereumKey::from_bytes(secret).map(Self::Ethereum),
@@ -205,7 +205,7 @@ impl KeyFile {
             nonce: fresh.nonce.to_vec().into(),
             ciphertext: Bytes::new(),
         };
-        let cipher = cipher(password, &fresh.salt, cost)?;
+        let cipher = derive_cipher(password, &fresh.salt, cost)?;
         let sealed = cipher.encrypt(
             &XNonce::from(fresh.nonce),
             Payload { msg: secret.as_slice(), aad: &file.header(address) },
@@ -258,7 +258,7 @@ impl KeyFile {
     /// # Errors
     /// Fails in the same cases as [`KeyFile::open`].
     pub fn open_with(&self, password: &Password) -> Result<SecretKey, KeyFileError> {
-        self.open_key(password).and_then(native)
+        self.open_key(password).and_then(require_native)
     }
 
     /// Decrypts a native or Ethereum key, trying each Unicode representation of the password.
@@ -281,18 +281,18 @@ impl KeyFile {
     /// Returns [`KeyFileError::Password`] if the password is wrong or the file was modified. Also fails if
     /// the file holds an Ethereum key.
     pub fn open(&self, password: &[u8]) -> Result<SecretKey, KeyFileError> {
-        self.unseal(password).and_then(native)
+        self.unseal(password).and_then(require_native)
     }
 
     fn unseal(&self, password: &[u8]) -> Result<AccountKey, KeyFileError> {
         let cost = Cost { memory_kib: self.kdf.memory_kib, passes: self.kdf.passes, lanes: self.kdf.lanes };
-        let cipher = cipher(password, &self.kdf.salt, cost)?;
+        let cipher = derive_cipher(password, &self.kdf.salt, cost)?;
         let nonce = <[u8; 24]>::try_from(self.nonce.as_ref()).expect("checked when read");
         let sealed = Payload { msg: &self.ciphertext, aad: &self.header(self.address()) };
         let opened = cipher.decrypt(&XNonce::from(nonce), sealed).map_err(|_| KeyFileError::Password)?;
         let opened = Zeroizing::new(opened);
         let secret = <&[u8; 32]>::try_from(opened.as_slice()).map_err(|_| KeyFileError::Password)?;
-        let key = AccountKey::of(&self.kind, secret).filter(|key| key.address() == self.address());
+        let key = AccountKey::from_secret(&self.kind, secret).filter(|key| key.address() == self.address());
         key.ok_or(KeyFileError::Password)
     }
 
@@ -332,7 +332,7 @@ impl KeyFile {
 }
 
 /// Unwraps a native (ed25519) key, and rejects an Ethereum key. Node and validator keys are always native.
-fn native(key: AccountKey) -> Result<SecretKey, KeyFileError> {
+fn require_native(key: AccountKey) -> Result<SecretKey, KeyFileError> {
     match key {
         AccountKey::Native(key) => Ok(key),
         AccountKey::Ethereum(_) => {
@@ -347,7 +347,7 @@ fn is_ethereum(text: &str) -> bool {
     document.is_some_and(|document| document.get("crypto").or(document.get("Crypto")).is_some())
 }
 
-fn cipher(password: &[u8], salt: &[u8], cost: Cost) -> Result<XChaCha20Poly1305, KeyFileError> {
+fn derive_cipher(password: &[u8], salt: &[u8], cost: Cost) -> Result<XChaCha20Poly1305, KeyFileError> {
     let memory = |_| KeyFileError::Memory(cost.memory_kib);
     let params = Params::new(cost.memory_kib, cost.passes, cost.lanes, Some(32)).map_err(memory)?;
     let argon = Argon2::new(Algorithm::Argon2id, argon2::Version::V0x13, params);

@@ -139,13 +139,13 @@ fn text_of(bytes: Vec<u8>, path: &Path) -> Result<String, FileError> {
 pub fn decode(bytes: &[u8]) -> Result<String, EncodingError> {
     let text = match bytes {
         [0xFF, 0xFE, 0, 0, ..] | [0, 0, 0xFE, 0xFF, ..] => return Err(EncodingError::Utf32),
-        [0xFF, 0xFE, rest @ ..] => utf16(rest, u16::from_le_bytes)?,
-        [0xFE, 0xFF, rest @ ..] => utf16(rest, u16::from_be_bytes)?,
+        [0xFF, 0xFE, rest @ ..] => decode_utf16_bytes(rest, u16::from_le_bytes)?,
+        [0xFE, 0xFF, rest @ ..] => decode_utf16_bytes(rest, u16::from_be_bytes)?,
         // Detect UTF-16 without a byte order mark: the files we read begin with an ASCII character, which
         // UTF-16 pads with a zero byte.
-        [first, 0, ..] if *first != 0 => utf16(bytes, u16::from_le_bytes)?,
-        [0, second, ..] if *second != 0 => utf16(bytes, u16::from_be_bytes)?,
-        _ => utf8(bytes)?,
+        [first, 0, ..] if *first != 0 => decode_utf16_bytes(bytes, u16::from_le_bytes)?,
+        [0, second, ..] if *second != 0 => decode_utf16_bytes(bytes, u16::from_be_bytes)?,
+        _ => decode_utf8(bytes)?,
     };
     if text.contains('\0') {
         return Err(EncodingError::Binary);
@@ -154,7 +154,7 @@ pub fn decode(bytes: &[u8]) -> Result<String, EncodingError> {
     Ok(if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n") } else { text.to_owned() })
 }
 
-fn utf8(bytes: &[u8]) -> Result<String, EncodingError> {
+fn decode_utf8(bytes: &[u8]) -> Result<String, EncodingError> {
     let text = std::str::from_utf8(bytes).map_err(|error| {
         let before = &bytes[..error.valid_up_to()];
         match bytes.contains(&0) {
@@ -167,7 +167,7 @@ fn utf8(bytes: &[u8]) -> Result<String, EncodingError> {
     Ok(text.to_owned())
 }
 
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, EncodingError> {
+fn decode_utf16_bytes(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, EncodingError> {
     let (pairs, rest) = bytes.as_chunks::<2>();
     if !rest.is_empty() {
         return Err(EncodingError::Utf16);
@@ -196,7 +196,7 @@ pub fn plain(text: &str) -> Cow<'_, str> {
         return Cow::Borrowed(text);
     }
     let seen = text.chars().filter(|character| !is_invisible(*character));
-    Cow::Owned(seen.map(spaced).collect())
+    Cow::Owned(seen.map(to_ascii_whitespace).collect())
 }
 
 /// Returns the lines of a list with their 1-based line numbers. Skips empty lines and lines that begin with
@@ -214,12 +214,15 @@ pub fn entries(text: &str) -> impl Iterator<Item = (usize, Cow<'_, str>)> {
 
 /// Replaces invisible characters between the values of a JSON document with plain spaces.
 pub fn json(text: &str) -> Cow<'_, str> {
-    between(text, |rest| if rest.starts_with('"') { end_of_string(rest, "\"", true) } else { 0 })
+    normalise_outside_strings(
+        text,
+        |rest| if rest.starts_with('"') { end_of_string(rest, "\"", true) } else { 0 },
+    )
 }
 
 /// Replaces invisible characters between the values of a TOML document with plain spaces.
 pub fn toml(text: &str) -> Cow<'_, str> {
-    between(text, |rest| match rest.as_bytes() {
+    normalise_outside_strings(text, |rest| match rest.as_bytes() {
         [b'#', ..] => rest.find('\n').unwrap_or(rest.len()),
         [b'"', b'"', b'"', ..] => end_of_string(rest, "\"\"\"", true),
         [b'\'', b'\'', b'\'', ..] => end_of_string(rest, "\'\'\'", false),
@@ -232,7 +235,7 @@ pub fn toml(text: &str) -> Cow<'_, str> {
 /// Replaces invisible characters and Unicode spaces with ASCII whitespace, except inside strings and
 /// comments. `untouched` receives the remaining text, and returns the length of the string or comment at its
 /// start, or 0 if there is none.
-fn between(text: &str, untouched: impl Fn(&str) -> usize) -> Cow<'_, str> {
+fn normalise_outside_strings(text: &str, untouched: impl Fn(&str) -> usize) -> Cow<'_, str> {
     if text.is_ascii() {
         return Cow::Borrowed(text);
     }
@@ -241,7 +244,7 @@ fn between(text: &str, untouched: impl Fn(&str) -> usize) -> Cow<'_, str> {
     while let Some(character) = rest.chars().next() {
         let length = match untouched(rest) {
             0 => {
-                cleaned.push(if is_invisible(character) { ' ' } else { spaced(character) });
+                cleaned.push(if is_invisible(character) { ' ' } else { to_ascii_whitespace(character) });
                 character.len_utf8()
             }
             length => {
@@ -270,7 +273,7 @@ fn end_of_string(text: &str, quote: &str, has_escapes: bool) -> usize {
 
 /// Converts a non-ASCII space or line ending to its ASCII equivalent. Other characters are returned
 /// unchanged.
-fn spaced(character: char) -> char {
+fn to_ascii_whitespace(character: char) -> char {
     match character {
         '\u{85}' | '\u{2028}' | '\u{2029}' => '\n',
         _ if character.is_whitespace() && !character.is_ascii() => ' ',
@@ -314,7 +317,7 @@ pub fn hex(text: &str) -> Result<Vec<u8>, HexError> {
             continue;
         }
         let digit = character.to_digit(16).and_then(|digit| u8::try_from(digit).ok());
-        let digit = digit.ok_or_else(|| not_a_digit(&whole[..at]))?;
+        let digit = digit.ok_or_else(|| invalid_digit_error(&whole[..at]))?;
         if count % 2 == 0 {
             high = digit << 4;
         } else {
@@ -329,7 +332,7 @@ pub fn hex(text: &str) -> Result<Vec<u8>, HexError> {
     }
 }
 
-fn not_a_digit(before: &str) -> HexError {
+fn invalid_digit_error(before: &str) -> HexError {
     let line = before.rsplit('\n').next().unwrap_or_default();
     HexError::Digit { line: before.matches('\n').count() + 1, column: line.chars().count() + 1 }
 }

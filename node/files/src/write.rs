@@ -56,7 +56,7 @@ pub fn replace_with(
     fill: impl FnOnce(&File) -> io::Result<()>,
 ) -> io::Result<File> {
     let beside = path.with_added_extension("new");
-    put_in_place(File::create(&beside)?, &beside, path, Existing::Replace, durability, fill)
+    fill_and_move_into_place(File::create(&beside)?, &beside, path, Existing::Replace, durability, fill)
 }
 
 /// Atomically creates or replaces a file in a directory that others use too, with the contents that `fill`
@@ -65,7 +65,7 @@ pub fn replace_with(
 pub fn replace_shared_with(path: &Path, fill: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
     let beside = folder_of(path).join(format!(".{}.new", random_name()?));
     let file = File::create_new(&beside)?;
-    put_in_place(file, &beside, path, Existing::Replace, Durability::Synced, fill).map(drop)
+    fill_and_move_into_place(file, &beside, path, Existing::Replace, Durability::Synced, fill).map(drop)
 }
 
 /// Syncs a directory, making its entries durable.
@@ -88,10 +88,11 @@ fn write_shared(path: &Path, contents: &[u8], existing: Existing, mode: u32) -> 
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, mode);
     let fill = |mut file: &File| file.write_all(contents);
-    put_in_place(options.open(&beside)?, &beside, path, existing, Durability::Synced, fill).map(drop)
+    fill_and_move_into_place(options.open(&beside)?, &beside, path, existing, Durability::Synced, fill)
+        .map(drop)
 }
 
-fn put_in_place(
+fn fill_and_move_into_place(
     file: File,
     beside: &Path,
     path: &Path,
@@ -104,7 +105,9 @@ fn put_in_place(
     let moved = written.and_then(|()| match existing {
         Existing::Replace => std::fs::rename(beside, path),
         Existing::Keep => match std::fs::hard_link(beside, path) {
-            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => move_into_gap(beside, path),
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
+                rename_without_overwriting(beside, path)
+            }
             linked => linked,
         },
     });
@@ -123,7 +126,7 @@ fn folder_of(path: &Path) -> &Path {
 /// Moves a file without overwriting the destination, on file systems that lack hard links. A plain rename
 /// would silently replace an existing file, so the destination is first reserved by creating an empty file,
 /// which fails if the path exists.
-fn move_into_gap(from: &Path, to: &Path) -> io::Result<()> {
+fn rename_without_overwriting(from: &Path, to: &Path) -> io::Result<()> {
     std::fs::OpenOptions::new().write(true).create_new(true).open(to)?;
     std::fs::rename(from, to).inspect_err(|_| {
         let _ = std::fs::remove_file(to);
@@ -184,10 +187,10 @@ mod tests {
         let from = folder.path().join("new");
         let to = folder.path().join("alice.json");
         std::fs::write(&from, "one").unwrap();
-        move_into_gap(&from, &to).unwrap();
+        rename_without_overwriting(&from, &to).unwrap();
         assert_eq!((std::fs::read(&to).unwrap(), from.exists()), (b"one".to_vec(), false));
         std::fs::write(&from, "two").unwrap();
-        let refused = move_into_gap(&from, &to).unwrap_err();
+        let refused = rename_without_overwriting(&from, &to).unwrap_err();
         assert_eq!(refused.kind(), io::ErrorKind::AlreadyExists);
         assert_eq!(std::fs::read(&to).unwrap(), b"one");
     }

@@ -3,7 +3,7 @@
 //! # Safety
 //!
 //! The functions of `core::arch` used here are unsafe only because the CPU must support their instructions. A
-//! [`Ymm`] is made and used only inside [`scan_here`], and everything in this file is inlined there. Only
+//! [`Ymm`] is made and used only inside [`scan_with_target_features`], and everything in this file is inlined there. Only
 //! [`scan`] calls it, after [`available`] has checked the CPU. No pointer is dereferenced.
 #![allow(unsafe_code)]
 
@@ -30,11 +30,15 @@ pub(super) fn scan(
 ) -> u64 {
     assert!(available(), "the AVX2 kernel needs a CPU with AVX2");
     // SAFETY: the CPU has the feature, as the line above has checked.
-    unsafe { scan_here(puzzle, nonces, found) }
+    unsafe { scan_with_target_features(puzzle, nonces, found) }
 }
 
 #[target_feature(enable = "avx2")]
-fn scan_here(puzzle: &Puzzle, nonces: Range<u64>, found: &mut dyn FnMut(u32) -> ControlFlow<()>) -> u64 {
+fn scan_with_target_features(
+    puzzle: &Puzzle,
+    nonces: Range<u64>,
+    found: &mut dyn FnMut(u32) -> ControlFlow<()>,
+) -> u64 {
     lanes::scan::<Ymm>(puzzle, nonces, found)
 }
 

@@ -4,7 +4,7 @@
 //!
 //! The functions of `core::arch` used here are unsafe only because the CPU must support their instructions.
 //! The same holds for the one line of assembly, which adds two registers. A [`Zmm`] is made and used only
-//! inside [`scan_here`], and everything in this file is inlined there. Only [`scan`] calls it, after
+//! inside [`scan_with_target_features`], and everything in this file is inlined there. Only [`scan`] calls it, after
 //! [`available`] has checked the CPU. No pointer is dereferenced.
 #![allow(unsafe_code)]
 
@@ -32,11 +32,15 @@ pub(super) fn scan(
 ) -> u64 {
     assert!(available(), "the AVX-512 kernel needs a CPU with AVX-512");
     // SAFETY: the CPU has both features, as the line above has checked.
-    unsafe { scan_here(puzzle, nonces, found) }
+    unsafe { scan_with_target_features(puzzle, nonces, found) }
 }
 
 #[target_feature(enable = "avx512f,avx512bw")]
-fn scan_here(puzzle: &Puzzle, nonces: Range<u64>, found: &mut dyn FnMut(u32) -> ControlFlow<()>) -> u64 {
+fn scan_with_target_features(
+    puzzle: &Puzzle,
+    nonces: Range<u64>,
+    found: &mut dyn FnMut(u32) -> ControlFlow<()>,
+) -> u64 {
     lanes::scan::<Zmm>(puzzle, nonces, found)
 }
 

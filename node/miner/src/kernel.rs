@@ -53,7 +53,7 @@ impl Kernel {
     /// Returns all kernels that this machine supports, fastest first. The list always includes the portable
     /// kernel.
     pub fn available() -> Vec<Self> {
-        FASTEST_FIRST.iter().copied().filter(|kind| kind.runs_here()).map(Self).collect()
+        FASTEST_FIRST.iter().copied().filter(|kind| kind.is_supported_by_cpu()).map(Self).collect()
     }
 
     /// Returns the kernel's name, as used in the configuration and in reports.
@@ -91,7 +91,7 @@ impl Kernel {
 }
 
 impl Kind {
-    fn runs_here(self) -> bool {
+    fn is_supported_by_cpu(self) -> bool {
         match self {
             #[cfg(target_arch = "x86_64")]
             Self::Avx512 => avx512::available(),
@@ -157,10 +157,10 @@ mod tests {
 
     /// Returns the scan function of every supported kernel, including each vector width of the portable
     /// kernel.
-    fn ways() -> Vec<(&'static str, Scan)> {
+    fn scan_functions() -> Vec<(&'static str, Scan)> {
         #[cfg_attr(not(target_arch = "x86_64"), expect(unused_mut))]
         let mut ways: Vec<(&'static str, Scan)> =
-            vec![("portable", portable::scan), ("one by one", portable::one_by_one)];
+            vec![("portable", portable::scan), ("one by one", portable::scan_scalar)];
         #[cfg(target_arch = "x86_64")]
         {
             use super::super::{avx2, sse2};
@@ -242,7 +242,7 @@ mod tests {
                         .filter(|(_, digest)| *digest <= limit)
                         .map(|(nonce, _)| *nonce)
                         .collect();
-                    for (name, scan) in ways() {
+                    for (name, scan) in scan_functions() {
                         assert_eq!(
                             found_by(scan, &header, target, nonces.clone()),
                             expected,
@@ -259,7 +259,7 @@ mod tests {
         for bits in 24..=GENESIS_ZERO_BITS + 2 {
             let nonces = u64::from(GENESIS_NONCE) - 333..u64::from(GENESIS_NONCE) + 333;
             let expected: &[u32] = if bits <= GENESIS_ZERO_BITS { &[GENESIS_NONCE] } else { &[] };
-            for (name, scan) in ways() {
+            for (name, scan) in scan_functions() {
                 let found = found_by(scan, &genesis(), zero_bits(bits), nonces.clone());
                 assert_eq!(found, expected, "{name}, {bits} bits");
             }
@@ -276,7 +276,7 @@ mod tests {
             let start = u64::from(seeded.word() as u32 >> 1);
             for nonce in start..start + 34 {
                 let digest = U256::from_be_bytes(plain_digest(&header, nonce as u32));
-                for (name, scan) in ways() {
+                for (name, scan) in scan_functions() {
                     let here = found_by(scan, &header, digest, start..start + 34);
                     assert!(here.contains(&(nonce as u32)), "{name} misses nonce {nonce}");
                     let below = found_by(scan, &header, digest - U256::from(1), start..start + 34);
@@ -292,7 +292,7 @@ mod tests {
         for length in 0..=70 {
             for start in [0, 5, 1 << 20] {
                 let expected: Vec<u32> = (start..start + length).map(|nonce| nonce as u32).collect();
-                for (name, scan) in ways() {
+                for (name, scan) in scan_functions() {
                     let found = found_by(scan, &header, U256::MAX, start..start + length);
                     assert_eq!(found, expected, "{name}");
                 }
@@ -305,7 +305,7 @@ mod tests {
         let header = Seeded(0xe4d).header();
         for length in [1, 2, 15, 16, 17, 37] {
             let expected: Vec<u32> = (0..length).rev().map(|back| u32::MAX - back).collect();
-            for (name, scan) in ways() {
+            for (name, scan) in scan_functions() {
                 let found = found_by(scan, &header, U256::MAX, NONCES - u64::from(length)..NONCES);
                 assert_eq!(found, expected, "{name}");
             }
@@ -315,7 +315,7 @@ mod tests {
     #[test]
     fn a_scan_breaks_off_when_told() {
         let header = Seeded(0xb4ea).header();
-        for (name, scan) in ways() {
+        for (name, scan) in scan_functions() {
             let mut found = Vec::new();
             let tried = scan(&Puzzle::new(&header, U256::MAX), 100..100_000, &mut |nonce| {
                 found.push(nonce);

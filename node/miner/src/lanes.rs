@@ -54,7 +54,7 @@ pub(super) fn scan<L: Lanes>(
         let top = last_word(puzzle, L::count_from(first as u32)).swap_bytes();
         let mask = top.at_most(puzzle.target_top);
         let next = first + u64::from(L::COUNT);
-        if mask != 0 && puzzle.settle(Candidates::within(first, mask, &nonces), found).is_break() {
+        if mask != 0 && puzzle.report_solutions(Candidates::within(first, mask, &nonces), found).is_break() {
             return next.min(nonces.end) - nonces.start;
         }
         first = next;

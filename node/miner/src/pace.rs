@@ -37,7 +37,7 @@ impl Pace {
     }
 
     /// Removes the next chunk from the remaining nonces and returns it.
-    pub(super) fn cut(&self, left: &mut Range<u64>) -> Range<u64> {
+    pub(super) fn take_chunk(&self, left: &mut Range<u64>) -> Range<u64> {
         let end = left.end.min(left.start.saturating_add(self.chunk));
         let chunk = left.start..end;
         left.start = end;
@@ -47,7 +47,7 @@ impl Pace {
     /// Uses the duration of the last batch of hashes to adjust the next batch's size, and to add the sleep
     /// time that the thread's CPU limit requires. The size at most halves or doubles, because the measured
     /// rate is misleading if the thread was preempted.
-    pub(super) fn learn(&mut self, hashes: u64, took: Duration, share: Share) {
+    pub(super) fn record_chunk(&mut self, hashes: u64, took: Duration, share: Share) {
         let took_ns = took.as_nanos().clamp(1, LARGEST_DEBT as u128) as u64;
         let wanted = u128::from(hashes) * CHUNK_TIME.as_nanos() / u128::from(took_ns);
         // A chunk that ended early, at a unit's end or with a solution, still measures the rate.
@@ -59,13 +59,13 @@ impl Pace {
     }
 
     /// Returns how long the thread should sleep now, or `None` if the time is too short to be worth a sleep.
-    pub(super) fn rest(&self) -> Option<Duration> {
+    pub(super) fn sleep_due(&self) -> Option<Duration> {
         (self.owed_ns >= CHUNK_TIME.as_nanos() as i64).then(|| Duration::from_nanos(self.owed_ns as u64))
     }
 
     /// Subtracts the actual duration of a sleep from the time that the throttled mining thread must still
     /// sleep.
-    pub(super) fn rested(&mut self, took: Duration) {
+    pub(super) fn record_sleep(&mut self, took: Duration) {
         let took_ns = took.as_nanos().min(LARGEST_DEBT as u128) as i64;
         self.owed_ns = (self.owed_ns - took_ns).max(-LARGEST_DEBT);
     }
@@ -100,13 +100,13 @@ mod tests {
         let mut worked = Duration::ZERO;
         let mut rested = Duration::ZERO;
         for _ in 0..chunks {
-            let chunk = pace.cut(&mut (0..1 << 32));
+            let chunk = pace.take_chunk(&mut (0..1 << 32));
             let hashes = chunk.end - chunk.start;
             let took = Duration::from_nanos(hashes * 1_000_000_000 / hashes_a_second);
-            pace.learn(hashes, took, share);
+            pace.record_chunk(hashes, took, share);
             worked += took;
-            if let Some(rest) = pace.rest() {
-                pace.rested(rest + Duration::from_micros(60));
+            if let Some(rest) = pace.sleep_due() {
+                pace.record_sleep(rest + Duration::from_micros(60));
                 rested += rest + Duration::from_micros(60);
             }
         }
@@ -118,7 +118,7 @@ mod tests {
         for hashes_a_second in [2_000_000, 10_000_000, 50_000_000, 120_000_000] {
             let mut pace = Pace::new();
             run(&mut pace, hashes_a_second, Share::FULL, 50);
-            let chunk = pace.cut(&mut (0..1 << 32));
+            let chunk = pace.take_chunk(&mut (0..1 << 32));
             let chunk_us = (chunk.end - chunk.start) * 1_000_000 / hashes_a_second;
             assert!((900..=1100).contains(&chunk_us), "{chunk_us} us at {hashes_a_second} hashes a second");
         }
@@ -129,7 +129,7 @@ mod tests {
         let mut pace = Pace::new();
         run(&mut pace, 40_000_000, Share::FULL, 50);
         let before = pace.chunk;
-        pace.learn(before, Duration::from_secs(3600), Share::FULL);
+        pace.record_chunk(before, Duration::from_secs(3600), Share::FULL);
         assert_eq!(pace.chunk, before / 2);
     }
 
@@ -151,8 +151,8 @@ mod tests {
     fn a_chunk_is_cut_off_what_is_left_and_never_beyond_it() {
         let pace = Pace::new();
         let mut left = 0..pace.chunk + 7;
-        assert_eq!(pace.cut(&mut left), 0..pace.chunk);
-        assert_eq!(pace.cut(&mut left), pace.chunk..pace.chunk + 7);
+        assert_eq!(pace.take_chunk(&mut left), 0..pace.chunk);
+        assert_eq!(pace.take_chunk(&mut left), pace.chunk..pace.chunk + 7);
         assert!(left.is_empty());
     }
 

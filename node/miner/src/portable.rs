@@ -24,11 +24,11 @@ pub(super) fn scan(
 }
 
 #[cfg(not(target_arch = "x86_64"))]
-pub(super) use one_by_one as scan;
+pub(super) use scan_scalar as scan;
 
 /// Searches a range of nonces one at a time without SIMD, starting each hash from the midstate.
 #[cfg(any(test, not(target_arch = "x86_64")))]
-pub(super) fn one_by_one(
+pub(super) fn scan_scalar(
     puzzle: &Puzzle,
     nonces: Range<u64>,
     found: &mut dyn FnMut(u32) -> ControlFlow<()>,

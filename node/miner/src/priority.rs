@@ -19,7 +19,7 @@ use std::io;
 /// # Errors
 ///
 /// Fails if the system call fails, or with `Unsupported` on systems other than Linux and macOS.
-pub(super) fn give_way() -> io::Result<()> {
+pub(super) fn set_lowest_priority() -> io::Result<()> {
     #[cfg(target_os = "linux")]
     {
         let parameter = libc::sched_param { sched_priority: 0 };

@@ -113,7 +113,7 @@ impl Puzzle {
     /// returns `Break`.
     #[cold]
     #[inline(never)]
-    pub(super) fn settle(
+    pub(super) fn report_solutions(
         &self,
         candidates: Candidates,
         found: &mut dyn FnMut(u32) -> core::ops::ControlFlow<()>,

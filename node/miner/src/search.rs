@@ -322,9 +322,9 @@ mod tests {
             miner.search(job(1, IMPOSSIBLE, 0..NONCES));
             wait_for_hashes(&miner, miner.snapshot().total());
             stop(&miner);
-            let told = miner.snapshot().total();
+            let at_command = miner.snapshot().total();
             miner.wait_until_idle();
-            let after = miner.snapshot().total() - told;
+            let after = miner.snapshot().total() - at_command;
             assert!(after <= 2 * LARGEST_CHUNK, "{after} hashes after the command");
         }
     }

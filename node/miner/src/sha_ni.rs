@@ -11,7 +11,7 @@
 //! # Safety
 //!
 //! The functions of `core::arch` used here are unsafe only because the CPU must support their instructions. A
-//! [`Pair`] is made and used only inside [`scan_here`], and everything in this file is inlined there. Only
+//! [`Pair`] is made and used only inside [`scan_with_target_features`], and everything in this file is inlined there. Only
 //! [`scan`] calls it, after [`available`] has checked the CPU. No pointer is dereferenced.
 #![allow(unsafe_code)]
 
@@ -39,11 +39,15 @@ pub(super) fn scan(
 ) -> u64 {
     assert!(available(), "the SHA-NI kernel needs a CPU with SHA-NI");
     // SAFETY: the CPU has all three features, as the line above has checked.
-    unsafe { scan_here(puzzle, nonces, found) }
+    unsafe { scan_with_target_features(puzzle, nonces, found) }
 }
 
 #[target_feature(enable = "sha,sse4.1,ssse3")]
-fn scan_here(puzzle: &Puzzle, nonces: Range<u64>, found: &mut dyn FnMut(u32) -> ControlFlow<()>) -> u64 {
+fn scan_with_target_features(
+    puzzle: &Puzzle,
+    nonces: Range<u64>,
+    found: &mut dyn FnMut(u32) -> ControlFlow<()>,
+) -> u64 {
     let start = Start::new(puzzle);
     let mut first = nonces.start;
     while first < nonces.end {
@@ -51,7 +55,7 @@ fn scan_here(puzzle: &Puzzle, nonces: Range<u64>, found: &mut dyn FnMut(u32) -> 
         let [one, two] = last_words(puzzle, &start, [nonce, nonce.wrapping_add(1)]);
         let at_most = |word: u32| u64::from(word.swap_bytes() <= puzzle.target_top);
         let mask = at_most(one) | at_most(two) << 1;
-        if mask != 0 && puzzle.settle(Candidates::within(first, mask, &nonces), found).is_break() {
+        if mask != 0 && puzzle.report_solutions(Candidates::within(first, mask, &nonces), found).is_break() {
             return (first + 2).min(nonces.end) - nonces.start;
         }
         first += 2;

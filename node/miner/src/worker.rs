@@ -115,7 +115,7 @@ impl Shared {
     }
 
     /// Sleeps for `duration` or until a command arrives. Returns the time actually slept.
-    fn rest(&self, duration: Duration, generation: u64) -> Duration {
+    fn sleep_unless_interrupted(&self, duration: Duration, generation: u64) -> Duration {
         let begun = Instant::now();
         let unchanged = |_: &mut Control| self.generation() == generation;
         drop(self.changed.wait_timeout_while(self.lock(), duration, unchanged));
@@ -141,13 +141,13 @@ impl Worker {
     /// Searches jobs until the miner closes.
     pub(super) fn run(mut self) {
         if self.shared.settings.polite
-            && let Err(error) = priority::give_way()
+            && let Err(error) = priority::set_lowest_priority()
         {
             tracing::warn!(%error, thread = self.index, "the mining thread could not lower its priority, and \
                                                          runs at the ordinary one");
         }
         while let Some((generation, active)) = self.next_job() {
-            let mut unit = self.held_of(&active).or_else(|| active.take());
+            let mut unit = self.take_unfinished_work(&active).or_else(|| active.take());
             while let Some(mut work) = unit {
                 self.hash(&active, &mut work, generation);
                 if !work.nonces.is_empty() {
@@ -169,7 +169,8 @@ impl Worker {
             if control.closing {
                 return None;
             }
-            if let Some(active) = control.job.as_ref().filter(|active| !control.paused && self.can_do(active))
+            if let Some(active) =
+                control.job.as_ref().filter(|active| !control.paused && self.has_work_in(active))
             {
                 return Some((self.shared.generation(), active.clone()));
             }
@@ -184,17 +185,17 @@ impl Worker {
         }
     }
 
-    fn can_do(&self, active: &Arc<Active>) -> bool {
-        !active.is_over() && (active.has_untaken() || self.holds(active))
+    fn has_work_in(&self, active: &Arc<Active>) -> bool {
+        !active.is_over() && (active.has_untaken() || self.has_unfinished_work_in(active))
     }
 
-    fn holds(&self, active: &Arc<Active>) -> bool {
+    fn has_unfinished_work_in(&self, active: &Arc<Active>) -> bool {
         self.held.as_ref().is_some_and(|(of, _)| Arc::ptr_eq(of, active))
     }
 
     /// Returns the range of nonces that this thread left unfinished at a pause, if the range belongs to the
     /// mining job `active`. A range from an earlier job is discarded.
-    fn held_of(&mut self, active: &Arc<Active>) -> Option<Work> {
+    fn take_unfinished_work(&mut self, active: &Arc<Active>) -> Option<Work> {
         let (of, work) = self.held.take()?;
         Arc::ptr_eq(&of, active).then_some(work)
     }
@@ -204,7 +205,7 @@ impl Worker {
     fn hash(&mut self, active: &Active, work: &mut Work, generation: u64) {
         let shared = self.shared.clone();
         while !work.nonces.is_empty() && shared.generation() == generation && !active.is_over() {
-            let chunk = self.pace.cut(&mut work.nonces);
+            let chunk = self.pace.take_chunk(&mut work.nonces);
             let begun = Instant::now();
             let hashes = shared.settings.kernel.scan(&work.puzzle, chunk, &mut |nonce| {
                 if active.accept_solution() {
@@ -215,12 +216,12 @@ impl Worker {
             let time = begun.elapsed();
             shared.counters[self.index].add(hashes);
             shared.counters[self.index].note_chunk(HashRate { hashes, time });
-            self.pace.learn(hashes, time, shared.share());
+            self.pace.record_chunk(hashes, time, shared.share());
             if shared.settings.polite {
                 thread::yield_now();
             }
-            if let Some(rest) = self.pace.rest() {
-                self.pace.rested(shared.rest(rest, generation));
+            if let Some(rest) = self.pace.sleep_due() {
+                self.pace.record_sleep(shared.sleep_unless_interrupted(rest, generation));
             }
         }
     }

@@ -46,7 +46,7 @@ impl Driver {
             self.log_end(peer, "the peer connected again, so it must have lost this connection");
             self.swarm.close_connection(closing);
             if let Some(known) = self.peers.find(&peer).filter(|_| closing == id) {
-                known.link.health.replaced(connection.since);
+                known.link.health.record_replacement(connection.since);
             }
         }
     }
@@ -55,11 +55,11 @@ impl Driver {
         tracing::debug!(%peer, ?cause, "connection closed");
         if let (Some(cause), Some(known)) = (cause, self.peers.find(&peer)) {
             if is_damage(cause) {
-                known.link.health.damaged(Instant::now());
+                known.link.health.record_corruption(Instant::now());
             }
             if known.is_active(id) {
                 if is_silence(cause) {
-                    known.link.health.fell_silent();
+                    known.link.health.record_silence();
                 }
                 self.log_end(peer, &root_cause(cause));
             }
@@ -75,21 +75,21 @@ impl Driver {
             return self.log_end(peer, "the link failed during the handshake");
         }
         if let Some(known) = self.peers.find(&peer) {
-            known.link.health.found_foreign();
+            known.link.health.record_other_genesis();
         }
         let reason = format!("it does not speak the protocols of genesis {}", self.genesis);
         // A connection that closes during the negotiation looks like a refusal, and a ban would cost a vote.
         if self.peers.is_member(&peer) {
             self.log_end(peer, &format!("it closed the connection, or {reason}"));
         } else {
-            self.expel(peer, "foreign", &reason);
+            self.disconnect_and_ban(peer, "foreign", &reason);
         }
     }
 
     /// Logs why a connection ended. At the default level, only members and configured peers appear.
     fn log_end(&mut self, peer: PeerName, reason: &str) {
         let is_trusted = self.links.find(&peer).is_some_and(|link| link.is_trusted());
-        if is_trusted && self.logged.admit(&format!("{peer} {reason}"), Instant::now()) {
+        if is_trusted && self.logged.should_log(&format!("{peer} {reason}"), Instant::now()) {
             tracing::info!(%peer, "a connection ended: {reason}");
         } else {
             tracing::debug!(%peer, "a connection ended: {reason}");
@@ -117,7 +117,7 @@ impl Driver {
         match error {
             DialError::WrongPeerId { obtained, address } if wanted.is_some() => {
                 let problem = format!("{address} answered as {obtained}, not as {peer}");
-                if self.logged.admit(&format!("{peer} {address}"), Instant::now()) {
+                if self.logged.should_log(&format!("{peer} {address}"), Instant::now()) {
                     tracing::warn!("{problem}; correct the /p2p/ part of its address, or the address");
                 }
             }
@@ -169,13 +169,13 @@ impl Driver {
         let is_leaving = peer.is_some_and(|peer| {
             peer.running.take_if(|running| running.connection == id);
             if matches!(end, End::Frame(FrameError::Stalled(_))) {
-                peer.link.health.fell_silent();
+                peer.link.health.record_silence();
             }
             if matches!(end, End::Hello(HelloError::Genesis { .. })) {
-                peer.link.health.found_foreign();
+                peer.link.health.record_other_genesis();
             }
             // Any peer could connect and claim to reject this node, so believe only trusted peers.
-            if matches!(end, End::Refused) && peer.link.is_trusted() && peer.link.health.refused() {
+            if matches!(end, End::Refused) && peer.link.is_trusted() && peer.link.health.record_refusal() {
                 tracing::warn!(
                     "{name} refuses this node: the network is closed, and this node is neither a member nor listed; a \
                      member must run: synod validator allow node NAME --peer {}",
@@ -191,16 +191,16 @@ impl Driver {
             End::Hello(
                 error @ (HelloError::Genesis { .. } | HelloError::Version { .. } | HelloError::Malformed),
             ) => {
-                self.expel(name, "hello", error);
+                self.disconnect_and_ban(name, "hello", error);
             }
-            End::Frame(error) if error.is_misbehaviour() => self.expel(name, "frame", error),
+            End::Frame(error) if error.is_misbehaviour() => self.disconnect_and_ban(name, "frame", error),
             End::NotAdmitted | End::Refused => {
                 self.metrics.refused("closed");
-                self.peers.refused(&name, Instant::now());
+                self.peers.back_off_after_refusal(&name, Instant::now());
             }
             _ => {}
         }
-        self.peers.settle(&name);
+        self.peers.redial_or_remove(&name);
     }
 
     /// Applies a changed admission policy (the allowlist of a closed network).
@@ -238,7 +238,7 @@ impl Driver {
 
     /// Updates the committee members whose addresses were learnt at run time. They are dialled and trusted
     /// like configured peers, so untrusted peers cannot crowd them out.
-    pub(super) fn learn(&mut self, mut members: Vec<LearntPeer>) {
+    pub(super) fn update_learnt_members(&mut self, mut members: Vec<LearntPeer>) {
         members.truncate(LEARNT);
         members.retain(|member| member.name != self.local);
         let changed = self.peers.learn(members);
@@ -258,13 +258,16 @@ impl Driver {
     /// Dials a peer. Host names are looked up first.
     pub(super) fn begin_dial(&mut self, due: Due) {
         let Due { name, endpoints, source } = due;
-        self.has_private_peer |=
-            self.peers.all().filter_map(|(_, peer)| peer.connection).any(|one| is_private(&one.address));
+        self.has_private_peer |= self
+            .peers
+            .all()
+            .filter_map(|(_, peer)| peer.connection)
+            .any(|connection| is_private(&connection.address));
         let is_open_follower =
             self.may_discover.load(Ordering::Relaxed) && self.policy.borrow().guests.is_none();
         let source =
             if is_open_follower && !self.has_private_peer { source.through_public_peers() } else { source };
-        if let Some(sockets) = lookup::known(&endpoints, source) {
+        if let Some(sockets) = lookup::sockets_without_lookup(&endpoints, source) {
             self.dial(name, &sockets);
             return;
         }
@@ -335,8 +338,8 @@ impl Driver {
 
     /// Performs the once-per-second maintenance. It lets scores recover, drops peers whose score is too low,
     /// closes connections that sent no hello, and penalises peers that gossiped too much.
-    pub(super) fn round(&mut self, now: Instant) {
-        self.charge_eager_gossip();
+    pub(super) fn run_maintenance(&mut self, now: Instant) {
+        self.penalise_excess_gossip();
         self.close_unleased();
         self.replace_connections_without_gossip(now);
         self.replace_connections_with_failed_gossip(now);
@@ -369,13 +372,13 @@ impl Driver {
             }
         }
         for name in greeted {
-            self.peers.greeted(&name);
+            self.peers.reset_back_off(&name);
         }
-        for connection in self.peers.take_leaving(now) {
+        for connection in self.peers.take_expired_redundant(now) {
             self.swarm.close_connection(connection);
         }
         for (name, score) in out {
-            self.expel(name, "score", &format_args!("its score fell to {score:.0}"));
+            self.disconnect_and_ban(name, "score", &format_args!("its score fell to {score:.0}"));
         }
         for (peer, connection) in silent {
             tracing::info!(%peer, "dropping a peer that sent no hello in time");
@@ -416,18 +419,18 @@ impl Driver {
         }
     }
 
-    fn charge_eager_gossip(&mut self) {
+    fn penalise_excess_gossip(&mut self) {
         let (eager, dropped) = self.swarm.behaviour_mut().gossip.take_excess();
         self.metrics.gossip_throttled(dropped);
         for (peer, times) in eager {
             if let Some(peer) = PeerName::of(&peer) {
-                self.charge(peer, Demerit::Eager.points() * f64::from(times), Demerit::Eager.label());
+                self.penalise(peer, Demerit::Eager.points() * f64::from(times), Demerit::Eager.label());
             }
         }
     }
 
     /// Lowers a peer's score, and bans the peer if the score reaches the minimum.
-    pub(super) fn charge(&mut self, name: PeerName, points: f64, reason: &'static str) {
+    pub(super) fn penalise(&mut self, name: PeerName, points: f64, reason: &'static str) {
         self.metrics.demerit(reason);
         let Some(peer) = self.peers.find(&name) else { return };
         let before = peer.standing;
@@ -436,12 +439,17 @@ impl Driver {
         let connected = peer.connection.is_some();
         self.swarm.behaviour_mut().gossip.gossip.set_application_score(&name.peer_id(), after);
         if after <= OUT && before > OUT && connected {
-            self.expel(name, reason, &"its score is used up");
+            self.disconnect_and_ban(name, reason, &"its score is used up");
         }
     }
 
     /// Disconnects a peer and bans it temporarily.
-    pub(super) fn expel(&mut self, peer: PeerName, label: &'static str, reason: &dyn std::fmt::Display) {
+    pub(super) fn disconnect_and_ban(
+        &mut self,
+        peer: PeerName,
+        label: &'static str,
+        reason: &dyn std::fmt::Display,
+    ) {
         let wait = self.clocks.ban;
         tracing::warn!("dropping peer {peer} and refusing it for {wait:?}: {reason}");
         self.metrics.refused(label);

@@ -54,7 +54,7 @@ impl Disorder {
     }
 
     /// Takes a received message, and returns the messages to deliver now, in order.
-    pub(super) fn pass(&mut self, message: Message, duplicate: u8, reorder: u8) -> Vec<Message> {
+    pub(super) fn disturb(&mut self, message: Message, duplicate: u8, reorder: u8) -> Vec<Message> {
         let is_short = message.0.len() <= SHORT;
         if is_short && self.late.is_none() && self.chance(reorder) {
             COUNT.fetch_add(1, Ordering::Relaxed);
@@ -75,7 +75,7 @@ impl Disorder {
 
     /// Returns the message that is being delayed to simulate reordering, if any. Called when the peer has
     /// gone idle, so that the message is not delayed forever.
-    pub(super) fn rest(&mut self) -> Option<Message> {
+    pub(super) fn take_delayed(&mut self) -> Option<Message> {
         self.late.take()
     }
 
@@ -103,10 +103,11 @@ mod tests {
         };
         let run = |(duplicate, reorder), texts: &[&str]| {
             let mut disorder = Disorder::default();
-            let passed =
-                texts.iter().flat_map(|text| disorder.pass(message((*text).to_owned()), duplicate, reorder));
+            let passed = texts
+                .iter()
+                .flat_map(|text| disorder.disturb(message((*text).to_owned()), duplicate, reorder));
             let mut passed: Vec<Message> = passed.collect();
-            passed.extend(disorder.rest());
+            passed.extend(disorder.take_delayed());
             passed.into_iter().map(|(data, _)| String::from_utf8(data.to_vec()).unwrap()).collect::<Vec<_>>()
         };
         assert_eq!(run((0, 0), &["a", "b", "c"]), ["a", "b", "c"]);

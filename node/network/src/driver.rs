@@ -139,7 +139,7 @@ impl Driver {
                 }
                 Some(served) = self.serving.join_next() => {
                     if let Ok((peer, true)) = served {
-                        self.charge(peer, Demerit::Invalid.points(), "request");
+                        self.penalise(peer, Demerit::Invalid.points(), "request");
                     }
                 }
                 Some(_) = self.turned_away.join_next() => {}
@@ -149,7 +149,7 @@ impl Driver {
                     }
                 }
                 () = sleep_until(wake.into()) => self.on_time(Instant::now()),
-                () = left(&mut self.shutdown) => break,
+                () = wait_for_shutdown(&mut self.shutdown) => break,
             }
         }
         self.close().await;
@@ -188,16 +188,16 @@ impl Driver {
     fn on_command(&mut self, command: Command) {
         match command {
             Command::Publish(topic, data) => self.publish(topic, data),
-            Command::Judge(id, verdict) => self.judge(id, verdict),
+            Command::Judge(id, verdict) => self.report_verdict(id, verdict),
             // An outage makes many requests time out. Their penalties would ban the peer beyond its end.
             Command::Demote(peer, Demerit::Slow)
                 if self.links.find(&peer).is_some_and(|link| link.is_trusted()) =>
             {
                 self.metrics.demerit(Demerit::Slow.label());
             }
-            Command::Demote(peer, demerit) => self.charge(peer, demerit.points(), demerit.label()),
+            Command::Demote(peer, demerit) => self.penalise(peer, demerit.points(), demerit.label()),
             Command::Open(peer, opening) => self.open(peer, opening),
-            Command::Learn(members) => self.learn(members),
+            Command::Learn(members) => self.update_learnt_members(members),
             Command::DialLearnt { name, socket, lease } => self.dial_learnt(name, socket, lease),
         }
     }
@@ -218,7 +218,7 @@ impl Driver {
         }
     }
 
-    fn judge(&mut self, id: GossipId, verdict: Verdict) {
+    fn report_verdict(&mut self, id: GossipId, verdict: Verdict) {
         let acceptance = match verdict {
             Verdict::Accept => MessageAcceptance::Accept,
             Verdict::Reject => MessageAcceptance::Reject,
@@ -304,10 +304,10 @@ impl Driver {
         self.metrics.received(Carrier::Gossip(topic), message.data.len());
         let id = GossipId { topic, content, from };
         if message.data.len() > topic.limit() {
-            self.judge(id, Verdict::Reject);
+            self.report_verdict(id, Verdict::Reject);
         } else if !self.to_node.offer_gossip(id, message.data.into()) {
             self.metrics.gossip_dropped(topic, "node_busy");
-            self.judge(id, Verdict::Ignore);
+            self.report_verdict(id, Verdict::Ignore);
         }
     }
 
@@ -315,7 +315,7 @@ impl Driver {
         let peer = PeerName::of(peer);
         let topic = Topic::of(topic, &self.genesis);
         if let (Some(link), Some(topic)) = (peer.and_then(|peer| self.links.find(&peer)), topic) {
-            link.subscribed(topic, now);
+            link.set_subscribed(topic, now);
         }
     }
 
@@ -369,7 +369,7 @@ impl Driver {
         }
         // Honest members of release 0.6.0 exceed their slots, and a ban would cut off their votes.
         if reason == NoSlot::OwnLimit && !link.is_trusted() && !link.tolerates_excess() {
-            self.charge(link.name, Demerit::Eager.points(), Demerit::Eager.label());
+            self.penalise(link.name, Demerit::Eager.points(), Demerit::Eager.label());
         }
     }
 
@@ -379,12 +379,12 @@ impl Driver {
         }
         if self.next_round <= now {
             self.next_round = now + ROUND;
-            self.round(now);
+            self.run_maintenance(now);
         }
     }
 }
 
 /// Resolves when the node shuts down or the `Network` handle is dropped.
-async fn left(shutdown: &mut watch::Receiver<bool>) {
+async fn wait_for_shutdown(shutdown: &mut watch::Receiver<bool>) {
     let _ = shutdown.wait_for(|leaving| *leaving).await;
 }

@@ -61,7 +61,7 @@ impl Endpoint {
 
     /// Returns true if `ip` is the endpoint's IP address, or is in an address family that its host name
     /// allows.
-    pub(super) fn takes(&self, ip: IpAddr) -> bool {
+    pub(super) fn allows_ip(&self, ip: IpAddr) -> bool {
         match &self.host {
             Host::Ip(own) => *own == ip,
             Host::Name(_, Family::Any) => true,
@@ -198,7 +198,7 @@ mod tests {
 
     #[test]
     fn a_name_of_one_family_takes_only_its_addresses() {
-        let takes = |text: &str, ip: &str| text.parse::<Endpoint>().unwrap().takes(ip.parse().unwrap());
+        let takes = |text: &str, ip: &str| text.parse::<Endpoint>().unwrap().allows_ip(ip.parse().unwrap());
         assert!(takes("/dns/a/tcp/1", "::1") && takes("/dns/a/tcp/1", "127.0.0.1"));
         assert!(takes("/dns4/a/tcp/1", "127.0.0.1") && !takes("/dns4/a/tcp/1", "::1"));
         assert!(takes("/dns6/a/tcp/1", "::1") && !takes("/dns6/a/tcp/1", "127.0.0.1"));

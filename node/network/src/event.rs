@@ -132,14 +132,14 @@ impl NetworkEvents {
     pub async fn recv(&mut self) -> Option<NetworkEvent> {
         self.last = None;
         let delivery = self.receiver.recv().await?;
-        Some(self.hand_out(delivery))
+        Some(self.unwrap_delivery(delivery))
     }
 
     /// Returns the next event if one is ready, without waiting.
     pub fn try_recv(&mut self) -> Option<NetworkEvent> {
         self.last = None;
         let delivery = self.receiver.try_recv().ok()?;
-        Some(self.hand_out(delivery))
+        Some(self.unwrap_delivery(delivery))
     }
 
     /// Blocks the calling thread until the next event. Returns `None` once the network has shut down and all
@@ -147,10 +147,10 @@ impl NetworkEvents {
     pub fn blocking_recv(&mut self) -> Option<NetworkEvent> {
         self.last = None;
         let delivery = self.receiver.blocking_recv()?;
-        Some(self.hand_out(delivery))
+        Some(self.unwrap_delivery(delivery))
     }
 
-    fn hand_out(&mut self, delivery: Delivery) -> NetworkEvent {
+    fn unwrap_delivery(&mut self, delivery: Delivery) -> NetworkEvent {
         self.last = delivery.waits;
         delivery.event
     }
@@ -355,7 +355,7 @@ mod tests {
         (to_node, events, taken)
     }
 
-    async fn say(to_node: &EventSender, number: u8, waiting: &Waiting) {
+    async fn deliver_number(to_node: &EventSender, number: u8, waiting: &Waiting) {
         let share = Budget::new(1024).take(1).await;
         let data = Bytes::copy_from_slice(&[number]);
         to_node.deliver_message(PeerName::from_bytes([1; 32]), data, share, waiting).await.unwrap();
@@ -366,16 +366,16 @@ mod tests {
         let (to_node, mut events, taken) = with_shortcut();
         let waiting = Waiting::default();
         let other = Waiting::default();
-        say(&to_node, 1, &waiting).await;
-        say(&to_node, 20, &waiting).await;
-        say(&to_node, 2, &waiting).await;
-        say(&to_node, 3, &other).await;
+        deliver_number(&to_node, 1, &waiting).await;
+        deliver_number(&to_node, 20, &waiting).await;
+        deliver_number(&to_node, 2, &waiting).await;
+        deliver_number(&to_node, 3, &other).await;
         assert_eq!(*taken.lock().unwrap(), [1, 3], "2 waits behind 20, but the other sender's 3 does not");
         for number in [20, 2] {
             let event = events.recv().await;
             let is_next = matches!(&event, Some(NetworkEvent::Message { data, .. }) if data[0] == number);
             assert!(is_next, "{event:?}");
-            say(&to_node, number + 1, &waiting).await;
+            deliver_number(&to_node, number + 1, &waiting).await;
         }
         assert_eq!(*taken.lock().unwrap(), [1, 3], "the node may still be handling the last event");
         for number in [21, 3] {
@@ -384,7 +384,7 @@ mod tests {
             assert!(is_next, "{event:?}");
         }
         assert!(events.try_recv().is_none());
-        say(&to_node, 4, &waiting).await;
+        deliver_number(&to_node, 4, &waiting).await;
         assert_eq!(*taken.lock().unwrap(), [1, 3, 4]);
     }
 }

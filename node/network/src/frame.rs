@@ -49,7 +49,7 @@ pub(super) async fn read_length(
     time_limit: Duration,
 ) -> Result<usize, FrameError> {
     let mut header = [0; 4];
-    within(time_limit, stream.read_exact(&mut header)).await?;
+    with_timeout(time_limit, stream.read_exact(&mut header)).await?;
     let length = usize::try_from(u32::from_be_bytes(header)).unwrap_or(usize::MAX);
     if length > limit { Err(FrameError::TooLong { length, limit }) } else { Ok(length) }
 }
@@ -78,7 +78,7 @@ pub(super) async fn read_body_reporting(
             report(size_of::<u32>() + start);
         }
         body.resize(length.min(start + CHUNK), 0);
-        within(time_limit, stream.read_exact(&mut body[start..])).await?;
+        with_timeout(time_limit, stream.read_exact(&mut body[start..])).await?;
     }
     Ok(body)
 }
@@ -103,12 +103,15 @@ pub(super) async fn write(
     time_limit: Duration,
 ) -> Result<(), FrameError> {
     for chunk in buffer.chunks(CHUNK) {
-        within(time_limit, stream.write_all(chunk)).await?;
+        with_timeout(time_limit, stream.write_all(chunk)).await?;
     }
-    within(time_limit, stream.flush()).await
+    with_timeout(time_limit, stream.flush()).await
 }
 
-async fn within<T>(time_limit: Duration, work: impl Future<Output = io::Result<T>>) -> Result<T, FrameError> {
+async fn with_timeout<T>(
+    time_limit: Duration,
+    work: impl Future<Output = io::Result<T>>,
+) -> Result<T, FrameError> {
     match timeout(time_limit, work).await {
         Ok(done) => Ok(done?),
         Err(_) => Err(FrameError::Stalled(time_limit)),

@@ -150,7 +150,7 @@ impl Gate {
         let Some(subnet) = subnet(address) else {
             return Ok(());
         };
-        if !matches!(subnet, Subnet::Private(_)) && !self.keeps_pace(subnet, Instant::now()) {
+        if !matches!(subnet, Subnet::Private(_)) && !self.take_subnet_token(subnet, Instant::now()) {
             return Err(ConnectionDenied::new(Refusal::TooFast));
         }
         if self.pending.values().filter(|other| **other == subnet).count() >= HANDSHAKES {
@@ -193,7 +193,7 @@ impl Gate {
     }
 
     /// Takes a token from the subnet's rate limiter. Returns false if the subnet is connecting too fast.
-    fn keeps_pace(&mut self, subnet: Subnet, now: Instant) -> bool {
+    fn take_subnet_token(&mut self, subnet: Subnet, now: Instant) -> bool {
         let mut key = Some(subnet);
         if self.paces.len() >= PACED && !self.paces.contains_key(&key) {
             self.paces.retain(|_, pace| !pace.is_full(now));
@@ -334,16 +334,19 @@ mod tests {
         let mut gate = Gate::new(HashSet::new(), &per_subnet(2));
         let now = Instant::now();
         let here = Subnet::V4([8, 8, 8]);
-        let taken = (0..1000).filter(|_| gate.keeps_pace(here, now)).count();
+        let taken = (0..1000).filter(|_| gate.take_subnet_token(here, now)).count();
         assert_eq!(taken, PACE.0 as usize);
-        assert!(gate.keeps_pace(Subnet::V4([8, 8, 9]), now), "another subnet has a rate of its own");
-        assert!(gate.keeps_pace(here, now + Duration::from_secs(1)));
+        assert!(gate.take_subnet_token(Subnet::V4([8, 8, 9]), now), "another subnet has a rate of its own");
+        assert!(gate.take_subnet_token(here, now + Duration::from_secs(1)));
         for number in 0..2 * PACED as u16 {
             let [high, low] = number.to_be_bytes();
-            gate.keeps_pace(Subnet::V6([1, 2, 3, 4, high, low]), now);
+            gate.take_subnet_token(Subnet::V6([1, 2, 3, 4, high, low]), now);
         }
         assert!(gate.paces.len() <= PACED + 1);
-        assert!(!gate.keeps_pace(Subnet::V4([9, 9, 9]), now), "subnets beyond the limit share one rate");
+        assert!(
+            !gate.take_subnet_token(Subnet::V4([9, 9, 9]), now),
+            "subnets beyond the limit share one rate"
+        );
     }
 
     #[test]

@@ -122,13 +122,13 @@ fn thresholds() -> PeerScoreThresholds {
 }
 
 /// Returns the largest number of requested messages that one peer can owe the node.
-fn most_undelivered(clocks: Timeouts) -> f64 {
+fn max_undelivered_messages(clocks: Timeouts) -> f64 {
     let heartbeats = DELIVERY_TIME.div_duration_f64(clocks.heartbeat).ceil() + 2.0;
     IDS_SENT as f64 * heartbeats
 }
 
 fn scores(genesis: &B256, clocks: Timeouts) -> PeerScoreParams {
-    let undelivered = most_undelivered(clocks);
+    let undelivered = max_undelivered_messages(clocks);
     let topic = TopicScoreParams {
         topic_weight: 1.0,
         time_in_mesh_weight: 0.01,
@@ -197,7 +197,9 @@ mod tests {
             let sustained = per_second / (1.0 - scores.behaviour_penalty_decay);
             let is_ignored = |count: &f64| EARNED_CAP + score_at(*count) < thresholds().gossip_threshold;
             let ignored_from = (0..sustained as u32).map(f64::from).find(is_ignored).unwrap();
-            assert!(score_at(ignored_from + most_undelivered(clocks)) > thresholds().publish_threshold);
+            assert!(
+                score_at(ignored_from + max_undelivered_messages(clocks)) > thresholds().publish_threshold
+            );
         }
     }
 

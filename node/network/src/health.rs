@@ -98,42 +98,42 @@ impl Health {
     }
 
     /// Records the round-trip time of a small request.
-    pub(super) fn answered(&self, after: Duration, now: Instant) {
-        keep(&mut self.record().answers, (now, after), ANSWERS);
+    pub(super) fn record_round_trip(&self, after: Duration, now: Instant) {
+        push_bounded(&mut self.record().answers, (now, after), ANSWERS);
     }
 
     /// Records that a connection ended because of corrupt data.
-    pub(super) fn damaged(&self, now: Instant) {
-        keep(&mut self.record().damaged, now, EVENTS);
+    pub(super) fn record_corruption(&self, now: Instant) {
+        push_bounded(&mut self.record().damaged, now, EVENTS);
     }
 
     /// Records that the peer reconnected while it was still connected.
-    pub(super) fn replaced(&self, now: Instant) {
-        keep(&mut self.record().replaced, now, EVENTS);
+    pub(super) fn record_replacement(&self, now: Instant) {
+        push_bounded(&mut self.record().replaced, now, EVENTS);
     }
 
     /// Records that the peer has a different genesis.
-    pub(super) fn found_foreign(&self) {
+    pub(super) fn record_other_genesis(&self) {
         self.record().is_foreign = true;
     }
 
     /// Records that the peer did not admit this node. Returns true if that was not already recorded.
-    pub(super) fn refused(&self) -> bool {
+    pub(super) fn record_refusal(&self) -> bool {
         !std::mem::replace(&mut self.record().has_refused, true)
     }
 
     /// Records the result of a bandwidth probe: the measured speed if it is low, and otherwise `None`.
-    pub(super) fn probed(&self, bytes_per_second: Option<u64>) {
+    pub(super) fn record_probe(&self, bytes_per_second: Option<u64>) {
         self.record().bytes_per_second = bytes_per_second;
     }
 
     /// Records that a connection ended because the peer stopped sending data.
-    pub(super) fn fell_silent(&self) {
+    pub(super) fn record_silence(&self) {
         self.record().fell_silent = true;
     }
 
     /// Clears the reasons for the last disconnection, after the peer has reconnected.
-    pub(super) fn is_back(&self) {
+    pub(super) fn record_reconnection(&self) {
         let mut record = self.record();
         record.fell_silent = false;
         record.is_foreign = false;
@@ -151,14 +151,14 @@ impl Health {
         };
         let median = median_of(LATEST);
         LinkHealth {
-            answers: count(answers.len()),
+            answers: saturating_u32(answers.len()),
             answer_ms: u32::try_from(median.as_millis()).unwrap_or(u32::MAX),
             recent_ms: u32::try_from(median_of(RECENT).as_millis()).unwrap_or(u32::MAX),
-            late: count(late(&answers, median + LATE)),
-            damaged: count(record.damaged.iter().filter(|at| is_recent(at)).count()),
+            late: saturating_u32(count_late_responses(&answers, median + LATE)),
+            damaged: saturating_u32(record.damaged.iter().filter(|at| is_recent(at)).count()),
             bytes_per_second: record.bytes_per_second,
             fell_silent: record.fell_silent,
-            replaced: count(record.replaced.iter().filter(|at| is_recent(at)).count()),
+            replaced: saturating_u32(record.replaced.iter().filter(|at| is_recent(at)).count()),
             is_foreign: record.is_foreign,
             has_refused: record.has_refused,
         }
@@ -167,20 +167,20 @@ impl Health {
 
 /// Returns the number of round trips that took at least `limit`, or 0 if they occurred in fewer than `RUNS`
 /// separate bursts.
-fn late(answers: &[Duration], limit: Duration) -> usize {
-    let runs = answers.chunk_by(|one, next| (*one >= limit) == (*next >= limit));
+fn count_late_responses(answers: &[Duration], limit: Duration) -> usize {
+    let runs = answers.chunk_by(|previous, next| (*previous >= limit) == (*next >= limit));
     let late: Vec<usize> = runs.filter(|run| run[0] >= limit).map(<[Duration]>::len).collect();
     if late.len() >= RUNS { late.iter().sum() } else { 0 }
 }
 
-fn keep<T>(memory: &mut VecDeque<T>, event: T, limit: usize) {
+fn push_bounded<T>(memory: &mut VecDeque<T>, event: T, limit: usize) {
     if memory.len() == limit {
         memory.pop_front();
     }
     memory.push_back(event);
 }
 
-fn count(number: usize) -> u32 {
+fn saturating_u32(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
 
@@ -195,14 +195,14 @@ mod tests {
         let at = |seconds| start + Duration::from_secs(seconds);
         for answer in 0..100 {
             let late = if answer % 10 == 0 { 220 } else { 0 };
-            health.answered(Duration::from_millis(20 + late), start);
+            health.record_round_trip(Duration::from_millis(20 + late), start);
         }
         for _ in 0..100 {
-            health.damaged(start);
+            health.record_corruption(start);
         }
-        health.replaced(start);
-        health.found_foreign();
-        health.fell_silent();
+        health.record_replacement(start);
+        health.record_other_genesis();
+        health.record_silence();
         let expected = LinkHealth {
             answers: 32,
             answer_ms: 20,
@@ -216,7 +216,7 @@ mod tests {
             has_refused: false,
         };
         assert_eq!(health.summary(at(29)), expected);
-        health.is_back();
+        health.record_reconnection();
         assert_eq!(health.summary(at(31)), LinkHealth::default());
     }
 
@@ -227,7 +227,7 @@ mod tests {
         let times = [[20; 32], [420; 32], [20; 32]].concat().into_iter();
         let usual: Vec<u32> = times
             .map(|ms| {
-                health.answered(Duration::from_millis(ms), now);
+                health.record_round_trip(Duration::from_millis(ms), now);
                 let summary = health.summary(now);
                 assert_eq!(summary.late, 0);
                 summary.answer_ms

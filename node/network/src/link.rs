@@ -153,7 +153,7 @@ impl Link {
         self.outbox.leave_quota();
     }
 
-    pub(super) fn up(
+    pub(super) fn mark_connected(
         &self,
         address: SocketAddr,
         outbound: bool,
@@ -176,7 +176,7 @@ impl Link {
         // Votes stay queued while a link is down. Discard them if the peer is no longer admitted.
         while is_sync_only && self.outbox.try_next().is_some() {}
         self.outbox.open();
-        self.health.is_back();
+        self.health.record_reconnection();
     }
 
     /// Returns true if the peer is not admitted, and is connected only so that this node can sync from it
@@ -195,7 +195,7 @@ impl Link {
         lock(&self.live).as_ref().is_some_and(|live| live.stall.is_stalled)
     }
 
-    pub(super) fn answered(&self, now: Instant) {
+    pub(super) fn record_response_time(&self, now: Instant) {
         lock(&self.live).iter_mut().for_each(|live| live.answered_at = now);
     }
 
@@ -210,7 +210,7 @@ impl Link {
         })
     }
 
-    pub(super) fn down(&self) {
+    pub(super) fn mark_disconnected(&self) {
         *lock(&self.live) = None;
         self.set_receiving(0);
         self.went_down.notify_waiters();
@@ -252,7 +252,7 @@ impl Link {
     }
 
     /// Records that the peer has subscribed to a topic, or unsubscribed.
-    pub(super) fn subscribed(&self, topic: Topic, now: bool) {
+    pub(super) fn set_subscribed(&self, topic: Topic, now: bool) {
         let bit = 1 << topic as u8;
         self.topics.send_modify(|topics| if now { *topics |= bit } else { *topics &= !bit });
     }
@@ -274,7 +274,7 @@ impl Link {
     }
 
     /// Takes a token from the peer's rate limiter. Returns false if the peer has exceeded its request rate.
-    pub(super) fn may_ask(&self) -> bool {
+    pub(super) fn take_request_token(&self) -> bool {
         lock(&self.bucket).take(Instant::now())
     }
 

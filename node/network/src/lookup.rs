@@ -104,27 +104,27 @@ impl Lookup {
                 sockets.extend(place.socket());
                 continue;
             };
-            let fits = |ip| place.takes(ip) && (may_be_peer(ip) || place.scope() != Some(Scope::Public));
+            let fits = |ip| place.allows_ip(ip) && (may_be_peer(ip) || place.scope() != Some(Scope::Public));
             match timeout(time_limit, (self.resolve)(name.to_owned(), place.port())).await {
                 Ok(Ok(found)) => sockets.extend(found.into_iter().filter(|socket| fits(socket.ip()))),
                 // Stay silent, so that an untrusted peer cannot fill the log.
                 _ if matches!(source, Source::Peer(_)) => {}
-                _ if !lock(&self.logged).admit(name, Instant::now()) => {}
+                _ if !lock(&self.logged).should_log(name, Instant::now()) => {}
                 Ok(Err(error)) => tracing::warn!(name, %error, "a peer's host name cannot be resolved now"),
                 Err(_) => tracing::warn!(name, "the resolver did not answer in time for a peer's host name"),
             }
         }
-        permitted(sockets, source)
+        permitted_sockets(sockets, source)
     }
 }
 
 /// Returns the socket addresses to dial without a DNS lookup, or `None` if any endpoint has a host name.
-pub(super) fn known(places: &[Endpoint], source: Source) -> Option<Vec<SocketAddr>> {
+pub(super) fn sockets_without_lookup(places: &[Endpoint], source: Source) -> Option<Vec<SocketAddr>> {
     let sockets: Option<Vec<SocketAddr>> = places.iter().map(Endpoint::socket).collect();
-    sockets.map(|sockets| permitted(sockets, source))
+    sockets.map(|sockets| permitted_sockets(sockets, source))
 }
 
-fn permitted(mut sockets: Vec<SocketAddr>, source: Source) -> Vec<SocketAddr> {
+fn permitted_sockets(mut sockets: Vec<SocketAddr>, source: Source) -> Vec<SocketAddr> {
     sockets.retain(|socket| source.allows(*socket));
     let limit = if matches!(source, Source::Configuration) { CONFIGURED_SOCKETS } else { SOCKETS };
     sockets.truncate(limit);
@@ -158,7 +158,7 @@ mod tests {
             "[2001:db8::1]:1",
         ]);
         let dialled = |source| -> Vec<String> {
-            known(&all, source).unwrap().iter().map(ToString::to_string).collect()
+            sockets_without_lookup(&all, source).unwrap().iter().map(ToString::to_string).collect()
         };
         assert_eq!(dialled(MEMBER), ["203.0.113.5:1", "10.0.0.5:1", "[2001:db8::1]:1"]);
         assert_eq!(dialled(MEMBER.through_public_peers()), ["203.0.113.5:1", "[2001:db8::1]:1"]);
@@ -169,8 +169,8 @@ mod tests {
             "configured addresses are dialled as they are"
         );
         let many = places(&["203.0.113.5:1"; 100]);
-        assert_eq!(known(&many, MEMBER).unwrap().len(), SOCKETS);
-        assert_eq!(known(&many, Source::Configuration).unwrap().len(), CONFIGURED_SOCKETS);
+        assert_eq!(sockets_without_lookup(&many, MEMBER).unwrap().len(), SOCKETS);
+        assert_eq!(sockets_without_lookup(&many, Source::Configuration).unwrap().len(), CONFIGURED_SOCKETS);
     }
 
     #[tokio::test]
@@ -185,7 +185,7 @@ mod tests {
             }
         });
         let asked = places(&["/dns4/paris/tcp/7", "/dns6/paris/tcp/7", "oslo:7", "192.0.2.1:8"]);
-        assert_eq!(known(&asked, MEMBER), None);
+        assert_eq!(sockets_without_lookup(&asked, MEMBER), None);
         let found = lookup.sockets(&asked, MEMBER, Duration::from_secs(9)).await;
         assert_eq!(found, [([203, 0, 113, 5], 7).into(), ([192, 0, 2, 1], 8).into()]);
         let found = lookup.sockets(&asked, Source::Configuration, Duration::from_secs(9)).await;

@@ -74,7 +74,7 @@ fn limit_files(mounted: &Path, line: &str) -> Vec<PathBuf> {
     let (Some(controllers), Some(path)) = (parts.next(), parts.next()) else { return Vec::new() };
     let (trees, file) = match controllers {
         "" => (vec![mounted.to_owned(), mounted.join("unified")], "memory.max"),
-        named if named.split(',').any(|one| one == "memory") => {
+        named if named.split(',').any(|controller| controller == "memory") => {
             (vec![mounted.join("memory")], "memory.limit_in_bytes")
         }
         _ => return Vec::new(),

@@ -15,9 +15,9 @@ pub(super) struct Metrics {
     bytes: Family<Traffic, Counter>,
     messages: Family<Traffic, Counter>,
     dropped: Family<Dropped, Counter>,
-    verdicts: Family<Judged, Counter>,
-    refused: Family<Why, Counter>,
-    demerits: Family<Why, Counter>,
+    verdicts: Family<VerdictLabels, Counter>,
+    refused: Family<ReasonLabel, Counter>,
+    demerits: Family<ReasonLabel, Counter>,
     paused: Counter,
 }
 
@@ -39,13 +39,13 @@ struct Dropped {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Judged {
+struct VerdictLabels {
     topic: &'static str,
     verdict: &'static str,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Why {
+struct ReasonLabel {
     reason: &'static str,
 }
 
@@ -156,15 +156,15 @@ impl Metrics {
             Verdict::Reject => "reject",
             Verdict::Ignore => "ignore",
         };
-        self.verdicts.get_or_create(&Judged { topic: topic_label(topic), verdict }).inc();
+        self.verdicts.get_or_create(&VerdictLabels { topic: topic_label(topic), verdict }).inc();
     }
 
     pub(super) fn refused(&self, reason: &'static str) {
-        self.refused.get_or_create(&Why { reason }).inc();
+        self.refused.get_or_create(&ReasonLabel { reason }).inc();
     }
 
     pub(super) fn demerit(&self, reason: &'static str) {
-        self.demerits.get_or_create(&Why { reason }).inc();
+        self.demerits.get_or_create(&ReasonLabel { reason }).inc();
     }
 }
 
@@ -186,9 +186,9 @@ mod tests {
         metrics.peer(true, 1);
         metrics.sent(Carrier::Direct, 1);
         metrics.dropped.get_or_create(&Dropped { class: "a", reason: "b" }).inc();
-        metrics.verdicts.get_or_create(&Judged { topic: "a", verdict: "b" }).inc();
-        metrics.refused.get_or_create(&Why { reason: "a" }).inc();
-        metrics.demerits.get_or_create(&Why { reason: "a" }).inc();
+        metrics.verdicts.get_or_create(&VerdictLabels { topic: "a", verdict: "b" }).inc();
+        metrics.refused.get_or_create(&ReasonLabel { reason: "a" }).inc();
+        metrics.demerits.get_or_create(&ReasonLabel { reason: "a" }).inc();
         let mut page = String::new();
         prometheus_client::encoding::text::encode(&mut page, &registry).expect("a string takes any text");
         for series in [

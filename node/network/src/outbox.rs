@@ -45,7 +45,7 @@ impl SharedQuota {
         Self { bytes: AtomicUsize::new(0), limit }
     }
 
-    fn has_room_for(&self, bytes: usize) -> bool {
+    fn has_capacity_for(&self, bytes: usize) -> bool {
         self.bytes.load(Ordering::Relaxed).saturating_add(bytes) <= self.limit
     }
 }
@@ -118,12 +118,12 @@ impl Outbox {
         let mut dropped = Vec::new();
         let is_modest = state.bytes + message.len() <= FLOOR;
         let is_over_quota =
-            !is_modest && self.quota().is_some_and(|quota| !quota.has_room_for(message.len()));
+            !is_modest && self.quota().is_some_and(|quota| !quota.has_capacity_for(message.len()));
         if ((is_over_quota || !state.up) && class != Class::Vote) || message.len() > self.byte_limit {
             return Pushed { queued: false, dropped: vec![class] };
         }
         while state.queue.len() >= self.message_limit || state.bytes + message.len() > self.byte_limit {
-            let Some(victim) = state.victim(class) else {
+            let Some(victim) = state.eviction_index(class) else {
                 dropped.push(class);
                 return Pushed { queued: false, dropped };
             };
@@ -190,7 +190,7 @@ impl State {
     /// Returns the index of the message to evict from a full queue for a new message with the priority
     /// `class`. It picks the oldest message of the lowest priority, provided that priority is below `class`.
     /// A new vote may also evict the oldest vote.
-    fn victim(&self, class: Class) -> Option<usize> {
+    fn eviction_index(&self, class: Class) -> Option<usize> {
         let (position, lowest) = self
             .queue
             .iter()

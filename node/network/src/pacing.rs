@@ -75,7 +75,7 @@ impl Pacer {
     ///
     /// # Errors
     /// Fails with [`RequestError::Busy`] if direct messages use up the rate for longer than `time_limit`.
-    pub(super) async fn turn(&self, lane: Lane, time_limit: Duration) -> Result<Turn, RequestError> {
+    pub(super) async fn wait_for_turn(&self, lane: Lane, time_limit: Duration) -> Result<Turn, RequestError> {
         let queue = Arc::clone(lock(&self.lanes).entry(lane).or_insert_with(|| Arc::new(Semaphore::new(1))));
         let lane_permit = queue.acquire_owned().await.map_err(|_| RequestError::Stopped)?;
         let slot = Arc::clone(&self.slots).acquire_owned().await.map_err(|_| RequestError::Stopped)?;
@@ -116,7 +116,7 @@ mod tests {
     #[tokio::test]
     async fn p2p_5_downloads_leave_a_slot_for_queries() {
         let pacer = Pacer::new(Instant::now());
-        let try_turn = |lane| pacer.turn(lane, DEADLINE).now_or_never();
+        let try_turn = |lane| pacer.wait_for_turn(lane, DEADLINE).now_or_never();
         let _blocks = try_turn(Lane::Download(Subject::Sync)).unwrap();
         let _transactions = try_turn(Lane::Download(Subject::Pool)).unwrap();
         assert!(try_turn(Lane::Download(Subject::Sync)).is_none());
@@ -132,10 +132,10 @@ mod tests {
         let begun = Instant::now();
         let pacer = Pacer::new(begun);
         pacer.charge_bytes((BURST + PER_SECOND / 10) as usize * BYTES_PER_TOKEN);
-        pacer.turn(lane, DEADLINE).await.unwrap();
+        pacer.wait_for_turn(lane, DEADLINE).await.unwrap();
         assert!(begun.elapsed() >= Duration::from_millis(100));
 
         pacer.charge_bytes(3_600 * PER_SECOND as usize * BYTES_PER_TOKEN);
-        assert_eq!(pacer.turn(lane, DEADLINE).await.err(), Some(RequestError::Busy));
+        assert_eq!(pacer.wait_for_turn(lane, DEADLINE).await.err(), Some(RequestError::Busy));
     }
 }

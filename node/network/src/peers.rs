@@ -6,7 +6,7 @@
 //! nodes stays in use. If that address fails, every second attempt uses the signed address, in case the
 //! member has moved.
 //!
-//! If there are two connections to one peer, [`survivor`] picks the connection to keep, and both sides make
+//! If there are two connections to one peer, [`connection_to_keep`] picks the connection to keep, and both sides make
 //! the same choice. The redundant connection stays open until the other side is certain to have the surviving
 //! connection. This is necessary because older releases send their gossip subscriptions only once, over the
 //! first connection. A side that lost its first connection before it had the second would forget them.
@@ -59,14 +59,14 @@ pub(super) struct Running {
 }
 
 /// The addresses at which to dial a peer, and who supplied them, such as the operator or the peer itself.
-type Place = (Vec<Endpoint>, Source);
+type DialTarget = (Vec<Endpoint>, Source);
 
 /// The redial state of a peer that this node keeps a connection to.
 pub(super) struct Dialling {
     endpoints: Vec<Endpoint>,
     source: Source,
     /// The addresses that a configured peer has announced for itself, if it is a committee member.
-    announced: Option<Place>,
+    announced: Option<DialTarget>,
     /// The addresses at which a different node responded in the latest attempts. The next attempt skips them.
     wrong_sockets: Vec<SocketAddr>,
     /// The number of dial attempts since the last successful handshake.
@@ -135,7 +135,7 @@ impl Peers {
             Self { local, rows, reserved, links, limits, clocks, jitter: Jitter::default(), quota };
         for address in configured {
             let fresh = peers.dialling(address.name, Source::Configuration);
-            let dialling = peers.row(address.name, true).dialling.get_or_insert(fresh);
+            let dialling = peers.peer_entry(address.name, true).dialling.get_or_insert(fresh);
             if !dialling.endpoints.contains(&address.endpoint) {
                 dialling.endpoints.push(address.endpoint.clone());
             }
@@ -178,7 +178,7 @@ impl Peers {
             if let Some(peer) = self.rows.get_mut(&name) {
                 peer.dialling = None;
             }
-            self.settle(&name);
+            self.redial_or_remove(&name);
             changed.push((name, false));
         }
         changed.extend(members.into_iter().filter_map(|member| self.learn_one(member)));
@@ -189,7 +189,7 @@ impl Peers {
         let LearntPeer { name, endpoints, is_near } = member;
         let source = Source::Member { is_near };
         let fresh = self.dialling(name, source);
-        let peer = self.row(name, true);
+        let peer = self.peer_entry(name, true);
         peer.link.trust();
         let is_new = peer.dialling.is_none();
         let soon = fresh.due;
@@ -216,7 +216,7 @@ impl Peers {
         member.min(self.clocks.redial_cap)
     }
 
-    fn row(&mut self, name: PeerName, configured: bool) -> &mut Peer {
+    fn peer_entry(&mut self, name: PeerName, configured: bool) -> &mut Peer {
         let trusted = configured || self.reserved.contains(&name);
         self.rows.entry(name).or_insert_with(|| {
             let link = Arc::new(Link::new(name, trusted, &self.limits, &self.quota));
@@ -250,7 +250,7 @@ impl Peers {
         new: Connection,
     ) -> Vec<ConnectionId> {
         let window = self.clocks.simultaneous;
-        let peer = self.row(name, false);
+        let peer = self.peer_entry(name, false);
         if let Some(dialling) = &mut peer.dialling {
             dialling.due = None;
         }
@@ -258,7 +258,7 @@ impl Peers {
             peer.connection = Some(new);
             return Vec::new();
         };
-        match survivor(local, name, &old, &new, window) {
+        match connection_to_keep(local, name, &old, &new, window) {
             Some(staying) => {
                 let going = if staying == old.id { new.id } else { old.id };
                 peer.leaving.push((going, new.since));
@@ -286,12 +286,12 @@ impl Peers {
                 running.draining = true;
             }
         }
-        self.settle(name);
+        self.redial_or_remove(name);
         closing
     }
 
     /// Removes and returns the redundant connections whose grace period has ended.
-    pub(super) fn take_leaving(&mut self, now: Instant) -> Vec<ConnectionId> {
+    pub(super) fn take_expired_redundant(&mut self, now: Instant) -> Vec<ConnectionId> {
         let is_over =
             |(_, since): &mut (ConnectionId, Instant)| now.saturating_duration_since(*since) >= LINGERING;
         let leaving = self.rows.values_mut().flat_map(|peer| peer.leaving.extract_if(.., is_over));
@@ -325,12 +325,12 @@ impl Peers {
 
     /// Records that a dial failed.
     pub(super) fn dial_failed(&mut self, name: &PeerName) {
-        self.settle(name);
+        self.redial_or_remove(name);
     }
 
     /// Updates the table for a peer that has no connection. A configured peer or committee member is
     /// scheduled for redialling. Any other peer is removed once its session has ended.
-    pub(super) fn settle(&mut self, name: &PeerName) {
+    pub(super) fn redial_or_remove(&mut self, name: &PeerName) {
         let Some(peer) = self.rows.get_mut(name) else { return };
         if peer.connection.is_some() {
             return;
@@ -357,7 +357,7 @@ impl Peers {
     }
 
     /// Records that either side denied admission to the other, and doubles the back-off.
-    pub(super) fn refused(&mut self, name: &PeerName, now: Instant) {
+    pub(super) fn back_off_after_refusal(&mut self, name: &PeerName, now: Instant) {
         if let Some(dialling) = self.rows.get_mut(name).and_then(|peer| peer.dialling.as_mut()) {
             let (first, longest) = REFUSED_PAUSES;
             dialling.refused_pause = (2 * dialling.refused_pause).min(dialling.cap).clamp(first, longest);
@@ -366,7 +366,7 @@ impl Peers {
     }
 
     /// Resets a peer's dial back-off after a successful handshake.
-    pub(super) fn greeted(&mut self, name: &PeerName) {
+    pub(super) fn reset_back_off(&mut self, name: &PeerName) {
         if let Some(dialling) = self.rows.get_mut(name).and_then(|peer| peer.dialling.as_mut()) {
             dialling.failures = 0;
             dialling.refused_pause = Duration::ZERO;
@@ -386,7 +386,7 @@ impl Peers {
             if dialling.due.is_some_and(|due| due <= now) {
                 dialling.due = None;
                 if peer.connection.is_none() {
-                    let (endpoints, source) = dialling.place();
+                    let (endpoints, source) = dialling.next_target();
                     taken.push(Due { name: *name, endpoints, source });
                 }
             }
@@ -423,7 +423,7 @@ impl Peer {
 impl Dialling {
     /// Returns the endpoints for the next dial, alternating between the configured and the announced
     /// addresses.
-    fn place(&self) -> Place {
+    fn next_target(&self) -> DialTarget {
         let announced = self.announced.as_ref().filter(|_| self.failures % 2 == 1);
         announced.cloned().unwrap_or_else(|| (self.endpoints.clone(), self.source))
     }
@@ -444,7 +444,7 @@ impl Dialling {
 /// dialled. Otherwise the other side must have lost the older connection and everything sent over it, because
 /// a node dials only when it has no connection. In that case neither is kept, and the next connection starts
 /// from a clean state.
-fn survivor(
+fn connection_to_keep(
     local: PeerName,
     remote: PeerName,
     old: &Connection,
@@ -517,9 +517,9 @@ mod tests {
         let mut peers = table(&[]);
         peers.connected(SMALL, LARGE, leaving);
         peers.connected(SMALL, LARGE, staying);
-        assert!(peers.take_leaving(now + LINGERING / 2).is_empty());
-        assert_eq!(peers.take_leaving(now + LINGERING), [leaving.id]);
-        assert!(peers.take_leaving(now + LINGERING).is_empty());
+        assert!(peers.take_expired_redundant(now + LINGERING / 2).is_empty());
+        assert_eq!(peers.take_expired_redundant(now + LINGERING), [leaving.id]);
+        assert!(peers.take_expired_redundant(now + LINGERING).is_empty());
 
         // Without the connection that stays, it must be closed.
         peers.connected(SMALL, LARGE, leaving);
@@ -592,11 +592,11 @@ mod tests {
         let now = Instant::now();
         let mut peers = Peers::new(SMALL, &[address], &[], Arc::default(), &limits, Timeouts::of(false));
         let pause = |peers: &mut Peers| {
-            peers.refused(&LARGE, now);
+            peers.back_off_after_refusal(&LARGE, now);
             (peers.next_due().unwrap() - now).as_secs()
         };
         assert_eq!([(); 5].map(|()| pause(&mut peers)), [1, 2, 4, 5, 5]);
-        peers.greeted(&LARGE);
+        peers.reset_back_off(&LARGE);
         assert_eq!(pause(&mut peers), 1);
     }
 

@@ -38,20 +38,20 @@ impl Network {
             }
             let peers = self.peers();
             let Some(peer) = peers.get(turn % peers.len().max(1)).map(|peer| peer.name) else { continue };
-            let speed = self.narrow_speed(peer).await;
+            let speed = self.measure_low_bandwidth(peer).await;
             if let Some(link) = self.0.links.find(&peer) {
-                link.health.probed(speed);
+                link.health.record_probe(speed);
             }
         }
     }
 
     /// Measures the throughput to a peer in bytes per second. Returns `None` if it is above 1 Mbit/s, or if
     /// the peer does not respond to probes.
-    async fn narrow_speed(&self, peer: PeerName) -> Option<u64> {
+    async fn measure_low_bandwidth(&self, peer: PeerName) -> Option<u64> {
         let mut least = Duration::MAX;
         for _ in 0..TRIES {
-            let empty = self.time_of(peer, &[]).await?;
-            least = least.min(self.time_of(peer, &LONG).await?.saturating_sub(empty));
+            let empty = self.measure_round_trip(peer, &[]).await?;
+            least = least.min(self.measure_round_trip(peer, &LONG).await?.saturating_sub(empty));
             if least < NARROW {
                 return None;
             }
@@ -60,7 +60,7 @@ impl Network {
         Some((LONG.len() as f64 / least.as_secs_f64()) as u64)
     }
 
-    async fn time_of(&self, peer: PeerName, query: &'static [u8]) -> Option<Duration> {
+    async fn measure_round_trip(&self, peer: PeerName, query: &'static [u8]) -> Option<Duration> {
         let response = self.ask(peer, Subject::Probe, Bytes::from_static(query), Arc::default());
         Some(timeout(self.0.time_limit, response).await.ok()?.ok()?.round_trip)
     }

@@ -14,7 +14,7 @@ pub(super) struct RecentMessages(HashMap<String, Instant>);
 
 impl RecentMessages {
     /// Returns true if `message` should be logged now.
-    pub(super) fn admit(&mut self, message: &str, now: Instant) -> bool {
+    pub(super) fn should_log(&mut self, message: &str, now: Instant) -> bool {
         self.0.retain(|_, logged_at| now < *logged_at + INTERVAL);
         if self.0.len() >= CAPACITY || self.0.contains_key(message) {
             return false;
@@ -32,10 +32,10 @@ mod tests {
     fn a_message_is_logged_once_in_an_interval_and_the_table_is_bounded() {
         let mut recent = RecentMessages::default();
         let now = Instant::now();
-        assert!(recent.admit("unreachable", now));
-        assert!(!recent.admit("unreachable", now + INTERVAL / 2));
-        let others = (0..2 * CAPACITY).filter(|number| recent.admit(&number.to_string(), now));
+        assert!(recent.should_log("unreachable", now));
+        assert!(!recent.should_log("unreachable", now + INTERVAL / 2));
+        let others = (0..2 * CAPACITY).filter(|number| recent.should_log(&number.to_string(), now));
         assert_eq!(others.count(), CAPACITY - 1);
-        assert!(recent.admit("unreachable", now + INTERVAL));
+        assert!(recent.should_log("unreachable", now + INTERVAL));
     }
 }

@@ -86,7 +86,7 @@ pub(super) enum NoSlot {
 
 impl Slots {
     pub(super) fn take(link: &Link, pool: &Arc<Semaphore>) -> Result<Self, NoSlot> {
-        if !link.may_ask() {
+        if !link.take_request_token() {
             return Err(NoSlot::OwnLimit);
         }
         let own = Arc::clone(&link.serving).try_acquire_owned().map_err(|_| NoSlot::OwnLimit)?;
@@ -112,7 +112,7 @@ impl Serving {
         let length = frame::read_length(&mut stream, REQUEST_LIMIT, self.time_limit).await?;
         let query = frame::read_body(&mut stream, length, self.time_limit).await?;
         self.metrics.received(Carrier::Request, length);
-        let answer = timeout(self.time_limit, self.consult(query.into())).await;
+        let answer = timeout(self.time_limit, self.call_handler(query.into())).await;
         let body = match answer.map_err(|_| FrameError::Stalled(self.time_limit))? {
             Some(answer) => frame::answer(Status::Here, &answer),
             None => frame::answer(Status::Refused, &Bytes::new()),
@@ -125,7 +125,7 @@ impl Serving {
 
     /// Passes a request to its handler and returns the response. Returns `None` if the handler rejects the
     /// request or returns too much data.
-    async fn consult(&self, data: Bytes) -> Option<Bytes> {
+    async fn call_handler(&self, data: Bytes) -> Option<Bytes> {
         if self.subject == Subject::Probe {
             // A bandwidth measurement begins with an empty probe, and its padding would slow down the download.
             if data.is_empty() && self.is_downloading {

@@ -85,7 +85,7 @@ impl Network {
         subject: Subject,
         query: Bytes,
     ) -> Result<Bytes, RequestError> {
-        let turn = link.pacer.turn(Lane::Query(subject), self.0.time_limit).await;
+        let turn = link.pacer.wait_for_turn(Lane::Query(subject), self.0.time_limit).await;
         // A later caller must not join, because the peer may respond before that call begins. A linearisable read
         // would then miss the blocks in between.
         link.unsent_queries.remove(subject, &query);
@@ -103,7 +103,7 @@ impl Network {
         progress: Arc<Progress>,
     ) -> Result<Bytes, RequestError> {
         let link = self.link_for(peer, &query)?;
-        let turn = link.pacer.turn(Lane::Download(subject), self.0.time_limit).await?;
+        let turn = link.pacer.wait_for_turn(Lane::Download(subject), self.0.time_limit).await?;
         // The timeout starts only after these waits, because the peer is not to blame for this node's other requests.
         let downloads =
             if subject == Subject::Pool { &self.0.asking_for_transactions } else { &self.0.asking };
@@ -137,7 +137,7 @@ impl Network {
         progress: Arc<Progress>,
     ) -> ResponseResult {
         let link = self.link_for(peer, &query)?;
-        let turn = link.pacer.turn(Lane::Timed(subject), self.0.time_limit).await?;
+        let turn = link.pacer.wait_for_turn(Lane::Timed(subject), self.0.time_limit).await?;
         self.exchange(link, turn, query, progress).await
     }
 
@@ -256,9 +256,9 @@ impl Exchange {
     fn note_response(&self, data: Bytes, begun: Instant) -> Response {
         let now = Instant::now();
         let round_trip = now - begun;
-        self.link.answered(now);
+        self.link.record_response_time(now);
         if self.query.len() + data.len() <= SHORT {
-            self.link.health.answered(round_trip, now);
+            self.link.health.record_round_trip(round_trip, now);
         }
         Response { data, round_trip }
     }

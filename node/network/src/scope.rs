@@ -57,8 +57,11 @@ impl Scope {
 /// bridges. Skips interfaces that are down, and container bridges.
 pub fn interface_addresses(listen: SocketAddr) -> Vec<SocketAddr> {
     let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
-    let interfaces =
-        interfaces.iter().map(|one| Interface { name: &one.name, ip: one.ip(), is_up: one.is_oper_up() });
+    let interfaces = interfaces.iter().map(|interface| Interface {
+        name: &interface.name,
+        ip: interface.ip(),
+        is_up: interface.is_oper_up(),
+    });
     addresses_among(interfaces.collect(), listen)
 }
 
@@ -88,7 +91,9 @@ fn addresses_among(mut interfaces: Vec<Interface<'_>>, listen: SocketAddr) -> Ve
         let is_down = !interfaces.is_empty() && interfaces.iter().all(|interface| !interface.is_up);
         return if is_down { Vec::new() } else { vec![listen] };
     }
-    interfaces.retain(|one| one.is_up && one.ip.is_ipv4() == listen.is_ipv4() && !one.is_for_containers());
+    interfaces.retain(|interface| {
+        interface.is_up && interface.ip.is_ipv4() == listen.is_ipv4() && !interface.is_for_containers()
+    });
     interfaces.sort_by_cached_key(Interface::is_bridge);
     interfaces.iter().map(|interface| SocketAddr::new(interface.ip, listen.port())).collect()
 }

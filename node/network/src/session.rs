@@ -78,7 +78,7 @@ impl Session {
     /// Runs the session, and returns the reason why it ended.
     pub(super) async fn run(mut self, mut stream: Stream, mut ending: Ending) -> End {
         let theirs = tokio::select! {
-            theirs = self.greet(&mut stream) => theirs,
+            theirs = self.run_handshake(&mut stream) => theirs,
             end = ending.now() => return end,
         };
         let (theirs, outcome) = match theirs {
@@ -89,16 +89,16 @@ impl Session {
             // An error also means that the earlier session has ended.
             let _ = earlier.await;
         }
-        self.link.up(self.address, self.outbound, theirs.agent, self.is_old, outcome);
-        let end = self.announced(stream, &mut ending).await;
-        self.fall_silent();
+        self.link.mark_connected(self.address, self.outbound, theirs.agent, self.is_old, outcome);
+        let end = self.run_connected(stream, &mut ending).await;
+        self.close_link();
         drop(self.over);
         end
     }
 
     /// Marks the link as down, after which only votes are queued for the peer.
-    fn fall_silent(&self) {
-        self.link.down();
+    fn close_link(&self) {
+        self.link.mark_disconnected();
         for class in self.link.outbox.close() {
             self.metrics.dropped(class, "disconnected");
         }
@@ -107,7 +107,7 @@ impl Session {
     /// Performs the handshake, and waits briefly for the peer's gossip subscriptions. Gossip therefore normally
     /// reaches the peer as soon as it is reported as connected. The wait is skipped for a peer that is kept
     /// only to sync from, because it gets no gossip.
-    async fn greet(&self, stream: &mut Stream) -> Result<(Hello, Outcome), End> {
+    async fn run_handshake(&self, stream: &mut Stream) -> Result<(Hello, Outcome), End> {
         let theirs = self.hello.exchange(stream, self.clocks.hello).await?;
         let genesis = self.hello.genesis;
         let peer = self.link.name;
@@ -124,7 +124,7 @@ impl Session {
     }
 
     /// Reports `Connected`, exchanges messages until the session ends, and then reports `Disconnected`.
-    async fn announced(&self, stream: Stream, ending: &mut Ending) -> End {
+    async fn run_connected(&self, stream: Stream, ending: &mut Ending) -> End {
         let peer = self.link.name;
         let event = NetworkEvent::Connected { peer, address: self.address, outbound: self.outbound };
         tokio::select! {
@@ -132,10 +132,10 @@ impl Session {
             end = ending.now() => return end,
         }
         self.metrics.peer(self.outbound, 1);
-        let end = self.converse(stream, ending).await;
+        let end = self.exchange_messages(stream, ending).await;
         self.metrics.peer(self.outbound, -1);
         // After `Disconnected`, the node must not be able to send to the dead link.
-        self.fall_silent();
+        self.close_link();
         let event = NetworkEvent::Disconnected { peer };
         if matches!(end, End::Shutdown) {
             self.to_node.try_deliver(event);
@@ -146,7 +146,7 @@ impl Session {
     }
 
     /// Reads and writes messages until either direction ends or the session is cancelled.
-    async fn converse(&self, stream: Stream, ending: &mut Ending) -> End {
+    async fn exchange_messages(&self, stream: Stream, ending: &mut Ending) -> End {
         let (reader, writer) = stream.split();
         let shutdown = ending.shutdown.clone();
         let end = tokio::select! {
@@ -174,12 +174,12 @@ impl Session {
         stream: &mut (impl AsyncRead + Unpin),
         disorder: &mut Disorder,
     ) -> Result<bool, FrameError> {
-        self.pace().await;
+        self.pause_if_over_rate().await;
         let length = frame::read_length(stream, MESSAGE_LIMIT, Duration::MAX);
         let length = self.link.long_downloads.wait_behind(self.clocks.stalled, length).await;
         let length = length.ok_or(FrameError::Stalled(self.clocks.stalled))??;
         if length == 0 {
-            let Some(late) = disorder.rest() else { return Ok(true) };
+            let Some(late) = disorder.take_delayed() else { return Ok(true) };
             return Ok(self.deliver(late).await);
         }
         let share = self.budget.take(length).await;
@@ -194,7 +194,7 @@ impl Session {
             return Ok(self.deliver((data.into(), share)).await);
         }
         let (duplicate, reorder) = crate::disorder::rates();
-        for message in disorder.pass((data.into(), share), duplicate, reorder) {
+        for message in disorder.disturb((data.into(), share), duplicate, reorder) {
             if !self.deliver(message).await {
                 return Ok(false);
             }
@@ -210,7 +210,7 @@ impl Session {
     /// Pauses reading while the peer exceeds its request rate (rule P2P-5). The requests are delayed rather
     /// than lost, so a new node can fetch a long chain without timeouts. The pause is always too short for
     /// the peer to consider this node dead.
-    async fn pace(&self) {
+    async fn pause_if_over_rate(&self) {
         let debt = self.link.debt();
         if !debt.is_zero() {
             self.metrics.paused();
@@ -221,7 +221,7 @@ impl Session {
     async fn write(&self, mut stream: impl AsyncWrite + Unpin, mut shutdown: watch::Receiver<bool>) -> End {
         let mut buffer = Vec::new();
         loop {
-            let (leaving, gathered) = self.gather(&mut buffer, &mut shutdown).await;
+            let (leaving, gathered) = self.fill_write_buffer(&mut buffer, &mut shutdown).await;
             let long = gathered.last().filter(|last| is_long(last)).map(|last| &last.data[..]);
             for bytes in [&buffer[..]].into_iter().chain(long) {
                 if let Err(error) =
@@ -246,7 +246,7 @@ impl Session {
     ///
     /// Returns whether the node is shutting down, and the batched messages. The caller keeps the messages
     /// until they are written, so that they still count against the send quota.
-    async fn gather(
+    async fn fill_write_buffer(
         &self,
         buffer: &mut Vec<u8>,
         shutdown: &mut watch::Receiver<bool>,
@@ -258,18 +258,18 @@ impl Session {
             biased;
             _ = shutdown.wait_for(|leaving| *leaving) => leaving = true,
             first = timeout(self.clocks.alive, self.link.outbox.next()) => match first {
-                Ok(message) => self.put(buffer, message, &mut gathered),
+                Ok(message) => self.append_message(buffer, message, &mut gathered),
                 Err(_) => frame::append(buffer, &[]),
             }
         }
         while buffer.len() < GATHER && !gathered.last().is_some_and(is_long) {
             let Some(message) = self.link.outbox.try_next() else { break };
-            self.put(buffer, message, &mut gathered);
+            self.append_message(buffer, message, &mut gathered);
         }
         (leaving, gathered)
     }
 
-    fn put(&self, buffer: &mut Vec<u8>, message: Outgoing, gathered: &mut Vec<Outgoing>) {
+    fn append_message(&self, buffer: &mut Vec<u8>, message: Outgoing, gathered: &mut Vec<Outgoing>) {
         self.metrics.sent(Carrier::Direct, message.data.len());
         let append = if is_long(&message) { frame::append_length } else { frame::append };
         append(buffer, &message.data);

@@ -37,7 +37,7 @@ impl Speeds {
     /// Sorts peers by descending speed. Peers without a measurement keep their order.
     pub(super) fn sort(&self, peers: &mut [PeerName], now: Instant) {
         let rate = |peer| self.find(peer, now).map_or(ASSUMED_RATE, |measured| measured.rate);
-        peers.sort_by(|one, other| rate(*other).total_cmp(&rate(*one)));
+        peers.sort_by(|left, right| rate(*right).total_cmp(&rate(*left)));
     }
 
     /// Returns false if `peer` has recently lost against a download that was not much faster than `rate`.

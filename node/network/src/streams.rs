@@ -66,7 +66,7 @@ impl Names {
     }
 
     /// Returns the protocol names of the direct stream, in order of preference.
-    fn directs(&self) -> [StreamProtocol; 2] {
+    fn direct_protocols(&self) -> [StreamProtocol; 2] {
         [self.direct.clone(), self.old_direct.clone()]
     }
 
@@ -190,14 +190,14 @@ impl Handler {
     fn new(names: Names, dialler: bool) -> Self {
         let mut handler = Self { names, direct_taken: dialler, opening: 0, queue: VecDeque::new() };
         if dialler {
-            handler.ask(Purpose::Direct);
+            handler.request_stream(Purpose::Direct);
         }
         handler
     }
 
-    fn ask(&mut self, purpose: Purpose) {
+    fn request_stream(&mut self, purpose: Purpose) {
         let names = match &purpose {
-            Purpose::Direct => self.names.directs().to_vec(),
+            Purpose::Direct => self.names.direct_protocols().to_vec(),
             Purpose::Request(opening) => vec![self.names.request(opening.subject)],
         };
         let time_limit = match &purpose {
@@ -209,36 +209,38 @@ impl Handler {
         self.queue.push_back(ConnectionHandlerEvent::OutboundSubstreamRequest { protocol });
     }
 
-    fn tell(&mut self, opened: Opened) {
+    fn notify_behaviour(&mut self, opened: Opened) {
         self.queue.push_back(ConnectionHandlerEvent::NotifyBehaviour(opened));
     }
 
-    fn accepted(&mut self, stream: Stream, name: &StreamProtocol) {
+    fn on_inbound_stream(&mut self, stream: Stream, name: &StreamProtocol) {
         let asked = self.names.requests.iter().find(|(_, request)| request == name);
         if let Some((subject, _)) = asked {
-            self.tell(Opened::Request(*subject, stream));
+            self.notify_behaviour(Opened::Request(*subject, stream));
         } else if !self.direct_taken {
             self.direct_taken = true;
-            self.tell(Opened::Direct { stream, is_old: *name == self.names.old_direct });
+            self.notify_behaviour(Opened::Direct { stream, is_old: *name == self.names.old_direct });
         }
         // A second direct stream would give the peer two sessions. It is dropped here without reading it.
     }
 
-    fn opened(&mut self, stream: Stream, name: &StreamProtocol, purpose: Purpose) {
+    fn on_outbound_stream(&mut self, stream: Stream, name: &StreamProtocol, purpose: Purpose) {
         self.opening -= 1;
         match purpose {
-            Purpose::Direct => self.tell(Opened::Direct { stream, is_old: *name == self.names.old_direct }),
+            Purpose::Direct => {
+                self.notify_behaviour(Opened::Direct { stream, is_old: *name == self.names.old_direct })
+            }
             // The request may have been given up. Dropping the stream then resets it.
             Purpose::Request(opening) => drop(opening.waiter.send(Some(stream))),
         }
     }
 
-    fn failed(&mut self, purpose: Purpose, error: &StreamUpgradeError<Infallible>) {
+    fn on_open_error(&mut self, purpose: Purpose, error: &StreamUpgradeError<Infallible>) {
         self.opening -= 1;
         match purpose {
             Purpose::Direct => {
                 tracing::debug!(%error, "the direct stream could not be opened");
-                self.tell(Opened::Foreign {
+                self.notify_behaviour(Opened::Foreign {
                     has_refused: matches!(error, StreamUpgradeError::NegotiationFailed),
                 });
             }
@@ -260,7 +262,7 @@ impl ConnectionHandler for Handler {
 
     fn listen_protocol(&self) -> SubstreamProtocol<Offer> {
         let requests = self.names.requests.iter().map(|(_, name)| name.clone());
-        SubstreamProtocol::new(Offer(self.names.directs().into_iter().chain(requests).collect()), ())
+        SubstreamProtocol::new(Offer(self.names.direct_protocols().into_iter().chain(requests).collect()), ())
     }
 
     /// Keeps idle connections open, because only the driver decides when a connection ends.
@@ -274,19 +276,21 @@ impl ConnectionHandler for Handler {
 
     fn on_behaviour_event(&mut self, opening: Opening) {
         if self.opening < OPENING_LIMIT {
-            self.ask(Purpose::Request(opening));
+            self.request_stream(Purpose::Request(opening));
         }
     }
 
     fn on_connection_event(&mut self, event: ConnectionEvent<Offer, Offer, (), Purpose>) {
         match event {
             ConnectionEvent::FullyNegotiatedInbound(FullyNegotiatedInbound { protocol, .. }) => {
-                self.accepted(protocol.0, &protocol.1);
+                self.on_inbound_stream(protocol.0, &protocol.1);
             }
             ConnectionEvent::FullyNegotiatedOutbound(FullyNegotiatedOutbound { protocol, info }) => {
-                self.opened(protocol.0, &protocol.1, info);
+                self.on_outbound_stream(protocol.0, &protocol.1, info);
             }
-            ConnectionEvent::DialUpgradeError(DialUpgradeError { info, error }) => self.failed(info, &error),
+            ConnectionEvent::DialUpgradeError(DialUpgradeError { info, error }) => {
+                self.on_open_error(info, &error)
+            }
             _ => {}
         }
     }

@@ -114,7 +114,7 @@ impl DataTransform for TopicFilter {
 }
 
 /// A raw event from a gossipsub connection handler.
-type Heard = THandlerOutEvent<Gossip>;
+type HandlerEvent = THandlerOutEvent<Gossip>;
 
 /// The rate-limit tokens that received gossip costs. `own` is charged to the sending peer's token bucket, and
 /// `messages` to the bucket that all untrusted peers share.
@@ -166,7 +166,7 @@ pub(super) struct Throttle {
     /// True if new peers must pass the admission handshake before they may gossip.
     pub(super) is_closed: bool,
     /// The buffered topic subscriptions of peers that are not admitted yet.
-    held: HashMap<PeerId, Vec<(ConnectionId, Heard)>>,
+    held: HashMap<PeerId, Vec<(ConnectionId, HandlerEvent)>>,
 }
 
 impl Throttle {
@@ -256,8 +256,8 @@ impl Throttle {
 /// The sending peer's bucket is charged one token for the event, plus one per message in it. The bucket that
 /// all untrusted peers share is charged only one per message. Every [`BYTES_PER_TOKEN`] bytes count as one
 /// more message.
-fn cost(event: &Heard, transactions_topic: &TopicHash) -> Option<Cost> {
-    let Heard::Message { rpc, invalid_messages } = event else { return None };
+fn cost(event: &HandlerEvent, transactions_topic: &TopicHash) -> Option<Cost> {
+    let HandlerEvent::Message { rpc, invalid_messages } = event else { return None };
     let invalid = invalid_messages.iter().map(|(message, _)| message);
     let (count, bytes) = rpc
         .messages
@@ -342,8 +342,14 @@ impl NetworkBehaviour for Throttle {
         self.gossip.on_swarm_event(event);
     }
 
-    fn on_connection_handler_event(&mut self, peer: PeerId, connection: ConnectionId, mut event: Heard) {
-        if let (Some(held), Heard::Message { rpc, invalid_messages }) = (self.held.get_mut(&peer), &mut event)
+    fn on_connection_handler_event(
+        &mut self,
+        peer: PeerId,
+        connection: ConnectionId,
+        mut event: HandlerEvent,
+    ) {
+        if let (Some(held), HandlerEvent::Message { rpc, invalid_messages }) =
+            (self.held.get_mut(&peer), &mut event)
         {
             (rpc.messages, rpc.control_msgs, *invalid_messages) = Default::default();
             if (1..=HELD).contains(&rpc.subscriptions.len()) && held.len() < HELD {

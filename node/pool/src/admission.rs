@@ -33,14 +33,14 @@ impl Pool {
         now: UnixMillis,
         view: &dyn AccountView,
     ) -> Result<Insertion, Rejection> {
-        if let Some(known) = self.recognise(transaction.id(), origin) {
+        if let Some(known) = self.note_resubmission(transaction.id(), origin) {
             return Ok(known);
         }
         view.permits(&transaction)?;
         self.admit(transaction, Arrival { origin, now }, view, true)
     }
 
-    fn recognise(&mut self, id: TransactionId, origin: Origin) -> Option<Insertion> {
+    fn note_resubmission(&mut self, id: TransactionId, origin: Origin) -> Option<Insertion> {
         let (sender, nonce) = self.ids.get(&id)?;
         let entry = self.queues.get_mut(sender)?.entry_mut(*nonce)?;
         let newly_local = origin == Origin::Local && entry.origin == Origin::Network;
@@ -71,24 +71,24 @@ impl Pool {
         let existing = self.check_replacement(&transaction)?;
         let replaced_until = existing
             .filter(|_| self.rules.free)
-            .map(|old| self.check_rate(&transaction, old, arrival))
+            .map(|old| self.check_replacement_rate(&transaction, old, arrival))
             .transpose()?;
 
         self.now = arrival.now;
-        self.refresh(sender, account);
+        self.update_account(sender, account);
         let nonce = transaction.body().nonce;
         let replaced = existing.and_then(|_| self.take(sender, nonce));
-        let ticket = self.ticket();
+        let ticket = self.take_ticket();
         let offered = self.offered_early.remove(&transaction.id()).then_some(arrival.now);
-        self.put(account, Entry { offered, ..Entry::new(transaction, cost, arrival, ticket) });
-        self.settle(sender);
+        self.add_entry(account, Entry { offered, ..Entry::new(transaction, cost, arrival, ticket) });
+        self.reindex_sender(sender);
         self.index_if_crowded();
         match self.plan_eviction((sender, nonce)) {
             Ok(victims) => {
                 let evicted = victims.iter().filter_map(|tail| self.take(tail.sender, tail.nonce));
                 let evicted = evicted.map(|entry| entry.id).collect();
                 for tail in &victims {
-                    self.settle(tail.sender);
+                    self.reindex_sender(tail.sender);
                 }
                 if let Some(existing) = existing {
                     self.replaced.note(existing, id);
@@ -101,10 +101,11 @@ impl Pool {
             Err(rank) => {
                 self.take(sender, nonce);
                 if let Some(before) = replaced {
-                    self.put(account, before);
+                    self.add_entry(account, before);
                 }
-                self.settle(sender);
-                let cheapest = self.cheapest().next().map_or(rank.max_fee, |tail| tail.rank.max_fee);
+                self.reindex_sender(sender);
+                let cheapest =
+                    self.eviction_candidates().next().map_or(rank.max_fee, |tail| tail.rank.max_fee);
                 Err(if self.rules.free { Rejection::ShareUsed } else { Rejection::PoolFull { cheapest } })
             }
         }
@@ -138,15 +139,15 @@ impl Pool {
         let Some(entry) = queue.and_then(|queue| queue.entry(body.nonce)) else { return Ok(None) };
         let existing = entry.id;
         let held = entry.transaction.body();
-        let fee_needed = raised(held.max_fee);
-        let tip_needed = raised(held.max_tip);
+        let fee_needed = min_replacement_fee(held.max_fee);
+        let tip_needed = min_replacement_fee(held.max_tip);
         let pays_too_little =
             body.max_fee < fee_needed || body.max_tip < tip_needed || held.max_fee == u128::MAX;
         if pays_too_little && !self.rules.free {
             return Err(Rejection::ReplacementUnderpriced { existing, fee_needed, tip_needed });
         }
         let is_urged = self.turns.is_urged(&transaction.sender());
-        if is_urged && self.is_held_sooner(transaction, &entry.transaction) {
+        if is_urged && self.risks_expiring_before(transaction, &entry.transaction) {
             return Err(Rejection::BeingProposed { existing });
         }
         Ok(Some(existing))
@@ -157,7 +158,7 @@ impl Pool {
     ///
     /// On such a network, replacing is free, and no fee decides between two transactions with the same nonce.
     /// Replacements are therefore rate-limited, and a replaced transaction is never admitted again.
-    fn check_rate(
+    fn check_replacement_rate(
         &self,
         transaction: &VerifiedTransaction,
         existing: TransactionId,
@@ -180,8 +181,12 @@ impl Pool {
     }
 
     /// Updates the sender's account state, then removes and returns the transactions whose nonces are now out
-    /// of range. Calls [`Self::settle`], so the caller does not have to.
-    pub(super) fn refresh(&mut self, sender: synod_types::Address, account: AccountState) -> Vec<Entry> {
+    /// of range. Calls [`Self::reindex_sender`], so the caller does not have to.
+    pub(super) fn update_account(
+        &mut self,
+        sender: synod_types::Address,
+        account: AccountState,
+    ) -> Vec<Entry> {
         let Some(queue) = self.queues.get_mut(&sender) else { return Vec::new() };
         if queue.account == account {
             return Vec::new();
@@ -191,13 +196,13 @@ impl Pool {
         let outside = |nonce: &u64| *nonce < account.nonce || *nonce - account.nonce >= window;
         let dropped: Vec<u64> = queue.entries().iter().map(|entry| entry.nonce).filter(outside).collect();
         let dropped = dropped.into_iter().filter_map(|nonce| self.take(sender, nonce)).collect();
-        self.settle(sender);
+        self.reindex_sender(sender);
         dropped
     }
 }
 
 /// Returns the minimum fee for replacing a transaction whose fee is `held`: 10% more, and at least 1 wei
 /// more.
-fn raised(held: u128) -> u128 {
+fn min_replacement_fee(held: u128) -> u128 {
     held.saturating_add(held.div_ceil(10).max(1))
 }

@@ -44,7 +44,7 @@ pub(super) struct Tail {
 }
 
 /// Updates a sender's entry in the eviction index.
-pub(super) fn index(tails: &mut BTreeSet<Tail>, sender: Address, queue: &mut Queue, is_free: bool) {
+pub(super) fn update_index(tails: &mut BTreeSet<Tail>, sender: Address, queue: &mut Queue, is_free: bool) {
     let tail = queue.tail(sender, is_free);
     if queue.indexed_tail.as_deref() == tail.as_ref() {
         return;
@@ -61,12 +61,14 @@ impl Pool {
     pub(super) fn index_if_crowded(&mut self) {
         if self.tails.is_none() && self.bytes > self.limits.bytes / 2 {
             let tails = self.tails.insert(BTreeSet::new());
-            self.queues.iter_mut().for_each(|(sender, queue)| index(tails, *sender, queue, self.rules.free));
+            self.queues
+                .iter_mut()
+                .for_each(|(sender, queue)| update_index(tails, *sender, queue, self.rules.free));
         }
     }
 
     /// Drops the eviction index once the mempool is less than a quarter full, and releases unused capacity.
-    pub(super) fn relax(&mut self) {
+    pub(super) fn shrink_if_sparse(&mut self) {
         if self.bytes < self.limits.bytes / 4 && self.tails.take().is_some() {
             self.queues.values_mut().for_each(|queue| queue.indexed_tail = None);
         }
@@ -78,7 +80,7 @@ impl Pool {
     }
 
     /// Returns the eviction candidates, cheapest first. Empty unless the eviction index has been built.
-    pub(super) fn cheapest(&self) -> impl Iterator<Item = &Tail> {
+    pub(super) fn eviction_candidates(&self) -> impl Iterator<Item = &Tail> {
         self.tails.iter().flatten()
     }
 
@@ -87,7 +89,7 @@ impl Pool {
     pub(super) fn plan_eviction(&self, newcomer: (Address, u64)) -> Result<Vec<Tail>, Rank> {
         let mut victims = Vec::new();
         let mut excess = self.bytes.saturating_sub(self.limits.bytes);
-        let mut indexed = self.cheapest().peekable();
+        let mut indexed = self.eviction_candidates().peekable();
         let mut exposed: BTreeSet<Tail> = BTreeSet::new();
         while excess > 0 {
             let from_exposed = match (exposed.first(), indexed.peek()) {
@@ -112,7 +114,7 @@ impl Pool {
     pub fn fee_to_enter(&self) -> u128 {
         let room = self.limits.bytes.saturating_sub(self.bytes);
         let full = !self.rules.free && room < self.limits.transaction_bytes.min(self.limits.bytes / 8);
-        let cheapest = self.cheapest().find(|tail| tail.rank.executable);
+        let cheapest = self.eviction_candidates().find(|tail| tail.rank.executable);
         cheapest.filter(|_| full).map_or(0, |tail| tail.rank.max_fee.saturating_add(1))
     }
 }

@@ -41,7 +41,7 @@ impl BaseFee {
 
     /// Returns the time since which the base fee has been at most `max_fee`, or `None` if it is currently
     /// higher.
-    pub(super) fn paid_since(&self, max_fee: u128) -> Option<UnixMillis> {
+    pub(super) fn affordable_since(&self, max_fee: u128) -> Option<UnixMillis> {
         let too_dear = self.above.iter().rev().find(|(fee, _)| *fee > max_fee);
         (max_fee >= self.now).then(|| too_dear.map_or(UnixMillis(0), |(_, until)| *until))
     }
@@ -54,7 +54,7 @@ mod tests {
     #[test]
     fn who_pays_too_little_waits_since_the_fee_fell() {
         let mut fee = BaseFee::new(10);
-        let since = |fee: &BaseFee, max_fee| fee.paid_since(max_fee).map(|since| since.0);
+        let since = |fee: &BaseFee, max_fee| fee.affordable_since(max_fee).map(|since| since.0);
         assert_eq!((since(&fee, 9), since(&fee, 10)), (None, Some(0)));
         for (time, now) in [(1, 20), (2, 30), (3, 25), (4, 25), (5, 15)] {
             fee.set(now, UnixMillis(time));
@@ -72,6 +72,6 @@ mod tests {
         let mut fee = BaseFee::new(1_000);
         (0..900).for_each(|time| fee.set(999 - u128::from(time), UnixMillis(time)));
         assert_eq!(fee.above.len(), FALLS);
-        assert_eq!(fee.paid_since(100), Some(UnixMillis(899)));
+        assert_eq!(fee.affordable_since(100), Some(UnixMillis(899)));
     }
 }

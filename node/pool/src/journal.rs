@@ -96,7 +96,7 @@ impl PoolLog {
             failed: false,
         };
         if length == 0 {
-            log.begin()?;
+            log.reset_to_header()?;
         } else {
             if whole_length != log.length {
                 log.file.set_len(log.length)?;
@@ -120,7 +120,7 @@ impl PoolLog {
         if self.failed {
             return Err(JournalError::Failed);
         }
-        let frames = frames(transactions);
+        let frames = encode_frames(transactions);
         if self.length + frames.len() as u64 > self.longest {
             return Err(JournalError::Full);
         }
@@ -188,11 +188,11 @@ impl PoolLog {
         let mut length = HEAD as u64;
         let fresh = write::replace_with(&self.path, durability, |fresh| {
             let mut writer = io::BufWriter::new(fresh);
-            writer.write_all(&head(self.genesis))?;
+            writer.write_all(&file_header(self.genesis))?;
             let mut live = live.into_iter().map(Transaction::to_bytes).peekable();
             while live.peek().is_some() {
                 let group: Vec<_> = live.by_ref().take(REWRITE_GROUP).collect();
-                let frames = frames(&group);
+                let frames = encode_frames(&group);
                 writer.write_all(&frames)?;
                 length += frames.len() as u64;
             }
@@ -203,10 +203,10 @@ impl PoolLog {
         Ok(())
     }
 
-    fn begin(&mut self) -> io::Result<()> {
+    fn reset_to_header(&mut self) -> io::Result<()> {
         self.file.set_len(0)?;
         self.file.seek(SeekFrom::Start(0))?;
-        self.file.write_all(&head(self.genesis))?;
+        self.file.write_all(&file_header(self.genesis))?;
         self.sync_file()?;
         self.sync_folder()?;
         self.length = HEAD as u64;
@@ -226,12 +226,12 @@ impl PoolLog {
     }
 }
 
-fn head(genesis: B256) -> Vec<u8> {
+fn file_header(genesis: B256) -> Vec<u8> {
     [MAGIC.as_slice(), genesis.as_slice()].concat()
 }
 
 /// Returns the concatenated frames of encoded transactions.
-fn frames<B: AsRef<[u8]>>(transactions: &[B]) -> Vec<u8> {
+fn encode_frames<B: AsRef<[u8]>>(transactions: &[B]) -> Vec<u8> {
     let encodings = transactions.iter().map(B::as_ref);
     let checksums = sha256_each(encodings.clone(), |bytes, message| message.extend_from_slice(bytes));
     let mut frames = Vec::with_capacity(encodings.clone().map(|bytes| FRAME_HEAD + bytes.len()).sum());
@@ -247,7 +247,7 @@ fn frames<B: AsRef<[u8]>>(transactions: &[B]) -> Vec<u8> {
 /// Parses the log, and returns the transactions in its complete frames and the offset at which those frames
 /// end. The offset is 0 if the file header is incomplete.
 fn read_log(bytes: &[u8], genesis: B256) -> Result<(Vec<Transaction>, usize), JournalError> {
-    let expected = head(genesis);
+    let expected = file_header(genesis);
     if bytes.len() < HEAD && expected.starts_with(bytes) {
         return Ok((Vec::new(), 0));
     }

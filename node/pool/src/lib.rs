@@ -56,7 +56,7 @@ mod window;
 #[cfg(test)]
 mod tests;
 
-use std::collections::hash_map::Entry as Place;
+use std::collections::hash_map::Entry as MapEntry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::HashMap;
@@ -230,19 +230,19 @@ impl Pool {
     pub fn remove(&mut self, id: TransactionId) -> Option<VerifiedTransaction> {
         let (sender, nonce) = *self.ids.get(&id)?;
         let entry = self.take(sender, nonce)?;
-        self.settle(sender);
+        self.reindex_sender(sender);
         Some(entry.transaction)
     }
 
-    fn ticket(&mut self) -> u64 {
+    fn take_ticket(&mut self) -> u64 {
         let ticket = self.next_ticket;
         self.next_ticket += 1;
         ticket
     }
 
     /// Adds a transaction to its sender's queue and to every index except the eviction index (`tails`). The
-    /// caller must then call [`Self::settle`], which updates the eviction index.
-    fn put(&mut self, account: AccountState, entry: Entry) {
+    /// caller must then call [`Self::reindex_sender`], which updates the eviction index.
+    fn add_entry(&mut self, account: AccountState, entry: Entry) {
         let sender = entry.transaction.sender();
         let nonce = entry.nonce;
         self.ids.insert(entry.id, (sender, nonce));
@@ -250,20 +250,20 @@ impl Pool {
         if let Some(height) = entry.transaction.body().valid_until {
             self.expiries.insert((height, sender, nonce));
         }
-        self.credit(&entry, U256::wrapping_add);
+        self.update_incoming(&entry, U256::wrapping_add);
         self.nonce_setters += usize::from(entry.sets_other_nonces());
         self.bytes += entry.bytes;
         self.local_bytes += entry.local_bytes();
         if let Some(queue) = self.queues.get_mut(&sender) {
             return queue.insert(entry);
         }
-        let turn = self.ticket();
+        let turn = self.take_ticket();
         self.line.insert(turn, sender);
         self.queues.entry(sender).insert_entry(Queue::new(sender, account, turn)).into_mut().insert(entry);
     }
 
     /// Removes a transaction from its sender's queue and from every index except the eviction index
-    /// (`tails`). The caller must then call [`Self::settle`], which updates the eviction index.
+    /// (`tails`). The caller must then call [`Self::reindex_sender`], which updates the eviction index.
     fn take(&mut self, sender: Address, nonce: u64) -> Option<Entry> {
         let entry = self.queues.get_mut(&sender)?.remove(nonce)?;
         self.ids.remove(&entry.id);
@@ -271,28 +271,28 @@ impl Pool {
         if let Some(height) = entry.transaction.body().valid_until {
             self.expiries.remove(&(height, sender, nonce));
         }
-        self.credit(&entry, U256::wrapping_sub);
+        self.update_incoming(&entry, U256::wrapping_sub);
         self.nonce_setters -= usize::from(entry.sets_other_nonces());
         self.bytes -= entry.bytes;
         self.local_bytes -= entry.local_bytes();
         Some(entry)
     }
 
-    fn credit(&mut self, entry: &Entry, change: fn(U256, U256) -> U256) {
+    fn update_incoming(&mut self, entry: &Entry, change: fn(U256, U256) -> U256) {
         let body = entry.transaction.body();
         let Some(to) = body.to.filter(|_| !body.value.is_zero()) else { return };
         match self.incoming.entry(to) {
-            Place::Vacant(place) => _ = place.insert(change(U256::ZERO, body.value)),
-            Place::Occupied(mut place) => match change(*place.get(), body.value) {
-                U256::ZERO => _ = place.remove(),
-                sum => _ = place.insert(sum),
+            MapEntry::Vacant(slot) => _ = slot.insert(change(U256::ZERO, body.value)),
+            MapEntry::Occupied(mut slot) => match change(*slot.get(), body.value) {
+                U256::ZERO => _ = slot.remove(),
+                sum => _ = slot.insert(sum),
             },
         }
     }
 
     /// Recomputes the data derived from a sender's queue: its first executable transaction, its entry in the
     /// eviction index, and its count of consecutive nonces. Removes the queue if it is empty.
-    fn settle(&mut self, sender: Address) {
+    fn reindex_sender(&mut self, sender: Address) {
         let Some(queue) = self.queues.get_mut(&sender) else { return };
         let unbroken = queue.unbroken();
         self.unbroken = self.unbroken + unbroken - queue.counted;
@@ -301,7 +301,7 @@ impl Pool {
             queue.executable().next().map(|entry| Head::after(queue.head, entry, &self.base_fee, self.now));
         queue.head = head;
         if let Some(tails) = &mut self.tails {
-            eviction::index(tails, sender, queue, self.rules.free);
+            eviction::update_index(tails, sender, queue, self.rules.free);
         }
         if queue.entries().is_empty() {
             self.line.remove(&queue.turn);
@@ -319,7 +319,7 @@ impl Pool {
     }
 
     /// Returns the senders' queues in the order in which they are selected for blocks.
-    fn in_line(&self) -> impl Iterator<Item = &Queue> {
+    fn queues_in_turn_order(&self) -> impl Iterator<Item = &Queue> {
         let urged = self.turns.urged.iter().map(|(_, sender)| sender);
         let others = self.line.values().filter(|sender| !self.turns.is_urged(sender));
         urged.chain(others).filter_map(|sender| self.queues.get(sender))

@@ -107,7 +107,7 @@ impl Pool {
 
     /// Returns the locally submitted transactions, sorted by sender and nonce. `pool.log` must retain these.
     pub fn local(&self) -> impl Iterator<Item = &VerifiedTransaction> {
-        self.all().filter(|one| one.origin == Origin::Local).map(|one| one.transaction)
+        self.all().filter(|listed| listed.origin == Origin::Local).map(|listed| listed.transaction)
     }
 
     /// Returns the sender's first unused nonce, counting pending transactions up to the first gap. Returns

@@ -106,7 +106,7 @@ impl Pool {
     /// at `most` bytes.
     pub fn due(&self, offers: &Offers, waits: Waits, now: UnixMillis, most: usize) -> Due {
         let mut due = Due::default();
-        for queue in self.in_line() {
+        for queue in self.queues_in_turn_order() {
             let entries = self.proposable(queue, offers);
             let payable = entries.take_while(|entry| {
                 if let Some(ends_at) = self.pickup_at(entry, waits, now) {

@@ -124,21 +124,22 @@ impl Queue {
     }
 
     pub(super) fn entry(&self, nonce: u64) -> Option<&Entry> {
-        self.place(nonce).ok().map(|at| &self.entries[at])
+        self.search_nonce(nonce).ok().map(|at| &self.entries[at])
     }
 
     pub(super) fn entry_mut(&mut self, nonce: u64) -> Option<&mut Entry> {
-        self.place(nonce).ok().map(|at| &mut self.entries[at])
+        self.search_nonce(nonce).ok().map(|at| &mut self.entries[at])
     }
 
     /// Adds an entry. The queue must not already contain its nonce.
     pub(super) fn insert(&mut self, entry: Entry) {
-        let at = self.place(entry.nonce).expect_err("the earlier transaction with this nonce was removed");
+        let at =
+            self.search_nonce(entry.nonce).expect_err("the earlier transaction with this nonce was removed");
         self.entries.insert(at, entry);
     }
 
     pub(super) fn remove(&mut self, nonce: u64) -> Option<Entry> {
-        let entry = self.entries.remove(self.place(nonce).ok()?);
+        let entry = self.entries.remove(self.search_nonce(nonce).ok()?);
         if (1..self.entries.capacity() / 4).contains(&self.entries.len()) {
             self.entries.shrink_to_fit();
         }
@@ -152,11 +153,11 @@ impl Queue {
         }
     }
 
-    fn place(&self, nonce: u64) -> Result<usize, usize> {
+    fn search_nonce(&self, nonce: u64) -> Result<usize, usize> {
         self.entries.binary_search_by_key(&nonce, |entry| entry.nonce)
     }
 
-    fn below(&self, nonce: u64) -> &[Entry] {
+    fn entries_below(&self, nonce: u64) -> &[Entry] {
         &self.entries[..self.entries.partition_point(|entry| entry.nonce < nonce)]
     }
 
@@ -184,7 +185,7 @@ impl Queue {
 
     /// Returns the maximum total cost of the entries below `nonce`.
     pub(super) fn cost_below(&self, nonce: u64) -> U256 {
-        self.below(nonce).iter().fold(U256::ZERO, |sum, entry| sum.saturating_add(entry.cost))
+        self.entries_below(nonce).iter().fold(U256::ZERO, |sum, entry| sum.saturating_add(entry.cost))
     }
 
     /// Returns the queue's last entry as an eviction candidate.
@@ -194,13 +195,14 @@ impl Queue {
 
     /// Returns the last entry below `nonce` as an eviction candidate.
     pub(super) fn tail_below(&self, sender: Address, nonce: u64, is_free: bool) -> Option<Tail> {
-        self.below(nonce).last().map(|entry| self.tail_of(sender, entry, is_free))
+        self.entries_below(nonce).last().map(|entry| self.tail_of(sender, entry, is_free))
     }
 
     fn tail_of(&self, sender: Address, entry: &Entry, is_free: bool) -> Tail {
-        let share = || entry.bytes + self.below(entry.nonce).iter().map(|below| below.bytes).sum::<usize>();
+        let share =
+            || entry.bytes + self.entries_below(entry.nonce).iter().map(|below| below.bytes).sum::<usize>();
         let rank = Rank {
-            executable: self.executable().any(|one| one.nonce == entry.nonce),
+            executable: self.executable().any(|other| other.nonce == entry.nonce),
             share: Reverse(if is_free { share() } else { 0 }),
             max_fee: if is_free { 0 } else { entry.max_fee },
             max_tip: if is_free { 0 } else { entry.transaction.body().max_tip },

@@ -51,12 +51,15 @@ impl Pool {
     /// The fee and rate limits for replacements are not checked again, because the node has already told its
     /// clients that it accepted them.
     pub fn without_replaced(&mut self, logged: Vec<VerifiedTransaction>) -> Vec<VerifiedTransaction> {
-        let place = |one: &VerifiedTransaction| (one.sender(), one.body().nonce);
-        let last: BTreeMap<_, _> = logged.iter().map(|one| (place(one), one.id())).collect();
-        let (kept, replaced): (Vec<_>, Vec<_>) =
-            logged.into_iter().partition(|one| last[&place(one)] == one.id());
+        let sender_and_nonce =
+            |transaction: &VerifiedTransaction| (transaction.sender(), transaction.body().nonce);
+        let last: BTreeMap<_, _> =
+            logged.iter().map(|transaction| (sender_and_nonce(transaction), transaction.id())).collect();
+        let (kept, replaced): (Vec<_>, Vec<_>) = logged
+            .into_iter()
+            .partition(|transaction| last[&sender_and_nonce(transaction)] == transaction.id());
         for old in &replaced {
-            self.replaced.note(old.id(), last[&place(old)]);
+            self.replaced.note(old.id(), last[&sender_and_nonce(old)]);
         }
         kept
     }

@@ -58,32 +58,32 @@ impl Pool {
     /// contents.
     pub fn reset<V: AccountView>(&mut self, new: NewTip<'_, V>) -> ResetReport {
         let mut report = ResetReport::default();
-        self.served(new.included, new.tip.height, new.now);
+        self.record_served_senders(new.included, new.tip.height, new.now);
         self.tip_moved_at = new.now;
         self.height = new.tip.height;
         self.now = new.now;
         self.ask(new.tip.base_fee, new.now);
         let included: HashSet<TransactionId> = new.included.iter().map(|(_, id)| *id).collect();
         let mut rivals = Rivals::of(new.included);
-        self.expire(&mut report);
+        self.remove_expired(&mut report);
         for sender in self.senders_of(new.changed) {
             let account = new.view.account(&sender);
             let before = self.queues.get(&sender).map_or(account.nonce, |queue| queue.account.nonce);
-            self.move_up(sender, account.nonce, new.now);
-            for entry in self.refresh(sender, account) {
+            self.requeue_entries_entering_window(sender, account.nonce, new.now);
+            for entry in self.update_account(sender, account) {
                 if included.contains(&entry.id) {
                     report.included.push(entry.id);
                     continue;
                 }
-                report.left(&entry, account.nonce);
+                report.record_removal(&entry, account.nonce);
                 if let Some(rival) = rivals.find(&entry, before, account.nonce) {
                     self.replaced.note(entry.id, rival);
                 }
             }
         }
-        self.rotate(new.included);
-        self.take_back(new.reverted, new.view, new.now, &included, &mut report);
-        self.relax();
+        self.move_senders_to_back(new.included);
+        self.reinsert_reverted(new.reverted, new.view, new.now, &included, &mut report);
+        self.shrink_if_sparse();
         report
     }
 
@@ -104,7 +104,7 @@ impl Pool {
             for (nonce, rejection) in refused.collect::<Vec<_>>() {
                 left.extend(self.take(sender, nonce).map(|entry| (entry.id, rejection)));
             }
-            self.settle(sender);
+            self.reindex_sender(sender);
         }
         left
     }
@@ -118,7 +118,7 @@ impl Pool {
         }
     }
 
-    fn expire(&mut self, report: &mut ResetReport) {
+    fn remove_expired(&mut self, report: &mut ResetReport) {
         let next = self.next_height();
         while let Some(&(height, sender, nonce)) = self.expiries.first() {
             if height >= next {
@@ -127,14 +127,14 @@ impl Pool {
             if let Some(entry) = self.take(sender, nonce) {
                 report.expired.push(entry.id);
             }
-            self.settle(sender);
+            self.reindex_sender(sender);
         }
     }
 
     /// Moves the senders of included transactions to the back of the round-robin order.
-    fn rotate(&mut self, included: &[(Address, TransactionId)]) {
+    fn move_senders_to_back(&mut self, included: &[(Address, TransactionId)]) {
         for (sender, _) in included {
-            let turn = self.ticket();
+            let turn = self.take_ticket();
             let Some(queue) = self.queues.get_mut(sender) else { continue };
             self.line.remove(&queue.turn);
             queue.turn = turn;
@@ -142,7 +142,7 @@ impl Pool {
         }
     }
 
-    fn take_back(
+    fn reinsert_reverted(
         &mut self,
         mut reverted: Vec<VerifiedTransaction>,
         view: &impl AccountView,
@@ -210,7 +210,7 @@ impl<'a> Rivals<'a> {
 }
 
 impl ResetReport {
-    fn left(&mut self, entry: &Entry, account_nonce: u64) {
+    fn record_removal(&mut self, entry: &Entry, account_nonce: u64) {
         let id = entry.id;
         if entry.nonce < account_nonce {
             self.conflicted.push(id);

@@ -67,7 +67,7 @@ impl Pool {
         // Members time how long the urged senders and the first sender in line have waited, so these senders
         // are exempt from the limit.
         let first = self
-            .in_line()
+            .queues_in_turn_order()
             .filter_map(|queue| queue.executable().next())
             .filter(|entry| entry.max_fee >= base_fee);
         let exempt = LazyCell::new(|| {
@@ -86,7 +86,8 @@ impl Pool {
 
     /// Returns the total gas limit of the proposed but unexecuted transactions that exceed `HEAVY_GAS`.
     fn heavy_gas(&self, offers: &Offers) -> u64 {
-        let in_flight = self.in_line().flat_map(Queue::executable).filter(|entry| offers.has(entry.id));
+        let in_flight =
+            self.queues_in_turn_order().flat_map(Queue::executable).filter(|entry| offers.has(entry.id));
         let declared = in_flight.map(|entry| entry.transaction.body().gas_limit);
         declared.filter(|gas| *gas > HEAVY_GAS).fold(0, |sum, gas| sum.saturating_add(gas.0))
     }
@@ -102,10 +103,11 @@ impl Pool {
         may_enter: impl Fn(&Entry) -> bool,
     ) -> Vec<VerifiedTransaction> {
         let senders = || {
-            self.in_line().map(|queue| self.proposable(queue, offers).take_while(|entry| may_enter(entry)))
+            self.queues_in_turn_order()
+                .map(|queue| self.proposable(queue, offers).take_while(|entry| may_enter(entry)))
         };
         let is_weighted = number % 2 == 1 || is_mutant("pbft-19-no-ageing");
-        let (mut selected, is_everything) = by_age(senders().collect(), room);
+        let (mut selected, is_everything) = select_round_robin(senders().collect(), room);
         if is_weighted && !is_everything && !is_mutant("pbft-19-no-weight") {
             // A member's request prioritises only the sender's first transaction.
             let is_owed = |queue: &Queue| {
@@ -113,8 +115,9 @@ impl Pool {
                     self.turns.is_urged(&first.transaction.sender()) && !offers.has(first.id)
                 })
             };
-            let urged: Vec<bool> = self.in_line().take(self.turns.urged.len()).map(is_owed).collect();
-            selected = by_weight(senders(), &urged, room);
+            let urged: Vec<bool> =
+                self.queues_in_turn_order().take(self.turns.urged.len()).map(is_owed).collect();
+            selected = select_by_gas_share(senders(), &urged, room);
         }
         selected.into_iter().map(|entry| entry.transaction.clone()).collect()
     }
@@ -122,7 +125,7 @@ impl Pool {
 
 /// Selects one transaction per sender in each round, until no more fit. Also returns whether all transactions
 /// fitted.
-fn by_age<'a>(
+fn select_round_robin<'a>(
     mut senders: Vec<impl Iterator<Item = &'a Entry>>,
     mut room: BlockCapacity,
 ) -> (Vec<&'a Entry>, bool) {
@@ -146,7 +149,7 @@ fn by_age<'a>(
 /// Each step takes the transaction that leaves its sender with the lowest sum of gas limits, and ties go to
 /// the earlier sender. `urged` marks the senders that another validator has asked to prioritise; their first
 /// transaction counts as zero gas.
-fn by_weight<'a>(
+fn select_by_gas_share<'a>(
     senders: impl Iterator<Item = impl Iterator<Item = &'a Entry>>,
     urged: &[bool],
     mut room: BlockCapacity,

@@ -40,7 +40,7 @@ impl Head {
         if let Some(same) = before.filter(|before| before.ticket == entry.ticket) {
             return same;
         }
-        let carried = before.and_then(|before| before.paid_from(before.runnable_since, base_fee));
+        let carried = before.and_then(|before| before.payable_since(before.runnable_since, base_fee));
         let carried =
             if is_mutant("pbft-26-counts-from-arrival") { entry.received } else { carried.unwrap_or(now) };
         let runnable_since = carried.max(entry.received);
@@ -49,8 +49,8 @@ impl Head {
 
     /// Returns the later of `since` and the time from which the transaction has covered the base fee. Returns
     /// `None` if it does not cover the current base fee.
-    fn paid_from(self, since: UnixMillis, base_fee: &BaseFee) -> Option<UnixMillis> {
-        Some(base_fee.paid_since(self.max_fee)?.max(since))
+    fn payable_since(self, since: UnixMillis, base_fee: &BaseFee) -> Option<UnixMillis> {
+        Some(base_fee.affordable_since(self.max_fee)?.max(since))
     }
 }
 
@@ -82,7 +82,7 @@ impl Pool {
     /// Returns the time since which the oldest executable transaction has been eligible for a block.
     pub fn oldest_executable(&self) -> Option<UnixMillis> {
         let heads = self.queues.values().filter_map(|queue| queue.head);
-        heads.filter_map(|head| head.paid_from(head.runnable_since, &self.base_fee)).min()
+        heads.filter_map(|head| head.payable_since(head.runnable_since, &self.base_fee)).min()
     }
 
     /// Returns the sender whose executable transaction has waited longest, with the start of the wait and the
@@ -90,7 +90,7 @@ impl Pool {
     fn first_in_line(&self) -> Option<(UnixMillis, &Address, &Queue)> {
         let waiting = self.queues.iter().filter_map(|(sender, queue)| {
             let head = queue.head?;
-            Some((head.paid_from(head.first_since, &self.base_fee)?, sender, queue))
+            Some((head.payable_since(head.first_since, &self.base_fee)?, sender, queue))
         });
         waiting.min_by_key(|(since, _, queue)| (*since, queue.turn))
     }
@@ -114,7 +114,12 @@ impl Pool {
 
     /// Updates the censorship-detection state for the senders included in new blocks. Must be called before
     /// their transactions are removed.
-    pub(super) fn served(&mut self, included: &[(Address, TransactionId)], tip: Height, now: UnixMillis) {
+    pub(super) fn record_served_senders(
+        &mut self,
+        included: &[(Address, TransactionId)],
+        tip: Height,
+        now: UnixMillis,
+    ) {
         let has_expired = |watched: &Address| {
             let first = self.queues.get(watched).and_then(|queue| queue.entries().first());
             first.is_some_and(|entry| entry.last_height <= tip.0) && !is_mutant("expiry-keeps-turn")
@@ -146,7 +151,7 @@ impl Pool {
         let is_runnable = transaction.body().nonce == view.account(&sender).nonce
             && transaction.body().max_fee >= self.base_fee.now()
             && !is_mutant("gen-16-rival-stays");
-        while !self.may_serve(transaction) {
+        while !self.has_proposable_alternative(transaction) {
             let blocking = match self.insert(transaction.clone(), Origin::Network, now, view) {
                 Ok(_) => break,
                 Err(
@@ -171,23 +176,27 @@ impl Pool {
     /// Returns true if the mempool already holds a proposable transaction from the sender of `urged`. Another
     /// validator has asked to prioritise `urged`, and including the sender's pending transaction satisfies
     /// that request too.
-    fn may_serve(&self, urged: &VerifiedTransaction) -> bool {
+    fn has_proposable_alternative(&self, urged: &VerifiedTransaction) -> bool {
         let first = self.queues.get(&urged.sender()).and_then(|queue| queue.executable().next());
         first.is_some_and(|first| {
-            first.max_fee >= self.base_fee.now() && !self.is_held_sooner(&first.transaction, urged)
+            first.max_fee >= self.base_fee.now() && !self.risks_expiring_before(&first.transaction, urged)
         })
     }
 
     /// Returns true if `rival` expires before `urged` does, and so soon that the leader might be unable to
     /// propose it. `urged` is a transaction that a validator has asked to prioritise, and `rival` is an
     /// alternative from the same sender.
-    pub(super) fn is_held_sooner(&self, rival: &VerifiedTransaction, urged: &VerifiedTransaction) -> bool {
+    pub(super) fn risks_expiring_before(
+        &self,
+        rival: &VerifiedTransaction,
+        urged: &VerifiedTransaction,
+    ) -> bool {
         let deadline = last_height(rival);
         deadline < last_height(urged) && self.is_near_deadline(deadline) && !is_mutant("held-rival-stays")
     }
 
     fn cheapest_id(&self) -> Option<TransactionId> {
-        let tail = self.cheapest().next()?;
+        let tail = self.eviction_candidates().next()?;
         Some(self.queues.get(&tail.sender)?.entry(tail.nonce)?.id)
     }
 }

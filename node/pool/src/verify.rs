@@ -96,7 +96,7 @@ impl Verifier {
             let randomness = ChaCha20Rng::from_rng(&mut seeds);
             std::thread::Builder::new()
                 .name(format!("verify-{index}"))
-                .spawn(move || work(&shared, &queue, merge_limit, randomness))
+                .spawn(move || run_worker(&shared, &queue, merge_limit, randomness))
         });
         let threads = threads.collect::<std::io::Result<_>>()?;
         Ok(Self { jobs: Some(jobs), threads, shared, seeds: Mutex::new(seeds) })
@@ -122,16 +122,17 @@ impl Verifier {
     /// The calling thread verifies the first chunk itself, so most blocks need no thread hand-off.
     pub fn verify(&self, transactions: Vec<Transaction>) -> Verdicts {
         let mut verdicts = vec![Err(TransactionError::BadSignature); transactions.len()];
-        let unknown = self.shared.remembered().answer(transactions.iter().enumerate(), &mut verdicts);
+        let unknown =
+            self.shared.remembered().fill_cached_verdicts(transactions.iter().enumerate(), &mut verdicts);
         if unknown.is_empty() {
             return verdicts;
         }
         let chunks =
             self.threads.len().clamp(unknown.len().div_ceil(LARGEST_CHUNK), unknown.len().div_ceil(CHUNK));
         let (first, rest) = unknown.split_at(unknown.len().div_ceil(chunks));
-        let pending: Vec<_> = rest.chunks(first.len()).map(|chunk| self.hand_over(chunk)).collect();
+        let pending: Vec<_> = rest.chunks(first.len()).map(|chunk| self.queue_for_workers(chunk)).collect();
         self.shared.check(first.iter().copied(), &mut verdicts, &mut self.randomness());
-        let later = pending.into_iter().flat_map(|one| one.recv().expect("each job replies"));
+        let later = pending.into_iter().flat_map(|receiver| receiver.recv().expect("each job replies"));
         for ((at, _), verdict) in rest.iter().zip(later) {
             verdicts[*at] = verdict;
         }
@@ -160,8 +161,8 @@ impl Verifier {
         ChaCha20Rng::from_rng(&mut *self.seeds.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    fn hand_over(&self, placed: &[Placed<'_>]) -> Receiver<Verdicts> {
-        self.queue(placed.iter().map(|(_, one)| Transaction::clone(one)).collect())
+    fn queue_for_workers(&self, placed: &[Placed<'_>]) -> Receiver<Verdicts> {
+        self.queue(placed.iter().map(|(_, transaction)| Transaction::clone(transaction)).collect())
     }
 
     /// Returns the number of threads in the pool.
@@ -190,7 +191,7 @@ impl Drop for Verifier {
     }
 }
 
-fn work(shared: &Shared, queue: &Receiver<Job>, merge_limit: usize, mut randomness: ChaCha20Rng) {
+fn run_worker(shared: &Shared, queue: &Receiver<Job>, merge_limit: usize, mut randomness: ChaCha20Rng) {
     while let Ok(job) = queue.recv() {
         // Waiting jobs are checked together, because large batches are faster.
         let mut jobs = vec![job];
@@ -221,29 +222,31 @@ impl Shared {
         randomness: &mut ChaCha20Rng,
     ) {
         let mut remembered = self.remembered();
-        let unknown = remembered.answer(placed, verdicts);
+        let unknown = remembered.fill_cached_verdicts(placed, verdicts);
         let (own, others): (Vec<_>, Vec<_>) =
-            unknown.into_iter().partition(|(_, one)| remembered.running.insert(key(one)));
+            unknown.into_iter().partition(|(_, transaction)| remembered.running.insert(key(transaction)));
         drop(remembered);
-        self.check_anew(&own, verdicts, randomness);
+        self.verify_and_cache(&own, verdicts, randomness);
         if others.is_empty() {
             return;
         }
         // This thread's own checks have ended, so two threads never wait for each other.
-        let is_running = |all: &mut Remembered| others.iter().any(|(_, one)| all.running.contains(&key(one)));
+        let is_running = |all: &mut Remembered| {
+            others.iter().any(|(_, transaction)| all.running.contains(&key(transaction)))
+        };
         let time_limit = if others.len() <= FEW { Duration::ZERO } else { TIMEOUT };
         let waited = self.ended.wait_timeout_while(self.remembered(), time_limit, is_running);
-        let left = waited.unwrap_or_else(PoisonError::into_inner).0.answer(others, verdicts);
-        self.check_anew(&left, verdicts, randomness);
+        let left = waited.unwrap_or_else(PoisonError::into_inner).0.fill_cached_verdicts(others, verdicts);
+        self.verify_and_cache(&left, verdicts, randomness);
     }
 
     /// Verifies transactions without consulting the cache, stores each result at its index in `verdicts`, and
     /// caches the valid transactions.
-    fn check_anew(&self, placed: &[Placed<'_>], verdicts: &mut Verdicts, randomness: &mut ChaCha20Rng) {
+    fn verify_and_cache(&self, placed: &[Placed<'_>], verdicts: &mut Verdicts, randomness: &mut ChaCha20Rng) {
         if placed.is_empty() {
             return;
         }
-        let transactions: Vec<&Transaction> = placed.iter().map(|(_, one)| *one).collect();
+        let transactions: Vec<&Transaction> = placed.iter().map(|(_, transaction)| *transaction).collect();
         let fresh = verify_transactions(&transactions, &self.chain, &self.keys, randomness);
         let mut remembered = self.remembered();
         for (&(at, transaction), verdict) in placed.iter().zip(fresh) {
@@ -301,7 +304,7 @@ impl Remembered {
     }
 
     /// Fills in `verdicts` for the cached transactions, and returns the transactions that are not cached.
-    fn answer<'a>(
+    fn fill_cached_verdicts<'a>(
         &self,
         placed: impl IntoIterator<Item = Placed<'a>>,
         verdicts: &mut Verdicts,
@@ -353,10 +356,11 @@ mod tests {
         for index in [0, 7, 299, 300, 599] {
             transactions[index] = spoiled(&transactions[index]);
         }
-        let single: Verdicts = transactions.iter().map(|one| one.clone().verify(&CHAIN)).collect();
+        let single: Verdicts =
+            transactions.iter().map(|transaction| transaction.clone().verify(&CHAIN)).collect();
         assert_eq!(verifier.verify(transactions.clone()), single);
         assert_eq!(verifier.verify(transactions), single, "remembered transactions get the same verdicts");
-        assert_eq!(single.iter().filter(|one| one.is_err()).count(), 5);
+        assert_eq!(single.iter().filter(|verdict| verdict.is_err()).count(), 5);
     }
 
     #[test]

@@ -68,7 +68,7 @@ impl Pool {
     /// Handles the advance of a sender's account to `nonce`. Peers may have dropped transactions that were
     /// `COMMON_WINDOW` or more nonces ahead. Those that are now within this limit are treated as new
     /// arrivals, so that they are sent to peers again. The caller must then call [`Self::settle`].
-    pub(super) fn move_up(&mut self, sender: Address, nonce: u64, now: UnixMillis) {
+    pub(super) fn requeue_entries_entering_window(&mut self, sender: Address, nonce: u64, now: UnixMillis) {
         let Some(queue) = self.queues.get(&sender) else { return };
         let from = queue.account.nonce.saturating_add(COMMON_WINDOW).max(nonce);
         for nonce in from..nonce.saturating_add(COMMON_WINDOW) {
@@ -97,7 +97,7 @@ mod tests {
 
     /// Returns a mempool that received 200 transactions from one sender, of which a block included the first
     /// `included` a minute later.
-    fn moved(included: u64) -> Pool {
+    fn pool_after_inclusion(included: u64) -> Pool {
         let mut pool = pool(PoolLimits::default());
         let mut accounts = Accounts::rich();
         for nonce in 0..200 {
@@ -113,23 +113,27 @@ mod tests {
 
     #[test]
     fn a_leader_is_not_blamed_for_the_time_in_which_it_could_not_hold_a_transaction() {
-        assert_eq!(moved(63).oldest_executable(), Some(NOW), "every pool held nonce 63");
-        assert_eq!(moved(64).oldest_executable(), Some(after(60_000)));
-        let pool = moved(10);
-        let arrivals: Vec<u64> = pool.arrivals(0).map(|(_, one)| one.transaction.body().nonce).collect();
+        assert_eq!(pool_after_inclusion(63).oldest_executable(), Some(NOW), "every pool held nonce 63");
+        assert_eq!(pool_after_inclusion(64).oldest_executable(), Some(after(60_000)));
+        let pool = pool_after_inclusion(10);
+        let arrivals: Vec<u64> =
+            pool.arrivals(0).map(|(_, listed)| listed.transaction.body().nonce).collect();
         assert_eq!(arrivals, (10..64).chain(74..200).chain(64..74).collect::<Vec<_>>());
     }
 
     #[test]
     fn transactions_that_moved_up_are_sent_again_twice() {
-        let mut pool = moved(64);
+        let mut pool = pool_after_inclusion(64);
         assert_eq!(pool.next_resend(), Some(after(60_040)));
         let mut resent = |millis, bytes| -> Vec<u64> {
-            pool.take_resends(after(millis), bytes).iter().map(|one| one.body().nonce).collect()
+            pool.take_resends(after(millis), bytes)
+                .iter()
+                .map(|transaction| transaction.body().nonce)
+                .collect()
         };
         assert!(resent(60_039, usize::MAX).is_empty());
         assert_eq!(resent(60_040, usize::MAX), (64..128).collect::<Vec<_>>());
         assert_eq!(resent(60_200, 1), [64]);
-        assert_eq!((pool.next_resend(), moved(200).next_resend()), (None, None));
+        assert_eq!((pool.next_resend(), pool_after_inclusion(200).next_resend()), (None, None));
     }
 }

@@ -34,15 +34,15 @@ pub(crate) struct Tool(pub(crate) HttpClient);
 
 impl Tool {
     pub(crate) async fn ask(&self, method: &str, parameters: Value) -> Value {
-        self.try_to(method, parameters).await.unwrap_or_else(|error| panic!("{method}: {error:?}"))
+        self.try_request(method, parameters).await.unwrap_or_else(|error| panic!("{method}: {error:?}"))
     }
 
-    pub(crate) async fn try_to(&self, method: &str, parameters: Value) -> Result<Value, Error> {
+    pub(crate) async fn try_request(&self, method: &str, parameters: Value) -> Result<Value, Error> {
         self.0.request(method, parameters.as_array().unwrap().clone()).await
     }
 
     pub(crate) async fn refusal(&self, method: &str, parameters: Value) -> String {
-        match self.try_to(method, parameters).await {
+        match self.try_request(method, parameters).await {
             Err(Error::Call(error)) => error.message().to_owned(),
             other => panic!("{method}: {other:?}"),
         }
@@ -142,7 +142,7 @@ async fn pay_as_metamask_does(tool: &Tool) {
     assert!(next["hash"].is_null() && number(&next["number"]) > number(&block["number"]), "{next}");
     let code = json!({ to.to_string(): { "code": HASH_BELOW } });
     let above = json!([{ "to": to }, format!("{:#x}", number(&block["number"]) + 1), code]);
-    until("the next block", async || tool.try_to("eth_call", above.clone()).await.is_ok()).await;
+    until("the next block", async || tool.try_request("eth_call", above.clone()).await.is_ok()).await;
     assert_eq!(tool.ask("eth_call", above).await, block["hash"], "contracts see the same hash");
 }
 
@@ -153,7 +153,7 @@ async fn call_with_money_that_was_spent_since(tool: &Tool) {
     let price = format!("{:#x}", SYN / 30_000);
     let call = json!({ "from": key().address(), "to": heir, "gasPrice": price });
     assert_eq!(tool.ask("eth_call", json!([call, "earliest"])).await, "0x");
-    assert!(tool.try_to("eth_call", json!([call, "latest"])).await.is_err());
+    assert!(tool.try_request("eth_call", json!([call, "latest"])).await.is_err());
 }
 
 /// Each call is a creation, whose data is the code that runs.
@@ -199,7 +199,8 @@ async fn use_a_contract(tool: &Tool) {
     assert!(tool.ask("ots_getContractCreator", json!([key().address()])).await.is_null());
     let question = json!({ "to": contract, "data": word(5) });
     assert_eq!(tool.ask("eth_call", json!([question, "latest"])).await, word(5));
-    let Err(Error::Call(error)) = tool.try_to("eth_call", json!([{ "to": contract }, "latest"])).await else {
+    let Err(Error::Call(error)) = tool.try_request("eth_call", json!([{ "to": contract }, "latest"])).await
+    else {
         panic!("it reverts without call data");
     };
     assert_eq!((error.code(), error.data().map(|data| data.get())), (3, Some("\"0x00\"")));

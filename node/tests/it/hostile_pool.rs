@@ -159,7 +159,8 @@ impl Scene {
         let proposal = Proposal { time, proposer: account(3), fee_recipient: account(3), transactions };
         let block = self.ledger.build(proposal, 0x207f_ffff).block;
         let executed = self.ledger.append(&block, &()).unwrap();
-        let held: Vec<_> = executed.transactions.iter().map(|one| (one.sender, one.id)).collect();
+        let held: Vec<_> =
+            executed.transactions.iter().map(|transaction| (transaction.sender, transaction.id)).collect();
         self.hashes.push(executed.hash);
         self.included.push(held.clone());
         let next = UnixMillis(time.0 + 2_000);

@@ -53,15 +53,15 @@ async fn a_transfer_is_mined_and_survives_a_restart() {
 }
 
 /// The result of a query, or its error's text.
-async fn asked(node: &RunningNode, method: &str, question: Value) -> Result<Value, String> {
+async fn query(node: &RunningNode, method: &str, question: Value) -> Result<Value, String> {
     let answer = node.rpc.request::<Value, _>(method, vec![question]).await;
     answer.map_err(|error| error.to_string())
 }
 
 /// The result of a long call. It is asked again if a stall of the machine has used up the node's time for it.
-async fn finished(node: &RunningNode, method: &str, question: Value) -> Value {
+async fn query_with_retries(node: &RunningNode, method: &str, question: Value) -> Value {
     for _ in 0..5 {
-        match asked(node, method, question.clone()).await {
+        match query(node, method, question.clone()).await {
             Ok(answer) => return answer,
             Err(error) => assert!(error.contains("more time"), "{method}: {error}"),
         }
@@ -91,7 +91,7 @@ async fn questions_that_are_bombs_have_ends() {
         ("too much to return", "0x5f195ff3"),
     ];
     for (what, code) in bombs {
-        let answer = asked(&node, "synod_call", json!({ "data": code })).await;
+        let answer = query(&node, "synod_call", json!({ "data": code })).await;
         // If only an inner frame fails, the outer one continues.
         let nested = what.starts_with("code that creates");
         match answer {
@@ -102,25 +102,25 @@ async fn questions_that_are_bombs_have_ends() {
             }
             Err(error) => assert!(error.contains("memory") || error.contains("time"), "{what}: {error}"),
         }
-        let estimate = asked(&node, "synod_estimate_gas", json!({ "data": code })).await;
+        let estimate = query(&node, "synod_estimate_gas", json!({ "data": code })).await;
         assert!(nested || estimate.is_err() || estimate.is_ok_and(|view| view["gas"].is_null()), "{what}");
     }
     // No call gets more gas than a block has.
     let greedy = json!({ "data": "0x5b5f56", "gas_limit": 30_000_000_000_u64 });
-    let answer = finished(&node, "synod_call", greedy.clone()).await;
+    let answer = query_with_retries(&node, "synod_call", greedy.clone()).await;
     assert_eq!(
         (&answer["succeeded"], &answer["gas_used"]),
         (&json!(false), &json!(genesis.limits.block_gas)),
         "{answer}"
     );
-    assert!(finished(&node, "synod_estimate_gas", greedy).await["gas"].is_null());
+    assert!(query_with_retries(&node, "synod_estimate_gas", greedy).await["gas"].is_null());
     // Call data that fits into a request is accepted. 10 MB are refused before they are read.
     let data = |bytes: usize| json!({ "to": Address::repeat_byte(0x42), "data": format!("0x{}", "ff".repeat(bytes)) });
-    let answer = asked(&node, "synod_call", data(400_000)).await.unwrap();
+    let answer = query(&node, "synod_call", data(400_000)).await.unwrap();
     assert_eq!(answer["succeeded"], true, "an account without code takes anything: {answer}");
-    let refused = asked(&node, "synod_call", data(10_000_000)).await.unwrap_err();
+    let refused = query(&node, "synod_call", data(10_000_000)).await.unwrap_err();
     assert!(refused.contains("413"), "{refused}");
-    let refused = asked(&node, "synod_call", json!({ "data": format!("0x{}", "5b".repeat(49_153)) })).await;
+    let refused = query(&node, "synod_call", json!({ "data": format!("0x{}", "5b".repeat(49_153)) })).await;
     assert!(refused.as_ref().is_err_and(|error| error.contains("49152")), "{refused:?}");
     node.call("synod_status", vec![]).await;
     node.stop().await;
@@ -159,13 +159,13 @@ async fn a_subscriber_hears_what_contracts_say() {
     let mut found = Vec::new();
     let mut cursor = Value::Null;
     for _ in 0..2 {
-        let page = asked(&node, "synod_logs", question(1, &cursor)).await.unwrap();
+        let page = query(&node, "synod_logs", question(1, &cursor)).await.unwrap();
         found.extend(page["logs"].as_array().unwrap().clone());
         cursor = page["next_cursor"].clone();
     }
-    let rest = asked(&node, "synod_logs", question(10_000, &Value::Null)).await.unwrap();
+    let rest = query(&node, "synod_logs", question(10_000, &Value::Null)).await.unwrap();
     assert_eq!((found.len(), rest["logs"].as_array()), (2, Some(&found)), "{tip}");
-    let refused = asked(&node, "synod_logs", question(10_001, &Value::Null)).await.unwrap_err();
+    let refused = query(&node, "synod_logs", question(10_001, &Value::Null)).await.unwrap_err();
     assert!(refused.contains("10000"), "{refused}");
     let logs = event["logs"].as_array().unwrap();
     assert_eq!((&event["kind"], logs.len()), (&json!("block"), 1), "{event}");

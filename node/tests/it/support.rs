@@ -27,7 +27,7 @@ pub(crate) fn request_timeout() -> RequestTimeout<'static> {
 }
 
 /// Waits for a future. `what` names the awaited event in the failure's message.
-pub(crate) async fn in_time<T>(what: &str, future: impl Future<Output = T>) -> T {
+pub(crate) async fn with_deadline<T>(what: &str, future: impl Future<Output = T>) -> T {
     tokio::time::timeout(DEADLINE, future).await.unwrap_or_else(|_| panic!("timed out waiting for {what}"))
 }
 
@@ -41,7 +41,7 @@ pub(crate) async fn poll<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    in_time(what, polling).await
+    with_deadline(what, polling).await
 }
 
 /// Waits until a condition holds.
@@ -147,10 +147,12 @@ pub(crate) struct RunningNode {
 impl RunningNode {
     pub(crate) async fn start(config: &Config) -> Self {
         let threads = config.threads.or(threads_from_environment().unwrap());
-        let node =
-            in_time("the node to start", Box::pin(Node::start(Config { threads, ..config.clone() }, None)))
-                .await
-                .unwrap();
+        let node = with_deadline(
+            "the node to start",
+            Box::pin(Node::start(Config { threads, ..config.clone() }, None)),
+        )
+        .await
+        .unwrap();
         let url = format!("http://127.0.0.1:{}", config.rpc.listen.port());
         let rpc = HttpClientBuilder::default()
             .max_request_size(64 << 20)
@@ -185,6 +187,6 @@ impl RunningNode {
 
     pub(crate) async fn stop(self) {
         (self.stop)();
-        assert_eq!(in_time("the node to stop", self.ended).await.unwrap(), Reason::Asked);
+        assert_eq!(with_deadline("the node to stop", self.ended).await.unwrap(), Reason::Asked);
     }
 }

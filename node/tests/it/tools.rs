@@ -27,13 +27,15 @@ pub(crate) fn genesis() -> Genesis {
     let mut genesis =
         Genesis { fork: ForkName::Osaka, unprotected_transactions: true, ..crate::ethereum::genesis() };
     genesis.pow.bits = 0x1f0f_ffff;
-    genesis.alloc.extend([ME, YOU, account(1), stranger().address()].map(|owner| (owner, U256::from(SYN))));
+    genesis
+        .alloc
+        .extend([ME, YOU, account(1), third_party_key().address()].map(|owner| (owner, U256::from(SYN))));
     let storage = [(B256::ZERO, word(1))].into();
     genesis.contracts.insert(KEPT, Contract { nonce: 1, code: STORAGE_CODE.into(), storage });
     genesis
 }
 
-fn stranger() -> EthereumKey {
+fn third_party_key() -> EthereumKey {
     EthereumKey::from_bytes(&[8; 32]).unwrap()
 }
 
@@ -97,9 +99,9 @@ async fn only_a_test_network_on_loopback_has_keys() {
 async fn pending_is_the_same_block_in_every_method() {
     with_node(genesis(), |_| (), async |tool| {
         let send = async |call: Value| tool.ask("eth_sendTransaction", json!([call])).await;
-        let owner = stranger().address();
+        let owner = third_party_key().address();
         let created = YOU.create(0);
-        let authorization = Authorization::signed(77, KEPT, 0, &stranger());
+        let authorization = Authorization::signed(77, KEPT, 0, &third_party_key());
         let sent = [
             send(json!({ "from": ME, "to": NOBODY, "value": "0x5" })).await,
             send(json!({ "from": YOU, "data": deploying(&STORAGE_CODE) })).await,
@@ -124,7 +126,7 @@ async fn pending_is_the_same_block_in_every_method() {
             }
         }
         let block = tool.ask("eth_getBlockByNumber", json!(["pending", true])).await;
-        let each = |list: &Value, name: &str| -> Value { list.as_array().unwrap().iter().map(|one| one[name].clone()).collect() };
+        let each = |list: &Value, name: &str| -> Value { list.as_array().unwrap().iter().map(|item| item[name].clone()).collect() };
         assert_eq!((each(&block["transactions"], "hash"), &block["hash"]), (json!(sent), &Value::Null));
         assert_eq!(each(&block["transactions"], "type"), json!(["0x2", "0x2", "0x4", "0x0"]));
         assert_eq!(block["transactions"][2]["authorizationList"], json!([authorization]));
@@ -143,7 +145,7 @@ async fn pending_is_the_same_block_in_every_method() {
         assert_eq!(tool.ask("eth_estimateGas", json!([priced, "pending"])).await, "0x5208");
 
         let raw = tool.ask("eth_signTransaction", json!([{ "from": ME, "to": YOU }])).await;
-        let Err(Error::Call(late)) = tool.try_to("eth_sendRawTransactionSync", json!([raw, 20])).await else { panic!("no block comes") };
+        let Err(Error::Call(late)) = tool.try_request("eth_sendRawTransactionSync", json!([raw, 20])).await else { panic!("no block comes") };
         let hash = keccak256(hex::decode(raw.as_str().unwrap()).unwrap());
         assert_eq!((late.code(), late.data().unwrap().get()), (4, json!(hash).to_string().as_str()));
         assert_eq!(tool.ask("eth_getRawTransactionByHash", json!([hash])).await, raw);
@@ -156,7 +158,7 @@ async fn a_simulation_builds_blocks_on_each_other_and_an_access_list_saves_gas()
     with_node(genesis(), |_| (), async |tool| {
         let simulate = async |blocks: Value, validation: bool| {
             let request = json!({ "blockStateCalls": blocks, "traceTransfers": true, "validation": validation, "returnFullTransactions": true });
-            tool.try_to("eth_simulateV1", json!([request])).await
+            tool.try_request("eth_simulateV1", json!([request])).await
         };
         let first = json!({
             // The code returns the hash of the block two below. (A creation could not return a hash that begins with 0xef.)
@@ -223,7 +225,7 @@ async fn a_block_is_traced_whole_and_shows_transactions_of_every_kind() {
             access_list: Vec::new(),
             authorizations: Vec::new(),
         };
-        let raw = unprotected.sign(&stranger()).raw().clone();
+        let raw = unprotected.sign(&third_party_key()).raw().clone();
         let receipt = tool.ask("eth_sendRawTransactionSync", json!([raw, "0xea60"])).await;
         let hash = &receipt["transactionHash"];
         let index = &receipt["transactionIndex"];
@@ -241,7 +243,7 @@ async fn a_block_is_traced_whole_and_shows_transactions_of_every_kind() {
             let one = tool.ask("debug_traceTransaction", json!([hash, options])).await;
             assert_eq!(all[number(index) as usize], json!({ "txHash": hash, "result": one }));
         }
-        let [kept, sender] = [KEPT, stranger().address()].map(|address| format!("{address:#x}"));
+        let [kept, sender] = [KEPT, third_party_key().address()].map(|address| format!("{address:#x}"));
         let was = json!({ "balance": "0x0", "nonce": 1, "code": Bytes::from(STORAGE_CODE), "storage": { word(0).to_string(): word(1) } });
         let before = tool.ask("debug_traceTransaction", json!([hash, prestate(json!({}))])).await;
         assert_eq!((&before[&kept], &before[&sender]), (&was, &json!({ "balance": format!("{SYN:#x}") })));

@@ -321,8 +321,12 @@ impl Proposer {
             self.unpaid_bytes += transaction.transaction().encoded_length();
             self.last_reason = Some(reason.code());
         }
-        let included: Vec<_> =
-            extended.executed.transactions.iter().map(|one| (one.sender, one.id)).collect();
+        let included: Vec<_> = extended
+            .executed
+            .transactions
+            .iter()
+            .map(|transaction| (transaction.sender, transaction.id))
+            .collect();
         self.paid_count += included.len();
 
         let accounts = Accounts(self.ledger.view());

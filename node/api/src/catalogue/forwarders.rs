@@ -24,7 +24,7 @@ struct Instruction<'a> {
 }
 
 /// Returns the contract to which an EIP-7702 account delegates.
-pub(super) fn delegate(code: &[u8]) -> Option<Address> {
+pub(super) fn delegation_target(code: &[u8]) -> Option<Address> {
     Address::try_from(code.strip_prefix(&hex!("ef0100"))?).ok()
 }
 

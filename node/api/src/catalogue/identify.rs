@@ -163,7 +163,7 @@ impl Catalogue {
 /// Returns the kind of an account that is known to forward calls.
 fn forwarding_kind(code: &[u8]) -> Forwarding {
     // An account without code has removed its delegation since the call.
-    if code.is_empty() || forwarders::delegate(code).is_some() {
+    if code.is_empty() || forwarders::delegation_target(code).is_some() {
         Forwarding::Delegation
     } else if forwarders::clone_target(code).is_some() {
         Forwarding::Clone
@@ -179,7 +179,7 @@ fn find_target<S: ContractState>(
     outer_layers: &[CodeLayer],
     state: &S,
 ) -> Result<Option<Address>, S::Error> {
-    if let Some(target) = forwarders::delegate(code).or_else(|| forwarders::clone_target(code)) {
+    if let Some(target) = forwarders::delegation_target(code).or_else(|| forwarders::clone_target(code)) {
         layer.forwarding = Some(forwarding_kind(code));
         return Ok(Some(target));
     }
@@ -233,7 +233,8 @@ impl ContractView {
     pub fn describe(&self) -> Option<String> {
         let layers = &self.layers[..self.layers.len().min(MAX_LAYERS)];
         let index = layers.iter().rposition(|layer| !layer.matches.is_empty())?;
-        let names: Vec<&str> = layers[index].matches.iter().take(MAX_MATCHES).map(|one| &*one.name).collect();
+        let names: Vec<&str> =
+            layers[index].matches.iter().take(MAX_MATCHES).map(|candidate| &*candidate.name).collect();
         let ambiguity = if names.len() > 1 { "ambiguous: " } else { "" };
         let relation = match layers[..index].first().and_then(|layer| layer.forwarding) {
             Some(Forwarding::Proxy) => "proxy of ",

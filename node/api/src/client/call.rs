@@ -40,13 +40,13 @@ pub fn request(id: u64, method: &str, params: Value) -> Vec<u8> {
 /// # Errors
 /// Fails if the body is not a valid response of the expected type.
 pub fn answer<T: DeserializeOwned>(body: &[u8]) -> serde_json::Result<Result<T, Refusal>> {
-    match envelope(body)? {
+    match parse_envelope(body)? {
         Ok(result) => serde_json::from_value(result).map(Ok),
         Err(refusal) => Ok(Err(refusal)),
     }
 }
 
-fn envelope(body: &[u8]) -> serde_json::Result<Result<Value, Refusal>> {
+fn parse_envelope(body: &[u8]) -> serde_json::Result<Result<Value, Refusal>> {
     let answer: Answer<Value> = serde_json::from_slice(body)?;
     Ok(answer.error.map_or(Ok(answer.result.unwrap_or(Value::Null)), |error| Err(error.into())))
 }
@@ -67,7 +67,7 @@ pub fn batch_answer<T: DeserializeOwned>(
     calls: usize,
 ) -> serde_json::Result<Result<Answers<T>, Refusal>> {
     if body.starts_with(b"{")
-        && let Ok(Err(refusal)) = envelope(body)
+        && let Ok(Err(refusal)) = parse_envelope(body)
     {
         return Ok(Err(refusal));
     }

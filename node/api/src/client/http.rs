@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use super::Url;
-use super::socket::{HttpError, RequestTimeout, Socket, cut_short};
+use super::socket::{HttpError, RequestTimeout, Socket, unexpected_eof_error};
 
 /// The maximum size of an HTTP response. Nodes send at most 16 MiB (rule RPC-1).
 const ANSWER_LIMIT: usize = 16 * 1024 * 1024;
@@ -65,7 +65,7 @@ impl Connection {
         socket.write(&[post_head(&self.url, "1.1", body).as_bytes(), body])?;
         let answer = read_until(&mut socket, time_limit, is_whole_and_kept)?;
         if !is_whole(&answer)? {
-            return Err(cut_short());
+            return Err(unexpected_eof_error());
         }
         self.open = Some((socket, Instant::now()));
         body_of(answer)
@@ -141,7 +141,7 @@ pub fn body_of(mut answer: Vec<u8>) -> Result<Vec<u8>, HttpError> {
     let Some(start) = body_start(&answer) else {
         // A node that is stopping closes the connection before or during its response.
         let is_begun = answer.iter().zip(b"HTTP/1.").all(|(byte, expected)| byte == expected);
-        return Err(if is_begun { cut_short() } else { HttpError::Answer("not HTTP".to_owned()) });
+        return Err(if is_begun { unexpected_eof_error() } else { HttpError::Answer("not HTTP".to_owned()) });
     };
     let head = String::from_utf8_lossy(&answer[..start]).into_owned();
     let status = head.split_whitespace().nth(1).unwrap_or_default();
@@ -159,11 +159,14 @@ pub fn body_of(mut answer: Vec<u8>) -> Result<Vec<u8>, HttpError> {
         let text = String::from_utf8_lossy(&body);
         // The error page of a proxy says what is wrong in its title.
         let title = text.split_once("<title>").and_then(|(_, rest)| rest.split('<').next());
-        let said = title.map_or(&*text, |title| title.trim_start_matches(status).trim_start());
-        return Err(HttpError::Answer(format!("HTTP {status} {}", said.lines().next().unwrap_or_default())));
+        let reason = title.map_or(&*text, |title| title.trim_start_matches(status).trim_start());
+        return Err(HttpError::Answer(format!(
+            "HTTP {status} {}",
+            reason.lines().next().unwrap_or_default()
+        )));
     }
     if body.len() < length {
-        return Err(cut_short());
+        return Err(unexpected_eof_error());
     }
     Ok(body)
 }

@@ -91,7 +91,7 @@ impl<'a> RequestTimeout<'a> {
             let step_begun = Instant::now();
             match step() {
                 Ok(result) => return Ok(result),
-                Err(error) if !is_pause(&error) => return Err(HttpError::Broken(error)),
+                Err(error) if !is_retryable(&error) => return Err(HttpError::Broken(error)),
                 Err(_) => {}
             }
             let step_time = step_begun.elapsed();
@@ -127,7 +127,7 @@ impl Socket {
         let mut stream = connected.map_err(HttpError::Connect)?;
         let Some(mut session) = session else { return Ok(Self::Plain(stream)) };
         while session.is_handshaking() {
-            time_limit.wait_for(|| session.complete_io(&mut stream)).map_err(of_handshake)?;
+            time_limit.wait_for(|| session.complete_io(&mut stream)).map_err(classify_handshake_error)?;
         }
         Ok(Self::Secure(Box::new(StreamOwned::new(session, stream))))
     }
@@ -159,7 +159,7 @@ impl Socket {
     ) -> Result<(), HttpError> {
         while !bytes.is_empty() {
             match self.read(bytes, time_limit)? {
-                0 => return Err(cut_short()),
+                0 => return Err(unexpected_eof_error()),
                 length => bytes = &mut bytes[length..],
             }
         }
@@ -167,16 +167,16 @@ impl Socket {
     }
 }
 
-fn of_handshake(error: HttpError) -> HttpError {
+fn classify_handshake_error(error: HttpError) -> HttpError {
     let HttpError::Broken(error) = error else { return error };
     error.downcast::<rustls::Error>().map_or_else(HttpError::Connect, |error| HttpError::Tls(error.into()))
 }
 
-pub(super) fn cut_short() -> HttpError {
+pub(super) fn unexpected_eof_error() -> HttpError {
     HttpError::Broken(ErrorKind::UnexpectedEof.into())
 }
 
-fn is_pause(error: &io::Error) -> bool {
+fn is_retryable(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut | ErrorKind::Interrupted)
 }
 

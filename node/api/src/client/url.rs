@@ -43,16 +43,18 @@ impl Url {
             Some(_) => return Err("only http:// and https:// are supported".to_owned()),
             None => (false, text),
         };
-        let Some((user, rest)) = rest.rsplit_once('@') else { return Self::parse_place(is_secure, rest) };
+        let Some((user, rest)) = rest.rsplit_once('@') else {
+            return Self::parse_authority_and_path(is_secure, rest);
+        };
         // It is unclear where the host of such a URL begins.
         if user.contains('/') {
             return Err("write a / before the @ as %2F, and an @ in the path as %40".to_owned());
         }
         let credentials = Credentials::of_url(user).ok_or("expected a token before the @, as USER:TOKEN@")?;
-        Ok(Self::parse_place(is_secure, rest)?.with_credentials(credentials))
+        Ok(Self::parse_authority_and_path(is_secure, rest)?.with_credentials(credentials))
     }
 
-    fn parse_place(is_secure: bool, rest: &str) -> Result<Self, String> {
+    fn parse_authority_and_path(is_secure: bool, rest: &str) -> Result<Self, String> {
         let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
         // To a proxy, `/paris/` is another path than `/paris`.
         let path = path.trim_start_matches('/');

@@ -20,16 +20,22 @@ pub(super) fn of_member_clocks(view: &CommitteeView) -> Vec<Concern> {
     let lower_median = offsets[(offsets.len() - 1) / 2];
     let upper_median = offsets[offsets.len() / 2];
     let majority = 0.clamp(lower_median, upper_median);
-    if is_far(majority) {
-        let offset = describe(majority.saturating_neg());
+    if exceeds_offset_limit(majority) {
+        let offset = describe_offset(majority.saturating_neg());
         let sentence = format!("this node's clock is {offset} those of most members; {CONSEQUENCE}");
         return vec![Concern::new(codes::CLOCK, false, sentence, SET_CLOCK)];
     }
     let mut concerns = Vec::new();
     for member in &view.members {
-        let Some(seconds) = member.clock_ahead_seconds.filter(|seconds| is_far(*seconds)) else { continue };
-        let sentence =
-            format!("the clock of {} is {} this node's; {CONSEQUENCE}", member.name, describe(seconds));
+        let Some(seconds) = member.clock_ahead_seconds.filter(|seconds| exceeds_offset_limit(*seconds))
+        else {
+            continue;
+        };
+        let sentence = format!(
+            "the clock of {} is {} this node's; {CONSEQUENCE}",
+            member.name,
+            describe_offset(seconds)
+        );
         let hint =
             format!("compare both clocks with a reliable one. On the machine that is wrong, {SET_CLOCK}");
         concerns.push(Concern::new(codes::CLOCK, false, sentence, hint));
@@ -37,11 +43,11 @@ pub(super) fn of_member_clocks(view: &CommitteeView) -> Vec<Concern> {
     concerns
 }
 
-fn is_far(ahead_seconds: i64) -> bool {
+fn exceeds_offset_limit(ahead_seconds: i64) -> bool {
     ahead_seconds.saturating_abs() >= LIMIT_SECONDS
 }
 
-fn describe(ahead_seconds: i64) -> String {
+fn describe_offset(ahead_seconds: i64) -> String {
     let side = if ahead_seconds > 0 { "ahead of" } else { "behind" };
     format!("{} {side}", duration(ahead_seconds.unsigned_abs()))
 }

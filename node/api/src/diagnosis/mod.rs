@@ -66,18 +66,18 @@ pub struct CommitteeFacts<'a> {
 pub fn of_committee(facts: &CommitteeFacts<'_>) -> Vec<Concern> {
     let members = Members::of(facts.view);
     let mut concerns = Vec::new();
-    let stops = members.no_quorum_ever().or_else(|| members.no_quorum_now());
+    let stops = members.diagnose_permanent_quorum_loss().or_else(|| members.diagnose_current_quorum_loss());
     if stops.is_none() {
-        let halt = undecided(facts).or_else(|| no_leader(facts));
-        let missing = members.missing(halt.is_some());
+        let halt = diagnose_stuck_ordering(facts).or_else(|| diagnose_leader_change(facts));
+        let missing = members.diagnose_missing_members(halt.is_some());
         concerns.extend(halt);
         concerns.extend(missing);
         concerns.extend(of_unseen_members(facts.view));
     }
-    concerns.extend(members.behind());
+    concerns.extend(members.diagnose_lagging_members());
     // If no quorum can ever form again, no member can rejoin.
     if stops.as_ref().is_none_or(|stop| stop.code != codes::QUORUM_LOST) {
-        concerns.extend(members.without_vote());
+        concerns.extend(members.diagnose_non_voting_members());
     }
     concerns.extend(of_member_clocks(facts.view));
     stops.into_iter().chain(concerns).collect()
@@ -88,9 +88,9 @@ pub fn of_committee(facts: &CommitteeFacts<'_>) -> Vec<Concern> {
 pub fn voters(view: &CommitteeView) -> Option<Vec<u8>> {
     let members = Members::of(view);
     let absent = || members.absent().chain(members.lagging.iter().copied());
-    let is_missing = |index: &u8| absent().any(|one| one.index == *index);
+    let is_missing = |index: &u8| absent().any(|member| member.index == *index);
     let indexes = view.members.iter().map(|member| member.index);
-    members.is_sure().then(|| indexes.filter(|index| !is_missing(index)).collect())
+    members.knows_who_is_offline().then(|| indexes.filter(|index| !is_missing(index)).collect())
 }
 
 /// Returns the number of consecutive failed attempts to establish a leader. `facts` is the consensus
@@ -257,7 +257,7 @@ impl<'a> Members<'a> {
         let (lost, others): (Vec<_>, Vec<_>) =
             view.members.iter().partition(|member| member.votes == Some(false));
         let (stalled, others): (Vec<_>, Vec<_>) = others.into_iter().partition(|member| member.stalled);
-        let is_heard = |member: &&MemberView| member.connected || is_heard_of(view, member.index);
+        let is_heard = |member: &&MemberView| member.connected || is_reported_connected(view, member.index);
         let (mut voting, mut silent): (Vec<_>, Vec<_>) = others.into_iter().partition(is_heard);
         if !is_member(view) {
             // A follower can reach both sides of a partition in which neither side has a quorum.
@@ -279,7 +279,7 @@ impl<'a> Members<'a> {
     /// A member can always tell, from its own connections. A follower (non-voting node) may be connected to
     /// only one member, so it needs the members to report their connections. Older releases do not send those
     /// reports. Without them, a follower knows only that too many of its own peers are unable to vote.
-    fn is_sure(&self) -> bool {
+    fn knows_who_is_offline(&self) -> bool {
         let members = &self.view.members;
         let mut heard = members.iter().filter(|member| member.connected).peekable();
         let has_reports = heard.peek().is_some() && heard.all(|member| member.connected_to.is_some());
@@ -294,7 +294,7 @@ impl<'a> Members<'a> {
     /// Returns a health warning if so many members have lost their vote journals that the committee can never
     /// reach a quorum again. The loss is permanent, because a quorum must approve before such a member may
     /// vote again.
-    fn no_quorum_ever(&self) -> Option<Concern> {
+    fn diagnose_permanent_quorum_loss(&self) -> Option<Concern> {
         let members = self.view.members.len();
         let quorum = self.quorum();
         (members - self.lost.len() < quorum).then(|| {
@@ -302,7 +302,7 @@ impl<'a> Members<'a> {
                 "{} lost the record of how {} voted and cannot vote; {quorum} of {members} members \
                  must vote, so this network can never decide again",
                 names(&self.lost),
-                they(&self.lost),
+                pronoun_for(&self.lost),
             );
             Concern::new(
                 codes::QUORUM_LOST,
@@ -316,10 +316,10 @@ impl<'a> Members<'a> {
         })
     }
 
-    fn no_quorum_now(&self) -> Option<Concern> {
+    fn diagnose_current_quorum_loss(&self) -> Option<Concern> {
         let members = self.view.members.len();
         let quorum = self.quorum();
-        (self.voting < quorum && self.is_sure()).then(|| {
+        (self.voting < quorum && self.knows_who_is_offline()).then(|| {
             let mut causes = Vec::new();
             if !self.silent.is_empty() {
                 causes.push(format!("Not connected: {}", names(&self.silent)));
@@ -346,11 +346,11 @@ impl<'a> Members<'a> {
 
     /// Returns a health warning if some members are disconnected, stalled or cannot vote, so that the committee
     /// tolerates fewer further failures. `is_halted` is true if the committee currently decides nothing.
-    fn missing(&self, is_halted: bool) -> Option<Concern> {
+    fn diagnose_missing_members(&self, is_halted: bool) -> Option<Concern> {
         let members = self.view.members.len();
         let quorum = self.quorum();
         let missing: Vec<&MemberView> = self.absent().collect();
-        (!missing.is_empty() && self.is_sure()).then(|| {
+        (!missing.is_empty() && self.knows_who_is_offline()).then(|| {
             let taking_part = self.voting - self.lagging.len();
             let who = names(&missing);
             let outlook = if taking_part < quorum {
@@ -358,11 +358,11 @@ impl<'a> Members<'a> {
             } else if is_halted {
                 format!(": the committee is without {who}")
             } else {
-                format!(": the committee continues without {who}, and {}", self.margin())
+                format!(": the committee continues without {who}, and {}", self.describe_fault_tolerance())
             };
             let sentence = format!("{taking_part} of {members} members take part{outlook}");
             if self.silent.is_empty() && self.stalled.is_empty() {
-                return with_remedy(codes::MEMBER_MISSING, sentence, missing[0]);
+                return concern_with_remedy(codes::MEMBER_MISSING, sentence, missing[0]);
             }
             let hint = self.hint(
                 "start it again, or remove it: `synod validator remove NAME`; `synod chain validators` shows which \
@@ -388,7 +388,7 @@ impl<'a> Members<'a> {
     }
 
     /// Returns a health warning about members that are connected, but stay behind the chain.
-    fn behind(&self) -> Option<Concern> {
+    fn diagnose_lagging_members(&self) -> Option<Concern> {
         let mut sentence = match self.lagging[..] {
             [] => return None,
             [one] => {
@@ -397,8 +397,8 @@ impl<'a> Members<'a> {
             }
             _ => format!("{} are connected, but lagging", names(&self.lagging)),
         };
-        if self.is_sure() && self.voting >= self.quorum() + self.lagging.len() {
-            sentence.push_str(&format!(": the committee {}", self.margin()));
+        if self.knows_who_is_offline() && self.voting >= self.quorum() + self.lagging.len() {
+            sentence.push_str(&format!(": the committee {}", self.describe_fault_tolerance()));
         }
         // Without `--rpc`, the CLI would add this node's address, and this node is the healthy one.
         let hint = "run `synod doctor --rpc http://HOST:8545` for each lagging member. Unless it is catching up, check \
@@ -407,7 +407,7 @@ impl<'a> Members<'a> {
     }
 
     /// Describes how many more failures the committee tolerates.
-    fn margin(&self) -> String {
+    fn describe_fault_tolerance(&self) -> String {
         match self.voting.saturating_sub(self.quorum() + self.lagging.len()) {
             0 => "stops if one more fails".to_owned(),
             1 => "can lose one more".to_owned(),
@@ -417,7 +417,7 @@ impl<'a> Members<'a> {
 
     /// Returns a health warning about committee members that are running but do not vote. If this node is
     /// such a member, the warning names only this node.
-    fn without_vote(&self) -> Option<Concern> {
+    fn diagnose_non_voting_members(&self) -> Option<Concern> {
         let own = self.lost.iter().find(|member| member.this_node);
         let member = own.or(self.lost.first())?;
         let who = match own {
@@ -427,12 +427,12 @@ impl<'a> Members<'a> {
         };
         let sentence = format!("{who} not vote: {}", member.no_vote.unwrap_or(NoVote::Unknown));
         let code = if own.is_some() { codes::NO_VOTE } else { codes::MEMBER_WITHOUT_VOTE };
-        Some(with_remedy(code, sentence, member))
+        Some(concern_with_remedy(code, sentence, member))
     }
 }
 
 /// Returns a health warning whose hint explains how the member can vote again.
-fn with_remedy(code: &str, sentence: String, member: &MemberView) -> Concern {
+fn concern_with_remedy(code: &str, sentence: String, member: &MemberView) -> Concern {
     let name = shell_word(&member.name);
     let remedy = member.no_vote.unwrap_or(NoVote::Unknown).remedy();
     let hint = match remedy {
@@ -459,9 +459,10 @@ fn is_member(view: &CommitteeView) -> bool {
 ///
 /// Always returns false if this node is itself a member. A member ignores such reports, because votes must
 /// reach it directly and the reports may be several seconds old.
-fn is_heard_of(view: &CommitteeView, index: u8) -> bool {
-    let tells = |member: &MemberView| member.connected_to.as_ref().is_some_and(|told| told.contains(&index));
-    !is_member(view) && view.members.iter().any(|member| member.connected && tells(member))
+fn is_reported_connected(view: &CommitteeView, index: u8) -> bool {
+    let reports_link =
+        |member: &MemberView| member.connected_to.as_ref().is_some_and(|peers| peers.contains(&index));
+    !is_member(view) && view.members.iter().any(|member| member.connected && reports_link(member))
 }
 
 /// Returns the indexes of the best-connected of these members, and of those among them that it reaches. A member that
@@ -477,7 +478,7 @@ fn largest_group(members: &[&MemberView]) -> Vec<u8> {
 }
 
 /// Returns a health warning if the committee has a quorum and pending transactions, but produces no blocks.
-fn undecided(facts: &CommitteeFacts<'_>) -> Option<Concern> {
+fn diagnose_stuck_ordering(facts: &CommitteeFacts<'_>) -> Option<Concern> {
     let waited = facts.oldest_wait_seconds.filter(|waited| *waited >= STALL_SECONDS)?;
     (facts.head_age_seconds >= STALL_SECONDS).then(|| {
         let sentence = format!(
@@ -495,7 +496,7 @@ fn undecided(facts: &CommitteeFacts<'_>) -> Option<Concern> {
     })
 }
 
-fn no_leader(facts: &CommitteeFacts<'_>) -> Option<Concern> {
+fn diagnose_leader_change(facts: &CommitteeFacts<'_>) -> Option<Concern> {
     (facts.failed_leaders > 0).then(|| {
         let sentence = format!("the committee changes its leader: it waits for {}", facts.waits_for);
         Concern::new(codes::VIEW_CHANGE, true, sentence, "wait; `synod chain status` shows the leader")
@@ -503,11 +504,11 @@ fn no_leader(facts: &CommitteeFacts<'_>) -> Option<Concern> {
 }
 
 fn names(members: &[&MemberView]) -> String {
-    listed(&members.iter().map(|member| member.name.as_str()).collect::<Vec<_>>())
+    join_names(&members.iter().map(|member| member.name.as_str()).collect::<Vec<_>>())
 }
 
 /// Joins names as `a`, `a and b`, or `a, b and c`.
-fn listed(names: &[&str]) -> String {
+fn join_names(names: &[&str]) -> String {
     match names {
         [] => "none".to_owned(),
         [one] => (*one).to_owned(),
@@ -515,7 +516,7 @@ fn listed(names: &[&str]) -> String {
     }
 }
 
-fn they(members: &[&MemberView]) -> &'static str {
+fn pronoun_for(members: &[&MemberView]) -> &'static str {
     if members.len() == 1 { "it" } else { "they" }
 }
 

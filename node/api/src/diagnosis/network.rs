@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use synod_types::genesis::Ordering;
 
 use super::hash_split::{HASH_SPLIT, of_uncertified_tips};
-use super::{SET_CLOCK, duration, listed};
+use super::{SET_CLOCK, duration, join_names};
 use crate::codes;
 use crate::shell::shell_word;
 use crate::types::{Concern, LinkView, StatusView};
@@ -73,21 +73,29 @@ pub fn of_network(witnesses: &[Witness], names: &BTreeMap<String, String>, now: 
         })
         .collect();
     let silent = |wanted: fn(&Answer) -> bool| -> Vec<&str> {
-        witnesses.iter().filter(|one| wanted(&one.answer)).map(|one| one.name.as_str()).collect()
+        witnesses
+            .iter()
+            .filter(|witness| wanted(&witness.answer))
+            .map(|witness| witness.name.as_str())
+            .collect()
     };
     let mut found: Vec<Concern> = Vec::new();
-    found.extend(forked(&answers));
-    found.extend(foreign(&silent(|answer| matches!(answer, Answer::Foreign)), &answers, names));
+    found.extend(diagnose_fork(&answers));
+    found.extend(diagnose_other_genesis(
+        &silent(|answer| matches!(answer, Answer::Foreign)),
+        &answers,
+        names,
+    ));
     found.extend(answers.iter().filter_map(|status| not_listed(status)));
-    found.extend(twins(&answers, names));
-    found.extend(down(&silent(|answer| matches!(answer, Answer::Nobody))));
-    found.extend(frozen(&silent(|answer| matches!(answer, Answer::Silence))));
+    found.extend(diagnose_duplicate_nodes(&answers, names));
+    found.extend(diagnose_down_nodes(&silent(|answer| matches!(answer, Answer::Nobody))));
+    found.extend(diagnose_frozen_nodes(&silent(|answer| matches!(answer, Answer::Silence))));
     found.extend(answers.iter().filter_map(|status| of_wall_clock(status, now)));
-    found.extend(chain_ahead(&answers, now));
+    found.extend(diagnose_future_chain_time(&answers, now));
     let of_machines = answers.iter().flat_map(|status| &status.concerns);
-    found.extend(of_machines.filter(|one| OF_A_MACHINE.contains(&one.code.as_str())).cloned());
-    found.extend(parted(&answers));
-    found.extend(links(&answers, names));
+    found.extend(of_machines.filter(|concern| OF_A_MACHINE.contains(&concern.code.as_str())).cloned());
+    found.extend(diagnose_partition(&answers));
+    found.extend(diagnose_bad_links(&answers, names));
     found
 }
 
@@ -103,19 +111,19 @@ Payments on its branch must be sent again. See \"After a fork\" in docs/recovery
 
 /// Returns a health warning if two nodes of a committee network have different chain tips at the same height,
 /// or if a node reports a hash split.
-fn forked(answers: &[&StatusView]) -> Option<Concern> {
+fn diagnose_fork(answers: &[&StatusView]) -> Option<Concern> {
     let nodes = || answers.iter().copied().filter(|node| has_committee(node));
-    let pairs = nodes().flat_map(|one| nodes().map(move |other| (one, other)));
+    let pairs = nodes().flat_map(|node| nodes().map(move |other| (node, other)));
     let differing: Vec<_> = pairs
-        .filter(|(one, other)| one.head.height == other.head.height && one.head.hash != other.head.hash)
+        .filter(|(node, other)| node.head.height == other.head.height && node.head.hash != other.head.hash)
         .collect();
     // The advice for a fork discards vote journals. Unless one side has a quorum, that would end the chain.
-    if let Some((one, other)) = differing.iter().find(|(one, _)| one.settled_height >= one.head.height) {
-        let sides = format!("{} and {} have different blocks there", one.name, other.name);
-        return Some(of_fork(one.head.height.0, &sides));
+    if let Some((node, other)) = differing.iter().find(|(node, _)| node.settled_height >= node.head.height) {
+        let sides = format!("{} and {} have different blocks there", node.name, other.name);
+        return Some(of_fork(node.head.height.0, &sides));
     }
     let reported = nodes().flat_map(|node| &node.concerns).find(|concern| concern.code == HASH_SPLIT);
-    reported.cloned().or_else(|| differing.first().map(|(one, other)| of_uncertified_tips(one, other)))
+    reported.cloned().or_else(|| differing.first().map(|(node, other)| of_uncertified_tips(node, other)))
 }
 
 fn has_committee(status: &StatusView) -> bool {
@@ -123,7 +131,11 @@ fn has_committee(status: &StatusView) -> bool {
 }
 
 /// Returns a peer's name, or its id if the name is unknown.
-fn called<'a>(peer: &'a str, answers: &[&'a StatusView], names: &'a BTreeMap<String, String>) -> &'a str {
+fn peer_display_name<'a>(
+    peer: &'a str,
+    answers: &[&'a StatusView],
+    names: &'a BTreeMap<String, String>,
+) -> &'a str {
     let asked = answers.iter().find(|node| node.peer_id == peer).map(|node| &node.name);
     asked.or_else(|| names.get(peer)).map_or(peer, String::as_str)
 }
@@ -136,20 +148,27 @@ fn peers_with<'a>(
     has: fn(&LinkView) -> bool,
 ) -> BTreeSet<&'a str> {
     let links = answers.iter().flat_map(|node| &node.links).filter(|link| has(link));
-    links.map(|link| called(&link.peer_id, answers, names)).collect()
+    links.map(|link| peer_display_name(&link.peer_id, answers, names)).collect()
 }
 
 /// Returns a health warning that names the nodes with a different genesis. `asked` holds the queried nodes
 /// that have a different genesis. If it is empty, the warning names the peers for which the queried nodes
 /// report a different genesis.
-fn foreign(asked: &[&str], answers: &[&StatusView], names: &BTreeMap<String, String>) -> Option<Concern> {
+fn diagnose_other_genesis(
+    asked: &[&str],
+    answers: &[&StatusView],
+    names: &BTreeMap<String, String>,
+) -> Option<Concern> {
     let met: Vec<&str> = peers_with(answers, names, |link| link.other_genesis).into_iter().collect();
     let foreign = if asked.is_empty() { &met } else { asked };
     let first = answers.first()?;
     (!foreign.is_empty()).then(|| {
         let has = if foreign.len() == 1 { "has" } else { "have" };
-        let sentence =
-            format!("{} {has} another genesis than {}, so they never connect", listed(foreign), first.name);
+        let sentence = format!(
+            "{} {has} another genesis than {}, so they never connect",
+            join_names(foreign),
+            first.name
+        );
         let hint = "compare their genesis.json, and give each node an exact copy of the founder's";
         Concern::new(codes::OTHER_GENESIS, false, sentence, hint)
     })
@@ -165,10 +184,10 @@ pub fn not_listed(status: &StatusView) -> Option<Concern> {
 }
 
 /// Returns a health warning if copies of one data directory run as two nodes with the same key.
-fn twins(answers: &[&StatusView], names: &BTreeMap<String, String>) -> Option<Concern> {
+fn diagnose_duplicate_nodes(answers: &[&StatusView], names: &BTreeMap<String, String>) -> Option<Concern> {
     let mut twins = peers_with(answers, names, |link| link.replaced >= REPLACED);
-    let has_twin = |one: &&&StatusView| {
-        answers.iter().any(|other| other.peer_id == one.peer_id && other.started_at != one.started_at)
+    let has_twin = |node: &&&StatusView| {
+        answers.iter().any(|other| other.peer_id == node.peer_id && other.started_at != node.started_at)
     };
     twins.extend(answers.iter().filter(has_twin).map(|node| node.name.as_str()));
     if twins.is_empty() {
@@ -177,7 +196,7 @@ fn twins(answers: &[&StatusView], names: &BTreeMap<String, String>) -> Option<Co
     let mut sentence = format!(
         "a copied data directory of {} runs on two machines: the copies share one key, so they push each other's \
          connections out",
-        listed(&twins.into_iter().collect::<Vec<_>>())
+        join_names(&twins.into_iter().collect::<Vec<_>>())
     );
     let hint = if answers.iter().any(|node| has_committee(node)) {
         sentence.push_str(", and may vote against each other");
@@ -192,7 +211,7 @@ fn twins(answers: &[&StatusView], names: &BTreeMap<String, String>) -> Option<Co
 /// Returns a health warning if the newest block of a committee network has a timestamp ahead of every node's
 /// clock. Later blocks cannot correct the timestamp, because a block's time is never earlier than its
 /// parent's.
-fn chain_ahead(answers: &[&StatusView], now: u64) -> Option<Concern> {
+fn diagnose_future_chain_time(answers: &[&StatusView], now: u64) -> Option<Concern> {
     let clock = answers.iter().map(|node| node.clock.seconds()).max()?.max(now);
     let chain =
         answers.iter().filter(|node| has_committee(node)).map(|node| node.head.time.seconds()).max()?;
@@ -206,7 +225,7 @@ reach it, and contracts see their deadlines pass early",
     Some(Concern::new(codes::CHAIN_TIME, false, sentence, hint))
 }
 
-fn down(names: &[&str]) -> Option<Concern> {
+fn diagnose_down_nodes(names: &[&str]) -> Option<Concern> {
     let (are, their, start) = match names {
         [] => return None,
         [one] => (
@@ -218,17 +237,17 @@ fn down(names: &[&str]) -> Option<Concern> {
             ("are", "their addresses", "start them again (`synod testnet up` on a local network)".to_owned())
         }
     };
-    let sentence = format!("{} {are} down: nothing listens at {their}", listed(names));
+    let sentence = format!("{} {are} down: nothing listens at {their}", join_names(names));
     Some(Concern::new(codes::NODE_DOWN, false, sentence, start))
 }
 
-fn frozen(names: &[&str]) -> Option<Concern> {
+fn diagnose_frozen_nodes(names: &[&str]) -> Option<Concern> {
     (!names.is_empty()).then(|| {
-        let says = match names.len() {
+        let symptom = match names.len() {
             1 => "does not answer, but still accepts connections: its process is stopped or hangs",
             _ => "do not answer, but still accept connections: their processes are stopped or hang",
         };
-        let sentence = format!("{} {says}", listed(names));
+        let sentence = format!("{} {symptom}", join_names(names));
         let hint = "`kill -CONT PID` continues a stopped process; restart one that hangs (on a test network: `synod \
                     testnet fault heal pause`)";
         Concern::new(codes::NODE_FROZEN, false, sentence, hint)
@@ -257,22 +276,22 @@ fn link<'a>(node: &'a StatusView, peer: &StatusView) -> Option<&'a LinkView> {
 
 /// Returns a health warning about running nodes that should be connected to each other but are not. Nodes
 /// whose status lists no peer links are skipped, because they are still starting or run an older release.
-fn parted(answers: &[&StatusView]) -> Option<Concern> {
+fn diagnose_partition(answers: &[&StatusView]) -> Option<Concern> {
     let nodes: Vec<&StatusView> = answers.iter().copied().filter(|node| !node.links.is_empty()).collect();
     let pairs =
         || (0..nodes.len()).flat_map(|first| (first + 1..nodes.len()).map(move |second| (first, second)));
-    let both = |(first, second): (usize, usize)| {
+    let links_of = |(first, second): (usize, usize)| {
         (link(nodes[first], nodes[second]), link(nodes[second], nodes[first]))
     };
     let is_joined = |pair| {
-        let (one, other) = both(pair);
+        let (one, other) = links_of(pair);
         one.or(other).is_none() || [one, other].into_iter().flatten().any(|link| link.connected)
     };
     let apart: Vec<(usize, usize)> = pairs().filter(|pair| !is_joined(*pair)).collect();
     let fell_silent = |link: Option<&LinkView>| link.is_some_and(|link| link.fell_silent);
     // If only one of the two nodes timed out waiting for the other, data passes in only one direction.
     let deaf = |(first, second): (usize, usize)| {
-        let (one, other) = both((first, second));
+        let (one, other) = links_of((first, second));
         match (fell_silent(one), fell_silent(other)) {
             (true, false) => Some((second, first)),
             (false, true) => Some((first, second)),
@@ -294,26 +313,29 @@ fn parted(answers: &[&StatusView]) -> Option<Concern> {
     if one_way.len() == apart.len() {
         return found(
             codes::ONE_WAY,
-            format!("data passes in one direction only, and not {}", several(&one_way)),
+            format!("data passes in one direction only, and not {}", abbreviate_pairs(&one_way)),
         );
     }
-    let parts = parts(nodes.len(), &pairs().filter(|pair| is_joined(*pair)).collect());
+    let parts = connected_components(nodes.len(), &pairs().filter(|pair| is_joined(*pair)).collect());
     if parts.len() > 1 {
         let parts: Vec<String> = parts
             .iter()
-            .map(|part| listed(&part.iter().map(|node| name(*node)).collect::<Vec<_>>()))
+            .map(|part| join_names(&part.iter().map(|node| name(*node)).collect::<Vec<_>>()))
             .collect();
         let sentence =
             format!("the network is split into parts that do not reach each other: {}", parts.join(" | "));
         return found(codes::SPLIT, sentence);
     }
     let apart: Vec<String> =
-        apart.iter().map(|(one, other)| format!("{} and {}", name(*one), name(*other))).collect();
-    found(codes::APART, format!("running nodes are not connected to each other: {}", several(&apart)))
+        apart.iter().map(|(first, second)| format!("{} and {}", name(*first), name(*second))).collect();
+    found(
+        codes::APART,
+        format!("running nodes are not connected to each other: {}", abbreviate_pairs(&apart)),
+    )
 }
 
 /// Returns the connected components of the graph whose edges are `joined`.
-fn parts(nodes: usize, joined: &BTreeSet<(usize, usize)>) -> Vec<BTreeSet<usize>> {
+fn connected_components(nodes: usize, joined: &BTreeSet<(usize, usize)>) -> Vec<BTreeSet<usize>> {
     let mut parts: Vec<BTreeSet<usize>> = (0..nodes).map(|node| BTreeSet::from([node])).collect();
     for (one, other) in joined {
         let of = |node: &usize| parts.iter().position(|part| part.contains(node));
@@ -328,7 +350,7 @@ fn parts(nodes: usize, joined: &BTreeSet<(usize, usize)>) -> Vec<BTreeSet<usize>
 }
 
 /// Returns health warnings about links between nodes that lose, delay or corrupt data, or have low bandwidth.
-fn links(nodes: &[&StatusView], names: &BTreeMap<String, String>) -> Vec<Concern> {
+fn diagnose_bad_links(nodes: &[&StatusView], names: &BTreeMap<String, String>) -> Vec<Concern> {
     let name = |peer: &str| {
         let asked = nodes.iter().find(|node| node.peer_id == peer).map(|node| &node.name);
         asked.or_else(|| names.get(peer)).cloned()
@@ -347,7 +369,7 @@ fn links(nodes: &[&StatusView], names: &BTreeMap<String, String>) -> Vec<Concern
         let found: Vec<(&String, u64)> =
             seen.iter().filter_map(|(pair, views)| Some((pair, worst(views)?))).collect();
         let worst = found.iter().map(|(_, figure)| *figure).max()?;
-        Some((several(&found.iter().map(|(pair, _)| (*pair).clone()).collect::<Vec<_>>()), worst))
+        Some((abbreviate_pairs(&found.iter().map(|(pair, _)| (*pair).clone()).collect::<Vec<_>>()), worst))
     };
     let damaged = bad(|link| (link.damaged >= DAMAGED).then_some(u64::from(link.damaged))).map(|(pairs, times)| {
         let sentence = format!("data arrives damaged between {pairs}: {times} connections broke in the last 30 s");
@@ -396,7 +418,7 @@ fn is_lossy(link: &LinkView) -> bool {
 }
 
 /// Formats the first few node pairs, followed by the number of remaining pairs.
-fn several(pairs: &[String]) -> String {
+fn abbreviate_pairs(pairs: &[String]) -> String {
     let first = pairs.iter().take(PAIRS).map(String::as_str).collect::<Vec<_>>().join(", ");
     match pairs.len().saturating_sub(PAIRS) {
         0 => first,

@@ -90,7 +90,7 @@ impl Net {
         self.link(other, one).connected = false;
     }
 
-    fn found(&self) -> Vec<Concern> {
+    fn diagnose(&self) -> Vec<Concern> {
         let witnesses: Vec<Witness> = (0..4)
             .map(|number| Witness { name: format!("node{number}"), answer: self.0[number].clone() })
             .collect();
@@ -104,7 +104,7 @@ type Row = (&'static str, fn(&mut Net), &'static str, &'static str, &'static str
 const TABLE: [Row; 18] = [
     (
         "partition 0,1 2,3",
-        |net| [(0, 2), (0, 3), (1, 2), (1, 3)].into_iter().for_each(|(one, other)| net.cut(one, other)),
+        |net| [(0, 2), (0, 3), (1, 2), (1, 3)].into_iter().for_each(|(first, second)| net.cut(first, second)),
         "split",
         "the network is split into parts that do not reach each other: node0 and node1 | node2 and node3",
         "heal",
@@ -245,9 +245,9 @@ const TABLE: [Row; 18] = [
 fn each_fault_has_its_sentence_and_its_command() {
     for (command, happens, code, sentence, hint) in TABLE {
         let mut net = Net([0, 1, 2, 3].map(|number| Answer::Status(Box::new(node(number)))));
-        assert!(net.found().is_empty(), "a healthy network: {:?}", net.found());
+        assert!(net.diagnose().is_empty(), "a healthy network: {:?}", net.diagnose());
         happens(&mut net);
-        let found = net.found();
+        let found = net.diagnose();
         assert_eq!(found.len(), 1, "{command}: {found:?}");
         assert_eq!((found[0].code.as_str(), found[0].sentence.as_str()), (code, sentence), "{command}");
         assert!(found[0].hint.contains(hint), "{command}: {}", found[0].hint);
@@ -285,7 +285,7 @@ fn mistakes_of_operators_are_named() {
     for (happens, sentence) in rows {
         let mut net = Net([0, 1, 2, 3].map(|number| Answer::Status(Box::new(node(number)))));
         happens(&mut net);
-        let found = net.found();
+        let found = net.diagnose();
         assert!(found.len() == 1 && found[0].sentence.contains(sentence), "{sentence}: {found:?}");
     }
 }
@@ -313,7 +313,7 @@ fn a_slow_moment_is_no_fault() {
     *net.link(0, 1) = LinkView { answers: 4, answer_ms: 900, late: 2, damaged: 1, ..net.link(0, 1).clone() };
     // A connection that only one side has closed so far.
     net.link(1, 2).connected = false;
-    assert!(net.found().is_empty(), "{:?}", net.found());
+    assert!(net.diagnose().is_empty(), "{:?}", net.diagnose());
 }
 
 /// An operator asks one node. The other members' names come from the committee.
@@ -334,7 +334,7 @@ fn many_links_make_one_sentence() {
     for (from, to) in [(0, 1), (0, 2), (0, 3), (1, 2), (1, 3), (2, 3)] {
         net.link(from, to).answer_ms = 400;
     }
-    let found = net.found();
+    let found = net.diagnose();
     assert_eq!(found.len(), 1, "{found:?}");
     assert!(found[0].sentence.contains("node0 and node3, and 3 more pairs: 400 ms"), "{}", found[0].sentence);
 }
@@ -345,7 +345,7 @@ fn different_tips_are_a_fork_only_if_one_of_them_is_final() {
         let one = StatusView { settled_height: Height(8), ..node(0) };
         let mut other = StatusView { settled_height, ..node(1) };
         other.head.hash.0[0] = 1;
-        forked(&[&one, &other]).map(|concern| concern.code)
+        diagnose_fork(&[&one, &other]).map(|concern| concern.code)
     };
     assert_eq!(code_with(Height(9)).as_deref(), Some("fork"));
     assert_eq!(code_with(Height(8)).as_deref(), Some(HASH_SPLIT));

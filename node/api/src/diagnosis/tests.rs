@@ -43,10 +43,10 @@ struct Case {
     head_age: u64,
     failed_leaders: u64,
     /// The code, whether it stops payments, a part of the sentence, and a part of the hint.
-    said: &'static [(&'static str, bool, &'static str, &'static str)],
+    warnings: &'static [(&'static str, bool, &'static str, &'static str)],
 }
 
-const CALM: Case = Case { members: "mvvv", waited: None, head_age: 1_000, failed_leaders: 0, said: &[] };
+const CALM: Case = Case { members: "mvvv", waited: None, head_age: 1_000, failed_leaders: 0, warnings: &[] };
 
 #[test]
 fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
@@ -56,7 +56,7 @@ fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
         Case { waited: Some(60), head_age: 1, ..CALM },
         Case {
             members: "mvvb",
-            said: &[(
+            warnings: &[(
                 "member_lagging",
                 false,
                 "node3 is connected, but lagging: the committee stops if",
@@ -67,7 +67,7 @@ fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
         // Heights are self-reported, so they never show that a quorum is lost.
         Case {
             members: "mbbs",
-            said: &[
+            warnings: &[
                 (
                     "member_missing",
                     false,
@@ -80,7 +80,7 @@ fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
         },
         Case {
             members: "mvvs",
-            said: &[(
+            warnings: &[(
                 "member_missing",
                 false,
                 "without node3, and stops if one more fails",
@@ -91,13 +91,18 @@ fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
         Case {
             members: "mvss",
             waited: Some(60),
-            said: &[("no_quorum", true, "2 of 4 members take part, but 3 are needed", "start the missing")],
+            warnings: &[(
+                "no_quorum",
+                true,
+                "2 of 4 members take part, but 3 are needed",
+                "start the missing",
+            )],
             ..CALM
         },
         Case {
             members: "mvvs",
             waited: Some(60),
-            said: &[
+            warnings: &[
                 ("undecided", true, "no block came", "synod chain peers"),
                 ("member_missing", false, "the committee is without node3", "start it again"),
             ],
@@ -105,23 +110,28 @@ fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
         },
         Case {
             members: "mvvh",
-            said: &[("member_missing", false, "continues without node3", "check the disk of node3")],
+            warnings: &[("member_missing", false, "continues without node3", "check the disk of node3")],
             ..CALM
         },
         Case {
             members: "mvsh",
-            said: &[("no_quorum", true, "Not connected: node2. Stalled: node3", "check the disk of node3")],
+            warnings: &[(
+                "no_quorum",
+                true,
+                "Not connected: node2. Stalled: node3",
+                "check the disk of node3",
+            )],
             ..CALM
         },
         Case {
             members: "hhhh",
-            said: &[("no_quorum", true, "0 of 4 members take part", "check the disk")],
+            warnings: &[("no_quorum", true, "0 of 4 members take part", "check the disk")],
             ..CALM
         },
         Case {
             members: "ssss",
             waited: Some(10),
-            said: &[
+            warnings: &[
                 ("undecided", true, "no block came", "synod chain peers"),
                 ("members_unseen", false, "cannot see the members", "query a member"),
             ],
@@ -129,7 +139,7 @@ fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
         },
         Case {
             members: "mvvl",
-            said: &[
+            warnings: &[
                 ("member_missing", false, "without node3", "synod validator rejoin"),
                 ("member_without_vote", false, "node3 does not vote", "synod validator rejoin node3"),
             ],
@@ -137,7 +147,7 @@ fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
         },
         Case {
             members: "vvvL",
-            said: &[
+            warnings: &[
                 ("member_missing", false, "without node3", "synod validator rejoin"),
                 ("no_vote", false, "this node is member node3 and does not vote", "rejoin node3"),
             ],
@@ -146,7 +156,7 @@ fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
         Case {
             members: "mvll",
             failed_leaders: 7,
-            said: &[(
+            warnings: &[(
                 "quorum_lost",
                 true,
                 "node2 and node3 lost the record of how they voted",
@@ -156,7 +166,7 @@ fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
         },
         Case {
             members: "mvsl",
-            said: &[
+            warnings: &[
                 ("no_quorum", true, "Not connected: node2; node3 cannot vote", "start the missing"),
                 ("member_without_vote", false, "node3 does not vote", "rejoin node3"),
             ],
@@ -165,13 +175,13 @@ fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
         Case {
             waited: Some(25),
             failed_leaders: 3,
-            said: &[("undecided", true, "waited for 25 s and no block came", "synod chain peers")],
+            warnings: &[("undecided", true, "waited for 25 s and no block came", "synod chain peers")],
             ..CALM
         },
         Case {
             waited: Some(2),
             failed_leaders: 1,
-            said: &[("view_change", true, "changes its leader: it waits for a leader", "wait")],
+            warnings: &[("view_change", true, "changes its leader: it waits for a leader", "wait")],
             ..CALM
         },
     ];
@@ -184,8 +194,8 @@ fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
             failed_leaders: case.failed_leaders,
             waits_for: "a leader",
         });
-        assert_eq!(found.len(), case.said.len(), "{}: {found:?}", case.members);
-        for (found, (code, stops, sentence, hint)) in found.iter().zip(case.said) {
+        assert_eq!(found.len(), case.warnings.len(), "{}: {found:?}", case.members);
+        for (found, (code, stops, sentence, hint)) in found.iter().zip(case.warnings) {
             assert_eq!((found.code.as_str(), found.stops), (*code, *stops), "{}", case.members);
             assert!(found.sentence.contains(sentence), "{}: {}", case.members, found.sentence);
             assert!(found.hint.contains(hint), "{}: {}", case.members, found.hint);
@@ -258,10 +268,10 @@ fn what_a_committee_still_bears_is_counted() {
 fn a_clock_that_is_off_is_named_in_both_directions() {
     assert!([0, -30, 599].into_iter().all(|ahead| of_clock(ahead, 5).is_none()));
     assert!(of_clock(-100, 120).is_none(), "their blocks are accepted all the same");
-    let said = |ahead| of_clock(ahead, 5).expect("it is off");
-    assert!(said(-3_600).sentence.contains("clock is 60 minutes behind"));
-    assert!(said(7_200).sentence.contains("clock is 2 hours ahead"));
-    assert!(said(-31).stops && said(-31).hint.contains("set-ntp"));
+    let warning_at = |ahead| of_clock(ahead, 5).expect("it is off");
+    assert!(warning_at(-3_600).sentence.contains("clock is 60 minutes behind"));
+    assert!(warning_at(7_200).sentence.contains("clock is 2 hours ahead"));
+    assert!(warning_at(-31).stops && warning_at(-31).hint.contains("set-ntp"));
 }
 
 #[test]

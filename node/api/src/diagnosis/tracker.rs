@@ -136,7 +136,8 @@ impl WarningTracker {
             if code != codes::ISOLATED && now.duration_since(tracked.last_seen) < QUIET_TIME {
                 return true;
             }
-            changes.push(WarningChange::Ended { code: code.clone(), sentence: ending(status, code) });
+            changes
+                .push(WarningChange::Ended { code: code.clone(), sentence: recovery_message(status, code) });
             false
         });
         changes
@@ -157,7 +158,7 @@ fn can_rule_out(status: &StatusView, code: &str) -> bool {
     !is_catching_up && !lacks_peers
 }
 
-fn ending(status: &StatusView, code: &str) -> String {
+fn recovery_message(status: &StatusView, code: &str) -> String {
     let subject = match code {
         codes::ISOLATED => {
             let noun = if status.peers == 1 { "peer" } else { "peers" };
@@ -207,7 +208,7 @@ mod tests {
         }
     }
 
-    fn mined(warnings: &[&str]) -> StatusView {
+    fn pow_status(warnings: &[&str]) -> StatusView {
         let concerns =
             warnings.iter().map(|code| Concern::new(code, false, String::new(), "wait 5 s")).collect();
         StatusView { ordering: "pow".to_owned(), concerns, ..node(0) }
@@ -216,19 +217,19 @@ mod tests {
     #[test]
     fn a_lasting_warning_of_any_kind_is_reported_once_and_so_is_its_end() {
         let mut terminal = Terminal::new();
-        assert!(terminal.watch(2, &mined(&["clock"])).is_empty());
-        assert!(terminal.watch(20, &mined(&[])).is_empty());
-        assert_eq!(terminal.watch(20, &mined(&["clock", "disk_low"])), ["+clock", "+disk_low"]);
-        assert!(terminal.watch(10, &mined(&["disk_low"])).is_empty());
-        assert!(terminal.watch(20, &mined(&["clock", "disk_low"])).is_empty());
-        assert_eq!(terminal.watch(20, &mined(&[])), ["-clock", "-disk_low"]);
-        assert_eq!(terminal.watch(20, &mined(&["clock"])), ["+clock"]);
+        assert!(terminal.watch(2, &pow_status(&["clock"])).is_empty());
+        assert!(terminal.watch(20, &pow_status(&[])).is_empty());
+        assert_eq!(terminal.watch(20, &pow_status(&["clock", "disk_low"])), ["+clock", "+disk_low"]);
+        assert!(terminal.watch(10, &pow_status(&["disk_low"])).is_empty());
+        assert!(terminal.watch(20, &pow_status(&["clock", "disk_low"])).is_empty());
+        assert_eq!(terminal.watch(20, &pow_status(&[])), ["-clock", "-disk_low"]);
+        assert_eq!(terminal.watch(20, &pow_status(&["clock"])), ["+clock"]);
     }
 
     #[test]
     fn new_advice_is_reported_but_a_new_number_is_not() {
         let mut terminal = Terminal::new();
-        let mut status = mined(&["chain_time"]);
+        let mut status = pow_status(&["chain_time"]);
         assert_eq!(terminal.watch(20, &status), ["+chain_time"]);
         status.concerns[0].hint = "wait 40 s".to_owned();
         assert!(terminal.watch(20, &status).is_empty());
@@ -239,15 +240,15 @@ mod tests {
     #[test]
     fn a_wrong_clock_has_not_ended_when_the_peers_have_left() {
         let mut terminal = Terminal::new();
-        assert_eq!(terminal.watch(20, &mined(&["clock"])), ["+clock"]);
-        assert_eq!(terminal.watch(60, &StatusView { peers: 0, ..mined(&[]) }), ["+isolated"]);
-        assert_eq!(terminal.watch(20, &mined(&[])), ["-isolated", "-clock"]);
+        assert_eq!(terminal.watch(20, &pow_status(&["clock"])), ["+clock"]);
+        assert_eq!(terminal.watch(60, &StatusView { peers: 0, ..pow_status(&[]) }), ["+isolated"]);
+        assert_eq!(terminal.watch(20, &pow_status(&[])), ["-isolated", "-clock"]);
     }
 
     #[test]
     fn only_the_first_download_holds_low_work_back() {
         let mut terminal = Terminal::new();
-        let later = mined(&["low_work", "peer_ahead", "clock"]);
+        let later = pow_status(&["low_work", "peer_ahead", "clock"]);
         let facts = [(StatusView::FIRST_DOWNLOAD.to_owned(), "true".to_owned())].into();
         assert_eq!(terminal.watch(60, &StatusView { facts, ..later.clone() }), ["+clock"]);
         assert_eq!(terminal.watch(20, &later), ["+low_work", "+peer_ahead"]);
@@ -258,7 +259,7 @@ mod tests {
         let mut tracker = WarningTracker::immediate();
         let now = Instant::now();
         for number in 0..1_000 {
-            tracker.update(&mined(&[&number.to_string()]), now);
+            tracker.update(&pow_status(&[&number.to_string()]), now);
         }
         assert_eq!(tracker.warnings.len(), WARNING_LIMIT);
     }

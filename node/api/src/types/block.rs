@@ -237,13 +237,13 @@ impl BlockView {
     /// Creates a view of `block`. Fields that cannot be derived from the block alone are zero.
     #[doc(hidden)]
     pub fn new(block: &Block, full: bool, genesis: B256) -> Self {
-        let ids = block.transactions.iter().map(|one| one.id(genesis));
+        let ids = block.transactions.iter().map(|transaction| transaction.id(genesis));
         let transactions = if full {
             let views = block
                 .transactions
                 .iter()
                 .zip(ids)
-                .map(|(one, id)| TransactionView::new(one, id, one.sender()));
+                .map(|(transaction, id)| TransactionView::new(transaction, id, transaction.sender()));
             BlockTransactions::Full(views.collect())
         } else {
             BlockTransactions::Ids(ids.collect())

@@ -40,31 +40,31 @@ impl TraceView {
         for (index, call) in self.calls.iter().enumerate() {
             let parent = call.parent.map(|parent| parent as usize);
             while let Some(ended) = open.pop_if(|innermost| Some(innermost.index) != parent) {
-                self.leave(ended, &mut steps);
+                self.finish_call(ended, &mut steps);
             }
             if let Some(caller) = open.last_mut() {
                 let positions = &self.calls[caller.index].log_positions;
                 let later = positions.iter().skip(caller.emitted_logs);
                 let due = later.take_while(|position| **position <= caller.started_subcalls).count();
-                self.emit(caller, due, &mut steps);
+                self.emit_events(caller, due, &mut steps);
                 caller.started_subcalls += 1;
             }
             steps.push(TraceStep::Enter { call: index });
             open.push(OpenCall { index, started_subcalls: 0, emitted_logs: 0 });
         }
         while let Some(ended) = open.pop() {
-            self.leave(ended, &mut steps);
+            self.finish_call(ended, &mut steps);
         }
         steps
     }
 
-    fn leave(&self, mut call: OpenCall, steps: &mut Vec<TraceStep>) {
-        self.emit(&mut call, usize::MAX, steps);
+    fn finish_call(&self, mut call: OpenCall, steps: &mut Vec<TraceStep>) {
+        self.emit_events(&mut call, usize::MAX, steps);
         steps.push(TraceStep::Leave { call: call.index });
     }
 
     /// Adds up to `count` further events of a call.
-    fn emit(&self, call: &mut OpenCall, count: usize, steps: &mut Vec<TraceStep>) {
+    fn emit_events(&self, call: &mut OpenCall, count: usize, steps: &mut Vec<TraceStep>) {
         for log in (call.emitted_logs..self.calls[call.index].logs.len()).take(count) {
             steps.push(TraceStep::Log { call: call.index, log });
             call.emitted_logs += 1;

@@ -35,13 +35,13 @@ impl Apart {
         let (friend, mut friend_events) = start_for_test(config, &mut Registry::default()).await;
         connected(&mut friend_events).await;
         let mut apart = Self { process, addresses, friend, friend_events, rounds: 0 };
-        apart.still_works().await;
+        apart.assert_serves_honest_peer().await;
         apart.process.order("measure");
         apart
     }
 
     /// The honest peer is still connected, and gets an answer.
-    pub(super) async fn still_works(&mut self) {
+    pub(super) async fn assert_serves_honest_peer(&mut self) {
         self.rounds += 1;
         let data = Bytes::from([HONEST, &self.rounds.to_be_bytes()].concat());
         assert!(self.friend.send(self.addresses[0].name, crate::Class::Vote, data.clone()));
@@ -57,18 +57,18 @@ impl Apart {
 
     /// Serves the honest peer once more, then lets the victim check its own memory.
     pub(super) async fn end(mut self, what: &str) {
-        self.still_works().await;
+        self.assert_serves_honest_peer().await;
         self.process.end(&format!("end {what}"));
     }
 }
 
 /// Answers the network's events as a node would, with the real decoders and checks.
-struct Judge {
+struct VictimNode {
     config: pow::Config,
     randomness: ChaCha20Rng,
 }
 
-impl Judge {
+impl VictimNode {
     fn new() -> Self {
         let genesis = synod_ledger::testing::genesis();
         let block = synod_ledger::execution::genesis_block(&genesis);
@@ -82,15 +82,15 @@ impl Judge {
             NetworkEvent::Message { from, data } if data.starts_with(HONEST) => {
                 network.send(from, crate::Class::Vote, data);
             }
-            NetworkEvent::Message { from, data } if !self.is_sound(&data) => {
+            NetworkEvent::Message { from, data } if !self.is_valid_message(&data) => {
                 network.demote(from, Demerit::Invalid);
             }
             NetworkEvent::Gossip { id, topic: Topic::Blocks, data, .. } => {
-                let verdict = if self.is_sound(&data) { Verdict::Accept } else { Verdict::Reject };
+                let verdict = if self.is_valid_message(&data) { Verdict::Accept } else { Verdict::Reject };
                 network.report(id, verdict);
             }
             NetworkEvent::Gossip { id, topic: Topic::Transactions, data, .. } => {
-                let verdict = if self.is_batch(&data) { Verdict::Accept } else { Verdict::Reject };
+                let verdict = if self.is_valid_batch(&data) { Verdict::Accept } else { Verdict::Reject };
                 network.report(id, verdict);
             }
             NetworkEvent::Request { data, reply, .. } if data.len() % 2 == 0 => reply.send(data),
@@ -98,12 +98,12 @@ impl Judge {
         }
     }
 
-    fn is_sound(&self, data: &[u8]) -> bool {
+    fn is_valid_message(&self, data: &[u8]) -> bool {
         let message = Message::from_bytes(data);
         message.is_ok_and(|message| ProofOfWork::check(&self.config, Peer(1), message).is_ok())
     }
 
-    fn is_batch(&mut self, data: &[u8]) -> bool {
+    fn is_valid_batch(&mut self, data: &[u8]) -> bool {
         let Ok(batch) = codec::decode::<Vec<Bytes>, { 256 * 1024 }>(data) else { return false };
         let read: Result<Vec<Transaction>, _> =
             batch.iter().map(|bytes| Transaction::from_bytes(bytes)).collect();
@@ -141,11 +141,11 @@ fn victim() {
                 }
             }
         });
-        let mut judge = Judge::new();
+        let mut node = VictimNode::new();
         let mut memory = None;
         loop {
             tokio::select! {
-                event = events.recv() => judge.answer(&network, event.unwrap()),
+                event = events.recv() => node.answer(&network, event.unwrap()),
                 order = ordered.recv() => match order.as_deref() {
                     Some("measure") => memory = Some(Memory::start()),
                     Some(end) => return memory.unwrap().check(end),

@@ -9,7 +9,7 @@ use libp2p::futures::AsyncWriteExt;
 const OTHER: &str = "/nothing/1";
 
 /// Sends these bytes instead of a hello, and waits to be dropped.
-async fn says(victim: &Victim, bytes: &[u8]) {
+async fn send_instead_of_hello(victim: &Victim, bytes: &[u8]) {
     let mut attacker = Attacker::connect(victim.address(), OTHER).await;
     let mut stream = attacker.direct().await;
     // The victim may close the connection before all of it is written.
@@ -28,8 +28,8 @@ async fn gen_6_a_peer_of_another_genesis_is_dropped_at_its_hello() {
     let error = attacker.during(hello.exchange(&mut stream, DEADLINE)).await.unwrap_err();
     assert!(matches!(error, frame::HelloError::Genesis { theirs: GENESIS, .. }), "{error}");
     attacker.is_dropped().await;
-    victim.still_works().await;
-    assert_eq!(victim.figure("refused_total{reason=\"hello\"}"), 1);
+    victim.assert_serves_honest_peer().await;
+    assert_eq!(victim.metric_value("refused_total{reason=\"hello\"}"), 1);
 }
 
 #[tokio::test]
@@ -40,9 +40,9 @@ async fn gen_6_bad_hellos_end_the_connection() {
     let mut nonsense = Vec::new();
     frame::append(&mut nonsense, b"GET / HTTP/1.1");
     for bytes in [&newer[..], &nonsense[..], &u32::MAX.to_be_bytes()[..]] {
-        says(&victim, bytes).await;
+        send_instead_of_hello(&victim, bytes).await;
     }
-    victim.still_works().await;
+    victim.assert_serves_honest_peer().await;
 }
 
 #[tokio::test]
@@ -51,7 +51,7 @@ async fn r14_a_peer_that_says_nothing_is_dropped_in_time() {
     let mut attacker = Attacker::connect(victim.address(), OTHER).await;
     let _silent = attacker.direct().await;
     attacker.is_dropped().await;
-    victim.still_works().await;
+    victim.assert_serves_honest_peer().await;
 }
 
 #[tokio::test]
@@ -63,9 +63,9 @@ async fn s_n4_an_oversized_frame_drops_the_peer_and_keeps_it_out_for_a_while() {
     let _ = attacker.during(frame::write(&mut stream, &length, DEADLINE)).await;
     attacker.is_dropped().await;
     while !matches!(victim.event().await, NetworkEvent::Disconnected { .. }) {}
-    assert_eq!(victim.figure("refused_total{reason=\"frame\"}"), 1);
-    assert!(!attacker.comes_back(victim.address()).await, "the ban holds");
-    victim.still_works().await;
+    assert_eq!(victim.metric_value("refused_total{reason=\"frame\"}"), 1);
+    assert!(!attacker.try_reconnect(victim.address()).await, "the ban holds");
+    victim.assert_serves_honest_peer().await;
     grew_at_most(before, 64 * MIB);
 }
 
@@ -138,7 +138,7 @@ async fn s_n4_hostile_bytes_after_a_good_hello_do_no_harm() {
             .during(async { while !matches!(victim.event().await, NetworkEvent::Disconnected { .. }) {} })
             .await;
     }
-    victim.still_works().await;
+    victim.assert_serves_honest_peer().await;
     grew_at_most(before, 64 * MIB);
 }
 

@@ -5,7 +5,7 @@
 //! `SYNOD_HOSTILE_INPUTS` sets the number of inputs. The honest peer must keep its connection, nothing may
 //! panic, and the victim's memory may grow by at most 64 MiB.
 
-use super::apart::Apart;
+use super::apart::VictimProcess;
 use super::gossip::{field, graft, ihave, iwant, number_field, prune, publish, subscribe, topic, varint};
 use super::layers::{header, try_instead_of_yamux};
 use super::*;
@@ -53,7 +53,7 @@ struct Tally([AtomicU64; FRONTS.len()]);
 
 impl Tally {
     fn count(&self, front: Front, inputs: u64) {
-        let at = FRONTS.iter().position(|(one, _)| *one == front).unwrap();
+        let at = FRONTS.iter().position(|(known, _)| *known == front).unwrap();
         self.0[at].fetch_add(inputs, Ordering::Relaxed);
     }
 
@@ -149,7 +149,7 @@ struct Flooder {
 }
 
 impl Flooder {
-    fn to(&mut self) -> PeerAddress {
+    fn random_victim_address(&mut self) -> PeerAddress {
         self.mutator.pick(&self.addresses).clone()
     }
 
@@ -174,8 +174,8 @@ impl Flooder {
     }
 
     /// Connects and sends a valid hello. `None` when the victim has no room.
-    async fn enter(&mut self, second: &str) -> Option<(Attacker, Stream)> {
-        let mut attacker = Attacker::try_connect(self.to(), second).await?;
+    async fn connect_with_hello(&mut self, second: &str) -> Option<(Attacker, Stream)> {
+        let mut attacker = Attacker::try_connect(self.random_victim_address(), second).await?;
         let mut stream = attacker.direct_or_end().await?;
         attacker.during(Hello::ours(GENESIS).exchange(&mut stream, STEP)).await.ok()?;
         Some((attacker, stream))
@@ -183,7 +183,7 @@ impl Flooder {
 
     /// One session of gossip: valid protobuf with hostile content, and invalid protobuf.
     async fn gossip(&mut self) {
-        let Some((mut attacker, _direct)) = self.enter(MESHSUB).await else { return };
+        let Some((mut attacker, _direct)) = self.connect_with_hello(MESHSUB).await else { return };
         let Some(mut stream) = attacker.open().await else { return };
         for _ in 0..64 {
             let mut buffer = Vec::new();
@@ -193,7 +193,7 @@ impl Flooder {
                 varint(&mut buffer, content.len() as u64);
                 buffer.extend_from_slice(&content);
             }
-            if !written(&mut attacker, &mut stream, &buffer).await {
+            if !try_write(&mut attacker, &mut stream, &buffer).await {
                 // Bad framing costs the stream, and libp2p accepts a few more streams.
                 match attacker.open().await {
                     Some(another) => stream = another,
@@ -230,7 +230,7 @@ impl Flooder {
 
     /// A few direct frames. The second invalid one ends the session, and the rest is refused with it.
     async fn direct(&mut self) {
-        let Some((mut attacker, mut stream)) = self.enter("/nothing/1").await else { return };
+        let Some((mut attacker, mut stream)) = self.connect_with_hello("/nothing/1").await else { return };
         let mut buffer = Vec::new();
         let count = 6;
         for _ in 0..count {
@@ -242,13 +242,16 @@ impl Flooder {
                 _ => frame::append(&mut buffer, &body),
             }
         }
-        written(&mut attacker, &mut stream, &buffer).await;
-        attacker.lingers().await;
+        try_write(&mut attacker, &mut stream, &buffer).await;
+        attacker.wait_briefly().await;
         self.tally.count(Front::Direct, count);
     }
 
     async fn requests(&mut self) {
-        let Some((mut attacker, _direct)) = self.enter(&wire_name(&GENESIS, "sync")).await else { return };
+        let Some((mut attacker, _direct)) = self.connect_with_hello(&wire_name(&GENESIS, "sync")).await
+        else {
+            return;
+        };
         for _ in 0..32 {
             let Some(mut stream) = attacker.open().await else { return };
             let mut buffer = Vec::new();
@@ -257,7 +260,7 @@ impl Flooder {
                 1 => buffer = self.mutator.noise(100),
                 _ => frame::append(&mut buffer, &self.mutator.bytes(&self.samples.queries)),
             }
-            written(&mut attacker, &mut stream, &buffer).await;
+            try_write(&mut attacker, &mut stream, &buffer).await;
             self.tally.count(Front::Requests, 1);
             if self.mutator.below(2) == 0 {
                 let answer = frame::read_length(&mut stream, MIB, Duration::from_millis(200));
@@ -268,7 +271,11 @@ impl Flooder {
 
     /// Bytes on the raw socket.
     async fn socket(&mut self) {
-        let Ok(mut stream) = TcpStream::connect(self.to().endpoint.socket().unwrap()).await else { return };
+        let Ok(mut stream) =
+            TcpStream::connect(self.random_victim_address().endpoint.socket().unwrap()).await
+        else {
+            return;
+        };
         let bytes = self.mutator.bytes(&self.samples.sockets);
         let _ = tokio::io::AsyncWriteExt::write_all(&mut stream, &bytes).await;
         if self.mutator.below(4) > 0 {
@@ -280,7 +287,10 @@ impl Flooder {
     }
 
     async fn hello(&mut self) {
-        let Some(mut attacker) = Attacker::try_connect(self.to(), "/nothing/1").await else { return };
+        let Some(mut attacker) = Attacker::try_connect(self.random_victim_address(), "/nothing/1").await
+        else {
+            return;
+        };
         let Some(mut stream) = attacker.direct_or_end().await else { return };
         let mut buffer = Vec::new();
         let hello = self.mutator.bytes(&self.samples.hellos);
@@ -288,28 +298,28 @@ impl Flooder {
         if self.mutator.below(8) == 0 {
             buffer[..4].copy_from_slice(&(self.mutator.roll() as u32).to_be_bytes());
         }
-        written(&mut attacker, &mut stream, &buffer).await;
-        attacker.lingers().await;
+        try_write(&mut attacker, &mut stream, &buffer).await;
+        attacker.wait_briefly().await;
         self.tally.count(Front::Hello, 1);
     }
 
     async fn yamux(&mut self) {
         let bytes: Vec<u8> = (0..4).flat_map(|_| self.mutator.bytes(&self.samples.frames)).collect();
-        if try_instead_of_yamux(self.to(), bytes, true).await {
+        if try_instead_of_yamux(self.random_victim_address(), bytes, true).await {
             self.tally.count(Front::Yamux, 1);
         }
     }
 }
 
 /// Writes and flushes. Returns whether the victim accepted the bytes.
-async fn written(attacker: &mut Attacker, stream: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> bool {
+async fn try_write(attacker: &mut Attacker, stream: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> bool {
     let work = async { stream.write_all(bytes).await.is_ok() && stream.flush().await.is_ok() };
     timeout(STEP, attacker.during(work)).await.unwrap_or(false)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a7_a8_and_s_n4_hostile_inputs_over_the_network() {
-    let mut victim = Apart::start().await;
+    let mut victim = VictimProcess::start().await;
     let total = inputs(3_000);
     let begun = Instant::now();
     let tally = Arc::new(Tally::default());
@@ -324,13 +334,13 @@ async fn a7_a8_and_s_n4_hostile_inputs_over_the_network() {
     }
     while let Some(ended) = flooders.join_next().await {
         ended.unwrap();
-        victim.still_works().await;
+        victim.assert_serves_honest_peer().await;
     }
-    let said = FRONTS
+    let counts = FRONTS
         .iter()
         .zip(&tally.0)
         .map(|((front, _), count)| format!("{front:?} {}", count.load(Ordering::Relaxed)));
-    println!("{} in {:?}: {}", tally.total(), begun.elapsed(), said.collect::<Vec<_>>().join(", "));
+    println!("{} in {:?}: {}", tally.total(), begun.elapsed(), counts.collect::<Vec<_>>().join(", "));
     victim.end(&format!("{total} hostile inputs over the network")).await;
 }
 
@@ -338,17 +348,17 @@ async fn a7_a8_and_s_n4_hostile_inputs_over_the_network() {
 /// subscribers, long frames that stall, streams full of unread data. Each is sent as fast as possible.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a7_and_p2p_7_nothing_that_a_peer_says_piles_up() {
-    let mut victim = Apart::start().await;
+    let mut victim = VictimProcess::start().await;
     let to = victim.addresses[0].clone();
     let rounds = inputs(2_000).min(200_000);
     ever_new_messages(to.clone(), rounds).await;
-    victim.still_works().await;
+    victim.assert_serves_honest_peer().await;
     long_messages_on_other_topics(to.clone()).await;
-    victim.still_works().await;
+    victim.assert_serves_honest_peer().await;
     let held = stalled_frames(to.clone()).await;
-    victim.still_works().await;
+    victim.assert_serves_honest_peer().await;
     streams_that_nobody_reads(to).await;
-    victim.still_works().await;
+    victim.assert_serves_honest_peer().await;
     drop(held);
     victim.end(&format!("{rounds} new messages, other topics, stalled frames, unread streams")).await;
 }
@@ -374,19 +384,19 @@ async fn try_raw_gossip(to: PeerAddress) -> Option<(Attacker, Stream, Stream)> {
 
 /// Small messages on one of our topics, each different.
 async fn ever_new_messages(to: PeerAddress, count: u64) {
-    let mut said = 0;
+    let mut sent = 0;
     let name = topic(Topic::Blocks);
-    while said < count {
+    while sent < count {
         let (mut attacker, _direct, mut stream) = raw_gossip(&to).await;
-        while said < count && !attacker.dropped {
+        while sent < count && !attacker.dropped {
             let mut buffer = Vec::new();
             for _ in 0..256 {
-                said += 1;
-                let content = publish(&name, &said.to_be_bytes());
+                sent += 1;
+                let content = publish(&name, &sent.to_be_bytes());
                 varint(&mut buffer, content.len() as u64);
                 buffer.extend_from_slice(&content);
             }
-            if !written(&mut attacker, &mut stream, &buffer).await {
+            if !try_write(&mut attacker, &mut stream, &buffer).await {
                 break;
             }
         }
@@ -395,16 +405,16 @@ async fn ever_new_messages(to: PeerAddress, count: u64) {
 
 /// 256 MiB on topics without subscribers.
 async fn long_messages_on_other_topics(to: PeerAddress) {
-    let mut said = 0;
-    while said < 64 {
+    let mut sent = 0;
+    while sent < 64 {
         let (mut attacker, _direct, mut stream) = raw_gossip(&to).await;
-        while said < 64 {
-            said += 1;
-            let content = publish(&format!("/nobody/{said}"), &vec![said; 4 * MIB]);
+        while sent < 64 {
+            sent += 1;
+            let content = publish(&format!("/nobody/{sent}"), &vec![sent; 4 * MIB]);
             let mut buffer = Vec::new();
             varint(&mut buffer, content.len() as u64);
             buffer.extend_from_slice(&content);
-            if !written(&mut attacker, &mut stream, &buffer).await {
+            if !try_write(&mut attacker, &mut stream, &buffer).await {
                 break;
             }
         }
@@ -418,7 +428,7 @@ async fn stalled_frames(to: PeerAddress) -> Vec<(Attacker, Stream)> {
         let Some(mut attacker) = Attacker::try_connect(to.clone(), "/nothing/1").await else { continue };
         let Some(mut stream) = attacker.direct_or_end().await else { continue };
         if attacker.during(Hello::ours(GENESIS).exchange(&mut stream, STEP)).await.is_ok() {
-            written(&mut attacker, &mut stream, &(MESSAGE_LIMIT as u32).to_be_bytes()).await;
+            try_write(&mut attacker, &mut stream, &(MESSAGE_LIMIT as u32).to_be_bytes()).await;
             held.push((attacker, stream));
         }
     }

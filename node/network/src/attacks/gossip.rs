@@ -61,14 +61,14 @@ pub(super) fn iwant(ids: &[[u8; 32]]) -> Vec<u8> {
 }
 
 /// An attacker that has joined and holds a raw gossip stream.
-struct Raw {
+struct RawGossiper {
     attacker: Attacker,
     /// Keeps the session alive.
     _direct: Stream,
     gossip: Stream,
 }
 
-impl Raw {
+impl RawGossiper {
     async fn joined(victim: &mut Victim) -> Self {
         let (mut attacker, direct) = Attacker::joined(victim, MESHSUB).await;
         let gossip = attacker.open().await.unwrap();
@@ -93,22 +93,22 @@ pub(super) fn topic(topic: Topic) -> String {
 #[tokio::test]
 async fn p2p_1_prune_with_an_endless_backoff_does_not_crash() {
     let mut victim = Victim::with_short_clocks().await;
-    let mut raw = Raw::joined(&mut victim).await;
+    let mut raw = RawGossiper::joined(&mut victim).await;
     for name in Topic::ALL.map(topic) {
         for backoff in [u64::MAX, u64::MAX / 2, i64::MAX as u64, 1 << 40, 0] {
             assert!(raw.rpc(&graft(&name)).await);
             assert!(raw.rpc(&prune(&name, backoff)).await);
         }
     }
-    let Raw { mut attacker, .. } = raw;
-    attacker.during(victim.still_works()).await;
+    let RawGossiper { mut attacker, .. } = raw;
+    attacker.during(victim.assert_serves_honest_peer()).await;
 }
 
 #[tokio::test]
 async fn p2p_1_grafts_to_a_hundred_thousand_topics_leave_nothing_behind() {
     let Some(before) = measure_in_own_process() else { return };
     let mut victim = Victim::with_short_clocks().await;
-    let mut raw = Raw::joined(&mut victim).await;
+    let mut raw = RawGossiper::joined(&mut victim).await;
     let mut next = 0;
     while next < 100_000 {
         let grafts: Vec<u8> =
@@ -118,8 +118,8 @@ async fn p2p_1_grafts_to_a_hundred_thousand_topics_leave_nothing_behind() {
             break;
         }
     }
-    let Raw { mut attacker, .. } = raw;
-    attacker.during(victim.still_works()).await;
+    let RawGossiper { mut attacker, .. } = raw;
+    attacker.during(victim.assert_serves_honest_peer()).await;
     grew_at_most(before, 64 * MIB);
 }
 
@@ -127,11 +127,11 @@ async fn p2p_1_grafts_to_a_hundred_thousand_topics_leave_nothing_behind() {
 async fn p2p_1_a_control_message_with_everything_at_once_is_refused() {
     let Some(before) = measure_in_own_process() else { return };
     let mut victim = Victim::with_short_clocks().await;
-    let mut raw = Raw::joined(&mut victim).await;
+    let mut raw = RawGossiper::joined(&mut victim).await;
     let grafts: Vec<u8> = (0..100_000).flat_map(|number| graft(&format!("/topic/{number}"))).collect();
     raw.rpc(&grafts).await;
-    let Raw { mut attacker, .. } = raw;
-    attacker.during(victim.still_works()).await;
+    let RawGossiper { mut attacker, .. } = raw;
+    attacker.during(victim.assert_serves_honest_peer()).await;
     grew_at_most(before, 64 * MIB);
 }
 
@@ -139,7 +139,7 @@ async fn p2p_1_a_control_message_with_everything_at_once_is_refused() {
 async fn p2p_1_a_flood_of_subscriptions_is_filtered() {
     let Some(before) = measure_in_own_process() else { return };
     let mut victim = Victim::with_short_clocks().await;
-    let mut raw = Raw::joined(&mut victim).await;
+    let mut raw = RawGossiper::joined(&mut victim).await;
     let ours = topic(Topic::Blocks);
     for round in 0..300 {
         let flood: Vec<u8> = (0..300)
@@ -150,8 +150,8 @@ async fn p2p_1_a_flood_of_subscriptions_is_filtered() {
             break;
         }
     }
-    let Raw { mut attacker, .. } = raw;
-    attacker.during(victim.still_works()).await;
+    let RawGossiper { mut attacker, .. } = raw;
+    attacker.during(victim.assert_serves_honest_peer()).await;
     grew_at_most(before, 64 * MIB);
 }
 
@@ -159,7 +159,7 @@ async fn p2p_1_a_flood_of_subscriptions_is_filtered() {
 async fn p2p_1_floods_of_ihave_and_iwant_are_bounded() {
     let Some(before) = measure_in_own_process() else { return };
     let mut victim = Victim::with_short_clocks().await;
-    let mut raw = Raw::joined(&mut victim).await;
+    let mut raw = RawGossiper::joined(&mut victim).await;
     let blocks = topic(Topic::Blocks);
     let mut rng = Rng(0xfeed);
     for _ in 0..300 {
@@ -168,15 +168,15 @@ async fn p2p_1_floods_of_ihave_and_iwant_are_bounded() {
             break;
         }
     }
-    let Raw { mut attacker, .. } = raw;
-    attacker.during(victim.still_works()).await;
+    let RawGossiper { mut attacker, .. } = raw;
+    attacker.during(victim.assert_serves_honest_peer()).await;
     grew_at_most(before, 64 * MIB);
 }
 
 #[tokio::test]
 async fn p2p_2_gossip_continues_after_the_largest_advertisement_of_release_0_6_0() {
     let mut victim = Victim::new().await;
-    let mut raw = Raw::joined(&mut victim).await;
+    let mut raw = RawGossiper::joined(&mut victim).await;
     let transactions = topic(Topic::Transactions);
     let ids = vec![[7; 32]; 5_000];
     for frame in [ihave(&transactions, &ids), iwant(&ids), publish(&transactions, b"later")] {
@@ -191,18 +191,18 @@ async fn p2p_2_gossip_continues_after_the_largest_advertisement_of_release_0_6_0
 #[tokio::test]
 async fn p2p_13_a_connection_whose_gossip_stream_has_failed_is_closed_without_a_ban() {
     let mut victim = Victim::new().await;
-    let mut raw = Raw::joined(&mut victim).await;
+    let mut raw = RawGossiper::joined(&mut victim).await;
     raw.rpc(&ihave(&topic(Topic::Transactions), &vec![[7; 32]; 6_000])).await;
     raw.attacker.is_dropped().await;
-    assert_eq!(victim.figure("dropped_total{class=\"gossip\",reason=\"stream_failed\"}"), 1);
-    assert!(raw.attacker.comes_back(victim.address()).await);
-    victim.still_works().await;
+    assert_eq!(victim.metric_value("dropped_total{class=\"gossip\",reason=\"stream_failed\"}"), 1);
+    assert!(raw.attacker.try_reconnect(victim.address()).await);
+    victim.assert_serves_honest_peer().await;
 }
 
 #[tokio::test]
 async fn p2p_2_and_3_invalid_messages_cost_the_peer_its_place() {
     let mut victim = Victim::new().await;
-    let mut raw = Raw::joined(&mut victim).await;
+    let mut raw = RawGossiper::joined(&mut victim).await;
     let culprit = PeerName::of(raw.attacker.swarm.local_peer_id()).unwrap();
     let mut ids = Vec::new();
     for number in 0..3_u8 {
@@ -220,15 +220,15 @@ async fn p2p_2_and_3_invalid_messages_cost_the_peer_its_place() {
         victim.network.report(id, Verdict::Reject);
     }
     raw.attacker.is_dropped().await;
-    assert_eq!(victim.figure("refused_total{reason=\"score\"}"), 1);
-    assert_eq!(victim.figure("gossip_verdicts_total{topic=\"gossip_blocks\",verdict=\"reject\"}"), 3);
-    victim.still_works().await;
+    assert_eq!(victim.metric_value("refused_total{reason=\"score\"}"), 1);
+    assert_eq!(victim.metric_value("gossip_verdicts_total{topic=\"gossip_blocks\",verdict=\"reject\"}"), 3);
+    victim.assert_serves_honest_peer().await;
 }
 
 #[tokio::test]
 async fn p2p_2_a_message_beyond_its_topics_cap_never_reaches_the_node() {
     let mut victim = Victim::new().await;
-    let mut raw = Raw::joined(&mut victim).await;
+    let mut raw = RawGossiper::joined(&mut victim).await;
     let transactions = topic(Topic::Transactions);
     let blocks = topic(Topic::Blocks);
     assert!(raw.rpc(&publish(&transactions, &vec![1; Topic::Transactions.limit() + 2000])).await);
@@ -248,7 +248,7 @@ async fn s_n4_hostile_bytes_as_gossip_do_no_harm() {
     let Some(before) = measure_in_own_process() else { return };
     let mut victim = Victim::with_short_clocks().await;
     let mut rng = Rng(0xace);
-    let mut raw = Raw::joined(&mut victim).await;
+    let mut raw = RawGossiper::joined(&mut victim).await;
     for _ in 0..200 {
         let mut bytes = rng.bytes(200);
         if rng.roll().is_multiple_of(2) {
@@ -260,10 +260,10 @@ async fn s_n4_hostile_bytes_as_gossip_do_no_harm() {
         }
         if !raw.rpc(&bytes).await {
             // The victim closed the stream or dropped the peer. An attacker would return with another name.
-            raw = Raw::joined(&mut victim).await;
+            raw = RawGossiper::joined(&mut victim).await;
         }
     }
-    let Raw { mut attacker, .. } = raw;
-    attacker.during(victim.still_works()).await;
+    let RawGossiper { mut attacker, .. } = raw;
+    attacker.during(victim.assert_serves_honest_peer()).await;
     grew_at_most(before, 64 * MIB);
 }

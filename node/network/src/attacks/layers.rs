@@ -97,7 +97,7 @@ async fn p2p_1_a_yamux_syn_with_more_data_than_the_window_is_refused() {
         let body = vec![0; 300 * 1024];
         instead_of_yamux(victim.address(), [header(0, SYN, 1, length), body].concat(), false).await;
     }
-    victim.still_works().await;
+    victim.assert_serves_honest_peer().await;
     grew_at_most(before, 64 * MIB);
 }
 
@@ -111,12 +111,12 @@ async fn s_n4_hostile_bytes_at_every_layer_do_no_harm() {
         let mut stream = TcpStream::connect(socket).await.unwrap();
         let _ = tokio::io::AsyncWriteExt::write_all(&mut stream, &rng.bytes(200)).await;
         let _ = tokio::io::AsyncWriteExt::shutdown(&mut stream).await;
-        let mut said = Vec::new();
-        let hung_up = tokio::io::AsyncReadExt::read_to_end(&mut stream, &mut said);
+        let mut received = Vec::new();
+        let hung_up = tokio::io::AsyncReadExt::read_to_end(&mut stream, &mut received);
         let _ = timeout(DEADLINE, hung_up).await.expect("the victim hangs up");
         instead_of_yamux(victim.address(), rng.bytes(200), true).await;
     }
-    victim.still_works().await;
+    victim.assert_serves_honest_peer().await;
     grew_at_most(before, 64 * MIB);
 }
 
@@ -128,7 +128,7 @@ async fn p2p_6_half_open_handshakes_are_bounded_and_end() {
     for _ in 0..200 {
         held.push(TcpStream::connect(victim.address().endpoint.socket().unwrap()).await.unwrap());
     }
-    victim.still_works().await;
+    victim.assert_serves_honest_peer().await;
     let mut byte = [0; 64];
     for mut stream in held {
         // Reads what the victim sends until it closes the connection, at once or after the handshake's

@@ -77,7 +77,7 @@ impl Victim {
     }
 
     /// The honest peer's gossip and direct messages still pass, both ways.
-    async fn still_works(&mut self) {
+    async fn assert_serves_honest_peer(&mut self) {
         self.rounds += 1;
         let data = Bytes::from(vec![self.rounds; 1000]);
         let victim = self.network.name();
@@ -106,7 +106,7 @@ impl Victim {
     }
 
     /// A metric of the victim. Zero if it was never changed.
-    fn figure(&self, name: &str) -> u64 {
+    fn metric_value(&self, name: &str) -> u64 {
         let mut text = String::new();
         prometheus_client::encoding::text::encode(&mut text, &self.registry).unwrap();
         let found = text.lines().find_map(|line| line.strip_prefix(&format!("synod_network_{name} ")));
@@ -180,7 +180,7 @@ impl Attacker {
         }
     }
 
-    fn note(&mut self, event: SwarmEvent<MaskEvent>) {
+    fn handle_event(&mut self, event: SwarmEvent<MaskEvent>) {
         match event {
             SwarmEvent::Behaviour(MaskEvent::Streams(StreamEvent::Direct { stream, .. })) => {
                 self.direct = Some(stream);
@@ -190,10 +190,10 @@ impl Attacker {
         }
     }
 
-    async fn hear(&mut self) {
+    async fn handle_next_event(&mut self) {
         let event =
             timeout(DEADLINE, self.swarm.select_next_some()).await.expect("something before the deadline");
-        self.note(event);
+        self.handle_event(event);
     }
 
     /// The direct stream, which the dialling side opens.
@@ -201,7 +201,7 @@ impl Attacker {
         loop {
             match self.direct.take() {
                 Some(stream) => return stream,
-                None => self.hear().await,
+                None => self.handle_next_event().await,
             }
         }
     }
@@ -211,19 +211,19 @@ impl Attacker {
         let time_limit = tokio::time::Instant::now() + Duration::from_secs(5);
         while self.direct.is_none() && !self.dropped {
             let event = tokio::time::timeout_at(time_limit, self.swarm.select_next_some()).await.ok()?;
-            self.note(event);
+            self.handle_event(event);
         }
         self.direct.take()
     }
 
     /// Gives the victim a moment to read what was sent, or until it ends the connection.
-    async fn lingers(&mut self) {
+    async fn wait_briefly(&mut self) {
         let time_limit = tokio::time::Instant::now() + Duration::from_millis(20);
         while !self.dropped {
             let Ok(event) = tokio::time::timeout_at(time_limit, self.swarm.select_next_some()).await else {
                 return;
             };
-            self.note(event);
+            self.handle_event(event);
         }
     }
 
@@ -245,7 +245,7 @@ impl Attacker {
         loop {
             tokio::select! {
                 done = &mut work => return done.expect("the victim reacts before the deadline"),
-                event = self.swarm.select_next_some() => self.note(event),
+                event = self.swarm.select_next_some() => self.handle_event(event),
             }
         }
     }
@@ -253,7 +253,7 @@ impl Attacker {
     /// Waits until the victim has closed the connection.
     async fn is_dropped(&mut self) {
         while !self.dropped {
-            self.hear().await;
+            self.handle_next_event().await;
         }
     }
 
@@ -269,7 +269,7 @@ impl Attacker {
     }
 
     /// Dials again with the same identity. Returns whether the victim accepts the connection and keeps it.
-    async fn comes_back(&mut self, to: PeerAddress) -> bool {
+    async fn try_reconnect(&mut self, to: PeerAddress) -> bool {
         self.swarm
             .dial(DialOpts::peer_id(self.victim).addresses(vec![to.endpoint.multiaddr()]).build())
             .unwrap();

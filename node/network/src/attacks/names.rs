@@ -13,13 +13,13 @@ use std::sync::{Arc, Mutex};
 async fn a_host_name_is_looked_up_again_at_each_dial() {
     let nowhere = crate::ports::unused().unwrap();
     let answer = Arc::new(Mutex::new(nowhere));
-    let told = Arc::clone(&answer);
+    let resolver_answer = Arc::clone(&answer);
     let asked = Arc::new(tokio::sync::Semaphore::new(0));
     let queries = Arc::clone(&asked);
     let lookup = Lookup::with(move |name, port| {
         assert_eq!((name.as_str(), port), ("paris.example", 30300));
         queries.add_permits(1);
-        let socket = *told.lock().unwrap();
+        let socket = *resolver_answer.lock().unwrap();
         async move { Ok(vec![socket]) }
     });
     let name = NetworkKey::from_bytes([1; 32]).name();
@@ -48,5 +48,5 @@ async fn a_peer_of_an_older_release_is_not_asked_what_it_cannot_read() {
         assert_eq!(old.during(asked).await, Err(RequestError::Unsupported));
     }
     assert!(victim.network.is_connected(name) && !old.dropped);
-    victim.still_works().await;
+    victim.assert_serves_honest_peer().await;
 }

@@ -62,7 +62,7 @@ async fn p2p_5_a_flood_of_requests_is_limited_and_then_ends_the_connection() {
     // The burst, and what grew back during the test.
     assert!((20..=21 + begun.elapsed().as_secs() as usize).contains(&served), "{served} were served");
     grew_at_most(before, 64 * MIB);
-    Victim { network, events, registry, friend, friend_events, rounds }.still_works().await;
+    Victim { network, events, registry, friend, friend_events, rounds }.assert_serves_honest_peer().await;
 }
 
 #[tokio::test]
@@ -72,7 +72,7 @@ async fn p2p_5_a_question_that_is_too_long_is_not_read() {
     assert_eq!(ask(&mut attacker, &vec![0; REQUEST_LIMIT + 1]).await, None);
     assert_eq!(ask(&mut attacker, &vec![0; REQUEST_LIMIT + 1]).await, None);
     attacker.is_dropped().await;
-    victim.still_works().await;
+    victim.assert_serves_honest_peer().await;
 }
 
 #[tokio::test]
@@ -124,7 +124,7 @@ async fn p2p_5_direct_questions_beyond_the_allowance_wait_at_their_sender_and_no
     // charged.
     let least = Duration::from_secs(1) * (2 * QUERIES - 20 - 2 * 16) / 200;
     assert!(begun.elapsed() >= least, "{:?}", begun.elapsed());
-    assert!(victim.figure("paused_total") > 0);
-    assert_eq!(victim.figure("demerits_total{reason=\"eager\"}"), 0);
-    victim.still_works().await;
+    assert!(victim.metric_value("paused_total") > 0);
+    assert_eq!(victim.metric_value("demerits_total{reason=\"eager\"}"), 0);
+    victim.assert_serves_honest_peer().await;
 }

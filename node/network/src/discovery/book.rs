@@ -158,12 +158,16 @@ impl AddressBook {
         }
     }
 
-    /// Replaces the host names of the peer `teller` with those that it has just announced.
-    pub(super) fn set_host_names(&mut self, teller: Address, announced: Vec<(Endpoint, Vec<SocketAddr>)>) {
+    /// Replaces the host names of the peer `advertiser` with those that it has just announced.
+    pub(super) fn set_host_names(
+        &mut self,
+        advertiser: Address,
+        announced: Vec<(Endpoint, Vec<SocketAddr>)>,
+    ) {
         let is_announced = |endpoint: &Endpoint| announced.iter().any(|(name, _)| name == endpoint);
-        self.host_names.retain_announced(teller.name, is_announced);
+        self.host_names.retain_announced(advertiser.name, is_announced);
         for (endpoint, sockets) in announced {
-            self.add_host_name(HostName::new(teller.name, endpoint, teller.as_origin(), sockets));
+            self.add_host_name(HostName::new(advertiser.name, endpoint, advertiser.as_origin(), sockets));
         }
     }
 
@@ -237,12 +241,12 @@ impl AddressBook {
         }
     }
 
-    /// Adds an address that the peer `teller` advertised to the address book.
+    /// Adds an address that the peer `advertiser` advertised to the address book.
     ///
-    /// Returns false if `teller` may not advertise such an address, as when a public peer advertises a
-    /// private one. Also returns false if the bucket for `teller`'s IP range is full of reachable addresses.
-    pub(super) fn add(&mut self, address: Address, teller: Address) -> bool {
-        self.add_from(address, teller.as_origin())
+    /// Returns false if `advertiser` may not advertise such an address, as when a public peer advertises a
+    /// private one. Also returns false if the bucket for `advertiser`'s IP range is full of reachable addresses.
+    pub(super) fn add(&mut self, address: Address, advertiser: Address) -> bool {
+        self.add_from(address, advertiser.as_origin())
     }
 
     fn add_from(&mut self, address: Address, Origin { source, scope }: Origin) -> bool {
@@ -279,7 +283,7 @@ impl AddressBook {
     }
 
     /// Records that the peer was reached and authenticated at this address.
-    pub(super) fn reached(&mut self, address: Address) {
+    pub(super) fn record_reached(&mut self, address: Address) {
         for entry in self.entries_of(address) {
             *entry = Entry { state: State::Reached, ..Entry::new(address) };
         }
@@ -289,7 +293,7 @@ impl AddressBook {
     ///
     /// An address that keeps failing for [`EXPIRY`] is forgotten. If this node is offline, the failure says
     /// nothing about the address, so that period starts again.
-    pub(super) fn failed(&mut self, address: Address, now: Duration, is_online: bool) {
+    pub(super) fn record_failure_at(&mut self, address: Address, now: Duration, is_online: bool) {
         let longest = if is_mutant("peers-long-backoff") { LONGEST_REFUSAL_BACKOFF } else { LONGEST_BACKOFF };
         let mut has_expired = false;
         for entry in self.entries_of(address) {
@@ -354,11 +358,11 @@ impl AddressBook {
 
     /// Returns the IP ranges, such as IPv4 /16s, of the peers that advertised `address`.
     pub(super) fn sources_of(&self, address: Address) -> impl Iterator<Item = Group> {
-        let telling = self
+        let buckets = self
             .buckets
             .iter()
             .filter(move |(_, bucket)| bucket.iter().any(|entry| entry.address == address));
-        telling.map(|(source, _)| *source)
+        buckets.map(|(source, _)| *source)
     }
 
     /// Returns the addresses that may be dialled now because their back-off has ended. An address that peers

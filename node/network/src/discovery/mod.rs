@@ -265,7 +265,8 @@ fn is_mutant(id: &str) -> bool {
 /// Returns the addresses that this node advertises to a peer in `scope`. For a private listen address, a
 /// public peer learns only the port, because a router may forward that port.
 fn own_addresses(announced: &[Endpoint], listening: &[SocketAddr], scope: Scope) -> Vec<String> {
-    let announced = announced.iter().filter(|one| one.socket().is_none_or(|socket| scope.may_share(socket)));
+    let announced =
+        announced.iter().filter(|endpoint| endpoint.socket().is_none_or(|socket| scope.may_share(socket)));
     let listening = listening.iter().filter_map(|&socket| match scope.may_share(socket) {
         true => Some(socket),
         false => (!socket.ip().is_loopback()).then(|| (Ipv4Addr::UNSPECIFIED, socket.port()).into()),

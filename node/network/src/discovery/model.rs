@@ -29,8 +29,8 @@ fn peer(group: u32, number: u32) -> Address {
 /// every honest IP range.
 fn honest_book() -> AddressBook {
     let mut book = AddressBook::default();
-    for teller in 0..4 {
-        assert!((0..HOSTILE).all(|group| book.add(peer(group, 0), peer(teller, 0))));
+    for advertiser in 0..4 {
+        assert!((0..HOSTILE).all(|group| book.add(peer(group, 0), peer(advertiser, 0))));
     }
     book
 }
@@ -105,7 +105,7 @@ fn a_full_book_is_bounded_and_keeps_its_anchors_over_a_restart() {
     let mut book = honest_book();
     let before: Vec<_> = (0..OUTBOUND as u32).map(|group| peer(group, 0)).collect();
     for address in &before {
-        book.reached(*address);
+        book.record_reached(*address);
     }
     book.set_anchors(before.clone(), &[]);
     for number in 0..10_000 {
@@ -130,12 +130,12 @@ fn only_reached_addresses_are_passed_on_and_private_ones_stay_private() {
     let private = Address { socket: ([10, 0, 0, 5], 1).into(), ..peer(99, 0) };
     assert!(!book.add(private, peer(0, 0)) && book.add(private, private));
     assert_eq!(book.sample(Scope::Private, |_| true), []);
-    book.reached(private);
+    book.record_reached(private);
     assert_eq!(
         (book.sample(Scope::Private, |_| true), book.sample(Scope::Public, |_| true)),
         (vec![private], vec![])
     );
-    book.failed(private, Duration::ZERO, true);
+    book.record_failure_at(private, Duration::ZERO, true);
     assert_eq!(book.sample(Scope::Private, |_| true), []);
 }
 
@@ -216,7 +216,7 @@ fn a_flood_of_host_names_is_bounded_and_keeps_a_name_that_has_worked() {
     let mut book = AddressBook::default();
     let friend = peer(HOSTILE, 0);
     book.add(friend, friend);
-    book.reached(friend);
+    book.record_reached(friend);
     book.set_host_names(friend, vec![(endpoint("ben.example:1"), vec![friend.socket])]);
     let long_name = endpoint(&format!("{}example:1", format!("{}.", "a".repeat(60)).repeat(4)));
     for number in 1..100 {
@@ -236,7 +236,7 @@ fn a_host_name_is_passed_on_only_while_it_is_announced_and_leads_to_its_peer() {
     let mut book = AddressBook::default();
     let friend = peer(1, 0);
     book.add(friend, friend);
-    book.reached(friend);
+    book.record_reached(friend);
     for (sockets, is_passed_on) in [(vec![peer(2, 0).socket], false), (vec![friend.socket], true)] {
         book.set_host_names(friend, vec![(endpoint("ben.example:1"), sockets)]);
         assert_eq!(book.reachable_by_name() != book.reachable(), is_passed_on);

@@ -201,7 +201,7 @@ impl Selector {
             }
             Event::Responded(from, addresses) => {
                 self.schedule_request(from.address.name, now);
-                self.learn(from, addresses, now, &mut actions);
+                self.learn_addresses(from, addresses, now, &mut actions);
             }
             Event::Rejected(name) => {
                 self.schedule_request(name, now);
@@ -219,7 +219,7 @@ impl Selector {
             Event::Probed { address, is_reached } => {
                 self.probes.remove(&address);
                 if is_reached {
-                    self.book.reached(address);
+                    self.book.record_reached(address);
                 } else {
                     self.record_failure(address, now);
                 }
@@ -292,39 +292,45 @@ impl Selector {
         }
     }
 
-    fn learn(&mut self, from: Connection, addresses: Addresses, now: Duration, actions: &mut Vec<Action>) {
-        let teller = from.address;
+    fn learn_addresses(
+        &mut self,
+        from: Connection,
+        addresses: Addresses,
+        now: Duration,
+        actions: &mut Vec<Action>,
+    ) {
+        let advertiser = from.address;
         let mut neighbours = Vec::new();
         for address in addresses.others {
-            if address.name != self.local && address.name != teller.name {
-                self.book.add(address, teller);
+            if address.name != self.local && address.name != advertiser.name {
+                self.book.add(address, advertiser);
                 neighbours.push(address.name);
             }
         }
-        if let Some(peer) = self.peers.get_mut(&teller.name) {
+        if let Some(peer) = self.peers.get_mut(&advertiser.name) {
             peer.neighbours = Some(neighbours);
         }
 
         let mut claimed: BTreeSet<_> =
-            addresses.own.into_iter().map(|socket| Address { socket, ..teller }).collect();
+            addresses.own.into_iter().map(|socket| Address { socket, ..advertiser }).collect();
         if from.is_outbound {
-            claimed.insert(teller);
+            claimed.insert(advertiser);
         }
-        claimed.retain(|address| self.book.add(*address, teller));
+        claimed.retain(|address| self.book.add(*address, advertiser));
         if from.is_outbound {
-            self.book.reached(teller);
+            self.book.record_reached(advertiser);
         }
-        self.book.set_host_names(teller, addresses.host_names);
+        self.book.set_host_names(advertiser, addresses.host_names);
         // New addresses are checked before they are passed on, and so are those that the peer no longer claims.
         let mut verified = self.book.verified();
-        verified.retain(|address| address.name == teller.name);
+        verified.retain(|address| address.name == advertiser.name);
         let mut to_probe: Vec<Address> = claimed.symmetric_difference(&verified).copied().collect();
         // A connected peer is not dialled, but one of its former addresses may now belong to an unknown peer.
         if !is_mutant("peers-skip-former-addresses") {
-            to_probe.extend(self.book.unreached_addresses(teller.name, now));
+            to_probe.extend(self.book.unreached_addresses(advertiser.name, now));
         }
         for address in to_probe {
-            let of_peer = self.probes.iter().filter(|probe| probe.name == teller.name).count();
+            let of_peer = self.probes.iter().filter(|probe| probe.name == advertiser.name).count();
             if self.probes.len() < MAX_PROBES && of_peer < OWN_ADDRESSES && self.probes.insert(address) {
                 actions.push(Action::Probe(address));
             }
@@ -344,7 +350,7 @@ impl Selector {
     }
 
     fn record_failure(&mut self, address: Address, now: Duration) {
-        self.book.failed(address, now, self.is_online_in(address.scope()));
+        self.book.record_failure_at(address, now, self.is_online_in(address.scope()));
     }
 
     /// Returns true if a connection proves that addresses in `scope` are reachable. A peer on the local network
@@ -415,7 +421,7 @@ impl Selector {
             free = free.saturating_sub(1);
         }
         let mut candidates: Vec<_> =
-            self.book.candidates(now).filter(|one| self.may_dial(one.address, now)).collect();
+            self.book.candidates(now).filter(|candidate| self.may_dial(candidate.address, now)).collect();
         if free == 0 && !candidates.is_empty() {
             self.keep_worth_visiting(&mut candidates, &quotas, now);
         }

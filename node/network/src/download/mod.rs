@@ -91,13 +91,13 @@ impl Download {
             let now = Instant::now();
             match finished {
                 Finished::Sample(peer, sample) => {
-                    let action = self.race.sampled(peer, sample, now, &mut lock(&self.network.0.speeds));
+                    let action = self.race.on_sample(peer, sample, now, &mut lock(&self.network.0.speeds));
                     self.carry_out(action);
                 }
                 Finished::Request(peer, response) => {
                     // The request may have finished just before it was cancelled.
                     let Some(request) = self.requests.by_peer.remove(&peer) else { continue };
-                    self.race.ended(
+                    self.race.on_request_end(
                         peer,
                         request.progress.received(),
                         now,

@@ -149,7 +149,7 @@ impl Race {
     }
 
     /// Handles the result of a sample.
-    pub(super) fn sampled(
+    pub(super) fn on_sample(
         &mut self,
         peer: PeerName,
         sample: Sample,
@@ -173,7 +173,13 @@ impl Race {
     }
 
     /// Records that the request to `peer` has ended, with a response of `received` bytes or with a failure.
-    pub(super) fn ended(&mut self, peer: PeerName, received: usize, now: Instant, speeds: &mut Speeds) {
+    pub(super) fn on_request_end(
+        &mut self,
+        peer: PeerName,
+        received: usize,
+        now: Instant,
+        speeds: &mut Speeds,
+    ) {
         if let Some(leader) = self.leader.take_if(|leader| leader.peer == peer) {
             speeds.record_transfer(peer, received, now - leader.begun, now);
             self.leader = self.challenger.take();

@@ -93,7 +93,7 @@ impl World {
             self.carry_out(action, length);
             self.transmit();
             if let Some((peer, sample)) = self.finished_sample() {
-                let action = race.sampled(peer, sample, self.now, &mut speeds);
+                let action = race.on_sample(peer, sample, self.now, &mut speeds);
                 self.carry_out(action, length);
             }
             let is_done =
@@ -102,7 +102,7 @@ impl World {
                 break winner;
             }
         };
-        race.ended(name_of(winner), length, self.now, &mut speeds);
+        race.on_request_end(name_of(winner), length, self.now, &mut speeds);
         for server in &mut self.servers {
             let sample = server.sample.take().map(|(sample, _)| sample);
             for transfer in server.response.take().into_iter().chain(sample) {

@@ -339,8 +339,8 @@ async fn gen_6_nodes_of_different_chains_part_with_a_clear_line() {
         let mut config = with_short_clocks(2, first.network.addresses());
         config.genesis.0[last] ^= 1;
         let stranger = launch(config).await;
-        let says_why = |line: String| line.contains("dropping peer") && line.contains("genesis");
-        until("a line that says why", || log.try_iter().any(says_why)).await;
+        let names_the_reason = |line: String| line.contains("dropping peer") && line.contains("genesis");
+        until("a line that says why", || log.try_iter().any(names_the_reason)).await;
         assert!(stranger.network.peers().is_empty());
         assert!(first.network.peers().is_empty());
         stranger.network.shutdown().await;
@@ -421,7 +421,7 @@ async fn a_proxy_between_two_nodes_can_part_them_and_they_heal() {
 }
 
 /// Both speak again and again until each has heard so many words; how often each lost the other meanwhile.
-async fn talk(nodes: &mut [Node; 2], words: usize) -> [usize; 2] {
+async fn exchange_and_count_disconnections(nodes: &mut [Node; 2], words: usize) -> [usize; 2] {
     let names = [nodes[1].network.name(), nodes[0].network.name()];
     let mut lost = [0; 2];
     let mut heard = [0; 2];
@@ -471,7 +471,9 @@ async fn of_two_that_dial_each_other_neither_waits_in_vain_for_gossip() {
         }
         let begun = Instant::now();
         let mut nodes = <[Node; 2]>::try_from(nodes).ok().unwrap();
-        let lost = timeout(DEADLINE, talk(&mut nodes, 20)).await.expect("both hear each other");
+        let lost = timeout(DEADLINE, exchange_and_count_disconnections(&mut nodes, 20))
+            .await
+            .expect("both hear each other");
         println!("round {round}: {:?}, lost {lost:?}", begun.elapsed());
         assert!(
             lost.iter().all(|lost| *lost <= 1),

@@ -41,7 +41,7 @@ fn cry_4_hostile_bytes_never_become_a_verified_transaction() {
     let sample = signed(&Terms::default()).to_bytes();
     for _ in 0..inputs() {
         let bytes = mutated(&sample, &mut random);
-        let verdict = Transaction::from_bytes(&bytes).and_then(|one| one.verify(&CHAIN));
+        let verdict = Transaction::from_bytes(&bytes).and_then(|transaction| transaction.verify(&CHAIN));
         assert!(verdict.is_err() || bytes == sample);
     }
 }
@@ -89,7 +89,7 @@ fn s_b14_hostile_signers_cannot_break_the_bounds() {
         let inserted = pool.insert(verified(&terms), Origin::Network, NOW, &accounts);
         assert_eq!(inserted.is_ok(), pool.find(id).is_some());
         assert!(pool.bytes() <= limits.bytes);
-        assert_eq!(pool.all().map(|one| one.bytes).sum::<usize>(), pool.bytes());
+        assert_eq!(pool.all().map(|listed| listed.bytes).sum::<usize>(), pool.bytes());
     }
     assert!(!pool.is_empty());
 }

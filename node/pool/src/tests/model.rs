@@ -52,7 +52,7 @@ impl Model {
         ids
     }
 
-    fn of(&self, sender: Address) -> Vec<&Held> {
+    fn held_by(&self, sender: Address) -> Vec<&Held> {
         let mut own: Vec<_> = self.held.iter().filter(|held| held.transaction.sender() == sender).collect();
         own.sort_by_key(|held| held.transaction.body().nonce);
         own
@@ -62,25 +62,25 @@ impl Model {
     fn executable(&self, sender: Address, nonce: u64) -> bool {
         let account = self.accounts.account(&sender);
         let own: Vec<_> =
-            self.of(sender).into_iter().filter(|held| held.transaction.body().nonce <= nonce).collect();
+            self.held_by(sender).into_iter().filter(|held| held.transaction.body().nonce <= nonce).collect();
         let total: u128 = own.iter().map(|held| worst_cost(&held.transaction)).sum();
         let complete = (account.nonce..=nonce)
             .all(|wanted| own.iter().any(|held| held.transaction.body().nonce == wanted));
         complete && total <= u128::try_from(account.balance).unwrap()
     }
 
-    fn first_reason(&self, transaction: &VerifiedTransaction, funded: bool) -> Option<&'static str> {
+    fn first_rejection(&self, transaction: &VerifiedTransaction, funded: bool) -> Option<&'static str> {
         let body = transaction.body();
         let account = self.accounts.account(&transaction.sender());
         let lower: u128 = self
-            .of(transaction.sender())
+            .held_by(transaction.sender())
             .iter()
             .filter(|held| held.transaction.body().nonce < body.nonce)
             .map(|held| worst_cost(&held.transaction))
             .sum();
         let too_poor = worst_cost(transaction) + lower > u128::try_from(account.balance).unwrap();
         let rival = self
-            .of(transaction.sender())
+            .held_by(transaction.sender())
             .into_iter()
             .find(|held| held.transaction.body().nonce == body.nonce)
             .map(|held| held.transaction.body());
@@ -104,7 +104,7 @@ impl Model {
         if self.ids().contains(&transaction.id()) {
             return Outcome::Known;
         }
-        if let Some(reason) = self.first_reason(transaction, funded) {
+        if let Some(reason) = self.first_rejection(transaction, funded) {
             return Outcome::Rejected(reason);
         }
         let before = self.clone();
@@ -132,7 +132,7 @@ impl Model {
 
     fn cheapest_tail(&self) -> TransactionId {
         let tails = self.held.iter().filter(|held| {
-            let own = self.of(held.transaction.sender());
+            let own = self.held_by(held.transaction.sender());
             own.last().unwrap().transaction.id() == held.transaction.id()
         });
         let rank = |held: &&Held| {
@@ -170,7 +170,7 @@ impl Model {
         });
         self.repair_queue();
         for (sender, _) in included {
-            if let Some(at) = self.line.iter().position(|one| one == sender) {
+            if let Some(at) = self.line.iter().position(|queued| queued == sender) {
                 let sender = self.line.remove(at);
                 self.line.push(sender);
             }
@@ -193,7 +193,9 @@ impl Model {
         let mut weighed = Vec::new();
         for (place, sender) in self.line.iter().enumerate() {
             let mut sum = 0;
-            for held in self.of(*sender).iter().filter(|held| everything.contains(&held.transaction.id())) {
+            for held in
+                self.held_by(*sender).iter().filter(|held| everything.contains(&held.transaction.id()))
+            {
                 let declared = held.transaction.body().gas_limit.0;
                 sum += declared;
                 weighed.push((sum, place, declared, held.transaction.id()));
@@ -225,7 +227,7 @@ impl Model {
                     continue;
                 }
                 let nonce = self.accounts.account(sender).nonce + round;
-                let own = self.of(*sender);
+                let own = self.held_by(*sender);
                 let next = own.iter().find(|held| held.transaction.body().nonce == nonce);
                 let fitting = next.filter(|held| {
                     let body = held.transaction.body();

@@ -112,7 +112,7 @@ impl Pair {
                 let id = *index.get(&ids);
                 self.model.held.retain(|held| held.transaction.id() != id);
                 self.model.repair_queue();
-                assert_eq!(self.pool.remove(id).map(|one| one.id()), Some(id));
+                assert_eq!(self.pool.remove(id).map(|removed| removed.id()), Some(id));
             }
             Act::Reset { moves, height, included, reverted, whole } => {
                 self.reset(&moves, height, included, &reverted, whole);
@@ -148,12 +148,12 @@ impl Pair {
         self.model.reset(&included, reverted);
         let after = self.model.ids();
         let mut gone: Vec<TransactionId> = before.into_iter().filter(|id| !after.contains(id)).collect();
-        let mut told = [report.included, report.conflicted, report.expired, report.dropped].concat();
-        told.retain(|id| !after.contains(id) && gone.contains(id));
-        told.sort();
-        told.dedup();
+        let mut reported = [report.included, report.conflicted, report.expired, report.dropped].concat();
+        reported.retain(|id| !after.contains(id) && gone.contains(id));
+        reported.sort();
+        reported.dedup();
         gone.sort();
-        assert_eq!(told, gone, "every transaction that left is reported");
+        assert_eq!(reported, gone, "every transaction that left is reported");
         assert!(report.returned.iter().all(|id| after.contains(id)));
     }
 
@@ -168,7 +168,7 @@ impl Pair {
     }
 
     fn compare(&self) {
-        let mut ids: Vec<_> = self.pool.all().map(|one| one.transaction.id()).collect();
+        let mut ids: Vec<_> = self.pool.all().map(|listed| listed.transaction.id()).collect();
         ids.sort();
         assert_eq!(ids, self.model.ids());
         let sizes = self.model.held.iter().map(|held| held.transaction.transaction().to_bytes().len());
@@ -189,13 +189,17 @@ impl Pair {
     fn compare_account(&self, sender: u8) -> u64 {
         let account = address(sender);
         let held = || self.model.held.iter().map(|held| &held.transaction);
-        let own: Vec<_> =
-            held().filter(|one| one.sender() == account).map(VerifiedTransaction::body).collect();
+        let own: Vec<_> = held()
+            .filter(|transaction| transaction.sender() == account)
+            .map(VerifiedTransaction::body)
+            .collect();
         let cost = own
             .iter()
             .map(|body| body.max_fee * u128::from(body.gas_limit.0) + u128::try_from(body.value).unwrap());
         assert_eq!(self.pool.outgoing(account), U256::from(cost.sum::<u128>()));
-        let arriving = held().filter(|one| one.body().to == Some(account)).map(|one| one.body().value);
+        let arriving = held()
+            .filter(|transaction| transaction.body().to == Some(account))
+            .map(|transaction| transaction.body().value);
         assert_eq!(self.pool.incoming(account), arriving.fold(U256::ZERO, |sum, value| sum + value));
         let first = self.model.accounts.account(&account).nonce;
         let mut next = first;

@@ -14,7 +14,7 @@ fn insert(pool: &mut Pool, accounts: &Accounts, terms: Terms) -> Result<Insertio
     pool.insert(verified(&terms), Origin::Network, NOW, accounts)
 }
 
-fn added(pool: &mut Pool, accounts: &Accounts, terms: Terms) -> TransactionId {
+fn insert_new(pool: &mut Pool, accounts: &Accounts, terms: Terms) -> TransactionId {
     let transaction = verified(&terms);
     let id = transaction.id();
     let result = pool.insert(transaction, Origin::Network, NOW, accounts);
@@ -26,8 +26,9 @@ fn ids(transactions: &[VerifiedTransaction]) -> Vec<TransactionId> {
     transactions.iter().map(VerifiedTransaction::id).collect()
 }
 
-fn step(pool: &mut Pool, accounts: &Accounts, included: &[VerifiedTransaction]) -> ResetReport {
-    let included: Vec<_> = included.iter().map(|one| (one.sender(), one.id())).collect();
+fn apply_block(pool: &mut Pool, accounts: &Accounts, included: &[VerifiedTransaction]) -> ResetReport {
+    let included: Vec<_> =
+        included.iter().map(|transaction| (transaction.sender(), transaction.id())).collect();
     let new = NewTip {
         tip: TIP,
         view: accounts,
@@ -44,10 +45,10 @@ fn senders_are_served_round_robin_and_fees_buy_no_turn() {
     let mut pool = pool(PoolLimits::default());
     let accounts = Accounts::rich();
     for nonce in 0..10 {
-        added(&mut pool, &accounts, Terms { sender: 1, nonce, max_fee: 1_000_000, ..Terms::default() });
+        insert_new(&mut pool, &accounts, Terms { sender: 1, nonce, max_fee: 1_000_000, ..Terms::default() });
     }
-    added(&mut pool, &accounts, Terms { sender: 2, ..Terms::default() });
-    added(&mut pool, &accounts, Terms { sender: 3, ..Terms::default() });
+    insert_new(&mut pool, &accounts, Terms { sender: 2, ..Terms::default() });
+    insert_new(&mut pool, &accounts, Terms { sender: 3, ..Terms::default() });
     let senders: Vec<_> = pool.select(ROOM, 50).iter().map(VerifiedTransaction::sender).collect();
     let one = address(1);
     let two = address(2);
@@ -60,17 +61,18 @@ fn senders_are_served_round_robin_and_fees_buy_no_turn() {
 fn an_account_that_delegates_has_one_transaction_in_a_block() {
     let mut pool = pool(PoolLimits::default());
     let mut accounts = Accounts::rich();
-    let waiting = [0, 1, 2].map(|nonce| added(&mut pool, &accounts, Terms { nonce, ..Terms::default() }));
+    let waiting =
+        [0, 1, 2].map(|nonce| insert_new(&mut pool, &accounts, Terms { nonce, ..Terms::default() }));
     assert_eq!(ids(&pool.select(ROOM, 50)), waiting);
     // Another account's transaction carries its authorization, which uses nonce 0.
     let account = accounts.0.get_mut(&address(1)).unwrap();
     account.nonce = 1;
     account.has_code = true;
-    assert_eq!(step(&mut pool, &accounts, &[]).conflicted, waiting[..1]);
+    assert_eq!(apply_block(&mut pool, &accounts, &[]).conflicted, waiting[..1]);
     let selected = pool.select(ROOM, 50);
     assert_eq!(ids(&selected), waiting[1..2]);
     accounts.0.get_mut(&address(1)).unwrap().nonce = 2;
-    step(&mut pool, &accounts, &selected);
+    apply_block(&mut pool, &accounts, &selected);
     assert_eq!(ids(&pool.select(ROOM, 50)), waiting[2..]);
 }
 
@@ -79,9 +81,9 @@ fn a_nonce_that_an_authorization_used_names_no_replacement() {
     let mut pool = pool(PoolLimits::default());
     let mut accounts = Accounts::rich();
     let first = verified(&Terms::default());
-    let second = added(&mut pool, &accounts, Terms { nonce: 1, ..Terms::default() });
+    let second = insert_new(&mut pool, &accounts, Terms { nonce: 1, ..Terms::default() });
     accounts.set(1, 2, u128::MAX);
-    assert_eq!(step(&mut pool, &accounts, &[first]).conflicted, [second]);
+    assert_eq!(apply_block(&mut pool, &accounts, &[first]).conflicted, [second]);
     assert_eq!(pool.replaced_by(second), None);
 }
 
@@ -107,7 +109,7 @@ fn a_served_sender_goes_to_the_end_of_the_queue() {
     let mut accounts = Accounts::rich();
     for sender in 0..20 {
         for nonce in 0..if sender < 5 { 20 } else { 1 } {
-            added(&mut pool, &accounts, Terms { sender, nonce, ..Terms::default() });
+            insert_new(&mut pool, &accounts, Terms { sender, nonce, ..Terms::default() });
         }
     }
     let mut served = std::collections::BTreeMap::new();
@@ -119,7 +121,7 @@ fn a_served_sender_goes_to_the_end_of_the_queue() {
             let account = accounts.0.get_mut(&transaction.sender()).unwrap();
             account.nonce += 1;
         }
-        let report = step(&mut pool, &accounts, &block);
+        let report = apply_block(&mut pool, &accounts, &block);
         assert_eq!(report.included.len(), 5);
     }
     assert_eq!(served.len(), 20);
@@ -134,10 +136,10 @@ fn a_large_transaction_gets_its_turn() {
     let mut accounts = Accounts::rich();
     for nonce in 0..30 {
         for sender in 1..4 {
-            added(&mut pool, &accounts, Terms { sender, nonce, ..Terms::default() });
+            insert_new(&mut pool, &accounts, Terms { sender, nonce, ..Terms::default() });
         }
     }
-    let large = added(&mut pool, &accounts, Terms { sender: 4, gas: 5 * 21_000, ..Terms::default() });
+    let large = insert_new(&mut pool, &accounts, Terms { sender: 4, gas: 5 * 21_000, ..Terms::default() });
     let room = BlockCapacity { gas: synod_types::Gas(6 * 21_000), ..ROOM };
     for block in 0.. {
         assert!(block < 3, "three senders come before it");
@@ -148,7 +150,7 @@ fn a_large_transaction_gets_its_turn() {
         for transaction in &selected {
             accounts.0.get_mut(&transaction.sender()).unwrap().nonce += 1;
         }
-        step(&mut pool, &accounts, &selected);
+        apply_block(&mut pool, &accounts, &selected);
     }
 }
 
@@ -157,7 +159,7 @@ fn cry_3_a_replacement_pays_ten_percent_more_fee_and_tip() {
     let mut pool = pool(PoolLimits::default());
     let accounts = Accounts::rich();
     let with = |max_fee, max_tip| Terms { max_fee, max_tip, ..Terms::default() };
-    let first = added(&mut pool, &accounts, with(101, 10));
+    let first = insert_new(&mut pool, &accounts, with(101, 10));
     for (fee, tip) in [(101, 10), (111, 11), (112, 10), (1_000, 10), (111, 100), (90, 9)] {
         let different = Terms { value: 6, ..with(fee, tip) };
         let refused = insert(&mut pool, &accounts, different);
@@ -174,9 +176,9 @@ fn cry_3_a_replacement_pays_ten_percent_more_fee_and_tip() {
 fn a_replacement_of_a_free_tip_must_offer_one() {
     let mut pool = pool(PoolLimits::default());
     let accounts = Accounts::rich();
-    added(&mut pool, &accounts, Terms { max_fee: 100, max_tip: 0, ..Terms::default() });
+    insert_new(&mut pool, &accounts, Terms { max_fee: 100, max_tip: 0, ..Terms::default() });
     assert!(insert(&mut pool, &accounts, Terms { max_fee: 110, max_tip: 0, ..Terms::default() }).is_err());
-    added(&mut pool, &accounts, Terms { max_fee: 110, max_tip: 1, ..Terms::default() });
+    insert_new(&mut pool, &accounts, Terms { max_fee: 110, max_tip: 1, ..Terms::default() });
 }
 
 #[test]
@@ -199,7 +201,7 @@ fn cry_5_the_window_is_1024_nonces() {
     let mut accounts = Accounts::rich();
     accounts.set(1, 7, u128::MAX);
     let at = |nonce| Terms { nonce, ..Terms::default() };
-    added(&mut pool, &accounts, at(1_030));
+    insert_new(&mut pool, &accounts, at(1_030));
     let too_high = insert(&mut pool, &accounts, at(1_031));
     assert_eq!(too_high, Err(Rejection::NonceTooHigh { nonce: 1_031, expected: 7, highest: 1_030 }));
     let too_low = insert(&mut pool, &accounts, at(6));
@@ -221,7 +223,7 @@ fn a_transaction_that_fits_no_block_is_refused_at_once() {
     assert!(matches!(refused(past), Rejection::Expired { next: Height(11), .. }));
     let overflowing = Terms { max_fee: u128::MAX, gas: 10_000_000, ..Terms::default() };
     assert!(matches!(refused(overflowing), Rejection::InsufficientFunds { .. }));
-    added(&mut pool, &accounts, Terms { valid_until: Some(TIP.height.0 + 1), ..Terms::default() });
+    insert_new(&mut pool, &accounts, Terms { valid_until: Some(TIP.height.0 + 1), ..Terms::default() });
 }
 
 #[test]
@@ -230,8 +232,8 @@ fn an_account_cannot_promise_its_money_twice() {
     let mut accounts = Accounts::default();
     let one = 100 * 21_000 + 5;
     accounts.set(1, 0, 2 * one);
-    added(&mut pool, &accounts, Terms::default());
-    added(&mut pool, &accounts, Terms { nonce: 1, ..Terms::default() });
+    insert_new(&mut pool, &accounts, Terms::default());
+    insert_new(&mut pool, &accounts, Terms { nonce: 1, ..Terms::default() });
     let third = insert(&mut pool, &accounts, Terms { nonce: 2, ..Terms::default() });
     let cost = U256::from(one);
     let balance = U256::from(2 * one);
@@ -246,10 +248,10 @@ fn a_full_pool_evicts_the_cheapest_tail_and_refuses_what_is_cheaper_still() {
     let accounts = Accounts::rich();
     let of = |sender, nonce, max_fee| Terms { sender, nonce, max_fee, ..Terms::default() };
     // Sender 1's first transaction pays least of all, but one that pays more depends on it.
-    added(&mut pool, &accounts, of(1, 0, 20));
-    let dear = added(&mut pool, &accounts, of(1, 1, 500));
-    let cheap = added(&mut pool, &accounts, of(2, 0, 100));
-    added(&mut pool, &accounts, of(3, 0, 200));
+    insert_new(&mut pool, &accounts, of(1, 0, 20));
+    let dear = insert_new(&mut pool, &accounts, of(1, 1, 500));
+    let cheap = insert_new(&mut pool, &accounts, of(2, 0, 100));
+    insert_new(&mut pool, &accounts, of(3, 0, 200));
     assert_eq!(pool.fee_to_enter(), 101);
     let refused = insert(&mut pool, &accounts, of(4, 0, 100)).unwrap_err();
     assert_eq!(refused, Rejection::PoolFull { cheapest: 100 });
@@ -266,20 +268,20 @@ fn a_pool_that_fills_for_the_second_time_evicts_what_stayed_from_the_first() {
     let mut pool = pool(limits);
     let mut accounts = Accounts::rich();
     let of = |sender, nonce, max_fee| Terms { sender, nonce, max_fee, ..Terms::default() };
-    let cheap = added(&mut pool, &accounts, of(0, 0, 60));
+    let cheap = insert_new(&mut pool, &accounts, of(0, 0, 60));
     let crowd = |nonce| (1..8).map(move |sender| of(sender, nonce, 200));
     for terms in crowd(0) {
-        added(&mut pool, &accounts, terms);
+        insert_new(&mut pool, &accounts, terms);
     }
     assert_eq!(pool.fee_to_enter(), 61);
 
     let block: Vec<_> = crowd(0).map(|terms| verified(&terms)).collect();
     (1..8).for_each(|sender| accounts.set(sender, 1, u128::MAX));
-    assert_eq!(step(&mut pool, &accounts, &block).included.len(), 7);
-    assert_eq!((pool.cheapest().count(), pool.fee_to_enter()), (0, 0));
+    assert_eq!(apply_block(&mut pool, &accounts, &block).included.len(), 7);
+    assert_eq!((pool.eviction_candidates().count(), pool.fee_to_enter()), (0, 0));
 
     for terms in crowd(1) {
-        added(&mut pool, &accounts, terms);
+        insert_new(&mut pool, &accounts, terms);
     }
     let entered = insert(&mut pool, &accounts, of(8, 0, 100)).unwrap();
     assert_eq!(entered, Insertion::Added { replaced: None, evicted: vec![cheap] });
@@ -291,9 +293,9 @@ fn promises_that_cannot_be_called_in_leave_first() {
     let limits = PoolLimits { bytes: 3 * size, ..PoolLimits::default() };
     let mut pool = pool(limits);
     let accounts = Accounts::rich();
-    let gapped = added(&mut pool, &accounts, Terms { nonce: 5, max_fee: 1 << 60, ..Terms::default() });
-    added(&mut pool, &accounts, Terms { sender: 2, ..Terms::default() });
-    added(&mut pool, &accounts, Terms { sender: 3, ..Terms::default() });
+    let gapped = insert_new(&mut pool, &accounts, Terms { nonce: 5, max_fee: 1 << 60, ..Terms::default() });
+    insert_new(&mut pool, &accounts, Terms { sender: 2, ..Terms::default() });
+    insert_new(&mut pool, &accounts, Terms { sender: 3, ..Terms::default() });
     let entered = insert(&mut pool, &accounts, Terms { sender: 4, max_fee: 60, ..Terms::default() }).unwrap();
     assert_eq!(entered, Insertion::Added { replaced: None, evicted: vec![gapped] });
     let late = insert(&mut pool, &accounts, Terms { nonce: 5, max_fee: 1 << 60, ..Terms::default() });
@@ -304,13 +306,13 @@ fn promises_that_cannot_be_called_in_leave_first() {
 fn each_waiting_transaction_says_why() {
     let mut pool = pool(PoolLimits::default());
     let mut accounts = Accounts::rich();
-    let turn = added(&mut pool, &accounts, Terms::default());
-    let cheap = added(&mut pool, &accounts, Terms { nonce: 1, max_fee: 49, ..Terms::default() });
-    let behind = added(&mut pool, &accounts, Terms { nonce: 2, ..Terms::default() });
-    let gap = added(&mut pool, &accounts, Terms { sender: 2, nonce: 1, ..Terms::default() });
-    let poor = added(&mut pool, &accounts, Terms { sender: 3, ..Terms::default() });
+    let turn = insert_new(&mut pool, &accounts, Terms::default());
+    let cheap = insert_new(&mut pool, &accounts, Terms { nonce: 1, max_fee: 49, ..Terms::default() });
+    let behind = insert_new(&mut pool, &accounts, Terms { nonce: 2, ..Terms::default() });
+    let gap = insert_new(&mut pool, &accounts, Terms { sender: 2, nonce: 1, ..Terms::default() });
+    let poor = insert_new(&mut pool, &accounts, Terms { sender: 3, ..Terms::default() });
     accounts.set(3, 0, 7);
-    step(&mut pool, &accounts, &[]);
+    apply_block(&mut pool, &accounts, &[]);
     let low = Waiting::BaseFee { base_fee: 50, max_fee: 49 };
     assert_eq!(pool.waiting(turn, 50), Some(Waiting::Turn));
     assert_eq!(pool.waiting(cheap, 50), Some(low.clone()));
@@ -415,7 +417,7 @@ fn pow_9_what_a_reverted_payment_funded_returns_and_waits_for_it() {
     assert!(matches!(pool.waiting(spending.id(), TIP.base_fee), Some(Waiting::Funds { .. })));
     accounts.set(1, 0, 1 << 40);
     accounts.set(2, 1, u128::MAX);
-    let report = step(&mut pool, &accounts, std::slice::from_ref(&payment));
+    let report = apply_block(&mut pool, &accounts, std::slice::from_ref(&payment));
     assert_eq!(report.included, [payment.id()]);
     assert_eq!(ids(&pool.select(ROOM, 50)), [spending.id()]);
 }
@@ -425,8 +427,8 @@ fn pow_10_transactions_leave_when_their_last_height_has_passed() {
     let mut pool = pool(PoolLimits::default());
     let accounts = Accounts::rich();
     let until = |sender, height| Terms { sender, valid_until: Some(height), ..Terms::default() };
-    let eleven = added(&mut pool, &accounts, until(1, 11));
-    let twelve = added(&mut pool, &accounts, until(2, 12));
+    let eleven = insert_new(&mut pool, &accounts, until(1, 11));
+    let twelve = insert_new(&mut pool, &accounts, until(2, 12));
     let mut to = |height| {
         pool.reset(NewTip {
             tip: Tip { height: Height(height), base_fee: 50 },

@@ -29,7 +29,7 @@ fn heavy(sender: u8, nonce: u64) -> Terms {
 impl Member {
     fn with(limits: PoolLimits, waiting: impl IntoIterator<Item = Terms>) -> Self {
         let mut member = Self { pool: pool(limits), accounts: Accounts::rich() };
-        waiting.into_iter().for_each(|terms| member.hear(&terms, 0));
+        waiting.into_iter().for_each(|terms| member.receive(&terms, 0));
         member
     }
 
@@ -37,13 +37,16 @@ impl Member {
         Self::with(PoolLimits::default(), waiting)
     }
 
-    fn hear(&mut self, terms: &Terms, ms: u64) {
+    fn receive(&mut self, terms: &Terms, ms: u64) {
         self.pool.insert(verified(terms), Origin::Network, at(ms), &self.accounts).unwrap();
     }
 
     fn execute(&mut self, block: &[VerifiedTransaction], ms: u64) {
-        let included: Vec<_> = block.iter().map(|one| (one.sender(), one.id())).collect();
-        block.iter().for_each(|one| self.accounts.0.get_mut(&one.sender()).unwrap().nonce += 1);
+        let included: Vec<_> =
+            block.iter().map(|transaction| (transaction.sender(), transaction.id())).collect();
+        block
+            .iter()
+            .for_each(|transaction| self.accounts.0.get_mut(&transaction.sender()).unwrap().nonce += 1);
         let view = &self.accounts;
         let changed = Changed::Unknown;
         let reverted = Vec::new();
@@ -55,7 +58,7 @@ impl Member {
         let room = BlockCapacity { gas: Gas(heavy(1, 0).gas), ..ROOM };
         let payload = |_| {
             let selected = self.pool.select_beyond(offers, room, TIP.base_fee);
-            offers.begin(selected[0].id().0, selected.iter().map(|one| (one.id(), 0)));
+            offers.begin(selected[0].id().0, selected.iter().map(|transaction| (transaction.id(), 0)));
             selected
         };
         (0..payloads).flat_map(payload).collect()
@@ -93,7 +96,7 @@ fn pbft_26_a_wait_counts_from_when_the_transaction_became_runnable() {
     holds_unless("pbft-26-counts-from-arrival", || {
         let mut member = Member::new([of(1, 1), of(1, 2)]);
         let behind_a_gap = member.pool.oldest_executable();
-        member.hear(&of(1, 0), 60_000);
+        member.receive(&of(1, 0), 60_000);
         member.execute(&[verified(&of(1, 0))], 61_000);
         member.execute(&[verified(&of(1, 1))], 62_000);
         (behind_a_gap, member.pool.oldest_executable()) == (None, Some(at(60_000)))
@@ -143,7 +146,7 @@ fn pbft_19_payments_pass_a_crowd_that_declares_whole_blocks_within_two_payloads(
             let mut leader = Member::new((1..30).map(|sender| heavy(sender, 0)));
             let mut offers = Offers::default();
             leader.propose(&mut offers, earlier);
-            (0..3).for_each(|nonce| leader.hear(&of(30, nonce), 100));
+            (0..3).for_each(|nonce| leader.receive(&of(30, nonce), 100));
             leader.propose(&mut offers, 2).contains(&verified(&of(30, 2)))
         });
     }
@@ -186,7 +189,7 @@ fn pbft_19_heavy_transactions_fill_two_payloads_in_flight_and_hold_back_no_payme
             std::iter::from_fn(payload).collect::<Vec<_>>()
         };
         let first = in_flight(&leader);
-        leader.hear(&of(30, 0), 100);
+        leader.receive(&of(30, 0), 100);
         leader.pool.urged(1, &verified(&whole(9)), NOW, &leader.accounts).unwrap();
         let second = in_flight(&leader);
         leader.execute(&first, 200);

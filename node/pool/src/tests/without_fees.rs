@@ -15,25 +15,25 @@ fn free_pool(limits: PoolLimits) -> Pool {
     Pool::new(limits, free_rules(), Tip { base_fee: 0, ..TIP })
 }
 
-fn gratis() -> Terms {
+fn zero_fee_terms() -> Terms {
     Terms { max_fee: 0, max_tip: 0, value: 0, ..Terms::default() }
 }
 
 #[test]
 fn a_sender_cannot_crowd_out_the_others_whatever_it_offers() {
-    let bytes = verified(&gratis()).transaction().encoded_length();
+    let bytes = verified(&zero_fee_terms()).transaction().encoded_length();
     let mut pool = free_pool(PoolLimits { bytes: 30 * bytes, ..PoolLimits::default() });
     let nobody = Accounts::default();
     let mut insert = |terms| pool.insert(verified(&terms), Origin::Network, NOW, &nobody);
-    let greedy = |nonce| Terms { nonce, max_fee: 1 << 60, max_tip: 1 << 60, ..gratis() };
+    let greedy = |nonce| Terms { nonce, max_fee: 1 << 60, max_tip: 1 << 60, ..zero_fee_terms() };
     (0..30).for_each(|nonce| drop(insert(greedy(nonce)).unwrap()));
     assert_eq!(insert(greedy(30)), Err(Rejection::ShareUsed));
     for (sender, nonce) in (0..10).flat_map(|nonce| [(2, nonce), (3, nonce)]) {
-        insert(Terms { sender, nonce, ..gratis() }).unwrap();
+        insert(Terms { sender, nonce, ..zero_fee_terms() }).unwrap();
     }
     let selected = pool.select(ROOM, 0);
-    let shares =
-        [1, 2, 3].map(|sender| selected.iter().filter(|one| one.sender() == address(sender)).count());
+    let shares = [1, 2, 3]
+        .map(|sender| selected.iter().filter(|transaction| transaction.sender() == address(sender)).count());
     assert_eq!((shares, pool.fee_to_enter()), ([10, 10, 10], 0));
 }
 
@@ -41,7 +41,7 @@ fn a_sender_cannot_crowd_out_the_others_whatever_it_offers() {
 fn replacements_at_price_0_are_limited_in_rate_and_never_undone() {
     let mut pool = free_pool(PoolLimits::default());
     let nobody = Accounts::default();
-    let version = |data| verified(&Terms { data, ..gratis() });
+    let version = |data| verified(&Terms { data, ..zero_fee_terms() });
     let mut insert =
         |data, after_ms| pool.insert(version(data), Origin::Local, UnixMillis(NOW.0 + after_ms), &nobody);
     (0..=16).for_each(|data| drop(insert(data, 0).unwrap()));
@@ -57,8 +57,8 @@ fn replacements_at_price_0_are_limited_in_rate_and_never_undone() {
 fn a_leader_takes_an_urged_transaction_that_it_has_seen_replaced() {
     let mut pool = free_pool(PoolLimits::default());
     let mut accounts = Accounts::rich();
-    let original = verified(&gratis());
-    let dear = verified(&Terms { value: 9, ..gratis() });
+    let original = verified(&zero_fee_terms());
+    let dear = verified(&Terms { value: 9, ..zero_fee_terms() });
     for transaction in [&original, &dear] {
         pool.insert(transaction.clone(), Origin::Network, NOW, &accounts).unwrap();
     }
@@ -95,7 +95,7 @@ fn new_rules_remove_what_no_block_could_take_and_price_the_rest_again() {
     let mut pool = free_pool(PoolLimits::default());
     let priced = |sender, gas| verified(&Terms { sender, gas, value: 0, ..Terms::default() });
     let [stays, denied, heavy] = [priced(1, 21_000), priced(2, 21_000), priced(3, 2_000_000)];
-    let cheap = verified(&Terms { sender: 4, ..gratis() });
+    let cheap = verified(&Terms { sender: 4, ..zero_fee_terms() });
     for transaction in [&stays, &denied, &heavy, &cheap] {
         pool.insert(transaction.clone(), Origin::Network, NOW, &Accounts::default()).unwrap();
     }
@@ -109,8 +109,9 @@ fn new_rules_remove_what_no_block_could_take_and_price_the_rest_again() {
 fn after_a_restart_all_replacements_stand_and_no_peer_undoes_them() {
     let mut pool = free_pool(PoolLimits::default());
     let nobody = Accounts::default();
-    let [old, new] = [0, 1]
-        .map(|data| (0..40).map(|nonce| verified(&Terms { nonce, data, ..gratis() })).collect::<Vec<_>>());
+    let [old, new] = [0, 1].map(|data| {
+        (0..40).map(|nonce| verified(&Terms { nonce, data, ..zero_fee_terms() })).collect::<Vec<_>>()
+    });
     for kept in pool.without_replaced([old.clone(), new.clone()].concat()) {
         pool.insert(kept, Origin::Local, NOW, &nobody).unwrap();
     }

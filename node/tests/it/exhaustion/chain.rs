@@ -97,10 +97,10 @@ impl FullChain {
     }
 
     pub(super) fn ask(&self, method: &str, params: Value) -> Value {
-        self.try_to(method, params).unwrap_or_else(|refusal| panic!("{method}: {refusal}"))
+        self.try_request(method, params).unwrap_or_else(|refusal| panic!("{method}: {refusal}"))
     }
 
-    fn try_to(&self, method: &str, params: Value) -> Result<Value, Refusal> {
+    fn try_request(&self, method: &str, params: Value) -> Result<Value, Refusal> {
         client::answer(
             &http::post(&self.url, &client::request(1, method, params), request_timeout()).unwrap(),
         )
@@ -111,7 +111,7 @@ impl FullChain {
     fn until(&self, method: &str, params: &Value, fits: impl Fn(&Value) -> bool) -> Value {
         let begun = Instant::now();
         loop {
-            match self.try_to(method, params.clone()) {
+            match self.try_request(method, params.clone()) {
                 Ok(answer) if fits(&answer) => return answer,
                 other => assert!(begun.elapsed() < DEADLINE, "{method}: {other:?}"),
             }

@@ -29,32 +29,32 @@ impl FullChain {
             }
             if !seen.contains(parameter) {
                 seen.push(*parameter);
-                requests.extend(self.junk().iter().map(|value| with(&[(at, value)])));
+                requests.extend(self.oversized_parameters().iter().map(|value| with(&[(at, value)])));
             }
         }
         requests
     }
 
     /// The most objects and values that a call may have, more than that, and the longest text.
-    fn junk(&self) -> [String; 4] {
+    fn oversized_parameters(&self) -> [String; 4] {
         let list =
-            |item: &str, most: usize| format!("[{}{item}]", format!("{item},").repeat(self.part(most)));
+            |item: &str, most: usize| format!("[{}{item}]", format!("{item},").repeat(self.scaled(most)));
         [
             format!(r#"{{"type":{}}}"#, list(r#"{"":0}"#, 24_000)),
             format!(r#"{{"topics":[{}]}}"#, list("null", 190_000)),
             format!(r#"{{"blockStateCalls":[{{"calls":{}}}]}}"#, list("{}", 1_700_000)),
-            format!(r#""0x{}""#, "00".repeat(self.part(2_500_000))),
+            format!(r#""0x{}""#, "00".repeat(self.scaled(2_500_000))),
         ]
     }
 
-    fn part(&self, most: usize) -> usize {
+    fn scaled(&self, most: usize) -> usize {
         most * self.percent / 100
     }
 
     /// The first value is a light one that the method takes.
     fn values(&self, method: &str, parameter: &Parameter) -> Vec<Value> {
         let of_blocks = |field: &str| Vec::from_iter(self.last.iter().rev().map(|last| last[field].clone()));
-        let words = |most| Vec::from_iter((0..self.part(most)).map(|at| B256::from(U256::from(at))));
+        let words = |most| Vec::from_iter((0..self.scaled(most)).map(|at| B256::from(U256::from(at))));
         let addresses =
             |most| Vec::from_iter(words(most).into_iter().map(Address::from_word).chain(contracts()));
         let is_own = method.starts_with("synod");
@@ -72,20 +72,21 @@ impl FullChain {
             ("call", _) => {
                 let light = json!({ "from": UNLOCKED, "to": UNLOCKED });
                 let long =
-                    json!({ "to": UNLOCKED, "data": format!("0x{}", "00".repeat(self.part(2_500_000))) });
+                    json!({ "to": UNLOCKED, "data": format!("0x{}", "00".repeat(self.scaled(2_500_000))) });
                 let listed = json!({ "accessList": [{ "address": UNLOCKED, "storageKeys": words(45_000) }] });
                 return [&[light, long, listed][..], &calls].concat();
             }
             ("simulation", _) => {
-                let payments = |most| json!(vec![json!({ "to": UNLOCKED }); self.part(most)]);
+                let payments = |most| json!(vec![json!({ "to": UNLOCKED }); self.scaled(most)]);
                 let all = [payments(100), payments(4_700), payments(24_000)]
                     .into_iter()
                     .chain(calls.map(|call| json!([call])));
                 return all.map(|calls| json!({ "blockStateCalls": [{ "calls": calls }], "returnFullTransactions": true })).collect();
             }
             ("state_overrides", _) => {
-                let accounts =
-                    addresses(24_000).into_iter().map(|one| (one.to_string(), json!({ "code": "0x00" })));
+                let accounts = addresses(24_000)
+                    .into_iter()
+                    .map(|address| (address.to_string(), json!({ "code": "0x00" })));
                 return vec![Value::Null, accounts.collect()];
             }
             ("options", _) if is_own => {
@@ -119,16 +120,16 @@ impl FullChain {
             }
             ("typed_data", _) => json!({
                 "types": { "A": [{ "name": "a", "type": "uint8[]" }] },
-                "primaryType": "A", "domain": {}, "message": { "a": vec![1; self.part(60_000)] },
+                "primaryType": "A", "domain": {}, "message": { "a": vec![1; self.scaled(60_000)] },
             }),
             ("topic", _) if is_own => return vec![json!("logs"), json!("transactions"), json!("blocks")],
             ("topic", _) => json!("logs"),
-            ("transaction", _) => json!(signed(8, 0, UNLOCKED, 600_000, self.part(130_000))),
+            ("transaction", _) => json!(signed(8, 0, UNLOCKED, 600_000, self.scaled(130_000))),
             ("kinds", _) => return vec![json!("all"), json!("tokens"), json!("transactions")],
             ("percentiles", _) => (0..100).collect(),
             ("slot" | "selector", _) => json!(B256::ZERO),
             ("full" | "epochs", _) => json!(true),
-            ("indexes", _) => (0..self.part(190_000)).collect(),
+            ("indexes", _) => (0..self.scaled(190_000)).collect(),
             ("count", _) => json!("0x80"),
             ("index" | "data" | "message" | "subscription" | "template_id", _) => json!("0x00"),
             ("from_height" | "from_epoch" | "extra_nonce" | "time" | "nonce" | "timeout", _) => json!(1),

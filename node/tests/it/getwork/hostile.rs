@@ -24,7 +24,7 @@ fn inputs() -> u64 {
 const AUTHORIZATION: &str = "Authorization: Basic bWluZXI6c2VjcmV0\r\n";
 
 /// A miner is served, after a moment if its address has just misbehaved.
-fn is_served(address: SocketAddr) {
+fn assert_miner_is_served(address: SocketAddr) {
     let mut connection = Connection::new(address, Kind::Minerd, "miner", "secret");
     let begun = Instant::now();
     let reply = loop {
@@ -49,17 +49,17 @@ fn exchange(address: SocketAddr, bytes: &[u8]) -> String {
     let mut stream = connect(address);
     // The endpoint may answer, and close, before it has read all.
     let _ = stream.write_all(bytes).and_then(|()| stream.shutdown(Shutdown::Write));
-    hear(stream)
+    read_until_closed(stream)
 }
 
 /// Says this and waits for the answer, and until the other side closes.
-fn ask(address: SocketAddr, bytes: &[u8]) -> String {
+fn send_and_await_close(address: SocketAddr, bytes: &[u8]) -> String {
     let mut stream = connect(address);
     let _ = stream.write_all(bytes);
-    hear(stream)
+    read_until_closed(stream)
 }
 
-fn hear(mut stream: TcpStream) -> String {
+fn read_until_closed(mut stream: TcpStream) -> String {
     let mut reply = Vec::new();
     let _ = stream.read_to_end(&mut reply);
     String::from_utf8_lossy(&reply).into_owned()
@@ -125,7 +125,7 @@ async fn nonsense_by_the_thousand_is_answered_or_dropped() {
             assert!(reply.is_empty() || reply.starts_with("HTTP/1."), "input {input}: {reply}");
             assert!(!reply.contains("\"result\":true"), "input {input}");
         }
-        is_served(address);
+        assert_miner_is_served(address);
     })
     .await;
     assert_eq!(node.height().await, 0);
@@ -137,7 +137,9 @@ async fn requests_beyond_the_bounds_are_refused_with_a_status() {
     let node = Running::start().await;
     let address = node.address();
     blocking(move || {
-        let status = |bytes: &[u8]| ask(address, bytes).split(' ').nth(1).unwrap_or_default().to_owned();
+        let status = |bytes: &[u8]| {
+            send_and_await_close(address, bytes).split(' ').nth(1).unwrap_or_default().to_owned()
+        };
         assert_eq!(status(&post("/", "", GETWORK_REQUEST.as_bytes())), "401");
         assert_eq!(status(&post("/", AUTHORIZATION, &vec![b' '; 20_000])), "413");
         let endless =
@@ -157,7 +159,7 @@ async fn requests_beyond_the_bounds_are_refused_with_a_status() {
         );
         assert_eq!(status(&post("/", AUTHORIZATION, b"[]")), "400");
         assert_eq!(status(&post("/", AUTHORIZATION, "[".repeat(10_000).as_bytes())), "400");
-        is_served(address);
+        assert_miner_is_served(address);
     })
     .await;
     node.stop().await;
@@ -176,13 +178,13 @@ async fn who_shows_no_password_keeps_no_miner_out() {
         let held: Vec<TcpStream> = (0..IDLERS)
             .map(|index| {
                 let mut stream = connect(address);
-                let say: &[u8] = [&half[..], &bodiless[..], b""][index % 3];
+                let partial_request: &[u8] = [&half[..], &bodiless[..], b""][index % 3];
                 // Some were sent away while this was going on.
-                let _ = stream.write_all(say);
+                let _ = stream.write_all(partial_request);
                 stream
             })
             .collect();
-        is_served(address);
+        assert_miner_is_served(address);
         miner.call("/", GETWORK_REQUEST, false).unwrap();
         drop(held);
     })

@@ -19,7 +19,7 @@ use crate::support::{RunningNode, folder_with, follower, free_port, genesis, sig
 /// About 16,000 hashes for a block: some work, but quick even with a simple hash function.
 const BITS: u32 = 0x1f03_fffc;
 
-fn house() -> Address {
+fn node_fee_recipient() -> Address {
     Address::repeat_byte(9)
 }
 
@@ -30,7 +30,7 @@ fn config(folder: &Path) -> Config {
         listen: free_port(),
         user: "miner".to_owned(),
         password: Password::new("secret"),
-        reward_to: Some(house()),
+        reward_to: Some(node_fee_recipient()),
     };
     config
 }
@@ -136,7 +136,7 @@ async fn two_miners_of_different_makes_share_a_node_and_carry_its_transactions()
     let included = node.call("synod_transaction", vec![submitted["id"].clone()]).await;
     assert_eq!(included["status"], "included", "work is renewed when transactions come");
     let block = node.call("synod_block", vec![json!(1)]).await;
-    assert_eq!(block["commitment"]["fee_recipient"], format_address(&house()));
+    assert_eq!(block["commitment"]["fee_recipient"], format_address(&node_fee_recipient()));
     node.stop().await;
 }
 

@@ -63,9 +63,9 @@ fn transactions() -> Vec<Transaction> {
         ..native(1)
     };
     let long = NativeTransaction { data: vec![7; 120 * KIB].into(), ..native(2) };
-    let sign = |one: NativeTransaction| {
-        let key = testing::key(one.nonce);
-        Transaction::Native(one.sign(B256::repeat_byte(0xaa), &key))
+    let sign = |unsigned: NativeTransaction| {
+        let key = testing::key(unsigned.nonce);
+        Transaction::Native(unsigned.sign(B256::repeat_byte(0xaa), &key))
     };
     [native(0), call, long].map(sign).into()
 }
@@ -168,7 +168,7 @@ fn receipt() -> Receipt {
     }
 }
 
-fn walk() -> Proof {
+fn trie_proof() -> Proof {
     let mut trie = Trie::default();
     let changes: Vec<Change> = (0..50_u8)
         .map(|number| Change {
@@ -185,7 +185,7 @@ fn account_proof() -> AccountProof {
     let address = Address::repeat_byte(1);
     let account =
         Account { code_hash: Some(Box::new(B256::repeat_byte(3))), ..Account::funded(U256::from(4)) };
-    AccountProof { header: header(&commitment), commitment, address, account, proof: walk() }
+    AccountProof { header: header(&commitment), commitment, address, account, proof: trie_proof() }
 }
 
 /// A decoder for a type with the canonical encoding.
@@ -200,7 +200,7 @@ fn canonical<T: Serialize + DeserializeOwned + 'static, const LIMIT: usize>(
 fn from_wires_and_disks() -> Vec<Decoder> {
     let encoded = |transactions: Vec<Transaction>| transactions.iter().map(Transaction::to_bytes).collect();
     let [transfer, call, _] = transactions().try_into().unwrap();
-    let batch: Vec<Bytes> = [&transfer, &call].map(|one| one.to_bytes().into()).into();
+    let batch: Vec<Bytes> = [&transfer, &call].map(|transaction| transaction.to_bytes().into()).into();
     let payload = Payload {
         time: UnixMillis(5),
         proposer: Address::ZERO,
@@ -213,7 +213,7 @@ fn from_wires_and_disks() -> Vec<Decoder> {
     vec![
         Decoder::bytes(
             "Ethereum transaction",
-            ethereum().iter().map(|one| one.raw().to_vec()).collect(),
+            ethereum().iter().map(|transaction| transaction.raw().to_vec()).collect(),
             |bytes| Some(EthereumTransaction::from_raw(bytes.to_vec().into()).ok()?.raw().to_vec()),
         ),
         Decoder::bytes(
@@ -248,7 +248,7 @@ fn from_wires_and_disks() -> Vec<Decoder> {
         canonical::<Receipt, { 1 << 20 }>("receipt", &[receipt()]),
         canonical::<Account, { 4 * KIB }>("account", &[account_proof().account, Account::default()]),
         canonical::<System, { 4 * KIB }>("system record", &[System::default()]),
-        Decoder::bytes("trie proof", [&walk(), &empty].map(|proof| proof.to_bytes()).into(), |bytes| {
+        Decoder::bytes("trie proof", [&trie_proof(), &empty].map(|proof| proof.to_bytes()).into(), |bytes| {
             let proof = Proof::from_bytes(bytes).ok()?;
             let _ = proof.verify(&B256::repeat_byte(1), &B256::repeat_byte(2));
             Some(proof.to_bytes())
@@ -282,7 +282,7 @@ fn block_log_records() -> Decoder {
 }
 
 /// A text that reads through `FromStr` and writes through `Display`.
-fn spelled<T: FromStr + Display + 'static>(name: &'static str, samples: &[&str]) -> Decoder {
+fn text_decoder<T: FromStr + Display + 'static>(name: &'static str, samples: &[&str]) -> Decoder {
     Decoder::text(name, samples, |text| text.parse::<T>().ok().map(|value| value.to_string()))
 }
 
@@ -329,12 +329,15 @@ fn from_people_and_clients() -> Vec<Decoder> {
         Decoder::text("amount", &["12.5", "3gwei", "100wei", "0.000000000000000001syn"], |text| {
             parse_amount(text).ok().map(format_syn)
         }),
-        spelled::<BlockHash>("block hash", &[&hash]),
-        spelled::<TransactionId>("transaction id", &[&id]),
-        spelled::<BlockReference>("block reference", &["latest", "safe", "settled", "genesis", "77", &hash]),
-        spelled::<Cursor>("cursor", &[&cursor]),
-        spelled::<PeerName>("peer name", &[name]),
-        spelled::<PeerAddress>("peer address", &[&address, &six]),
+        text_decoder::<BlockHash>("block hash", &[&hash]),
+        text_decoder::<TransactionId>("transaction id", &[&id]),
+        text_decoder::<BlockReference>(
+            "block reference",
+            &["latest", "safe", "settled", "genesis", "77", &hash],
+        ),
+        text_decoder::<Cursor>("cursor", &[&cursor]),
+        text_decoder::<PeerName>("peer name", &[name]),
+        text_decoder::<PeerAddress>("peer address", &[&address, &six]),
         Decoder::text("key file", &[&key_file()], |text| {
             KeyFile::from_json(text).ok().map(|file| file.to_json())
         }),
